@@ -25,6 +25,7 @@ use cortado_protocol::client::{
 use cortado_protocol::limits::BATCH_TARGET_BYTES;
 use cortado_protocol::listing::{JobRow, Listing};
 use cortado_protocol::rights::Caller;
+use cortado_protocol::topology::Tolerance;
 use cortado_protocol::version::Versions;
 use cortado_protocol::{Edge, JobId, NodeId, limits};
 use cortado_stream::compaction::Contents;
@@ -106,7 +107,7 @@ struct Known {
 }
 
 /// What one node says about its cluster.
-type Overview = (ClusterView, Versions, Option<CatalogStatus>);
+type Overview = (ClusterView, Versions, Option<CatalogStatus>, Option<Tolerance>);
 
 impl Cluster {
     /// This client's identity, from its certificate.
@@ -200,7 +201,7 @@ impl Cluster {
     /// # Errors
     /// Like [`Cluster::request`].
     pub async fn view_with_versions(&self) -> Result<(ClusterView, Versions), Error> {
-        self.overview().await.map(|(view, versions, _)| (view, versions))
+        self.overview().await.map(|(view, versions, ..)| (view, versions))
     }
 
     /// Like [`Cluster::view_with_versions`], with the state of the catalog.
@@ -247,7 +248,7 @@ impl Cluster {
                 member.client_addr = published;
             }
         }
-        (view, Versions::decode(tail), CatalogStatus::decode(tail))
+        (view, Versions::decode(tail), CatalogStatus::decode(tail), Tolerance::decode(tail))
     }
 
     /// The copies that the cluster makes (R), by the last [`Cluster::view`].

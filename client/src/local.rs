@@ -20,4 +20,4 @@ pub use down::{Ended, down, stop};
 pub use folder::Folder;
 pub use nodes::NodeFolder;
 pub use ports::PortClaim;
-pub use up::{NodeCount, Options, UpReport, add, start, up};
+pub use up::{NodeCount, Options, UpReport, add, start, up, up_in_zones};

@@ -65,6 +65,27 @@ groups:
             It counts for no quorum, and some data may have only one copy. A refill needs all members.
             `cortado nodes` names those that it waits for: start them, or forget those that will not return.
 
+      - alert: CortadoNoLossTolerated
+        # Raise `for` if your nodes need longer to copy a whole disk.
+        expr: max by (cluster) (cortado_losses_tolerated) == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.cluster }} cannot lose another node'
+          description: >-
+            The next failure may stop queries or writes. Start the nodes that `cortado nodes` shows as down,
+            or add nodes.
+
+      - alert: CortadoNoZoneLossTolerated
+        expr: max by (cluster) (cortado_zone_loss_tolerated) == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.cluster }} has zones, and cannot lose one'
+          description: >-
+            That takes a zone for each member, more zones than `min_copies`, and fewer than half of the
+            members in each zone. `cortado nodes` shows the zones.
+
       - alert: CortadoCatalogUnavailable
         expr: max by (cluster) (cortado_catalog_available) == 0
         for: 1m
@@ -96,8 +117,8 @@ groups:
         annotations:
           summary: 'only {{ $value }} members of {{ $labels.cluster }} work, which is no majority'
           description: >-
-            No ill node is restarted, no job is dropped and no node can be forgotten before more than half
-            of the members answer. Start the nodes that `cortado nodes` shows as down.
+            No ill node is restarted before more than half of the members answer. Start the nodes that
+            `cortado nodes` shows as down, or forget those that are out and will not return.
 
       - alert: CortadoNoSupervisor
         # A node that still reads its log has neither of the two metrics.

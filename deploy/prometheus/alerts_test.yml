@@ -66,6 +66,30 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'cortado_losses_tolerated{cluster="bad", job="cortado", instance="b"}', values: '0+0x20'}
+      - {series: 'cortado_losses_tolerated{cluster="well", job="cortado", instance="w"}', values: '0+0x10 1+0x10'}
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertname="CortadoNoLossTolerated", alertstate="firing"})
+        eval_time: 10m
+        exp_samples: []
+      - expr: count by (cluster) (ALERTS{alertname="CortadoNoLossTolerated", alertstate="firing"})
+        eval_time: 17m
+        exp_samples: [{labels: '{cluster="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'cortado_zone_loss_tolerated{cluster="bad", job="cortado", instance="b"}', values: '0+0x20'}
+      - {series: 'cortado_zone_loss_tolerated{cluster="well", job="cortado", instance="w"}', values: '0+0x10 1+0x10'}
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertname="CortadoNoZoneLossTolerated", alertstate="firing"})
+        eval_time: 10m
+        exp_samples: []
+      - expr: count by (cluster) (ALERTS{alertname="CortadoNoZoneLossTolerated", alertstate="firing"})
+        eval_time: 17m
+        exp_samples: [{labels: '{cluster="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
       - {series: 'cortado_catalog_available{cluster="bad", job="cortado", instance="b"}', values: '1 0+0x5'}
       - {series: 'cortado_catalog_available{cluster="well", job="cortado", instance="w"}', values: '1+0x6'}
       - {series: 'cortado_catalog_available{cluster="well", job="cortado", instance="x"}', values: '0+0x6'}

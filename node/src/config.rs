@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use cortado_membership::Profile;
+use cortado_protocol::topology::Zone;
 use cortado_protocol::version::Protocols;
 use cortado_protocol::{NodeId, limits};
 use serde::Deserialize;
@@ -156,6 +157,8 @@ pub struct Settings {
     /// Copies needed before an acknowledgement (W).
     #[serde(default = "two")]
     pub min_copies: u8,
+    /// The name of the nodes that may fail together with this one.
+    pub zone: Option<Zone>,
     /// The newest version of the protocol that this node speaks; the program's newest if not given.
     pub max_protocol: Option<u32>,
     /// Slots of new jobs.

@@ -406,6 +406,7 @@ fn core_config(settings: &Settings, generation: u64) -> Config {
         expected_nodes: settings.expected_nodes,
         max_running_jobs: settings.max_running_jobs,
         upload_idle: settings.upload_idle(),
+        zone: settings.zone.clone(),
         rereplicate_after: settings.rereplicate_after(),
         memory: Budget::of(settings.memory(), long_tasks(settings.threads())),
         job_ttl: settings.job_ttl(),

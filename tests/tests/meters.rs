@@ -9,6 +9,7 @@ mod erasure;
 mod faults;
 mod guards;
 mod keys;
+mod losses;
 mod meter;
 mod names;
 mod outputs;

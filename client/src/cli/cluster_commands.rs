@@ -1,9 +1,12 @@
 //! `cortado nodes`, `ring`, `drain` and `forget`.
 
+use std::collections::BTreeSet;
+
 use cortado_protocol::NodeId;
 use cortado_protocol::client::{
     ClientRequest, ClientResponse, ClusterView, MemberState, MemberView, Overdue, RingView,
 };
+use cortado_protocol::topology::Zones;
 use cortado_protocol::version::Versions;
 use serde_json::json;
 
@@ -13,9 +16,15 @@ use crate::cluster::unexpected;
 use crate::{Cluster, Error};
 
 pub(super) async fn nodes(cluster: &Cluster, output: Output) -> Result<(), Error> {
-    let (view, versions, status) = cluster.overview().await?;
+    let (view, versions, status, tolerance) = cluster.overview().await?;
+    let zones = tolerance.as_ref().map(|of| of.zones.clone()).unwrap_or_default();
     let catalog = catalog_command::line(status.as_ref());
-    output.show(&cortado_report::Cluster::new(&view, &versions).with_catalog(status), |_| {
+    let report = cortado_report::Cluster::new(&view, &versions)
+        .with_catalog(status)
+        .with_tolerance(tolerance);
+    output.show(&report, |report| {
+let tolerance = report.tolerance.as_ref().map(|of| format!("\nthe cluster {}", of.summary)).unwrap_or_default();
+let zones = zones_text(&zones);
         let protocol = versions.in_force.map(|version| format!(", protocol {version}"));
         let protocol = protocol.unwrap_or_default();
         let supervisor = match &view.supervisor {
@@ -29,7 +38,7 @@ pub(super) async fn nodes(cluster: &Cluster, output: Output) -> Result<(), Error
         };
         let overdue = view.overdue.as_ref().map(overdue_text).unwrap_or_default();
         format!(
-            "{}\n{}\ncluster {}, {} slots, fsync on {} of {}{protocol}; seen by {}\nsupervisor: {supervisor}\n{catalog}{formed}{overdue}",
+            "{}\n{}\ncluster {}, {} slots, fsync on {} of {}{protocol}; seen by {}\nsupervisor: {supervisor}\n{catalog}{zones}{tolerance}{formed}{overdue}",
             members_table(&view, Some(&versions)),
             reasons(&view),
             view.cluster,
@@ -65,7 +74,10 @@ pub(super) async fn risk_of_forgetting(
     cluster: &Cluster,
     node: NodeId,
 ) -> Result<Option<String>, Error> {
-    let view = cluster.view().await?;
+    let (view, .., tolerance) = cluster.overview().await?;
+    if tolerance.is_some_and(|of| of.map.out().contains(&node)) {
+        return Ok(None);
+    }
     let is_refilled =
         |of: &&MemberView| of.reason.as_ref().is_some_and(|why| why.starts_with("being refilled"));
     let lacking = 1 + view.members.iter().filter(|of| of.id != node).filter(is_refilled).count();
@@ -91,6 +103,13 @@ pub(super) async fn forget(cluster: &Cluster, node: NodeId, output: Output) -> R
         }
         (other, _) => Err(unexpected(&other)),
     }
+}
+
+/// A line for each zone.
+fn zones_text(zones: &Zones) -> String {
+    let nodes_of = |zone| NodeId::join(zones.keys().filter(|node| &zones[*node] == zone), ", ");
+    let line = |zone| format!("\nzone {zone}: {}", nodes_of(zone));
+    BTreeSet::from_iter(zones.values()).into_iter().map(line).collect()
 }
 
 /// Why jobs are still there although their time is over.

@@ -20,11 +20,20 @@ pub(super) async fn run(
 ) -> Result<(), Error> {
     let open = |arguments: &NodeArguments| open(arguments, profile);
     match command {
-        LocalCommand::Up { dir, nodes, replicas, min_copies, timing, reviver, allow_chaos } => {
+        LocalCommand::Up {
+            dir,
+            nodes,
+            zones,
+            replicas,
+            min_copies,
+            timing,
+            reviver,
+            allow_chaos,
+        } => {
             let dir = dir.or(profile)?;
             let revive = reviver == Reviver::Process;
             let options = Options { nodes, replicas, min_copies, timing, revive, allow_chaos };
-            let report = local::up(&dir, &options).await?;
+            let report = local::up_in_zones(&dir, &options, zones).await?;
             show_up(&report, output).await
         }
         LocalCommand::Add { dir, count } => {
@@ -81,17 +90,18 @@ fn open(arguments: &NodeArguments, profile: Option<&Path>) -> Result<(Folder, No
 }
 
 async fn show_up(report: &UpReport, output: Output) -> Result<(), Error> {
-    let (versions, catalog) = match output.json {
+    let (versions, catalog, tolerance) = match output.json {
         true => {
-            let (_, versions, catalog) = Cluster::from_folder(&report.folder)?.overview().await?;
-            (versions, catalog)
+            let (_, versions, catalog, tolerance) =
+                Cluster::from_folder(&report.folder)?.overview().await?;
+            (versions, catalog, tolerance)
         }
-        false => (Versions::default(), None),
+        false => (Versions::default(), None, None),
     };
     let value = json!({
         "dir": report.folder,
         "started": report.started,
-        "cluster": cortado_report::Cluster::new(&report.view, &versions).with_catalog(catalog),
+        "cluster": cortado_report::Cluster::new(&report.view, &versions).with_catalog(catalog).with_tolerance(tolerance),
         "durability": report.durability,
     });
     output.show(&value, |_| {

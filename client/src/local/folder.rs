@@ -31,6 +31,9 @@ pub(super) struct Settings {
     pub(super) min_copies: u8,
     /// Nodes at the start.
     pub(super) expected_nodes: u16,
+    /// The number of zones, which the nodes take in turn.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) zones: Option<u8>,
     /// Timing of the failure detector.
     #[serde(default)]
     pub(super) timing: Timing,
@@ -217,6 +220,7 @@ mod tests {
             cluster: "local".into(),
             replicas: 3,
             min_copies: 2,
+            zones: None,
             expected_nodes: 5,
             timing: Timing::Auto,
             reviver: "process".into(),

@@ -1,6 +1,7 @@
 //! Makes the parts of a local cluster: nodes, and the profile for clients.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use cortado_protocol::NodeId;
@@ -12,6 +13,9 @@ use super::{Durability, Folder, NodeFolder, PortClaim, ports};
 use crate::Error;
 use crate::authorities::{Authorities, NodeFiles, internal};
 use crate::generate::Random;
+
+/// The names of the zones.
+pub(super) const ZONES: RangeInclusive<char> = 'a'..='z';
 
 /// Makes `count` more nodes and adds them to the profile. Their ports are claimed until they have started.
 pub(super) fn grow(folder: &Folder, count: u16) -> Result<Vec<PortClaim>, Error> {
@@ -41,7 +45,15 @@ pub(super) fn grow(folder: &Folder, count: u16) -> Result<Vec<PortClaim>, Error>
             Error::Unreachable("no free ports found on the loopback interface".into())
         })?;
         let name = format!("node-{index}").parse().expect("a valid node name");
-        let config = config(folder, name, claim.ports().start, expected_nodes, durability);
+        let zone = ZONES
+            .take(folder.wanted.zones.unwrap_or(0).into())
+            .cycle()
+            .nth(usize::from(index) - 1)
+            .map(String::from);
+        let config = NodeConfig {
+            zone,
+            ..config(folder, name, claim.ports().start, expected_nodes, durability)
+        };
         claims.push(claim);
         nodes.push(NodeFolder::create(folder.path(), config)?);
     }
@@ -82,6 +94,7 @@ fn config(
         expected_nodes,
         replicas,
         min_copies,
+        zone: None,
         profile: folder.wanted.timing.profile().into(),
         reviver: folder.wanted.reviver.clone(),
         allow_chaos: folder.wanted.allow_chaos,

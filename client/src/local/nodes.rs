@@ -39,6 +39,8 @@ pub(super) struct NodeConfig {
     pub(super) expected_nodes: u16,
     pub(super) replicas: u8,
     pub(super) min_copies: u8,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) zone: Option<String>,
     pub(super) profile: String,
     /// The means to start dead nodes.
     #[serde(default = "nobody")]

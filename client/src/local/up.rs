@@ -9,7 +9,7 @@ use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView, Membe
 use cortado_protocol::{NodeId, limits};
 
 use super::folder::Settings;
-use super::grow::{grow, seed};
+use super::grow::{ZONES, grow, seed};
 use super::{Durability, Folder, NodeFolder};
 use crate::authorities::Authorities;
 use crate::{Cluster, Error, Timing};
@@ -95,6 +95,21 @@ pub struct UpReport {
 /// [`Error::BadInput`] for options that make no sense or an unsuitable folder;
 /// [`Error::Unreachable`] with the end of the nodes' logs if they do not see each other in time.
 pub async fn up(path: &Path, options: &Options<impl NodeCount>) -> Result<UpReport, Error> {
+    up_in_zones(path, options, None).await
+}
+
+/// Like [`up`]. The nodes of a new cluster take so many zones in turn: `a`, `b` and so on.
+///
+/// # Errors
+/// Like [`up`], and if an existing cluster was made with another number of zones.
+pub async fn up_in_zones(
+    path: &Path,
+    options: &Options<impl NodeCount>,
+    zones: Option<u8>,
+) -> Result<UpReport, Error> {
+    if let Some(zones) = zones.filter(|zones| !(1..=ZONES.count()).contains(&usize::from(*zones))) {
+        return Err(Error::BadInput(format!("--zones {zones}: expected 1 to {}", ZONES.count())));
+    }
     let folder = if Folder::exists(path) {
         Folder::open_locked(path)?
     } else {
@@ -105,12 +120,19 @@ pub async fn up(path: &Path, options: &Options<impl NodeCount>) -> Result<UpRepo
             replicas: options.replicas,
             min_copies: options.min_copies,
             expected_nodes: nodes,
+            zones,
             timing: options.timing,
             reviver: if options.revive { "process" } else { "none" }.into(),
             allow_chaos: options.allow_chaos,
         };
         Folder::create(path, wanted)?
     };
+    if zones.is_some() && zones != folder.wanted.zones {
+        return Err(Error::BadInput(format!(
+            "{} exists with other zones; leave --zones out, and set `zone` in each node's node.toml",
+            path.display()
+        )));
+    }
     let existing = folder.nodes()?.len();
     if let Some(nodes) =
         options.nodes.of_existing().filter(|nodes| existing > 0 && usize::from(*nodes) != existing)

@@ -49,6 +49,7 @@ mod slot;
 pub mod stage;
 pub mod stream;
 pub mod table;
+pub mod topology;
 pub mod version;
 pub mod view;
 

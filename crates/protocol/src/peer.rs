@@ -518,6 +518,12 @@ pub enum PeerMessage {
         /// See [`Floors::before_ms`].
         before_ms: i64,
     },
+    /// To the catalog's leader, until the map changes: the sender has a map on disk, and all that it held then has enough
+    /// copies by the map's next topology.
+    Proved {
+        /// The map's epoch.
+        epoch: u64,
+    },
 }
 
 impl PeerMessage {
@@ -537,6 +543,7 @@ impl PeerMessage {
             | Self::Catalog
             | Self::Purge { .. }
             | Self::Purged { .. }
+            | Self::Proved { .. }
             | Self::Pace { .. } => 24,
             Self::Access(access) => access.since(),
             Self::Keep { fact, .. } => match &**fact {

@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::topology::{MemberMap, Zone};
+
 /// How far one run of a node's process has come on its disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiskMark {
@@ -11,13 +13,17 @@ pub struct DiskMark {
     pub count: u64,
 }
 
-/// What a node says about its own disk, before any other message and after each change.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// What a node says about its disk and its map, before any other message and after each change.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Standing {
     /// The last marks of its latest runs, oldest first. All of them are on its disk.
     pub marks: Vec<DiskMark>,
     /// Whether its answers may count for a quorum.
     pub vouches: bool,
+    /// The zone in its configuration.
+    pub zone: Option<Zone>,
+    /// Its map, unless it has sent that one before.
+    pub map: Option<Box<MemberMap>>,
 }
 
 /// The steps of a refill. All members end the first one before any begins the second.

@@ -2,6 +2,7 @@
 
 use cortado_protocol::catalog::CatalogStatus;
 use cortado_protocol::client::{ClusterView, MemberView, RingView};
+use cortado_protocol::topology;
 use cortado_protocol::version::Versions;
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -35,6 +36,51 @@ pub struct Cluster {
     pub overdue: Option<Overdue>,
     /// The catalog; null until it is in force.
     pub catalog: Option<Catalog>,
+    /// The failures that it can take now; null if a node of an earlier release answers.
+    pub tolerance: Option<Tolerance>,
+}
+
+/// The failures that a cluster can take now.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+pub struct Tolerance {
+    /// Any so many further members may fail at once, and reads and writes go on.
+    pub losses: u16,
+    /// Whether the same holds for any whole zone.
+    pub survives_zone: bool,
+    /// Members that count for nothing until they return.
+    pub out: Vec<String>,
+    /// Members that go out once their data has been copied.
+    pub leaving: Vec<String>,
+    /// All that in a sentence.
+    pub summary: String,
+}
+
+impl Tolerance {
+    fn new(of: &topology::Tolerance, members: &[Member]) -> Self {
+        let (out, leaving) = (names(&of.map.out()), names(&Vec::from_iter(of.map.leaving())));
+        let mut summary = match of.losses {
+            0 => "cannot lose another node".to_owned(),
+            1 => "can lose 1 more node".to_owned(),
+            losses => format!("can lose {losses} more nodes at once"),
+        };
+        summary += match (of.survives_zone, &of.map.next) {
+            _ if of.zones.is_empty() || of.losses == 0 => "",
+            (true, _) => ", or a whole zone",
+            (false, Some(_)) => ", but no whole zone while data is being spread",
+            (false, None) => ", but no whole zone",
+        };
+        let lacks_zone = |member: &&Member| {
+            !of.zones.is_empty() && member.zone.is_none() && !out.contains(&member.id)
+        };
+        let unzoned = members.iter().filter(lacks_zone).map(|member| member.id.clone()).collect();
+        for (what, nodes) in [("without a zone", &unzoned), ("going out", &leaving), ("out", &out)]
+        {
+            if !Vec::is_empty(nodes) {
+                summary += &format!("; {what}: {}", nodes.join(", "));
+            }
+        }
+        Self { losses: of.losses, survives_zone: of.survives_zone, out, leaving, summary }
+    }
 }
 
 /// The catalog as one node knows it.
@@ -86,6 +132,8 @@ pub struct Member {
     pub reason: Option<String>,
     /// What it has said of itself; null until the node that answers has heard it.
     pub terms: Option<Terms>,
+    /// Its zone, if it has one and the node that answers knows it.
+    pub zone: Option<String>,
 }
 
 /// What a member has to agree on with the others.
@@ -180,7 +228,19 @@ impl Cluster {
                 .as_ref()
                 .map(|overdue| Overdue { jobs: overdue.jobs, away: names(&overdue.away) }),
             catalog: None,
+            tolerance: None,
         }
+    }
+
+    /// The same with the zones, and the failures that it can take.
+    #[must_use]
+    pub fn with_tolerance(mut self, tolerance: Option<topology::Tolerance>) -> Self {
+        let Some(tolerance) = tolerance else { return self };
+        for member in &mut self.members {
+            let zone = member.id.parse().ok().and_then(|node| tolerance.zones.get(&node));
+            member.zone = zone.map(ToString::to_string);
+        }
+        Self { tolerance: Some(Tolerance::new(&tolerance, &self.members)), ..self }
     }
 
     /// The same with the state of the catalog.
@@ -200,6 +260,7 @@ impl Member {
             generation: view.generation,
             jobs: view.jobs,
             reason: view.reason.clone(),
+            zone: None,
             terms: versions.of(view.id).map(|terms| Terms {
                 version: terms.program.clone(),
                 oldest_protocol: terms.protocols.oldest,

@@ -2,6 +2,7 @@
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Commit, Lease, Name};
+use cortado_protocol::topology::MemberMap;
 use serde::{Deserialize, Serialize};
 
 /// The name of a table.
@@ -64,6 +65,8 @@ pub enum Change {
         /// The client that it belongs to.
         owner: String,
     },
+    /// Replaces a map with a lower epoch. Of two successors of one map, only the first has an effect.
+    Map(Box<MemberMap>),
 }
 
 /// Why a change has no effect.

@@ -6,6 +6,7 @@ use cortado_protocol::catalog::{
     Verdict,
 };
 use cortado_protocol::part::{Part, PartId, PartKind};
+use cortado_protocol::topology::{MemberMap, Topology};
 use cortado_protocol::view::ViewId;
 use golden::{Format, Golden};
 
@@ -148,6 +149,7 @@ fn details(golden: &mut Golden) {
     );
     let closing = Commit { id: 9, closes: Some(writer), ..Commit::default() };
     all.push(Change::Transaction { commit: closing.into(), client: None });
+    all.push(Change::Map(member_map().into()));
     golden.value(
         "Fate",
         &vec![Fate::Open, Fate::Committed, Fate::GivenUp, Fate::Overtaken, Fate::Unknown],
@@ -240,4 +242,10 @@ fn messages_keep_their_bytes() {
     }
     details(&mut golden);
     golden.check();
+}
+
+fn member_map() -> MemberMap {
+    let zones = [("a".parse().expect("a name"), "z".to_owned().try_into().expect("a name"))].into();
+    let current = Topology { out: ["b".parse().expect("a name")].into(), zones };
+    MemberMap { epoch: 4, next: Some(current.clone()), current }
 }

@@ -140,7 +140,7 @@ impl Leader {
             BTreeMap::from_iter(named.filter_map(|seat| Some((seat.among(&view.members)?, *seat))));
         present.extend(self.heard.iter().map(|(node, (seat, _))| (*node, *seat)));
         let claims = present.iter().filter_map(|(node, seat)| {
-            Some((self.claim(view, log, &seats, (*node, *seat))?, *seat))
+            Some((self.claim(view, log, &seats, (*node, *seat))?, *seat, view.zones.get(node)))
         });
         let next = voters::choose(claims.collect(), view.min_copies)
             .filter(|next| *next != seats.voters)

@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Fate, Lease, NameId, NameState, Object, Verdict};
 use cortado_protocol::part::PartId;
+use cortado_protocol::topology::MemberMap;
 use serde::{Deserialize, Serialize};
 
 use crate::change::{Change, Conflict};
@@ -50,6 +51,7 @@ pub struct State {
     leases: Leases,
     /// See [`State::recovery`].
     recovered: u64,
+    map: MemberMap,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,6 +90,12 @@ impl State {
     #[must_use]
     pub const fn version(&self) -> u64 {
         self.version
+    }
+
+    /// Which members count, and their zones.
+    #[must_use]
+    pub const fn map(&self) -> &MemberMap {
+        &self.map
     }
 
     /// The versions that are in use.
@@ -156,6 +164,7 @@ impl State {
             Change::EndPeriod(period) => self.leases.period() != *period,
             Change::FreeUnlisted(version) => !(1..=*version).contains(&self.recovered),
             Change::Reserve { name, is_of_sql } => self.has_reserved(name, *is_of_sql)?,
+            Change::Map(map) => map.epoch <= self.map.epoch,
             Change::Report(names) => !names.iter().any(|name| self.is_news(name)),
         })
     }
@@ -184,6 +193,7 @@ impl State {
             Change::EndPeriod(_) => self.begin_period(),
             Change::FreeUnlisted(_) => self.recovered = 0,
             Change::Reserve { name, is_of_sql } => self.reserve(name, *is_of_sql),
+            Change::Map(map) => self.map.clone_from(map),
             Change::Report(names) => names.iter().for_each(|name| self.report(name)),
         }
     }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use cortado_protocol::NodeId;
+use cortado_protocol::topology::Zones;
 
 /// The time and the members, as this node sees them. Safety depends on none of it, except for `min_copies`, and for
 /// the members at the first founding.
@@ -18,6 +19,8 @@ pub struct View {
     pub reachable: Vec<NodeId>,
     /// Those that take roles.
     pub live: Vec<NodeId>,
+    /// The zones over which the votes are spread.
+    pub zones: Zones,
     /// Whether all members are known and answer, and the cluster wants a catalog.
     pub may_found: bool,
     /// The size of the cluster when this node was set up, less the members that have left. Zero if the node holds

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use crate::seat::Seat;
 
+use cortado_protocol::topology::{Zone, in_turns};
+
 /// Most voters.
 pub(crate) const MOST: usize = 5;
 
@@ -26,13 +28,29 @@ pub(crate) enum Claim {
     Leaving,
 }
 
+/// A seat that may get a vote.
+pub(crate) type Candidate<'z> = (Claim, Seat, Option<&'z Zone>);
+
 /// The voters that the group should have; `None` if too few of them answer.
-pub(crate) fn choose(mut claims: Vec<(Claim, Seat)>, min_copies: usize) -> Option<BTreeSet<Seat>> {
-    claims.sort_unstable();
-    let staying = claims.iter().filter(|(claim, _)| *claim != Claim::Leaving).count();
-    claims.truncate(staying.clamp(least(min_copies), MOST));
-    let silent = claims.iter().filter(|(claim, _)| *claim == Claim::Silent).count();
-    (2 * silent < claims.len()).then(|| claims.into_iter().map(|(_, seat)| seat).collect())
+pub(crate) fn choose(mut all: Vec<Candidate<'_>>, min_copies: usize) -> Option<BTreeSet<Seat>> {
+    all.sort_unstable();
+    let mut all = in_turns(all, |(.., zone)| *zone);
+    all.sort_by_key(|(claim, ..)| Claim::Ready.max(*claim));
+    let staying = all.iter().filter(|(claim, ..)| *claim != Claim::Leaving).count();
+    all.truncate(staying.clamp(least(min_copies), MOST));
+    while let Some(at) = surplus(&all) {
+        all.remove(at);
+    }
+    let silent = all.iter().filter(|(claim, ..)| *claim == Claim::Silent).count();
+    (2 * silent < all.len()).then(|| all.into_iter().map(|(_, seat, _)| seat).collect())
+}
+
+/// The last voter of a zone without which there is no majority, if three zones answer.
+fn surplus(voters: &[Candidate<'_>]) -> Option<usize> {
+    let answering = voters.iter().filter(|(claim, ..)| *claim <= Claim::Ready);
+    let zones = BTreeSet::from_iter(answering.filter_map(|(.., zone)| *zone));
+    let has_half = |zone| 2 * voters.iter().filter(|(.., of)| *of == zone).count() >= voters.len();
+    voters.iter().rposition(|(.., zone)| zones.len() >= 3 && has_half(*zone))
 }
 
 #[cfg(test)]
@@ -52,11 +70,33 @@ mod tests {
             (&[Leaving; 5], Some(&[0, 1, 2])),
             (&[Silent, Silent, Working, Working, Leaving], None),
         ] {
-            let chosen = choose(claims.iter().copied().zip((0..).map(Seat)).collect(), 2);
+            let chosen = choose(
+                claims.iter().zip(0..).map(|(claim, at)| (*claim, Seat(at), None)).collect(),
+                2,
+            );
             assert_eq!(
                 chosen,
                 voters.map(|all| all.iter().copied().map(Seat).collect()),
                 "{claims:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn no_zone_of_three_gets_half_of_the_votes() {
+        for (zones, voters) in
+            [("aaabbcc", &[0, 1, 3, 4, 5][..]), ("aaabc", &[0, 3, 4]), ("aaaabb", &[0, 1, 2, 4, 5])]
+        {
+            let zones =
+                Vec::from_iter(zones.chars().map(|name| Zone::try_from(name.to_string()).unwrap()));
+            let all = zones
+                .iter()
+                .zip(0..)
+                .map(|(zone, at)| (if at < 5 { Working } else { Ready }, Seat(at), Some(zone)));
+            assert_eq!(
+                choose(all.collect(), 2),
+                Some(voters.iter().copied().map(Seat).collect()),
+                "{zones:?}"
             );
         }
     }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use cortado_protocol::client::{ClientError, ErrorKind};
+use cortado_protocol::topology::Zone;
 use cortado_protocol::version::{Protocols, Terms};
 use cortado_protocol::{LogId, NodeId};
 use cortado_stream::{Destinations, Webhook};
@@ -28,6 +29,8 @@ pub struct Config {
     pub replicas: u8,
     /// Copies needed before an acknowledgement (W).
     pub min_copies: u8,
+    /// The nodes that may fail together with this one.
+    pub zone: Option<Zone>,
     /// Slots of new jobs.
     pub slots: u8,
     /// Members that must have joined before the first job is accepted.
@@ -37,7 +40,7 @@ pub struct Config {
     /// Time without a batch after which an upload loses its place in the queue.
     pub upload_idle: Duration,
     /// A member that is away for less than this time is expected back with its copies. While W other
-    /// copies are left, no new ones are made.
+    /// copies are left, no new ones are made. After this time the member goes out.
     pub rereplicate_after: Duration,
     /// Memory that jobs may take at this node.
     pub memory: Budget,
@@ -127,11 +130,13 @@ pub enum PlantedBug {
     CollectListed,
     /// Let a session share a read of the catalog that began before its statement.
     JoinEarlierRound,
+    /// Let members go out before the others have made their copies anew.
+    EarlyOut,
 }
 
 impl PlantedBug {
     /// All planted faults.
-    pub const ALL: [Self; 21] = [
+    pub const ALL: [Self; 22] = [
         Self::AcknowledgeBeforeFsync,
         Self::SkipDuplicateCheck,
         Self::ForgetHandoff,
@@ -153,6 +158,7 @@ impl PlantedBug {
         Self::StaleRead,
         Self::CollectListed,
         Self::JoinEarlierRound,
+        Self::EarlyOut,
     ];
 }
 
@@ -173,6 +179,7 @@ pub(crate) mod tests {
             expected_nodes: 3,
             max_running_jobs: 4,
             upload_idle: Duration::from_secs(30),
+            zone: None,
             rereplicate_after: Duration::from_secs(60),
             memory: Budget::of(1 << 30, 1),
             program: String::new(),

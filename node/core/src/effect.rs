@@ -156,6 +156,8 @@ pub enum StateFile {
     Protocol,
     /// How far the disks of this node and of its peers have come.
     Marks,
+    /// Which members count, and their zones.
+    Map,
 }
 
 impl StateFile {
@@ -173,6 +175,7 @@ impl StateFile {
             Self::Crashes,
             Self::Protocol,
             Self::Marks,
+            Self::Map,
             Self::Catalog,
             Self::CatalogCopy,
         ];
@@ -204,6 +207,7 @@ impl StateFile {
             Self::Crashes => "crashes",
             Self::Protocol => "protocol",
             Self::Marks => "marks",
+            Self::Map => "member-map",
             Self::Catalog => "catalog",
             Self::CatalogCopy => "catalog-copy",
         };

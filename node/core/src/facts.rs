@@ -1,8 +1,9 @@
 //! The facts that every component reads and only the router changes: time, configuration, members,
 //! placement, the content of the log, and the jobs' own entries.
 
+mod quorums;
+
 use std::cell::RefCell;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,12 +11,12 @@ use cortado_catalog::{Change, Replica, State};
 use cortado_membership::ring;
 use cortado_protocol::access::Access;
 use cortado_protocol::client::{ClientError, ErrorKind, TableCoverage};
-use cortado_protocol::expiry::needed;
 use cortado_protocol::limits::{BATCHES_PER_ANSWER, SLOTS};
 use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::stream::Seal;
 use cortado_protocol::table::LoadId;
+use cortado_protocol::topology::{MemberMap, Zones};
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, META_SLOT, NodeId, Rules, SlotSet};
 
 use crate::cluster::absence::Absence;
@@ -33,10 +34,6 @@ use crate::storage::ledger::Ledger;
 use crate::storage::record::Located;
 use crate::streams::retention::Retention;
 
-/// Time after which all live nodes have the same view. A node that has run for less may see fewer
-/// members than there are.
-const JOIN: Duration = Duration::from_secs(5);
-
 /// See the module's description.
 pub(crate) struct Facts {
     pub(crate) config: Config,
@@ -52,6 +49,9 @@ pub(crate) struct Facts {
     /// Live members that some other live member does not reach with data, ordered by id.
     half_reached: Vec<NodeId>,
     pub(crate) roster: Roster,
+    /// The latest map that the catalog or a peer has shown, and its zones.
+    pub(crate) map: MemberMap,
+    pub(crate) zones: Zones,
     pub(crate) agreement: Agreement,
     absence: Absence,
     /// Computed on demand.
@@ -78,6 +78,8 @@ impl Facts {
             members: Members::alone(config.node),
             half_reached: Vec::new(),
             roster: Roster::default(),
+            map: MemberMap::default(),
+            zones: Zones::new(),
             agreement: Agreement::new(config.node, config.terms()),
             absence: Absence::default(),
             placements: RefCell::default(),
@@ -102,12 +104,21 @@ impl Facts {
         std::mem::replace(&mut self.members, members)
     }
 
-    /// These members; those that are not settled yet get no roles, and misfits count as away.
+    /// Obeys another map.
+    pub(crate) fn set_map(&mut self, map: MemberMap) {
+        self.roster.set_out(map.out());
+        (self.zones, self.map) = (map.zones(), map);
+        self.placements.get_mut().clear();
+        self.absence.place_again();
+    }
+
+    /// These members; those that are not settled or do not count get no roles, and misfits count as away.
     pub(crate) fn settled_of(&self, told: &Members) -> Members {
         let mut members = told.clone();
         let fits = |node: &NodeId| self.agreement.misfit(*node).is_none();
-        members.live.retain(|node| !self.roster.is_new(*node) && fits(node));
-        members.ill.retain(|node| !self.roster.is_new(*node) && fits(node));
+        let takes_roles = |node: &NodeId| self.may_take_roles(*node) && fits(node);
+        members.live.retain(takes_roles);
+        members.ill.retain(takes_roles);
         members.reachable.retain(|node| *node == self.config.node || fits(node));
         let nobody = members.live.is_empty() && members.ill.is_empty();
         if nobody && told.live.contains(&self.config.node) {
@@ -119,7 +130,7 @@ impl Facts {
 
     /// The newest version of the protocol that all members have promised to speak, if each has been heard.
     pub(crate) fn in_force(&self) -> Option<u32> {
-        let is_whole = self.roster.known().len() >= self.expected_members();
+        let is_whole = self.roster.size() >= self.expected_members();
         let promised = self.agreement.promised_by(self.roster.known()).filter(|_| is_whole);
         promised.max(self.agreement.fixed())
     }
@@ -151,7 +162,13 @@ impl Facts {
     /// The owners of a job's slots.
     pub(crate) fn placement(&self, job: JobId) -> Arc<Placement> {
         let (replicas, live) = (self.config.replicas as usize, &self.members.live);
-        self.placements.borrow_mut().of(placed_like(job), self.slots(job), replicas, live)
+        self.placements.borrow_mut().of(
+            placed_like(job),
+            self.slots(job),
+            replicas,
+            live,
+            &self.zones,
+        )
     }
 
     /// Number of the job's slots with entries, without the meta slot: 0 once its batches are dropped. Most holders of a
@@ -169,7 +186,11 @@ impl Facts {
     /// soon changed.
     pub(crate) fn look_for_absent(&mut self) -> bool {
         let patience = self.config.rereplicate_after;
-        self.absence.look(self.now, patience, &self.members, self.roster.known())
+        let counted = self
+            .roster
+            .known()
+            .filter(|node| self.map.counts(*node, self.config.min_copies.into()));
+        self.absence.look(self.now, patience, &self.members, counted)
     }
 
     /// Whether members are away that are expected back soon.
@@ -180,7 +201,12 @@ impl Facts {
     /// The owners of a job's slots once the members are back that are away for a short time; `None` if there
     /// are none.
     pub(crate) fn lasting_placement(&self, job: JobId) -> Option<Arc<Placement>> {
-        self.absence.placement(placed_like(job), self.slots(job), self.config.replicas.into())
+        self.absence.placement(
+            placed_like(job),
+            self.slots(job),
+            self.config.replicas.into(),
+            &self.zones,
+        )
     }
 
     /// The node that coordinates the job, by this node's view: the first owner of its log that all others
@@ -192,9 +218,8 @@ impl Facts {
         if self.half_reached.is_empty() {
             return ring::first_owner(key, live).unwrap_or(self.config.node);
         }
-        let mut owners = Vec::new();
-        ring::first_owners(key, live, self.config.replicas.into(), &mut owners);
-        let owners = || owners.iter().map(|(_, at)| live[*at]);
+        let placement = Placement::new(job, 0, self.config.replicas.into(), live, &self.zones);
+        let owners = || placement.owners(META_SLOT);
         let reached = owners().find(|node| self.is_reached_by_all(*node));
         reached.or_else(|| owners().next()).unwrap_or(self.config.node)
     }
@@ -206,7 +231,7 @@ impl Facts {
 
     /// Whether this node has lost half of the members or more, so that clients do better to ask another one.
     pub(crate) fn sees_few(&self) -> bool {
-        !self.is_joining() && 2 * self.members.reachable.len() <= self.expected_members()
+        !self.is_joining() && 2 * self.present() <= self.expected_members()
     }
 
     /// Whether a member reports that it does not reach this node, so that its answers do not arrive.
@@ -296,92 +321,6 @@ impl Facts {
     pub(crate) fn others(&self) -> impl Iterator<Item = NodeId> + '_ {
         let me = self.config.node;
         self.members.reachable.iter().copied().filter(move |node| *node != me)
-    }
-
-    /// Members that there are, or should be.
-    pub(crate) fn expected_members(&self) -> usize {
-        self.roster.expected(self.config.expected_nodes)
-    }
-
-    /// Number of members that can't be reached.
-    pub(crate) fn away(&self) -> usize {
-        self.expected_members().saturating_sub(self.members.reachable.len())
-    }
-
-    /// Whether so many members are away or in doubt that some acknowledged entry may be on none of the others.
-    pub(crate) fn misses_too_many(&self) -> bool {
-        let away = self.away();
-        away > 0 && away + self.doubted().count() >= usize::from(self.config.min_copies)
-    }
-
-    /// Whether a member's answers count for a quorum. If a member in doubt lacks something, that proves nothing.
-    pub(crate) fn vouches(&self, node: NodeId) -> bool {
-        let is_unproved = node == self.config.node && self.peers.is_unproved();
-        !(is_unproved || self.peers.lost().contains(&node) || self.peers.has_reported(node))
-    }
-
-    /// The members that answer, and are in doubt.
-    pub(crate) fn doubted(&self) -> impl Iterator<Item = NodeId> {
-        self.members.reachable.iter().copied().filter(|node| !self.vouches(*node))
-    }
-
-    /// Whether all members are among these nodes.
-    pub(crate) fn are_all(&self, nodes: &BTreeSet<NodeId>) -> bool {
-        let members = self.roster.known().filter(|node| nodes.contains(node)).count();
-        members >= self.expected_members().max(1)
-    }
-
-    /// Whether these nodes together have every acknowledged entry that any member has.
-    pub(crate) fn are_read_quorum(&self, nodes: &BTreeSet<NodeId>) -> bool {
-        let counts = |node: &NodeId| nodes.contains(node) && self.vouches(*node);
-        let others = self.expected_members() - self.roster.known().filter(counts).count();
-        others < self.config.min_copies.into() || self.are_all(nodes)
-    }
-
-    /// The members that are away, if they are so many that no irreversible step can come into force
-    /// without them.
-    pub(crate) fn lacks_members(&self) -> Option<Vec<NodeId>> {
-        let needed = needed(self.expected_members(), self.config.min_copies);
-        let (here, away): (Vec<_>, Vec<_>) =
-            self.roster.known().partition(|node| self.members.is_reachable(*node));
-        (here.len() < needed).then_some(away)
-    }
-
-    /// Whether this node has just started and does not see enough members yet: its log may be long out
-    /// of date. If they don't come, the node goes on without them.
-    pub(crate) fn is_joining(&self) -> bool {
-        self.began.is_none_or(|began| self.now < began + JOIN) && self.misses_too_many()
-    }
-
-    /// Whether as many members live as an acknowledgement needs, and this node may count them.
-    ///
-    /// # Errors
-    /// A sentence that says what is missing.
-    pub(crate) fn replicas_suffice(&self) -> Result<(), String> {
-        let (live, needed) = (self.members.live.len(), usize::from(self.config.min_copies));
-        if let Some(why) = self.agreement.misfit(self.config.node) {
-            Err(format!("{} takes no roles: {why}", self.config.node))
-        } else if live < needed {
-            let new = self.members.reachable.iter().find(|node| self.roster.is_new(**node));
-            let why = new.map(|node| {
-                format!("; {node} is new, and takes no roles until {needed} older members know it")
-            });
-            Err(format!("waiting for replicas: {live} of {needed}{}", why.unwrap_or_default()))
-        } else if self.would_acknowledge_unseen() {
-            Err("this node has joined or returned, and waits for an older member".to_owned())
-        } else {
-            Ok(())
-        }
-    }
-
-    /// Whether this node's own copy would acknowledge an entry that the other members never ask for. W is 1,
-    /// and the node is not settled: it has roles only to answer clients ([`Facts::settled_of`]).
-    pub(crate) fn would_acknowledge_unseen(&self) -> bool {
-        let me = self.config.node;
-        self.config.min_copies == 1
-            && self.members.live == [me]
-            && self.roster.is_new(me)
-            && self.roster.known().any(|node| node != me)
     }
 
     /// The durable entries of these batches that speak for any of the slots.

@@ -33,6 +33,7 @@
 //! | `storage::state_files` | which files beside the log have changed, and what waits for them |
 //! | `cluster::metadata_quorum` | when enough members have written down what a client waits for |
 //! | `cluster::refill` | when a member in doubt has the proofs of all members |
+//! | `cluster::remapping` | when members go out or return, and when zones are relied on |
 //! | `cluster::standing` | whether the disk of a peer has gone backwards |
 //! | `cluster::state_transfer` | which page of the state files a peer is sent next |
 //!

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cortado_protocol::catalog::CatalogStatus;
 use cortado_protocol::stream::StreamStatus;
+use cortado_protocol::topology::Tolerance;
 
 /// Upper bounds of the classes of [`Durations`], in milliseconds.
 pub const DURATION_CLASSES_MS: [u64; 12] =
@@ -27,6 +28,8 @@ pub struct Metrics {
     pub moving: u64,
     /// Members that count for no quorum until they are refilled.
     pub refilling: u64,
+    /// The failures that the cluster can take.
+    pub tolerance: Tolerance,
     /// The catalog, if it is in force.
     pub catalog: Option<CatalogStatus>,
     /// Bytes of memory that jobs take, by purpose, and their limits.

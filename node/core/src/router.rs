@@ -22,6 +22,7 @@ use crate::clients::pacing::{Batch, Pacing};
 use crate::cluster::link::Links;
 use crate::cluster::metadata_quorum::Keeping;
 use crate::cluster::refill::Refill;
+use crate::cluster::remapping::Remapping;
 use crate::cluster::standing::Standings;
 use crate::cluster::state_transfer::StateTransfers;
 use crate::compat::listing::Listings;
@@ -70,6 +71,7 @@ mod pacing;
 mod planning;
 mod queries;
 mod refilling;
+mod remapping;
 mod restore;
 mod restoring;
 mod retiring;
@@ -113,6 +115,9 @@ pub struct Core {
     refill: Refill,
     standings: Standings,
     state_transfers: StateTransfers,
+    remapping: Remapping,
+    /// The transfers of the proof for the next topology. Refills and drains begin theirs at other times.
+    map_transfers: StateTransfers,
     /// The state that is needed only until the log was read.
     restoring: Restoring,
     /// The purposes of the tasks under way.
@@ -159,6 +164,8 @@ impl Core {
             refill: Refill::default(),
             standings: Standings::default(),
             state_transfers: StateTransfers::default(),
+            remapping: Remapping::default(),
+            map_transfers: StateTransfers::default(),
             restoring: Restoring::default(),
             tasks: BTreeMap::new(),
             out: Outbox::new(config.boot),
@@ -313,9 +320,7 @@ impl Core {
     /// Retries what waits, and gives up what took too long. The order does not matter.
     fn tick(&mut self) {
         self.facts.ledger.measure(self.facts.now);
-        self.look_at_links();
-        self.tick_protocol();
-        self.tick_refill();
+        self.tick_members();
         self.tick_replicator();
         self.mapper.tick(&self.facts, &mut self.out);
         self.forwarding.tick(&self.facts, &mut self.out);

@@ -48,6 +48,7 @@ fn config() -> Config {
         expected_nodes: 3,
         max_running_jobs: 4,
         upload_idle: Duration::from_secs(30),
+        zone: None,
         rereplicate_after: Duration::from_secs(60),
         memory: Budget::of(1 << 30, 1),
         program: String::new(),

@@ -187,6 +187,12 @@ fn core_metrics(snapshot: &Snapshot, sheet: &mut Sheet) {
     sheet.one("entries_moving", "Entries still to be moved to their owners", metrics.moving);
     let help = "Members that count for no quorum until they are refilled";
     sheet.one("members_refilling", help, metrics.refilling);
+    let help = "Further members that may fail at once while reads and writes go on";
+    sheet.one("losses_tolerated", help, u64::from(metrics.tolerance.losses));
+    if !metrics.tolerance.zones.is_empty() {
+        let help = "1 if any whole zone may fail while reads and writes go on";
+        sheet.one("zone_loss_tolerated", help, u64::from(metrics.tolerance.survives_zone));
+    }
     if let Some(catalog) = &metrics.catalog {
         sheet.one(
             "catalog_voters",

@@ -36,6 +36,7 @@ use cortado_protocol::stream::{
     Cursor, Floors, Place, Publisher, PublisherStatus, Refusal, SchemaFile, Seal, StreamRequest,
     StreamResponse, StreamStatus, WebhookStatus,
 };
+use cortado_protocol::topology::{MemberMap, Topology};
 use cortado_protocol::view::ViewId;
 use cortado_protocol::{
     Coverage, Edge, EntryKey, JobId, LogId, META_SLOT, NodeId, PROTOCOL_VERSION, Rules, Slot,
@@ -428,6 +429,8 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         empty(PeerMessage::Standing(Standing {
             marks: vec![DiskMark { boot: 2, count: 3 }],
             vouches: true,
+            zone: member_map().zones().into_values().next(),
+            map: Some(member_map().into()),
         })),
         empty(PeerMessage::Refill(RefillRequest {
             round: 2,
@@ -442,6 +445,7 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
             has_lost: false,
         })),
         empty(PeerMessage::Refilled { round: 2 }),
+        empty(PeerMessage::Proved { epoch: 4 }),
         empty(PeerMessage::Catalog),
         empty(PeerMessage::Pace { job: JobId(7), limits: vec![(Edge::RESULT, 9)] }),
         empty(PeerMessage::AskHeld { job, round: 2 }),
@@ -661,4 +665,10 @@ pub fn replies() -> Vec<BatchReply> {
         BatchOutcome::Refused(error()),
     ];
     outcomes.map(|outcome| BatchReply { table: 4, number: 5, outcome }).into()
+}
+
+fn member_map() -> MemberMap {
+    let zones = [("a".parse().expect("a name"), "z".to_owned().try_into().expect("a name"))].into();
+    let current = Topology { out: ["b".parse().expect("a name")].into(), zones };
+    MemberMap { epoch: 4, next: Some(current.clone()), current }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cortado_core::PlantedBug;
 
-use crate::loss::Loss;
+use crate::loss::{Loss, Step};
 use crate::scenario::{Fault, Scenario, Views};
 
 /// A scenario that shows this bug if it is planted, and passes otherwise.
@@ -64,6 +64,24 @@ pub fn aimed_at(bug: PlantedBug, seed: u64) -> Scenario {
         // Some writers commit while the answer of a round waits for its thread.
         PlantedBug::JoinEarlierRound => Scenario { sessions: 8, writers: 8, clients: 0, ..jobs },
         PlantedBug::CollectListed => Scenario { sessions: 2, writers: 2, clients: 0, ..jobs },
+        // Two owners of a slot die in turn, and new copies take long.
+        PlantedBug::EarlyOut => {
+            let mut steps = vec![
+                Step::BeginClients,
+                Step::BeginClient(1),
+                Step::Wait(ms(4_000)),
+                Step::SlowFetches(ms(20_000)),
+            ];
+            steps.extend([
+                Step::Lose(0),
+                Step::AwaitOut(0),
+                Step::Lose(1),
+                Step::AwaitOut(1),
+                Step::BeginClient(2),
+                Step::EndOutage,
+            ]);
+            Scenario { nodes: 5, publishers: 3, rereplicate_after: Duration::ZERO, steps, ..stream }
+        }
         PlantedBug::RefillByTime => Scenario::losing(seed, Loss::SlowRefill, 3),
         PlantedBug::KeepTombstonesBack => Scenario::losing(seed, Loss::OneAfterAnother, 3),
         PlantedBug::TrustOldCopy => Scenario::losing(seed, Loss::WentBackwards, 3),

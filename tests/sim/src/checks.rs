@@ -7,6 +7,7 @@ use std::time::Duration;
 use cortado_core::Config;
 use cortado_engine::Durability;
 use cortado_membership::ring;
+use cortado_protocol::topology::in_turns;
 use cortado_protocol::{Coverage, Edge, JobId, META_SLOT};
 use cortado_stream::key_of;
 
@@ -47,7 +48,9 @@ impl World {
             let open = world.missing_copies().or_else(|| world.different_views());
             let is_deleted =
                 |of: &Actor, job| of.has_deleted() || world.history.borrow().has_deleted(job);
-            open.or_else(|| world.job_left(is_deleted)).or_else(|| world.unrefilled())
+            open.or_else(|| world.job_left(is_deleted))
+                .or_else(|| world.unrefilled())
+                .or_else(|| world.unsettled_map())
         })?;
         if self.scenario.writers > 0 {
             self.wait_until_none(COLLECT, |world| {
@@ -158,7 +161,10 @@ impl World {
             }
             for ((slot, edge), coverage) in all {
                 let owners = ring::owners(ring::slot_key(job, slot), &live);
-                for owner in owners.into_iter().take(copies) {
+                for owner in in_turns(owners, |node| self.map.current.zones.get(node))
+                    .into_iter()
+                    .take(copies)
+                {
                     if held.get(&(slot, edge, owner)).is_none_or(|own| *own != coverage) {
                         return Some(format!("{owner} lacks some of {edge:?}, {slot:?} of {job}"));
                     }

@@ -315,6 +315,7 @@ impl World {
             self.violation.get_or_insert(message);
         }
         self.copies.promised.insert(key);
+        self.check_spread(key);
     }
 
     /// Whether a copy may be lost now without breaking more than is promised: everything that was

@@ -358,6 +358,20 @@ impl World {
 
     /// Cuts the network where `apart` says so, for some seconds.
     fn cut_if(&mut self, apart: impl Fn(usize, usize) -> bool) -> bool {
+        let any = self.cut(apart);
+        let delay = self.delay(100_000, 10_000_000);
+        self.plan(delay, Event::Heal);
+        any
+    }
+
+    /// Ends all cuts but that of an outage.
+    pub(crate) fn heal(&mut self) {
+        let outside = self.cut_off.clone();
+        self.net.cut.clear();
+        self.cut(|from, to| outside.contains(&from) != outside.contains(&to));
+    }
+
+    fn cut(&mut self, apart: impl Fn(usize, usize) -> bool) -> bool {
         let count = self.nodes.len();
         let mut any = false;
         for from in 0..count {
@@ -368,8 +382,6 @@ impl World {
                 self.break_link(to, from);
             }
         }
-        let delay = self.delay(100_000, 10_000_000);
-        self.plan(delay, Event::Heal);
         any
     }
 

@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
+use cortado_core::Core;
 use cortado_core::task::Task;
+use cortado_protocol::topology::Tolerance;
 use rand::RngExt;
 
+use crate::actor::Actor;
 use crate::event::Event;
 use crate::loss::Step;
 use crate::world::World;
@@ -16,7 +19,7 @@ impl World {
         tracing::trace!("{:?} {step:?}", self.now);
         match step {
             Step::Wait(time) => return self.plan(time, Event::Step(number + 1)),
-            Step::AwaitRefill if self.unrefilled().is_some() => {
+            _ if self.awaits(step) => {
                 return self.plan(Duration::from_millis(250), Event::Step(number));
             }
             Step::BeginClients => {
@@ -41,9 +44,49 @@ impl World {
                 self.check_tombstones();
                 self.check_refilled_parts();
             }
-            Step::Wipe(_) | Step::PutBack { .. } => {}
+            Step::Lose(node) => {
+                self.lost.insert(node);
+                self.end(node);
+            }
+            Step::CutOff(node) => {
+                self.cut_off.insert(node);
+                self.heal();
+            }
+            Step::EndOutage => {
+                self.cut_off.clear();
+                self.heal();
+                std::mem::take(&mut self.lost).into_iter().for_each(|node| self.start(node));
+            }
+            Step::Wipe(_)
+            | Step::PutBack { .. }
+            | Step::AwaitTolerance
+            | Step::AwaitOut(_)
+            | Step::AwaitClients => {}
         }
         self.plan(Duration::ZERO, Event::Step(number + 1));
+    }
+
+    /// Whether a step still has to wait.
+    fn awaits(&self, step: Step) -> bool {
+        let all = |holds: &dyn Fn(&Tolerance) -> bool| {
+            let is_calm = |core: &&Core| {
+                core.catalog().is_some_and(|of| of.problem.is_none())
+                    && *core.member_map() == self.map
+            };
+            let tolerances = self.inner_cores().filter(is_calm).map(Core::tolerance);
+            let away = self.lost.len() + self.cut_off.len();
+            self.map.next.is_none()
+                && self.map.out().len() == away
+                && tolerances.filter(|of| of.losses > 0 && holds(of)).count() + away
+                    == self.nodes.len()
+        };
+        match step {
+            Step::AwaitRefill => self.unrefilled().is_some(),
+            Step::AwaitTolerance => !all(&|of| of.survives_zone || self.scenario.zones == 0),
+            Step::AwaitOut(node) => !all(&|of| of.map.out().contains(&self.nodes[node].id)),
+            Step::AwaitClients => !self.clients.iter().all(Actor::is_over),
+            _ => false,
+        }
     }
 
     /// A refilled node has the tombstones that the cluster had when the node lost its disk.

@@ -47,6 +47,18 @@ pub enum Step {
     },
     /// For this time, hardly any fetch is answered.
     SlowFetches(Duration),
+    /// Ends a process until the outage ends.
+    Lose(usize),
+    /// Until then, a node reaches only the others that are cut off.
+    CutOff(usize),
+    /// Waits until the nodes say that they can take a loss, and with zones the loss of a zone.
+    AwaitTolerance,
+    /// Waits until a node is out, and the others can take the next loss.
+    AwaitOut(usize),
+    /// Waits until all clients have finished.
+    AwaitClients,
+    /// Starts the lost nodes, and heals the cut.
+    EndOutage,
 }
 
 impl Loss {

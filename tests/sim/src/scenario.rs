@@ -13,6 +13,7 @@ use rand::{RngExt, SeedableRng};
 
 use crate::checked::Checked;
 use crate::loss::{self, Loss, Step};
+use crate::outage::Outage;
 use crate::scratch::BadScratch;
 use crate::sql::{Changes, Statements};
 use crate::versions::Upgraded;
@@ -164,6 +165,8 @@ impl Strike {
 pub struct Scenario {
     /// Nodes at the start.
     pub nodes: usize,
+    /// The number of zones that the nodes take in turn.
+    pub zones: usize,
     /// Clients, each with its own job.
     pub clients: usize,
     /// Clients that run SQL over files and over the same stored tables.
@@ -270,6 +273,7 @@ impl Scenario {
     pub fn calm(nodes: usize, clients: usize) -> Self {
         Self {
             nodes,
+            zones: 0,
             clients,
             sessions: 0,
             writers: 0,
@@ -366,6 +370,17 @@ impl Scenario {
         }
     }
 
+    /// What the simulator runs for a seed: an outage, or the drawn scenario, perhaps in zones.
+    #[must_use]
+    pub fn of_seed(seed: u64) -> Self {
+        let drawn = Self::drawn(seed);
+        if seed % 17 == 12 {
+            Self::with_outage(seed)
+        } else {
+            Self { zones: zones(seed, drawn.nodes), ..drawn }
+        }
+    }
+
     /// Three sessions of SQL, and nothing goes wrong but this loss.
     #[must_use]
     pub fn losing(seed: u64, loss: Loss, nodes: usize) -> Self {
@@ -395,6 +410,54 @@ impl Scenario {
         let views = rng.random_bool(0.7).then_some(Views { round_part: 2 << 20, head_start, pace });
         let Self { retention, leaving, .. } = base;
         Self { sessions: 0, publishers: 3, views, retention, leaving, ..drawn }
+    }
+
+    /// Sessions or a stream, and nothing goes wrong but this outage.
+    #[must_use]
+    pub fn in_outage(seed: u64, outage: Outage) -> Self {
+        let rng = &mut StdRng::seed_from_u64(seed ^ 0x0a_7a6e);
+        let nodes = rng.random_range(5..=7);
+        let zones = if outage == Outage::Zone || rng.random_bool(0.3) { 3 } else { 0 };
+        let rereplicate_after = match outage {
+            Outage::Zone => rereplicate_after(seed),
+            _ => Duration::from_secs(rng.random_range(0..3)),
+        };
+        let drawn = Self {
+            zones,
+            rereplicate_after,
+            steps: outage.steps(rng, nodes),
+            ..Self::calm(nodes, 0)
+        };
+        if rng.random_bool(0.3) {
+            return Self { sessions: 3, ..drawn }.with_writers(seed);
+        }
+        let (round_part, pace) = (
+            [4 << 10, 2 << 20][rng.random_range(0..2)],
+            Duration::from_millis(rng.random_range(200..1_500)),
+        );
+        let views =
+            rng.random_bool(0.7).then_some(Views { round_part, head_start: Duration::ZERO, pace });
+        Self { publishers: 3, views, retention: retention(seed), leaving: leaving(seed), ..drawn }
+    }
+
+    /// An outage, among those faults of the seed that leave the members and their disks as they are.
+    #[must_use]
+    pub fn with_outage(seed: u64) -> Self {
+        let rng = &mut StdRng::seed_from_u64(seed ^ 0x0a_fa17);
+        let Self { mut faults, repeats, travel_us, .. } = Self::base(seed);
+        faults.retain(|(_, fault)| {
+            !matches!(fault, Fault::Wipe | Fault::FlipBit | Fault::Drain | Fault::Join)
+        });
+        faults.truncate(4);
+        faults
+            .iter_mut()
+            .for_each(|(at, _)| *at = Duration::from_millis(rng.random_range(1_000..25_000)));
+        Self {
+            faults,
+            repeats,
+            travel_us,
+            ..Self::in_outage(seed, Outage::ALL[rng.random_range(0..Outage::ALL.len())])
+        }
     }
 
     /// The cluster, the faults and the publishers of a seed, and a stream with columns as the only work.
@@ -614,6 +677,12 @@ fn job_ttl(seed: u64) -> Option<Duration> {
     let rng = &mut StdRng::seed_from_u64(seed ^ 0x7_71fe);
     let longest = [6_000, 30_000][rng.random_range(0..2)];
     rng.random_bool(0.25).then(|| Duration::from_millis(rng.random_range(3_000..longest)))
+}
+
+/// A stream of its own, too: every fourth cluster has zones.
+fn zones(seed: u64, nodes: usize) -> usize {
+    let rng = &mut StdRng::seed_from_u64(seed ^ 0x20_e5);
+    if nodes > 1 && rng.random_bool(0.25) { [2, 3, 3, 4][rng.random_range(0..4)] } else { 0 }
 }
 
 /// A stream of its own, too: at once, after most restarts, or after all.

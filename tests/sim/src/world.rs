@@ -1,7 +1,7 @@
 //! The world: one heap of events over all nodes, links, disks and clients.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::{self, Write};
 use std::hash::{DefaultHasher, Hash};
 use std::ops::Range;
@@ -12,6 +12,7 @@ use cortado_core::Core;
 use cortado_core::task::execute;
 use cortado_core::{Budget, Config, Effect, Input};
 use cortado_protocol::client::{BatchOutcome, BatchReply};
+use cortado_protocol::topology::MemberMap;
 use cortado_protocol::version::Protocols;
 use cortado_protocol::{EntryKey, JobId, LogId, frame};
 use rand::rngs::StdRng;
@@ -55,6 +56,11 @@ pub struct World {
     pub(crate) replaced: Option<usize>,
     /// The jobs that were forgotten by then.
     pub(crate) lost_tombstones: Vec<cortado_protocol::JobId>,
+    /// The nodes that an outage keeps down, and those that it keeps behind a cut.
+    pub(crate) lost: BTreeSet<usize>,
+    pub(crate) cut_off: BTreeSet<usize>,
+    /// The latest map that any node has obeyed.
+    pub(crate) map: MemberMap,
     pub(crate) net: Net,
     pub(crate) clients: Vec<Actor>,
     pub(crate) copies: Copies,
@@ -183,6 +189,7 @@ impl World {
             expected_nodes: scenario.nodes as u16,
             max_running_jobs: 4,
             upload_idle: Duration::from_secs(rng.random_range(2..=30)),
+            zone: None,
             rereplicate_after: scenario.rereplicate_after,
             memory: memory(&scenario),
             program: String::new(),
@@ -224,6 +231,9 @@ impl World {
             config,
             nodes: (0..scenario.nodes).map(|node| SimNode::new(node, protocols)).collect(),
             scenario,
+            lost: BTreeSet::new(),
+            cut_off: BTreeSet::new(),
+            map: MemberMap::default(),
             net: Net::default(),
             clients,
             copies: Copies::default(),
@@ -372,7 +382,7 @@ impl World {
                 self.aim = None;
                 *self.seen.entry(fault).or_default() += u32::from(happened);
             }
-            Event::Heal => self.net.cut.clear(),
+            Event::Heal => self.heal(),
             Event::Unclog { from, to } => {
                 self.net.clogged.remove(&(from, to));
             }
@@ -468,14 +478,16 @@ impl World {
     }
 
     pub(crate) fn start(&mut self, node: usize) {
-        if self.nodes[node].process.is_some() {
+        if self.nodes[node].process.is_some() || self.lost.contains(&node) {
             return;
         }
         let (now, unix_ms) = (self.now, self.unix_ms(node));
         // As with `init node`, a node that joins later has only first nodes as seeds, and expects one member more.
         let first = self.config.expected_nodes;
         let expected_nodes = first + u16::from(node >= usize::from(first));
-        let (config, rng) = (Config { expected_nodes, ..self.config.clone() }, &mut self.rng);
+        let zone =
+            node.checked_rem(self.scenario.zones).and_then(|zone| zone.to_string().try_into().ok());
+        let (config, rng) = (Config { expected_nodes, zone, ..self.config.clone() }, &mut self.rng);
         let copies =
             self.nodes[node].start(&config, first.into(), now, unix_ms, RESERVE_BYTES, rng);
         let Some(copies) = copies else {
@@ -532,6 +544,7 @@ impl World {
             self.note(node, &effect);
             self.carry_out(node, effect);
         }
+        self.watch_map(node);
         self.plan_tick(node, false);
     }
 

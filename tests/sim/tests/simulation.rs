@@ -7,8 +7,8 @@ use cortado_core::PlantedBug;
 use cortado_protocol::Rules;
 use cortado_protocol::version::Protocols;
 use sim::{
-    Changes, Checked, Fault, Lasting, Loss, Outcome, Retention, Scenario, Statements, Strike,
-    World, aimed_at,
+    Changes, Checked, Fault, Lasting, Loss, Outage, Outcome, Retention, Scenario, Statements,
+    Strike, World, aimed_at,
 };
 
 const LIMIT: Duration = Duration::from_secs(180);
@@ -507,4 +507,12 @@ fn a_successor_inherits_although_small_merges_never_end() {
 #[test]
 fn a_result_replaces_the_failure_of_protocol_22() {
     run(7_762_585, Scenario::drawn(7_762_585));
+}
+
+#[test]
+fn reads_and_writes_go_on_while_members_stay_away() {
+    for outage in Outage::ALL {
+        let acknowledged = |seed| run(seed, Scenario::in_outage(seed, outage)).acknowledged;
+        assert!((0..4).map(acknowledged).sum::<usize>() > 0, "{outage:?}");
+    }
 }

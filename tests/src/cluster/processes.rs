@@ -70,7 +70,8 @@ impl Cluster {
     }
 
     /// Starts so many nodes with these options of `local up`.
-    fn with(self, nodes: usize, options: &[&str]) -> Self {
+    #[must_use]
+    pub fn with(self, nodes: usize, options: &[&str]) -> Self {
         self.started(nodes, |up| up.args(options))
     }
 

@@ -8,7 +8,7 @@ use syn::visit::{self, Visit};
 use crate::modules::Tree;
 
 /// The components, as in the documentation of the core's root.
-const COMPONENTS: [&str; 23] = [
+const COMPONENTS: [&str; 24] = [
     "compat/listing",
     "tables/upkeep",
     "tables/waiting",
@@ -23,6 +23,7 @@ const COMPONENTS: [&str; 23] = [
     "cluster/metadata_quorum",
     "cluster/link",
     "cluster/refill",
+    "cluster/remapping",
     "cluster/standing",
     "cluster/state_transfer",
     "clients/mapper",

@@ -24,6 +24,9 @@ pub(in crate::cli) enum LocalCommand {
         /// Number of nodes [default: 5; an existing cluster keeps its own]
         #[arg(long)]
         nodes: Option<u16>,
+        /// Number of zones, which the nodes of a new cluster take in turn
+        #[arg(long)]
+        zones: Option<u8>,
         /// Copies of each batch
         #[arg(long, default_value_t = 3)]
         replicas: u8,

@@ -59,10 +59,23 @@ impl Replica {
                 .iter()
                 .any(|seat| *seat != self.seat() && seat.among(&[self.me]).is_some());
             let is_spare = seats.learners.contains(&self.seat())
-                && (seats.voters.len() == voters::MOST || !view.live.contains(&self.me));
+                && (seats.voters.len() == voters::MOST
+                    || !view.zones.is_empty()
+                    || !view.live.contains(&self.me));
             seats.next.is_empty() && !has_old && (seats.votes(self.seat()) || is_spare)
         });
         self.is_in_force() && !is_seated && !self.needs_recovery() && self.stranger(view).is_none()
+    }
+
+    /// For each set of voters that may still decide: how many of the `working` nodes it can spare, or `None` without a majority.
+    #[must_use]
+    pub fn spare_voters(&self, working: &[NodeId]) -> Vec<Option<usize>> {
+        let all = self.group.iter().flat_map(|group| group.held().seats);
+        let sets = all.flat_map(|seats| [seats.voters, seats.next]).filter(|set| !set.is_empty());
+        sets.map(|set| {
+            set.iter().filter_map(|seat| seat.among(working)).count().checked_sub(set.len() / 2 + 1)
+        })
+        .collect()
     }
 
     /// Whether all members have answered, and only [`Replica::recover`] helps.

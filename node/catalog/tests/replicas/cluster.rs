@@ -189,6 +189,7 @@ impl Cluster {
             members,
             reachable,
             live: those(|of| of.replica.is_some() && !of.drains),
+            zones: Default::default(),
             has_parts: !self.shown.is_empty(),
             min_copies: self.min_copies,
         }

@@ -39,6 +39,11 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>, awaited: &[NodeId]) -> Cl
             let awaited = if member.id == config.node { awaited } else { &away };
             member.reason.get_or_insert_with(|| being_refilled(awaited));
         }
+        if member.state == MemberState::Alive && !facts.may_take_roles(member.id) {
+            member
+                .reason
+                .get_or_insert_with(|| "takes no roles until the catalog has let it in".to_owned());
+        }
     }
     // The first members prove to each other that they have nothing. Until then none of them may fail.
     let is_forming = facts.doubted().next().is_some()
@@ -55,7 +60,7 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>, awaited: &[NodeId]) -> Cl
         min_copies: config.min_copies,
         slots: config.slots,
         expected_nodes: facts.expected_members() as u16,
-        formed: facts.roster.known().len() >= facts.expected_members() && !is_forming,
+        formed: facts.roster.size() >= facts.expected_members() && !is_forming,
         members,
         supervisor: None,
         crash_looping: Vec::new(),
@@ -101,7 +106,7 @@ pub(crate) fn ring(facts: &Facts, moves: Vec<(JobId, NodeId, u64)>) -> RingView 
 /// because the member may be alive on the other side of a cut.
 pub(crate) fn may_forget(facts: &Facts, node: NodeId) -> Result<(), ClientError> {
     let here = facts.roster.known().filter(|n| facts.members.is_reachable(*n)).count();
-    let known = facts.roster.known().len();
+    let known = facts.roster.size();
     if !facts.roster.is_known(node) {
         let names: Vec<_> = facts.roster.known().collect();
         let names = names_of(&names);

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cortado_protocol::topology::Zones;
 use cortado_protocol::{JobId, NodeId};
 
 use crate::cluster::placement::{Members, Placement, Placements};
@@ -51,6 +52,11 @@ impl Absence {
         other
     }
 
+    /// The zones have changed.
+    pub(crate) fn place_again(&mut self) {
+        self.placements.get_mut().clear();
+    }
+
     /// Whether a member is awaited.
     pub(crate) fn awaits(&self) -> bool {
         !self.together.is_empty()
@@ -62,8 +68,9 @@ impl Absence {
         job: JobId,
         slots: u8,
         replicas: usize,
+        zones: &Zones,
     ) -> Option<Arc<Placement>> {
         let together = Some(&self.together).filter(|together| !together.is_empty())?;
-        Some(self.placements.borrow_mut().of(job, slots, replicas, together))
+        Some(self.placements.borrow_mut().of(job, slots, replicas, together, zones))
     }
 }

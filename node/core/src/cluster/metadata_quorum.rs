@@ -40,11 +40,11 @@ struct Kept {
 }
 
 impl Kept {
-    fn copies(&self, facts: &Facts) -> usize {
+    fn holders(&self, facts: &Facts) -> Vec<NodeId> {
         let holds = |(node, log): &(&NodeId, &Option<LogId>)| {
-            facts.peers.log_of(**node) == **log && !facts.roster.has_left(**node)
+            facts.peers.log_of(**node) == **log && !facts.roster.is_excluded(**node)
         };
-        self.on_disk.iter().filter(holds).count()
+        self.on_disk.iter().filter(holds).map(|(node, _)| *node).collect()
     }
 }
 
@@ -75,7 +75,7 @@ impl Keeping {
     pub(crate) fn on_kept(&mut self, facts: &Facts, out: &mut Outbox, from: NodeId, number: u64) {
         let Some(kept) = self.facts.get_mut(&number) else { return };
         kept.on_disk.insert(from, facts.peers.log_of(from));
-        if kept.copies(facts) >= wanted(facts) {
+        if facts.map.suffice(kept.holders(facts), wanted(facts)) {
             self.answer(out, number, &ClientResponse::Accepted);
         }
     }
@@ -84,7 +84,8 @@ impl Keeping {
     pub(crate) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
         let late = |kept: &Kept| facts.now >= kept.since + PATIENCE;
         let late = self.facts.iter().filter(|(_, kept)| late(kept));
-        let late: Vec<_> = late.map(|(number, kept)| (*number, kept.copies(facts))).collect();
+        let late: Vec<_> =
+            late.map(|(number, kept)| (*number, kept.holders(facts).len())).collect();
         for (number, copies) in late {
             let wanted = wanted(facts);
             let message = format!(
@@ -108,7 +109,7 @@ impl Keeping {
 
 /// Number of members that must have a fact on disk; all of them, if fewer are left.
 fn wanted(facts: &Facts) -> usize {
-    facts.roster.known().len().min(usize::from(facts.config.min_copies)).max(1)
+    facts.roster.size().min(usize::from(facts.config.min_copies)).max(1)
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::peer::Hello;
+use cortado_protocol::topology::Zone;
 use cortado_protocol::{LogId, NodeId, frame};
 use serde::{Deserialize, Serialize};
 
@@ -44,6 +45,8 @@ pub(crate) struct Peers {
     /// The last log of each peer that this node or its earlier processes know.
     logs: BTreeMap<NodeId, LogId>,
     linked: BTreeSet<NodeId>,
+    /// The zone of each peer that has sent its standing to this process.
+    zones: BTreeMap<NodeId, Option<Zone>>,
     /// Members that have lost data: this node until it is refilled, and a peer until it has begun its refill.
     lost: BTreeSet<NodeId>,
     /// Peers that say that they are in doubt. They tell each new process again.
@@ -180,6 +183,16 @@ impl Peers {
     /// The id of a peer's log, once the peer has sent a hello.
     pub(crate) fn log_of(&self, peer: NodeId) -> Option<LogId> {
         self.logs.get(&peer).copied().filter(|_| self.boots.contains_key(&peer))
+    }
+
+    /// A peer has sent its standing, with this zone.
+    pub(crate) fn set_zone(&mut self, peer: NodeId, zone: Option<Zone>) {
+        self.zones.insert(peer, zone);
+    }
+
+    /// What a peer has said about its zone; `None` before its first standing.
+    pub(crate) fn zone_of(&self, peer: NodeId) -> Option<Option<&Zone>> {
+        self.zones.get(&peer).map(Option::as_ref)
     }
 
     /// The link to a peer is up or broken.

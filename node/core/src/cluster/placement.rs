@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use cortado_membership::{Member, MemberState, View, ring};
 use cortado_protocol::client::MemberView;
+use cortado_protocol::topology::{Zones, in_turns};
 use cortado_protocol::{JobId, META_SLOT, NodeId, Slot, SlotSet};
 
 /// The membership as the core needs it.
@@ -99,7 +100,7 @@ impl Members {
     }
 }
 
-/// The owners of a job's slots: the first R live members of each slot's list.
+/// The owners of a job's slots: the first R live members of each slot's list, in which the zones take turns.
 #[derive(Debug)]
 pub(crate) struct Placement {
     slots: usize,
@@ -113,14 +114,24 @@ pub(crate) struct Placement {
 }
 
 impl Placement {
-    fn new(job: JobId, slots: u8, replicas: usize, live: &[NodeId]) -> Self {
+    pub(crate) fn new(
+        job: JobId,
+        slots: u8,
+        replicas: usize,
+        live: &[NodeId],
+        zones: &Zones,
+    ) -> Self {
         let each = replicas.min(live.len());
         let mut owners = Vec::with_capacity((usize::from(slots) + 1) * each);
         let mut owned = vec![SlotSet::EMPTY; live.len()];
         let mut first = Vec::with_capacity(each);
         for slot in (0..slots).map(Slot).chain([META_SLOT]) {
-            ring::first_owners(ring::slot_key(job, slot), live, each, &mut first);
-            for (_, at) in &first {
+            let ranked = if zones.is_empty() { each } else { live.len() };
+            ring::first_owners(ring::slot_key(job, slot), live, ranked, &mut first);
+            if ranked > each {
+                first = in_turns(first, |(_, at)| zones.get(&live[*at]));
+            }
+            for (_, at) in &first[..each] {
                 owned[*at].insert(slot);
                 owners.push(*at);
             }
@@ -181,6 +192,7 @@ impl Placements {
         slots: u8,
         replicas: usize,
         live: &[NodeId],
+        zones: &Zones,
     ) -> Arc<Placement> {
         if let Some(kept) = self.kept.get(&job).filter(|kept| kept.slots == usize::from(slots)) {
             return Arc::clone(kept);
@@ -188,7 +200,7 @@ impl Placements {
         if let Some(other) = self.kept.remove(&job) {
             self.bytes -= other.bytes();
         }
-        let make = || Arc::new(Placement::new(job, slots, replicas, live));
+        let make = || Arc::new(Placement::new(job, slots, replicas, live, zones));
         // A job that is done has only its meta slot.
         if slots == 0 {
             self.done.take_if(|(last, _)| *last != job);
@@ -227,7 +239,7 @@ mod tests {
         // With 40 members and few slots, most members own nothing.
         for (count, slots) in [(0, 4), (2, 4), (5, 64), (40, 4), (40, 0)] {
             let live = members(count);
-            let placement = Placement::new(JobId(7), slots, 3, &live);
+            let placement = Placement::new(JobId(7), slots, 3, &live, &Zones::new());
             for slot in (0..slots).map(Slot).chain([META_SLOT]) {
                 let mut expected = ring::owners(ring::slot_key(JobId(7), slot), &live);
                 expected.truncate(3);
@@ -242,7 +254,7 @@ mod tests {
     fn a_second_round_over_thousands_of_jobs_computes_nothing() {
         let (live, mut placements) = (members(5), Placements::default());
         let mut round = || -> Vec<_> {
-            (0..3_000).map(|job| placements.of(JobId(job), 64, 3, &live)).collect()
+            (0..3_000).map(|job| placements.of(JobId(job), 64, 3, &live, &Zones::new())).collect()
         };
         assert!(round().iter().zip(&round()).all(|(first, second)| Arc::ptr_eq(first, second)));
     }
@@ -251,7 +263,10 @@ mod tests {
     fn a_job_that_is_done_takes_no_room_from_the_others() {
         let (live, mut placements) = (members(5), Placements::default());
         for slots in [64, 4, 0] {
-            assert_eq!(placements.of(JobId(1), slots, 3, &live).slots, usize::from(slots));
+            assert_eq!(
+                placements.of(JobId(1), slots, 3, &live, &Zones::new()).slots,
+                usize::from(slots)
+            );
         }
         assert_eq!((placements.kept.len(), placements.bytes), (0, 0));
     }
@@ -259,7 +274,7 @@ mod tests {
     #[test]
     fn of_the_jobs_that_are_done_the_last_one_is_kept() {
         let (live, mut placements) = (members(5), Placements::default());
-        let mut of = |job| placements.of(JobId(job), 0, 3, &live);
+        let mut of = |job| placements.of(JobId(job), 0, 3, &live, &Zones::new());
         let first = of(1);
         assert!(Arc::ptr_eq(&first, &of(1)));
         assert!(!Arc::ptr_eq(&first, &of(2)));
@@ -269,7 +284,8 @@ mod tests {
     #[test]
     fn the_memory_is_bounded() {
         let (live, mut placements) = (members(40), Placements::default());
-        let each = (0..1_500).map(|job| placements.of(JobId(job), 64, 3, &live).bytes());
+        let each =
+            (0..1_500).map(|job| placements.of(JobId(job), 64, 3, &live, &Zones::new()).bytes());
         assert!(each.sum::<usize>() > KEPT_BYTES, "the test reaches the limit");
         assert!(placements.kept.values().map(|kept| kept.bytes()).sum::<usize>() <= KEPT_BYTES);
     }

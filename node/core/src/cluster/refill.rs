@@ -65,8 +65,8 @@ impl Round {
 /// would have answered with [`PeerMessage::LogLost`].
 fn is_newcomer(facts: &Facts, answered: &BTreeSet<NodeId>) -> bool {
     let me = facts.config.node;
-    let counts = |node: &NodeId| *node == me || answered.contains(node) && facts.vouches(*node);
-    let others = facts.expected_members() - facts.roster.known().filter(counts).count();
+    let counts = |node| node == me || answered.contains(&node) && facts.vouches(node);
+    let others = facts.silent_domains(&facts.map, counts);
     facts.peers.is_blank(me)
         && facts.roster.has_joined_with(me, facts.config.boot)
         && others < facts.config.min_copies.into()

@@ -16,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cortado_protocol::peer::RosterNews;
+use cortado_protocol::topology::MemberMap;
 use cortado_protocol::{NodeId, frame};
 use serde::{Deserialize, Serialize};
 
@@ -49,6 +50,9 @@ pub(crate) struct Roster {
     /// Until this time, this node does not know which members were there before it.
     #[serde(skip)]
     blank_until: Duration,
+    /// The members that the map has put out. They count for no quorum.
+    #[serde(skip)]
+    out: BTreeSet<NodeId>,
 }
 
 /// Certificates kept for each member.
@@ -72,7 +76,7 @@ impl Roster {
         if self.known.is_empty() {
             self.blank_until = now + HEARD_OF_ALL;
         }
-        let is_whole = now >= self.blank_until && self.known.len() >= self.expected(made_for);
+        let is_whole = now >= self.blank_until && self.size() >= self.expected(made_for);
         let mut news = false;
         for node in &members.known {
             let generation = members.generation(*node).unwrap_or_default();
@@ -148,17 +152,21 @@ impl Roster {
     }
 
     /// Settles the new members that enough others have on disk; returns whether there are any.
-    pub(crate) fn settle(&mut self, me: NodeId, min_copies: u8) -> bool {
+    pub(crate) fn settle(&mut self, me: NodeId, map: &MemberMap, min_copies: u8) -> bool {
         let needed = usize::from(min_copies);
         let may_vouch = |node: NodeId| self.is_known(node) && !self.is_new(node);
         // When two clusters become one, each takes the other's members for new ones.
-        let all_vouch = self.known().filter(|node| may_vouch(*node)).count() < needed;
+        let all_vouch = !map.suffice(self.known().filter(|node| may_vouch(*node)), needed);
         let is_enough = |(node, generation): &(NodeId, u64)| {
             let own = self.on_disk.get(node).is_some_and(|seen| self.is_counted(*node, *seen));
             let by = self.known_by.get(node).into_iter().flatten().copied();
             let by = by.chain(own.then_some(me)).filter(|by| by != node);
             let by = by.filter(|by| all_vouch || may_vouch(*by));
-            self.is_new(*node) && self.is_counted(*node, *generation) && by.count() >= needed
+            let is_known_enough = || match all_vouch {
+                true => by.count() >= needed,
+                false => map.suffice(by, needed),
+            };
+            self.is_new(*node) && self.is_counted(*node, *generation) && is_known_enough()
         };
         let settled: Vec<_> = self.generations().into_iter().filter(is_enough).collect();
         for (node, generation) in &settled {
@@ -245,21 +253,45 @@ impl Roster {
         self.departed.contains_key(&node) && !self.is_known(node)
     }
 
-    /// The members, ordered by name.
-    pub(crate) fn known(&self) -> impl ExactSizeIterator<Item = NodeId> + '_ {
+    /// Whether the answers of a node count for no quorum, because it has left or is out.
+    pub(crate) fn is_excluded(&self, node: NodeId) -> bool {
+        self.has_left(node) || self.is_out(node)
+    }
+
+    pub(crate) fn is_out(&self, node: NodeId) -> bool {
+        self.out.contains(&node)
+    }
+
+    pub(crate) fn set_out(&mut self, out: BTreeSet<NodeId>) {
+        self.out = out;
+    }
+
+    /// All members, ordered by name.
+    pub(crate) fn all(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.known.keys().copied()
     }
 
-    /// The expected number of members: the known ones, but at least the number that the cluster was
-    /// made for, less those that have left.
-    pub(crate) fn expected(&self, made_for: u16) -> usize {
-        self.known.len().max(self.remaining_of(made_for))
+    /// Those that are not out.
+    pub(crate) fn known(&self) -> impl Iterator<Item = NodeId> + '_ {
+        self.all().filter(|node| !self.is_out(*node))
     }
 
-    /// So many members, less those that have left.
+    /// Their number.
+    pub(crate) fn size(&self) -> usize {
+        self.known.len() - self.out.iter().filter(|node| self.is_known(**node)).count()
+    }
+
+    /// The expected number of members: the known ones, but at least the number that the cluster was
+    /// made for, less those that have left or are out.
+    pub(crate) fn expected(&self, made_for: u16) -> usize {
+        self.size().max(self.remaining_of(made_for))
+    }
+
+    /// So many members, less those that have left or are out.
     pub(crate) fn remaining_of(&self, members: u16) -> usize {
         let left = self.departed.keys().filter(|node| !self.is_known(**node)).count();
-        usize::from(members).saturating_sub(left)
+        let out = self.out.iter().filter(|node| !self.has_left(**node)).count();
+        usize::from(members).saturating_sub(left + out)
     }
 }
 
@@ -298,7 +330,7 @@ mod tests {
         let mut roster = Roster::default();
         assert!(roster.see(EARLY, &view(&[("a", 1), ("b", 5), ("c", 7)]), 5));
         assert!(!roster.see(EARLY, &view(&[("a", 1)]), 5), "away is not gone");
-        assert_eq!((roster.known().len(), roster.expected(5)), (3, 5));
+        assert_eq!((roster.size(), roster.expected(5)), (3, 5));
 
         assert!(
             roster.depart(node("b"), 4) && roster.is_known(node("b")),
@@ -307,11 +339,11 @@ mod tests {
         assert!(roster.depart(node("b"), 5));
         assert!(!roster.depart(node("b"), 5));
         assert!(!roster.see(LATER, &view(&[("a", 1), ("b", 5)]), 5), "an old view still shows it");
-        assert_eq!((roster.known().len(), roster.expected(5)), (2, 4));
+        assert_eq!((roster.size(), roster.expected(5)), (2, 4));
         assert!(roster.has_left(node("b")));
 
         assert!(roster.see(LATER, &view(&[("b", 6)]), 5));
-        assert_eq!((roster.known().len(), roster.expected(5)), (3, 5));
+        assert_eq!((roster.size(), roster.expected(5)), (3, 5));
         assert!(!roster.has_left(node("b")));
     }
 
@@ -322,11 +354,11 @@ mod tests {
         assert!(roster.certified(node("b"), vec![7]) && !roster.certified(node("b"), vec![7]));
         roster.forget(node("b"));
         assert_eq!(
-            (roster.known().len(), roster.barred(), roster.departed()),
+            (roster.size(), roster.barred(), roster.departed()),
             (1, vec![7], vec![(node("b"), 5)])
         );
         assert!(roster.see(EARLY, &view(&[("b", 6)]), 2));
-        assert_eq!((roster.known().len(), roster.barred()), (2, vec![7]));
+        assert_eq!((roster.size(), roster.barred()), (2, vec![7]));
         assert!(roster.bar(&[7, 8]) && !roster.bar(&[8]));
     }
 
@@ -352,19 +384,26 @@ mod tests {
         assert!(roster.is_new(d) && roster.is_new(e));
         roster.hear(e, &has_on_disk(&[("d", 3)]));
         roster.written(roster.generations());
-        assert!(!roster.settle(node("a"), 2), "this node alone, beside another new one");
+        assert!(
+            !roster.settle(node("a"), &Default::default(), 2),
+            "this node alone, beside another new one"
+        );
         roster.hear(node("b"), &has_on_disk(&[("d", 3)]));
         roster.lost(node("b"));
-        assert!(!roster.settle(node("a"), 2), "what it had on disk is lost");
+        assert!(!roster.settle(node("a"), &Default::default(), 2), "what it had on disk is lost");
         roster.hear(node("b"), &has_on_disk(&[("d", 3)]));
-        assert!(roster.settle(node("a"), 2) && !roster.is_new(d) && roster.is_new(e));
+        assert!(
+            roster.settle(node("a"), &Default::default(), 2)
+                && !roster.is_new(d)
+                && roster.is_new(e)
+        );
         // A node that meets the others later learns that, too.
         let mut later = Roster::default();
         later.see(EARLY, &view(&[("d", 3)]), 3);
         let told = RosterNews { settled: Vec::new(), ..roster.news() };
         assert!(later.hear(node("a"), &told) && later.is_new(d));
         assert!(later.hear(node("a"), &roster.news()) && !later.is_new(d));
-        assert_eq!(later.known().len(), 5);
+        assert_eq!(later.size(), 5);
     }
 
     #[test]
@@ -380,8 +419,8 @@ mod tests {
         for _ in 0..2 {
             a.hear(node("b"), &b.news());
             b.hear(node("a"), &a.news());
-            a.settle(node("a"), 1);
-            b.settle(node("b"), 1);
+            a.settle(node("a"), &Default::default(), 1);
+            b.settle(node("b"), &Default::default(), 1);
         }
         assert!([a, b].iter().all(|roster| !roster.is_new(node("a")) && !roster.is_new(node("b"))));
     }

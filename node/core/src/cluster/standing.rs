@@ -29,6 +29,8 @@ pub(crate) struct Standings {
     heard: BTreeMap<NodeId, DiskMark>,
     /// The peers that were sent the present standing, each with the losses of its link at that time.
     told: BTreeMap<NodeId, u64>,
+    /// The same for the present map.
+    told_map: BTreeMap<NodeId, u64>,
     has_written: bool,
     has_heard_news: bool,
     is_saving: bool,
@@ -87,9 +89,16 @@ impl Standings {
         self.told.clear();
     }
 
+    /// All peers have to hear of a new map before any other message.
+    pub(crate) fn map_changed(&mut self) {
+        self.told_map.clear();
+        self.changed();
+    }
+
     /// A peer has a new process, which has heard nothing.
     pub(crate) fn after_restart(&mut self, peer: NodeId) {
         self.told.remove(&peer);
+        self.told_map.remove(&peer);
     }
 
     /// This node's standing, if the peer has to be sent it. Its link has dropped messages `losses` times.
@@ -106,7 +115,13 @@ impl Standings {
             return None;
         }
         self.told.insert(peer, losses);
-        Some(Standing { marks: self.saved.clone(), vouches: facts.vouches(facts.config.node) })
+        let lacks_map = facts.map.epoch > 0 && self.told_map.insert(peer, losses) != Some(losses);
+        Some(Standing {
+            marks: self.saved.clone(),
+            vouches: facts.vouches(facts.config.node),
+            zone: facts.config.zone.clone(),
+            map: lacks_map.then(|| facts.map.clone().into()),
+        })
     }
 
     /// A peer sends its marks. Returns whether its disk has gone backwards.

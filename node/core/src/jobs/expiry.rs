@@ -286,7 +286,7 @@ impl Expiry {
     /// Checks whether enough members have agreed.
     fn count(&mut self, facts: &Facts, job: JobId) -> Option<Heard> {
         let proposal = self.proposals.get(&job)?;
-        let is_member = |node: &&NodeId| !facts.roster.has_left(**node);
+        let is_member = |node: &&NodeId| !facts.roster.is_excluded(**node);
         let known = proposal.known.iter().filter(is_member).count().max(facts.expected_members());
         let wanted = match facts.config.planted {
             Some(PlantedBug::ExpireAlone) => 1,

@@ -212,6 +212,7 @@ impl Core {
             }
             Waiter::Recorded(job, clients, defined) => self.answer_reported(job, clients, defined),
             Waiter::Upkeep(load) => self.tell_clients(load),
+            Waiter::Map => {}
         }
     }
 }

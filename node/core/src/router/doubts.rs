@@ -100,7 +100,7 @@ impl Core {
         }
     }
 
-    /// A peer says how far its disk has come, and whether it is in doubt.
+    /// A peer says how far its disk has come, whether it is in doubt, and which map it obeys.
     pub(super) fn on_standing(&mut self, peer: NodeId, standing: &Standing) {
         let trusts = self.facts.config.planted == Some(PlantedBug::TrustOldCopy);
         if self.standings.hear(peer, &standing.marks) && !trusts {
@@ -112,6 +112,8 @@ impl Core {
             self.count_again();
             self.facts.peers.withdraws_doubt(peer);
         }
+        self.facts.peers.set_zone(peer, standing.zone.clone());
+        standing.map.iter().for_each(|map| self.on_map(map));
     }
 
     /// A peer says that it is in doubt: it is offered its copies.
@@ -127,11 +129,13 @@ impl Core {
         self.count_again();
         self.refill.stop();
         self.facts.peers.is_refilled(self.facts.config.node);
+        self.prove_map_anew();
         self.standings.changed();
     }
 
-    /// A doubt is about to end. Answers from before the refill must not count, so open quorums begin again.
-    fn count_again(&mut self) {
+    /// A doubt is about to end, or the map has changed. Earlier answers must not count, so open quorums begin again.
+    pub(super) fn count_again(&mut self) {
+        self.remapping.count_again();
         self.answers.count_again();
         self.listings.count_again(&self.facts, &mut self.out);
         self.expiry.count_again(&self.facts, &mut self.out);

@@ -65,6 +65,13 @@ impl Core {
         }
     }
 
+    /// Whether the confirmations of a node's log count. A link repeats what it has sent to an earlier process of this node,
+    /// which may have got a map before and not written it down.
+    fn may_count(&self, node: NodeId, log: LogId) -> bool {
+        let is_heard = node == self.facts.config.node || self.facts.peers.zone_of(node).is_some();
+        self.log_of(node) == Some(log) && (is_heard || self.facts.catalog.state().is_none())
+    }
+
     /// Durable entries take effect in their jobs. Then what they make needless is dropped.
     fn apply(&mut self, durable: Vec<Durable>) {
         let Facts { ledger, jobs, now, wall_ms, .. } = &mut self.facts;
@@ -149,7 +156,7 @@ impl Core {
         log: LogId,
         entries: Vec<(EntryKey, SlotSet)>,
     ) {
-        if self.log_of(from) != Some(log) {
+        if !self.may_count(from, log) {
             return;
         }
         let mut committed: BTreeMap<JobId, BTreeMap<Edge, Coverage>> = BTreeMap::new();

@@ -127,6 +127,7 @@ impl Core {
             Then::RosterWritten(members) => self.roster_written(members),
             Then::CatalogSaved(file) => self.catalog_saved(file),
             Then::BeginRefill => self.begin_refill(),
+            Then::BeginSpreading(epoch) => self.begin_spreading(epoch),
             Then::TellStanding => {
                 self.standings.saved();
                 self.spread_standing();
@@ -221,7 +222,7 @@ impl Core {
     fn forget(&mut self, job: JobId, proof: Forgotten) {
         let reason = proof.reason;
         self.facts.ledger.forget(job, proof);
-        self.state_transfers.add(job);
+        [&mut self.state_transfers, &mut self.map_transfers].into_iter().for_each(|of| of.add(job));
         let agreed = self.facts.jobs.forget(job);
         self.coordination.forget(job);
         self.streams.forget(&mut self.out, job);

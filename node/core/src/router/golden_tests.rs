@@ -10,6 +10,7 @@ use cortado_protocol::frame::to_postcard;
 use cortado_protocol::refill::DiskMark;
 use cortado_protocol::rights::Role;
 use cortado_protocol::stream::Floors;
+use cortado_protocol::topology::{MemberMap, Topology};
 use cortado_protocol::{Edge, JobId, NodeId};
 use golden::{Format, Golden};
 use serde::Serialize;
@@ -41,6 +42,7 @@ fn state_files_have_their_released_bytes() {
         (StateFile::Crashes, encode(&mut golden, &crashes())),
         (StateFile::Protocol, encode(&mut golden, &23_u32)),
         (StateFile::Marks, encode(&mut golden, &marks())),
+        (StateFile::Map, encode(&mut golden, &member_map())),
     ];
     for (file, bytes) in &files {
         golden.bytes(&file.name(), bytes);
@@ -158,4 +160,10 @@ fn crashes() -> Vec<(JobId, Crash)> {
         (JOB, crash(Cause::Memory { taken: 4 })),
         (JobId(JOB.0 + 1), crash(Cause::Panic("no".into()))),
     ]
+}
+
+fn member_map() -> MemberMap {
+    let zones = [("a".parse().expect("a name"), "z".to_owned().try_into().expect("a name"))].into();
+    let current = Topology { out: ["b".parse().expect("a name")].into(), zones };
+    MemberMap { epoch: 4, next: Some(current.clone()), current }
 }

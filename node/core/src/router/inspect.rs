@@ -4,12 +4,14 @@ use std::time::Duration;
 
 use cortado_protocol::client::{ClientResponse, RingView};
 use cortado_protocol::peer::{EdgeCoverage, Hello};
+use cortado_protocol::topology::{MemberMap, Tolerance};
 use cortado_protocol::version::{Terms, Versions};
 use cortado_protocol::{Edge, JobId, LogId, NodeId, SlotSet, frame};
 
 use super::Core;
 use crate::clients::answers::status_of;
 use crate::clients::views;
+use crate::cluster::tolerance;
 use crate::config::PlantedBug;
 use crate::metrics::Metrics;
 
@@ -28,6 +30,7 @@ impl Core {
             || self.slot_tasks.is_busy()
             || self.handoff.is_busy()
             || self.refill.is_busy(&self.facts)
+            || self.facts.map.next.is_some()
             || !self.coordination.is_empty()
             || !self.streams.is_empty()
             || self.pacing.is_busy()
@@ -69,8 +72,21 @@ impl Core {
         let view = views::cluster(&self.facts, &|job| self.works(job), &awaited);
         let revoked: Vec<_> =
             self.facts.access.revoked().chain(self.facts.roster.barred()).collect();
-        let tail = frame::to_postcard(&(self.versions(), revoked, self.catalog()));
+        let tail =
+            frame::to_postcard(&(self.versions(), revoked, self.catalog(), self.tolerance()));
         self.out.reply(ticket, ClientResponse::Cluster(view), tail);
+    }
+
+    /// The failures that the cluster can take now.
+    #[must_use]
+    pub fn tolerance(&self) -> Tolerance {
+        tolerance::of(&self.facts)
+    }
+
+    /// The map that this node obeys, for tests.
+    #[must_use]
+    pub const fn member_map(&self) -> &MemberMap {
+        &self.facts.map
     }
 
     /// The version in force and the terms of the members, as this node knows them.
@@ -102,6 +118,7 @@ impl Core {
             streams: self.streams.metrics(&self.facts),
             memory: self.memory(),
             catalog: self.catalog(),
+            tolerance: self.tolerance(),
             ..Metrics::default()
         };
         for (job, _) in self.facts.jobs.iter().filter(|(job, _)| self.facts.is_coordinator(*job)) {

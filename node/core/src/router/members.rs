@@ -30,6 +30,13 @@ impl Core {
         }
     }
 
+    pub(super) fn tick_members(&mut self) {
+        self.look_at_links();
+        self.tick_protocol();
+        self.tick_refill();
+        self.tick_map();
+    }
+
     /// Checks the links, pings idle ones, and passes over members whose links do not work.
     pub(super) fn look_at_links(&mut self) {
         let (links, peers) = (&self.links, &self.facts.peers);
@@ -55,6 +62,13 @@ impl Core {
     /// The members changed, or this node's judgement of them. The facts change first, so that all
     /// components see the same owners. Queues to lost peers are dropped before anything else is sent.
     pub(super) fn take_members(&mut self) {
+        if self.update_members() {
+            self.after_change();
+        }
+    }
+
+    /// Returns whether slots may have other owners.
+    pub(super) fn update_members(&mut self) -> bool {
         self.facts.agreement.judge(&self.facts.told.reachable);
         let (me, told) = (self.facts.config.node, self.facts.settled_of(&self.facts.told));
         let members = self.facts.reach.effective(&told, self.facts.config.min_copies.into());
@@ -69,7 +83,7 @@ impl Core {
         let renewed = before.generation(me) != members.generation(me);
         let same = before.live == members.live && before.reachable == members.reachable;
         if same && !renewed && half_reached == self.facts.half_reached() {
-            return;
+            return false;
         }
         tracing::info!(live = ?members.live, "the ring changed");
         let back = members.reachable.iter().copied().filter(|peer| !before.is_reachable(*peer));
@@ -78,11 +92,11 @@ impl Core {
                 self.tell_common_facts(peer);
             }
         }
-        self.after_change();
+        true
     }
 
     /// Slots have other owners now.
-    fn after_change(&mut self) {
+    pub(super) fn after_change(&mut self) {
         self.replicator.after_change(&self.facts, &mut self.out);
         self.forwarding.after_change(&self.facts, &mut self.out);
         self.answers.after_change(&self.facts);
@@ -211,9 +225,9 @@ impl Core {
 
     /// New members take roles once enough others have them on disk. Some members may not have
     /// received that from enough others.
-    fn settle_members(&mut self) {
+    pub(super) fn settle_members(&mut self) {
         let config = &self.facts.config;
-        if self.facts.roster.settle(config.node, config.min_copies) {
+        if self.facts.roster.settle(config.node, &self.facts.map, config.min_copies) {
             self.state_files.save(StateFile::Members, Some(Then::TellRoster));
             self.take_members();
         }
@@ -235,7 +249,9 @@ impl Core {
         }
         tracing::warn!(%node, "forgotten: it counts no more, and its certificate opens nothing");
         self.facts.roster.forget(node);
-        self.after_loss_of_member(node);
+        if !self.facts.roster.is_out(node) {
+            self.after_loss_of_member(node);
+        }
         self.tell_departed();
         self.save_roster();
         let roster = Fact::Roster(self.facts.roster.news());

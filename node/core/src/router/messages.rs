@@ -128,6 +128,7 @@ impl Core {
                 self.refill.on_answer(from, round);
                 self.go_on_refilling();
             }
+            PeerMessage::Proved { epoch } => self.remapping.on_proved(&self.facts, from, epoch),
             PeerMessage::InForce(version) => self.on_in_force(from, version),
             PeerMessage::Unknown => self.on_unknown(from, &tail),
             // The acknowledgement is the answer.

@@ -84,13 +84,15 @@ impl Core {
         self.transfers.give_up(peer);
         self.refill.give_up(peer);
         self.state_transfers.end(peer);
+        self.map_transfers.end(peer);
         self.handoff.end_proof(peer);
     }
 
-    /// A member has a fact on disk, for which a client, a refill or a drain waits.
+    /// A member has a fact on disk, for which a client, a refill, a drain or the next map waits.
     pub(super) fn on_kept(&mut self, from: NodeId, number: u64) {
         self.keeping.on_kept(&self.facts, &mut self.out, from, number);
         self.state_transfers.on_kept(&self.facts, &mut self.out, from, number);
+        self.map_transfers.on_kept(&self.facts, &mut self.out, from, number);
         if self.refill.waiting().any(|member| member == from) {
             self.prove_to(from);
         }
@@ -112,8 +114,11 @@ impl Core {
             return true;
         }
         let Self { facts, out, state_transfers, .. } = self;
-        let others = || facts.members.live.iter().filter(|node| **node != facts.config.node);
-        let have_all = others().filter(|node| state_transfers.send(facts, out, **node)).count();
-        have_all >= others().count().min(facts.config.replicas.into())
+        let others =
+            || facts.members.live.iter().copied().filter(|node| *node != facts.config.node);
+        let have_all =
+            Vec::from_iter(others().filter(|node| state_transfers.send(facts, out, *node)));
+        have_all.len() >= others().count().min(facts.config.replicas.into())
+            && (facts.suffice(have_all) || !facts.suffice(others()))
     }
 }

@@ -41,19 +41,22 @@ impl Core {
             }
             StateFile::CatalogCopy => self.restore_catalog_copy(bytes)?,
             StateFile::Marks => self.standings = Standings::decode(bytes)?,
+            StateFile::Map => self.facts.set_map(frame::from_postcard(bytes)?),
             StateFile::Access => self.facts.access = frame::from_postcard(bytes)?,
             StateFile::Crashes => self.crashes.restore(frame::from_postcard(bytes)?),
             StateFile::Protocol => {
                 self.facts.agreement.fix(frame::from_postcard(bytes)?);
             }
-            StateFile::Retention => {
-                self.facts.retention = Retention::decode(bytes)?;
-                for (job, floors) in self.facts.retention.all_floors() {
-                    self.facts.ledger.restore_floors(job, floors);
-                }
-            }
+            StateFile::Retention => self.restore_retention(Retention::decode(bytes)?),
         }
         Ok(())
+    }
+
+    fn restore_retention(&mut self, retention: Retention) {
+        for (job, floors) in retention.all_floors() {
+            self.facts.ledger.restore_floors(job, floors);
+        }
+        self.facts.retention = retention;
     }
 
     fn restore_tombstones(&mut self, forgotten: Vec<(JobId, Forgotten)>) {
@@ -147,6 +150,7 @@ impl Core {
     pub(super) fn restored(&mut self) {
         let Restoring { knows_doubts, .. } = std::mem::take(&mut self.restoring);
         self.plan_restored();
+        self.prove_map_anew();
         if !knows_doubts && self.facts.ledger.jobs().next().is_none() {
             self.facts.peers.begins_empty();
         }
@@ -182,6 +186,7 @@ impl Core {
             StateFile::Expiry => frame::to_postcard(&ExpiryFile::of(facts, works)),
             StateFile::Members => frame::to_postcard(&facts.roster),
             StateFile::Peers => facts.peers.encode(),
+            StateFile::Map => frame::to_postcard(&facts.map),
             StateFile::Marks => standings.encode(),
             StateFile::Catalog | StateFile::CatalogCopy => facts.catalog.file(),
             StateFile::Retention => facts.retention.encode(),

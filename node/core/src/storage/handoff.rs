@@ -126,6 +126,8 @@ pub(crate) struct Handoff {
     told: BTreeSet<(JobId, NodeId)>,
     /// The proofs for which members in doubt wait.
     proofs: BTreeMap<NodeId, Proof>,
+    /// The entries that are not proved for the next topology yet.
+    unspread: Vec<(JobId, Numbers)>,
     draining: bool,
     /// While this node drains: a job that is not confirmed yet. It is checked first, since most answers
     /// concern other jobs.
@@ -534,7 +536,9 @@ impl Handoff {
     fn released(&self, facts: &Facts, job: JobId) -> SlotSet {
         let Some(held) = facts.ledger.job(job) else { return SlotSet::EMPTY };
         let foreign = held.all_slots().minus(facts.placement(job).slots_of(facts.config.node));
-        if foreign.is_empty() || self.draining {
+        // The owners of every slot are in as many zones as the live members allow.
+        if foreign.is_empty() || self.draining || !facts.suffice(facts.members.live.iter().copied())
+        {
             return SlotSet::EMPTY;
         }
         self.confirmed_slots(facts, job, foreign, usize::from(facts.config.replicas))

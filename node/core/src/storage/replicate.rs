@@ -1,4 +1,4 @@
-//! Replication: an entry is done when each of its deltas is fsynced on W distinct nodes.
+//! Replication: an entry is done when each of its deltas is fsynced in W failure domains: nodes, or zones.
 //!
 //! There is no primary: any node that has an entry sends it to the owners of its slots and counts
 //! their answers. When an owner dies, the next node of the list takes its place. Copies are counted
@@ -100,22 +100,16 @@ impl Outstanding {
                     .iter()
                     .any(|(owner, own)| own.contains(slot) && !has(owner, slot))
             };
-            vouching.count() < facts.config.min_copies.into()
-                && (facts.misses_too_many() || lacks_owner())
+            !facts.suffice(vouching.copied()) && (facts.misses_too_many() || lacks_owner())
         })
     }
 
-    fn is_durable(&self, min_copies: u8) -> bool {
-        // Copies by bit-slices would be faster; two sets are the common case and done directly.
-        if min_copies == 2 {
-            let (mut once, mut twice) = (SlotSet::EMPTY, SlotSet::EMPTY);
-            for (_, set) in self.copies.values() {
-                twice = twice.or(once.and(*set));
-                once = once.or(*set);
-            }
-            return twice.contains_all(self.entry.head.slots);
-        }
-        self.fewest_copies() >= min_copies
+    fn is_durable(&self, facts: &Facts) -> bool {
+        let copies = Vec::from_iter(self.copies.iter().map(|(node, (_, slots))| (*node, *slots)));
+        facts
+            .map
+            .safe_slots(&copies, facts.config.min_copies.into())
+            .contains_all(self.entry.head.slots)
     }
 }
 
@@ -209,7 +203,7 @@ impl Replicator {
         let outstanding = self.outstanding.get_mut(&key)?;
         let copies = outstanding.copies.entry(from).or_insert((log, SlotSet::EMPTY));
         copies.1 = copies.1.or(slots);
-        if !outstanding.is_durable(facts.config.min_copies) || outstanding.may_miss_seal(facts) {
+        if !outstanding.is_durable(facts) || outstanding.may_miss_seal(facts) {
             return None;
         }
         let done = self.outstanding.remove(&key).expect("looked up just now");
@@ -310,10 +304,11 @@ impl Replicator {
                 let lack = lack.lack().unwrap_or_default();
                 format!("a node takes no batches: {lack}")
             }
-            (Ok(()), None) if outstanding.is_durable(needed) => {
+            (Ok(()), None) if outstanding.is_durable(facts) => {
                 "waiting for replicas: a member is being refilled, and another does not answer; start it, or cortado forget".to_owned()
             }
-            (Ok(()), None) => {
+            (Ok(()), None) if outstanding.fewest_copies() >= needed => { format!("waiting for replicas: the copies are in fewer than {needed} zones") }
+(Ok(()), None) => {
                 format!("waiting for replicas: {} of {needed}", outstanding.fewest_copies())
             }
         };
@@ -494,7 +489,7 @@ mod tests {
         reach(&mut bench.facts, &["a"]);
         assert!(bench.facts.replicas_suffice().is_err());
         assert!(!bench.stored("a"));
-        assert!(bench.facts.roster.settle(node("a"), 1));
+        assert!(bench.facts.roster.settle(node("a"), &Default::default(), 1));
         assert!(bench.facts.replicas_suffice().is_ok() && bench.stored("a"));
     }
 

@@ -34,6 +34,8 @@ pub(crate) enum Then {
     RosterWritten(BTreeMap<NodeId, u64>),
     /// Ask the members for their proofs: this node's doubt is on disk.
     BeginRefill,
+    /// Begin the proof for the map of this epoch, which is on disk.
+    BeginSpreading(u64),
     /// Tell all members how far this disk has come.
     TellStanding,
     /// This file of the catalog is on disk.

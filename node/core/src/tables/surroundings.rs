@@ -11,12 +11,15 @@ use crate::facts::Facts;
 pub(crate) fn view(facts: &Facts) -> View {
     let config = &facts.config;
     let first_part = facts.ledger.jobs_from(PartId::default().with(PartKind::Mask)).next();
+    // A member that is out still answers clients from its replica.
+    let is_member = |node: &_| !facts.roster.is_out(*node) || facts.members.is_reachable(*node);
     View {
         now: facts.now,
         entropy: content_hash(&frame::to_postcard(&(config.log, config.boot))),
-        members: facts.roster.known().collect(),
+        members: facts.roster.all().filter(is_member).collect(),
         reachable: facts.members.reachable.clone(),
         live: facts.members.live.clone(),
+        zones: facts.zones.clone(),
         may_found: may_found(facts),
         made_for: if has_unadopted(facts) {
             0

@@ -27,6 +27,8 @@ pub(crate) enum Waiter {
     Recorded(JobId, Vec<Origin>, Option<NameId>),
     /// The upkeep of a job.
     Upkeep(JobId),
+    /// A change of the map, which is proposed until the state has it.
+    Map,
 }
 
 /// By the tickets that the replica knows, each with its deadline.
@@ -88,7 +90,7 @@ impl Waiters {
                     .for_each(|origin| out.answer(origin, unavailable(), Bytes::new())),
                 Waiter::Client(client, ..) => out.reply(client, unavailable(), Bytes::new()),
                 Waiter::Coordinator(origin, ..) => out.answer(origin, unavailable(), Bytes::new()),
-                Waiter::Upkeep(_) => {}
+                Waiter::Upkeep(_) | Waiter::Map => {}
             }
             tickets.push(ticket);
         }

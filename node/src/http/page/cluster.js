@@ -57,7 +57,8 @@ function updateMember(tr, member) {
   style(button.firstChild, '--hue', hueOf(member.id));
   set(button, 'aria-pressed', pinned === member.id ? 'true' : 'false');
   const supervises = view.supervisor?.node === member.id;
-  text(role, supervises ? `supervisor, term ${number(view.supervisor.term)}` : '');
+  const roles = [member.zone && `zone ${member.zone}`, supervises && `supervisor, term ${number(view.supervisor.term)}`];
+  text(role, roles.filter(Boolean).join(', '));
   const [word, reason] = tr.cells[1].children;
   text(word.firstChild, GLYPHS[state] ?? '?');
   text(word.lastChild, state);
@@ -83,6 +84,7 @@ function attention() {
   if (view.catalog?.problem) say.push(`Statements wait: ${view.catalog.problem}.`);
   if (!view.supervisor) say.push('There is no supervisor now: dead nodes are revived after an election.');
   if (!say.length) say.push(`Each slot has ${count(view.replicas, 'owner')}. ${view.supervisor.node} revives members that die.`);
+  if (view.tolerance) say.push(`The cluster ${view.tolerance.summary}.`);
   if (view.catalog?.leader) {
     const { leader, voters, lag } = view.catalog;
     say.push(`${leader} leads the catalog, with the votes of ${list(voters)}; this node is ${count(lag, 'entry', 'entries')} behind.`);

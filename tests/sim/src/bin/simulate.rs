@@ -39,6 +39,9 @@ struct Flags {
     /// A loss of disks in many steps for each seed. An eighth of the seeds have one anyway.
     #[arg(long, conflicts_with_all = ["one", "large", "streams", "sql", "nodes", "views"])]
     losses: bool,
+    /// Members that stay away and go out, for each seed. One of 17 seeds has that anyway.
+    #[arg(long, conflicts_with_all = ["one", "large", "streams", "sql", "nodes", "views", "losses", "upgrades", "writers", "plant"])]
+    outages: bool,
     /// Only the seeds with a rolling upgrade.
     #[arg(long, conflicts_with_all = ["one", "large", "views", "losses"])]
     upgrades: bool,
@@ -76,6 +79,7 @@ impl Flags {
         command.extend(self.large.then_some(" --large"));
         command.extend(self.views.then_some(" --views"));
         command.extend(self.losses.then_some(" --losses"));
+        command.extend(self.outages.then_some(" --outages"));
         command.extend(self.one.map(|fault| format!(" --one {fault:?}")));
         command.extend(self.plant.map(|bug| format!(" --plant {bug:?}")));
         command
@@ -242,7 +246,7 @@ fn run_all(flags: &Flags, limit: Duration) -> Result<BTreeMap<u64, Outcome>, Fai
                 return;
             }
             let drawn =
-                if flags.losses { Scenario::with_loss(seed) } else { Scenario::drawn(seed) };
+                if flags.losses { Scenario::with_loss(seed) } else { Scenario::of_seed(seed) };
             if flags.streams && drawn.publishers == 0
                 || flags.sql && drawn.sessions == 0
                 || flags.writers && drawn.writers == 0
@@ -283,8 +287,9 @@ fn run(seed: u64, flags: &Flags, limit: Duration) -> Result<Outcome, Failure> {
         Some(fault) => Scenario::one(fault),
         None if flags.large => Scenario::large(seed),
         None if flags.views => Scenario::with_views(seed),
+        None if flags.outages => Scenario::with_outage(seed),
         None if flags.losses => Scenario::with_loss(seed),
-        None => Scenario::drawn(seed),
+        None => Scenario::of_seed(seed),
     };
     let drawn = flags.plant.map_or(drawn, |bug| aimed_at(bug, seed));
     let mut scenario = Scenario { planted: flags.plant, ..drawn };

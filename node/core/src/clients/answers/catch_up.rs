@@ -203,7 +203,7 @@ impl Answers {
 /// have joined during a cut, and not know the number of members.
 pub(super) fn finds_all(facts: &Facts) -> bool {
     let is_sure = !facts.misses_too_many() && (facts.away() == 0 || !facts.peers.is_unproved());
-    is_sure && 2 * facts.members.reachable.len() > facts.expected_members()
+    is_sure && 2 * facts.present() > facts.expected_members()
 }
 
 /// The answer if no reachable node knows the job.

@@ -148,7 +148,7 @@ fn submitted(
         // Its records would share their groups with those of a load.
         return refuse(ErrorKind::BadInput, format!("the id {job} is reserved; choose another id"));
     }
-    let (seen, expected) = (facts.roster.known().len(), facts.expected_members());
+    let (seen, expected) = (facts.roster.size(), facts.expected_members());
     if seen < expected {
         let message = format!("the cluster is forming: {seen} of {expected} nodes seen");
         return refuse(ErrorKind::Unavailable, message);

@@ -48,8 +48,8 @@ impl Copies {
         self.open = 0;
         for (slot, numbers) in self.batches.homes() {
             let questions = self.questions.entry(slot).or_default();
-            let copies = questions.values().filter(|question| question.said == Said::Holds).count();
-            if copies >= usize::from(facts.config.min_copies) {
+            let holders = questions.iter().filter(|(_, question)| question.said == Said::Holds);
+            if facts.suffice(holders.map(|(node, _)| *node)) {
                 continue;
             }
             self.open += 1;

@@ -76,7 +76,7 @@ impl Bench {
 }
 
 fn standing(vouches: bool) -> PeerMessage {
-    PeerMessage::Standing(Standing { marks: Vec::new(), vouches })
+    PeerMessage::Standing(Standing { vouches, ..Standing::default() })
 }
 
 #[test]

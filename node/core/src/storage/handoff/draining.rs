@@ -55,7 +55,7 @@ impl Handoff {
             return false;
         }
         self.drained = Some(facts.now);
-        if others >= usize::from(facts.config.min_copies) {
+        if facts.suffice(facts.members.live.iter().copied().filter(|node| *node != me)) {
             // The others have everything that was acknowledged, so they do not wait for this member
             // any more.
             let generation =

@@ -29,8 +29,7 @@ impl Handoff {
         let enough = |slot: &Slot| {
             let owners = placement.owners(*slot);
             let owners = owners.filter(|owner| lasting.slots_of(*owner).contains(*slot));
-            let copies = owners.filter(|owner| is_fresh || has_all(*owner, *slot)).count();
-            copies >= usize::from(facts.config.min_copies)
+            facts.suffice(owners.filter(|owner| is_fresh || has_all(*owner, *slot)))
         };
         stands_in.iter().filter(enough).collect()
     }

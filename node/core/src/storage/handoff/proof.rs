@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use cortado_protocol::topology::Topology;
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, SlotSet};
 
 use super::{Handoff, Numbers, Proof, covered};
@@ -18,12 +19,34 @@ fn numbers_of(held: &JobIndex) -> Numbers {
 }
 
 impl Handoff {
-    /// Begins a proof for a member. One that `has_lost` data also needs its own copies.
-    pub(crate) fn begin_proof(&mut self, facts: &Facts, member: NodeId, has_lost: bool) {
+    /// The entries that are here now. Their owners get offers.
+    fn offer_held(&mut self, facts: &Facts) -> Vec<(JobId, Numbers)> {
         let jobs: Vec<_> = facts.ledger.jobs().map(|(job, held)| (job, numbers_of(held))).collect();
         if !jobs.is_empty() {
             facts.members.live.iter().for_each(|owner| self.offer_to(facts, *owner));
         }
+        jobs
+    }
+
+    /// Begins the proof for the next topology.
+    pub(crate) fn begin_spreading(&mut self, facts: &Facts) {
+        self.unspread = self.offer_held(facts);
+    }
+
+    /// Whether that proof is complete.
+    pub(crate) fn is_spread(&mut self, facts: &Facts, next: &Topology) -> bool {
+        let mut jobs = std::mem::take(&mut self.unspread);
+        while jobs
+            .pop_if(|(job, numbers)| self.has_copies(facts, next, *job, numbers, None))
+            .is_some()
+        {}
+        self.unspread = jobs;
+        self.unspread.is_empty()
+    }
+
+    /// Begins a proof for a member. One that `has_lost` data also needs its own copies.
+    pub(crate) fn begin_proof(&mut self, facts: &Facts, member: NodeId, has_lost: bool) {
+        let jobs = self.offer_held(facts);
         let refilled = (has_lost && member != facts.config.node).then_some(member);
         self.proofs.insert(member, Proof { refilled, jobs });
     }
@@ -34,10 +57,13 @@ impl Handoff {
         // A member that is passed over for now will own slots again.
         let has_its_slots = proof.refilled.is_none_or(|node| {
             let members = &facts.members;
-            members.live.contains(&node) || members.is_draining(node) || facts.roster.is_new(node)
+            members.live.contains(&node) || members.is_draining(node) || !facts.may_take_roles(node)
         });
         let has_copies = |(job, numbers): &mut (JobId, Numbers)| {
-            self.has_copies(facts, *job, numbers, proof.refilled)
+            facts
+                .map
+                .topologies()
+                .all(|of| self.has_copies(facts, of, *job, numbers, proof.refilled))
         };
         while has_its_slots && proof.jobs.pop_if(has_copies).is_some() {}
         let is_proved = proof.jobs.is_empty();
@@ -50,11 +76,12 @@ impl Handoff {
         self.proofs.remove(&member);
     }
 
-    /// Whether W members have those of these entries that are still here, and the `refilled` member those of its slots.
+    /// Whether enough members have those of these entries that are still here, and the `refilled` member those of its slots.
     /// The others were handed off, are not needed any more, or are damaged, which puts this node in doubt.
     fn has_copies(
         &self,
         facts: &Facts,
+        topology: &Topology,
         job: JobId,
         numbers: &Numbers,
         refilled: Option<NodeId>,
@@ -71,17 +98,16 @@ impl Handoff {
             if part.coverage.is_empty() {
                 return true;
             }
-            let mut copies = Vec::new();
+            let mut copies = vec![(facts.config.node, part.slots)];
             for (owner, owned) in others() {
                 let has =
                     if is_settled { *owned } else { covered(self.held_by(job, *owner), &part) };
                 if refilled == Some(*owner) && !has.contains_all(owned.and(part.slots)) {
                     return false;
                 }
-                copies.push(has);
+                copies.push((*owner, has));
             }
-            let holders = |slot| 1 + copies.iter().filter(|has| has.contains(slot)).count();
-            part.slots.iter().all(|slot| holders(slot) >= needed)
+            topology.safe_slots(&copies, needed).contains_all(part.slots)
         })
     }
 }

@@ -412,10 +412,13 @@ fn compacted() -> ClientResponse {
     ClientResponse::error(ErrorKind::Conflict, message)
 }
 
-/// The slots that fewer than W nodes have confirmed to be complete.
+/// The slots that too few nodes have confirmed to be complete.
 fn held_by_few(facts: &Facts, holders: &BTreeMap<Slot, BTreeSet<NodeId>>) -> SlotSet {
-    let copies = usize::from(facts.config.min_copies);
-    holders.iter().filter(|(_, nodes)| nodes.len() < copies).map(|(slot, _)| *slot).collect()
+    holders
+        .iter()
+        .filter(|(_, nodes)| !facts.suffice(nodes.iter().copied()))
+        .map(|(slot, _)| *slot)
+        .collect()
 }
 
 /// Whether parts of this size fit an answer to a client, with their headers.

@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cortado_protocol::expiry::needed;
 use cortado_protocol::limits::NUMBERS;
 use cortado_protocol::stream::Seal;
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, Slot, SlotSet};
@@ -37,10 +36,16 @@ impl Asked {
         facts.roster.known().filter(|node| !self.answered.contains(node)).collect()
     }
 
+    /// The same with the members that are out, whose disks keep what they had.
+    pub(super) fn unheard(&self, facts: &Facts) -> Vec<NodeId> {
+        facts.roster.all().filter(|node| !self.answered.contains(node)).collect()
+    }
+
     /// Whether all known members have answered, and as many as there should be. Members that have left
     /// since do not count.
     pub(super) fn is_complete(&self, facts: &Facts) -> bool {
-        let answered = self.answered.iter().filter(|node| !facts.roster.has_left(**node)).count();
+        let answered =
+            self.answered.iter().filter(|node| !facts.roster.is_excluded(**node)).count();
         answered >= facts.expected_members() && self.open(facts).is_empty()
     }
 
@@ -48,10 +53,8 @@ impl Asked {
     /// suffices, if all members know ballots. A member that has lost its log may lack what it had acknowledged, and
     /// does not count.
     pub(super) fn is_enough(&self, facts: &Facts) -> bool {
-        let vouches = |node: &&NodeId| !facts.roster.has_left(**node) && facts.vouches(**node);
-        let quorum = needed(facts.expected_members(), facts.config.min_copies);
         let has_quorum = self.answered.contains(&facts.config.node)
-            && self.answered.iter().filter(vouches).count() >= quorum;
+            && facts.are_quorum(&facts.map, |node| self.answered.contains(&node));
         let waits = self.age(facts) < ASK_EVERY
             && self.open(facts).into_iter().any(|node| facts.members.is_reachable(node));
         self.is_complete(facts) || facts.has_protocol_23() && has_quorum && !waits

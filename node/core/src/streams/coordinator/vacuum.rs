@@ -95,8 +95,7 @@ impl Stream {
         else {
             return;
         };
-        let absent = asked.open(facts);
-        if absent.iter().any(|node| facts.members.is_reachable(*node))
+        if asked.open(facts).iter().any(|node| facts.members.is_reachable(*node))
             && asked.age(facts) < PURGE_PATIENCE
         {
             return asked
@@ -106,7 +105,11 @@ impl Stream {
         }
         self.vacuumed.push_front((
             wanted.0.id,
-            Vacuumed { absent, letters: self.state.compacted().letters(), ..outcome.clone() },
+            Vacuumed {
+                absent: asked.unheard(facts),
+                letters: self.state.compacted().letters(),
+                ..outcome.clone()
+            },
         ));
         self.vacuumed.truncate(OUTCOMES);
         self.vacuum = None;

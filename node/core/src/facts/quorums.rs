@@ -1,0 +1,157 @@
+//! Which members are enough: to acknowledge an entry, to find all acknowledged entries, and to take an irreversible step.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use cortado_protocol::NodeId;
+use cortado_protocol::expiry::needed;
+use cortado_protocol::topology::{MemberMap, Zone};
+
+use super::Facts;
+
+/// Time after which all live nodes have the same view. A node that has run for less may see fewer
+/// members than there are.
+const JOIN: Duration = Duration::from_secs(5);
+
+impl Facts {
+    /// Members that there are, or should be.
+    pub(crate) fn expected_members(&self) -> usize {
+        self.roster.expected(self.config.expected_nodes)
+    }
+
+    /// Number of members that answer, and are not out.
+    pub(crate) fn present(&self) -> usize {
+        self.members.reachable.iter().filter(|node| !self.roster.is_out(**node)).count()
+    }
+
+    /// Whether a member is settled, and its copies count.
+    pub(crate) fn may_take_roles(&self, node: NodeId) -> bool {
+        !self.roster.is_new(node) && self.map.counts(node, self.config.min_copies.into())
+    }
+
+    /// The zone that a member has named, or else the one that the map gives it.
+    pub(crate) fn zone_of(&self, node: NodeId) -> Option<&Zone> {
+        match node == self.config.node {
+            true => self.config.zone.as_ref(),
+            false => self.peers.zone_of(node).unwrap_or_else(|| self.zones.get(&node)),
+        }
+    }
+
+    /// Whether copies at these nodes are enough.
+    pub(crate) fn suffice(&self, nodes: impl IntoIterator<Item = NodeId>) -> bool {
+        self.map.suffice(nodes, self.config.min_copies.into())
+    }
+
+    /// The failure domains of the members that are not `heard`. With W of them, those members could have acknowledged
+    /// an entry among themselves.
+    pub(crate) fn silent_domains(&self, map: &MemberMap, heard: impl Fn(NodeId) -> bool) -> usize {
+        let silent = Vec::from_iter(self.roster.all().filter(|node| !heard(*node)));
+        let domains = map.topologies().map(|of| of.domains(&silent, self.config.min_copies.into()));
+        domains.max().unwrap_or_default() + self.never_seen()
+    }
+
+    fn never_seen(&self) -> usize {
+        self.expected_members() - self.roster.size()
+    }
+
+    /// Whether the members that are `heard` and vouch have every acknowledged entry, and are a majority in each topology.
+    pub(crate) fn are_quorum(&self, map: &MemberMap, heard: impl Fn(NodeId) -> bool) -> bool {
+        let counts = |node| heard(node) && self.vouches(node);
+        self.silent_domains(map, counts) < self.config.min_copies.into()
+            && map.topologies().all(|of| {
+                let members = || self.roster.all().filter(|node| !of.out.contains(node));
+                2 * members().filter(|node| counts(*node)).count()
+                    > members().count() + self.never_seen()
+            })
+    }
+
+    /// Number of members that can't be reached.
+    pub(crate) fn away(&self) -> usize {
+        self.expected_members().saturating_sub(self.present())
+    }
+
+    /// Whether so many members are away or in doubt that some acknowledged entry may be on none of the others.
+    pub(crate) fn misses_too_many(&self) -> bool {
+        let (away, needed) = (self.away(), usize::from(self.config.min_copies));
+        let is_heard = |node| self.members.is_reachable(node) && self.vouches(node);
+        away > 0
+            && away + self.doubted().count() >= needed
+            && self.silent_domains(&self.map, is_heard) >= needed
+    }
+
+    /// Whether a member's answers count for a quorum. If a member in doubt lacks something, that proves nothing.
+    pub(crate) fn vouches(&self, node: NodeId) -> bool {
+        let is_unproved = node == self.config.node && self.peers.is_unproved();
+        !(is_unproved || self.peers.lost().contains(&node) || self.peers.has_reported(node))
+    }
+
+    /// The members that answer, and are in doubt.
+    pub(crate) fn doubted(&self) -> impl Iterator<Item = NodeId> {
+        self.members
+            .reachable
+            .iter()
+            .copied()
+            .filter(|node| !self.vouches(*node) && !self.roster.is_out(*node))
+    }
+
+    /// Whether all members are among these nodes.
+    pub(crate) fn are_all(&self, nodes: &BTreeSet<NodeId>) -> bool {
+        let members = self.roster.known().filter(|node| nodes.contains(node)).count();
+        members >= self.expected_members().max(1)
+    }
+
+    /// Whether these nodes together have every acknowledged entry that any member has.
+    pub(crate) fn are_read_quorum(&self, nodes: &BTreeSet<NodeId>) -> bool {
+        let others =
+            self.silent_domains(&self.map, |node| nodes.contains(&node) && self.vouches(node));
+        others < self.config.min_copies.into() || self.are_all(nodes)
+    }
+
+    /// The members that are away, if they are so many that no job can be dropped
+    /// without them.
+    pub(crate) fn lacks_members(&self) -> Option<Vec<NodeId>> {
+        let needed = needed(self.expected_members(), self.config.min_copies);
+        let (here, away): (Vec<_>, Vec<_>) =
+            self.roster.known().partition(|node| self.members.is_reachable(*node));
+        (here.len() < needed).then_some(away)
+    }
+
+    /// Whether this node has just started and does not see enough members yet: its log may be long out
+    /// of date. If they don't come, the node goes on without them.
+    pub(crate) fn is_joining(&self) -> bool {
+        self.began.is_none_or(|began| self.now < began + JOIN) && self.misses_too_many()
+    }
+
+    /// Whether as many members live as an acknowledgement needs, and this node may count them.
+    ///
+    /// # Errors
+    /// A sentence that says what is missing.
+    pub(crate) fn replicas_suffice(&self) -> Result<(), String> {
+        let (live, needed) = (self.members.live.len(), usize::from(self.config.min_copies));
+        if let Some(why) = self.agreement.misfit(self.config.node) {
+            Err(format!("{} takes no roles: {why}", self.config.node))
+        } else if live < needed {
+            let new = self.members.reachable.iter().find(|node| self.roster.is_new(**node));
+            let why = new.map(|node| {
+                format!("; {node} is new, and takes no roles until {needed} older members know it")
+            });
+            Err(format!("waiting for replicas: {live} of {needed}{}", why.unwrap_or_default()))
+        } else if !self.suffice(self.members.live.iter().copied()) {
+            Err(format!("waiting for replicas: the live nodes are in fewer than {needed} zones"))
+        } else if self.would_acknowledge_unseen() {
+            Err("this node has joined or returned, and waits for an older member".to_owned())
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Whether this node's own copy would acknowledge an entry that the other members never ask for. W is 1,
+    /// and the node is not settled: it has roles only to answer clients ([`Facts::settled_of`]).
+    pub(crate) fn would_acknowledge_unseen(&self) -> bool {
+        let me = self.config.node;
+        self.config.min_copies == 1
+            && self.members.live == [me]
+            && self.roster.is_new(me)
+            && self.roster.known().any(|node| node != me)
+    }
+}

@@ -1,0 +1,72 @@
+//! The member map: this node obeys the latest one, proves its part of a change, and as the catalog's leader proposes changes.
+
+use std::collections::BTreeSet;
+
+use cortado_catalog::Change;
+use cortado_protocol::topology::MemberMap;
+
+use super::Core;
+use crate::cluster::state_transfer::StateTransfers;
+use crate::config::PlantedBug;
+use crate::effect::StateFile;
+use crate::storage::state_files::Then;
+use crate::tables::waiting::Waiter;
+
+impl Core {
+    pub(super) fn tick_map(&mut self) {
+        if let Some(state) = self.facts.catalog.state().filter(|of| *of.map() > self.facts.map) {
+            self.on_map(&state.map().clone());
+        }
+        self.go_on_spreading();
+        if let Some(map) = self.remapping.tick(&self.facts, &mut self.out) {
+            self.ask_catalog(Some(Change::Map(map.into())), Waiter::Map);
+        }
+    }
+
+    /// The catalog or a peer shows a map. Answers and confirmations from before a later one count no more.
+    pub(super) fn on_map(&mut self, map: &MemberMap) {
+        if *map <= self.facts.map {
+            return;
+        }
+        let (epoch, out, is_changing) = (map.epoch, map.out(), map.next.is_some());
+        tracing::info!(epoch, ?out, is_changing, "the member map changed");
+        // A quorum that is complete may stay, so the old map has to judge it.
+        self.count_again();
+        self.facts.set_map(map.clone());
+        self.standings.map_changed();
+        self.standings.wrote();
+        self.prove_map_anew();
+        self.update_members();
+        self.after_change();
+        self.settle_members();
+        self.spread_standing();
+    }
+
+    /// The proof begins once the map is on disk, so that no later process confirms a copy without it.
+    pub(super) fn prove_map_anew(&mut self) {
+        self.remapping.start_over();
+        self.map_transfers = StateTransfers::default();
+        if let epoch @ 1.. = self.facts.map.epoch {
+            self.state_files.save(StateFile::Map, Some(Then::BeginSpreading(epoch)));
+        }
+    }
+
+    pub(super) fn begin_spreading(&mut self, epoch: u64) {
+        if epoch == self.facts.map.epoch && self.facts.map.next.is_some() {
+            self.remapping.begin_proof();
+            self.handoff.begin_spreading(&self.facts);
+            self.go_on_spreading();
+        }
+    }
+
+    fn go_on_spreading(&mut self) {
+        let Self { facts, out, map_transfers, remapping, handoff, .. } = self;
+        let Some(next) = facts.map.next.as_ref().filter(|_| remapping.is_proving()) else { return };
+        let peers = facts.others().filter(|node| !next.out.contains(node));
+        let have_state = peers.filter(|node| map_transfers.send(facts, out, *node));
+        let have_state = BTreeSet::from_iter(have_state.chain([facts.config.node]));
+        if handoff.is_spread(facts, next) || facts.config.planted == Some(PlantedBug::EarlyOut) {
+            remapping.end_proof(facts, &have_state);
+        }
+    }
+}
