@@ -42,6 +42,18 @@ pub struct Flags {
     /// Gossip addresses of other nodes, `host:port`, separated by commas.
     #[arg(long, env = "CORTADO_JOIN", value_name = "ADDRESSES", value_delimiter = ',')]
     pub join: Option<Vec<String>>,
+    /// The name of the nodes that may fail together with this one; an empty name is ignored.
+    #[arg(long, env = "CORTADO_ZONE", value_name = "NAME")]
+    pub zone: Option<String>,
+    /// Address to listen on for HTTP.
+    #[arg(long, env = "CORTADO_HTTP_BIND", value_name = "IP")]
+    pub http_bind: Option<IpAddr>,
+    /// Host names that HTTP requests may use besides those in the file, separated by commas.
+    #[arg(long, env = "CORTADO_HTTP_HOSTS", value_name = "NAMES", value_delimiter = ',')]
+    pub http_hosts: Vec<String>,
+    /// On SIGTERM, stop at once and keep the data, as on SIGINT.
+    #[arg(long, env = "CORTADO_NO_DRAIN")]
+    pub no_drain: bool,
     /// Let clients disturb this node's network and disk (`cortado chaos`), to see how the cluster
     /// bears it.
     #[arg(long, env = "CORTADO_ALLOW_CHAOS")]
@@ -333,6 +345,15 @@ impl Settings {
         if let Some(join) = &flags.join {
             settings.join.clone_from(join);
         }
+        // Kubernetes passes an empty value for a label that the pod lacks.
+        if let Some(name) = flags.zone.as_ref().filter(|name| !name.is_empty()) {
+            let wrong = || format!("--zone or CORTADO_ZONE is \"{name}\"");
+            settings.zone = Some(Zone::try_from(name.clone()).with_context(wrong)?);
+        }
+        settings.http_bind = flags.http_bind.unwrap_or(settings.http_bind);
+        settings
+            .http_hosts
+            .extend(flags.http_hosts.iter().filter(|name| !name.is_empty()).cloned());
         settings.allow_chaos |= flags.allow_chaos;
         settings.restored = flags.restored;
         settings.max_protocol = flags.max_protocol.or(settings.max_protocol);
@@ -543,6 +564,21 @@ mod tests {
         let settings = load(GOOD).unwrap();
         assert_eq!((settings.replicas, settings.min_copies, settings.slots), (3, 2, 64));
         assert_eq!(settings.advertised(), loopback());
+    }
+
+    #[test]
+    fn flags_set_the_zone_and_open_http() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), format!("zone = 'a'\nhttp_hosts = ['x']\n{GOOD}")).unwrap();
+        let with = |flag: &str| {
+            let words = ["cortado-node", "--config", file.path().to_str().unwrap(), flag];
+            Settings::load(&<Flags as clap::Parser>::try_parse_from(words).unwrap())
+        };
+        assert_eq!(with("--zone=b").unwrap().zone.unwrap().to_string(), "b");
+        assert_eq!(with("--zone=").unwrap().zone.unwrap().to_string(), "a");
+        assert!(with("--zone=a b").unwrap_err().to_string().contains("CORTADO_ZONE"));
+        assert!(with("--http-bind=0.0.0.0").unwrap().http_bind.is_unspecified());
+        assert_eq!(with("--http-hosts=y,z").unwrap().http_hosts, ["x", "y", "z"]);
     }
 
     #[test]

@@ -117,8 +117,8 @@ fn run(flags: &Flags, settings: Settings, log: &Log) -> anyhow::Result<()> {
                 ended = &mut node => return ended,
                 _ = term.recv() => {
                     // A second SIGTERM ends the drain.
-                    let again = *stop.borrow() == Stop::Drain;
-                    stop.send_replace(if again { Stop::Now } else { Stop::Drain });
+                    let at_once = flags.no_drain || *stop.borrow() == Stop::Drain;
+                    stop.send_replace(if at_once { Stop::Now } else { Stop::Drain });
                 }
                 _ = interrupt.recv() => {
                     stop.send_replace(Stop::Now);
