@@ -345,6 +345,27 @@ groups:
             Their owners take none of them. `cortado ring` names the owners; check that they are alive, that
             their disks have space, and that their peer ports can be reached. Restart no node meanwhile.
 
+  - name: cortado-certificates
+    rules:
+      - alert: CortadoCertificateExpiresSoon
+        # Less than the 30 days at which certificates for HTTP are commonly renewed.
+        expr: cortado_certificate_expiry_timestamp_seconds - time() < 21 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: 'The certificate {{ $labels.certificate }} of {{ $labels.instance }} has less than 21 days left'
+          description: >-
+            New connections fail with an expired certificate. Replace the file, then send SIGHUP or restart the
+            node. For `node`, `peer_ca` and `client_ca`, see "Replacing the authorities" in docs/reference/security.md.
+
+      - alert: CortadoCertificateExpiresNow
+        expr: cortado_certificate_expiry_timestamp_seconds - time() < 3 * 86400
+        labels: {severity: critical}
+        annotations:
+          summary: 'The certificate {{ $labels.certificate }} of {{ $labels.instance }} has less than 3 days left'
+          description: >-
+            New connections fail with an expired certificate. Replace the file, then send SIGHUP or restart the
+            node. For `node`, `peer_ca` and `client_ca`, see "Replacing the authorities" in docs/reference/security.md.
+
   - name: cortado-refusals
     rules:
       - alert: CortadoConnectionsRefused

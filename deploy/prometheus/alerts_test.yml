@@ -646,3 +646,33 @@ tests:
       - expr: count by (cluster, instance) (ALERTS{alertname="CortadoFilesHigh", alertstate="firing"})
         eval_time: 12m
         exp_samples: [{labels: '{cluster="bad", instance="b"}', value: 1}]
+
+  # The clock starts at 0. After 5 minutes, the authority has 21 days left; `well` renews its certificate before that.
+  - interval: 30s
+    input_series:
+      - {series: 'cortado_certificate_expiry_timestamp_seconds{cluster="bad", instance="b", certificate="peer_ca"}', values: '1814700+0x20'}
+      - {series: 'cortado_certificate_expiry_timestamp_seconds{cluster="bad", instance="b", certificate="node"}', values: '9000000+0x20'}
+      - {series: 'cortado_certificate_expiry_timestamp_seconds{cluster="bad", instance="expired", certificate="http"}', values: '_x11 1+0x9'}
+      - {series: 'cortado_certificate_expiry_timestamp_seconds{cluster="well", instance="w", certificate="node"}', values: '1814700+0x8 9000000+0x11'}
+    promql_expr_test:
+      - expr: count by (cluster, certificate) (ALERTS{alertname="CortadoCertificateExpiresSoon", alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: count by (cluster, certificate) (ALERTS{alertname="CortadoCertificateExpiresSoon", alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{labels: '{cluster="bad", certificate="peer_ca"}', value: 1}, {labels: '{cluster="bad", certificate="http"}', value: 1}]
+
+  # The clock starts at 0. After 5 minutes, the authority has 3 days left; `well` renews its certificate before that.
+  - interval: 30s
+    input_series:
+      - {series: 'cortado_certificate_expiry_timestamp_seconds{cluster="bad", instance="b", certificate="peer_ca"}', values: '259500+0x20'}
+      - {series: 'cortado_certificate_expiry_timestamp_seconds{cluster="bad", instance="b", certificate="node"}', values: '9000000+0x20'}
+      - {series: 'cortado_certificate_expiry_timestamp_seconds{cluster="bad", instance="expired", certificate="http"}', values: '_x11 1+0x9'}
+      - {series: 'cortado_certificate_expiry_timestamp_seconds{cluster="well", instance="w", certificate="node"}', values: '259500+0x8 9000000+0x11'}
+    promql_expr_test:
+      - expr: count by (cluster, certificate) (ALERTS{alertname="CortadoCertificateExpiresNow", alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: count by (cluster, certificate) (ALERTS{alertname="CortadoCertificateExpiresNow", alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{labels: '{cluster="bad", certificate="peer_ca"}', value: 1}, {labels: '{cluster="bad", certificate="http"}', value: 1}]

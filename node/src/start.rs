@@ -14,7 +14,7 @@ use cortado_log::{Committer, LogConfig};
 use cortado_membership::{Identity, KnownPeer};
 use cortado_protocol::event::Happening;
 use cortado_protocol::{LogId, NodeId};
-use cortado_transport::NodeTls;
+use cortado_transport::{NodeTls, first_expiry};
 use tokio::sync::{mpsc, watch};
 
 use crate::chaos::Chaos;
@@ -107,14 +107,16 @@ pub async fn run(
     let meters = Arc::new(meters);
     let config = HttpConfig::of(&settings)?;
     let of_http = config.as_ref().and_then(|config| config.certificate.clone());
+    let (new_expiry, http_expiry) = watch::channel(read_http_expiry(&settings));
     // Ends with the sender, which the caller has.
-    tokio::spawn(follow_files(tls.clone(), of_http, reloads));
+    tokio::spawn(follow_files(tls.clone(), of_http, new_expiry, reloads));
     let http = match config {
         None => None,
         Some(config) => {
             let bind = config.bind;
             let (doctor, history, meters) = (health.doctor(), history.clone(), Arc::clone(&meters));
-            let open = Http::open(config, Known { doctor, history, meters });
+            let known = Known { doctor, history, meters, tls: tls.clone(), http_expiry };
+            let open = Http::open(config, known);
             Some(open.with_context(|| format!("can't listen on {bind} for HTTP"))?)
         }
     };
@@ -422,6 +424,7 @@ fn core_config(settings: &Settings, generation: u64) -> Config {
 async fn follow_files(
     tls: NodeTls,
     of_http: Option<Arc<Certificate>>,
+    http_expiry: watch::Sender<Option<u64>>,
     mut reloads: watch::Receiver<Option<Settings>>,
 ) {
     while reloads.changed().await.is_ok() {
@@ -429,7 +432,9 @@ async fn follow_files(
         let newer = load_certificates(tls.cluster(), tls.node(), &settings.tls);
         let renewed = newer.and_then(|newer| Ok(tls.renew(&newer)?));
         let renewed = renewed.and_then(|()| match (&of_http, settings.http_certificate()) {
-            (Some(certificate), Some((chain, key))) => certificate.renew(chain, key),
+            (Some(certificate), Some((chain, key))) => certificate.renew(chain, key).map(|()| {
+                http_expiry.send_replace(read_http_expiry(&settings));
+            }),
             _ => Ok(()),
         });
         match renewed {
@@ -439,6 +444,11 @@ async fn follow_files(
             }
         }
     }
+}
+
+/// When the chain in `http_cert` expires, in seconds since the Unix epoch.
+fn read_http_expiry(settings: &Settings) -> Option<u64> {
+    first_expiry(&std::fs::read(settings.http_cert.as_ref()?).ok()?)
 }
 
 /// Days before the end of a certificate from which on the log mentions it.

@@ -1,15 +1,18 @@
 //! Alerts and dashboard name metrics that nodes have, every alert has a case, and promtool accepts
-//! the files.
+//! the files. Nodes report when certificates expire, and stop as the files for Kubernetes expect.
 //!
-//! Where promtool is not installed (Debian package `prometheus`), the last one prints that it was not
+//! Where promtool is not installed (Debian package `prometheus`), its test prints that it was not
 //! checked.
 
 #![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
 use std::collections::BTreeSet;
+use std::fs;
 use std::process::Command;
 
+use rustix::process::Signal;
 use serde_json::Value;
+use tests::cluster::{Cluster, wait_for};
 
 const ALERTS: &str = include_str!("../../deploy/prometheus/alerts.yml");
 const CASES: &str = include_str!("../../deploy/prometheus/alerts_test.yml");
@@ -175,4 +178,57 @@ fn promtool_accepts_the_files_and_the_cases_hold() {
         let said = String::from_utf8_lossy(&said);
         assert!(output.status.success(), "promtool {}: {said}", arguments.join(" "));
     }
+}
+
+/// A certificate that ends before any new one, and its end according to `openssl x509 -enddate`.
+const EARLY: &str = "
+-----BEGIN CERTIFICATE-----
+MIIBNDCB56ADAgECAhQ6ceCIyXtYqN9JEVmaA4UoLCdKMjAFBgMrZXAwEDEOMAwG
+A1UEAwwFZWFybHkwHhcNMjYxMjMxMDkzMDI1WhcNMjcwMTAxMDkzMDI1WjAQMQ4w
+DAYDVQQDDAVlYXJseTAqMAUGAytlcAMhADmwXwhRfEad62HFrw5V9gGw/PzyX4UY
+OBEsGomRwBM7o1MwUTAdBgNVHQ4EFgQUc0PqpTVmETPXphH5QdZEDf7Q2Q8wHwYD
+VR0jBBgwFoAUc0PqpTVmETPXphH5QdZEDf7Q2Q8wDwYDVR0TAQH/BAUwAwEB/zAF
+BgMrZXADQQBDMoFw1r1+w4F3i7dV6dEycoecA3BYPPuhfmwvnVgyFjou3HpPsX2x
+asB5dBOha/Wt4vn3RAiAYunsZYRYwiEE
+-----END CERTIFICATE-----
+";
+const EARLY_END: u64 = 1_798_795_825;
+
+#[test]
+fn the_expiry_of_each_file_is_that_of_its_earliest_certificate_and_follows_sighup() {
+    let cluster = Cluster::up(1);
+    let folder = cluster.dir().join("node-1");
+    fs::copy(folder.join("node.pem"), folder.join("http.pem")).unwrap();
+    cluster.configure("node-1", "http_cert = \"http.pem\"\nhttp_key = \"node.key\"");
+    cluster.kill("node-1");
+    cluster.start("node-1");
+    let url = format!("https://{}/metrics", cluster.http("node-1").addr());
+    let expiry = |label: &str| {
+        let options = ["--silent", "--insecure", "--noproxy", "*", "--max-time", "10"];
+        let text = Command::new("curl").args(options).arg(&url).output().unwrap().stdout;
+        let text = String::from_utf8(text).unwrap();
+        let name =
+            format!("cortado_certificate_expiry_timestamp_seconds{{certificate=\"{label}\"}} ");
+        let value = text.lines().find_map(|line| line.strip_prefix(name.as_str()))?;
+        Some(value.parse::<f64>().unwrap() as u64)
+    };
+    for label in ["client_ca", "peer_ca", "http", "node"] {
+        assert!(wait_for(label, 30, || expiry(label)) > EARLY_END, "{label}");
+        let file = folder.join(format!("{}.pem", label.replace('_', "-")));
+        fs::write(&file, fs::read_to_string(&file).unwrap() + EARLY).unwrap();
+        assert!(cluster.process("node-1").unwrap().signal(Signal::HUP));
+        wait_for(label, 30, || (expiry(label) == Some(EARLY_END)).then_some(()));
+    }
+}
+
+#[test]
+fn with_no_drain_sigterm_stops_a_node_without_a_handoff() {
+    let cluster = Cluster::up(3);
+    cluster.kill("node-1");
+    let _ = cluster.local("start").args(&["node-1"]).env("CORTADO_NO_DRAIN", "true").run().ok();
+    cluster.await_members();
+    assert!(cluster.process("node-1").unwrap().signal(Signal::TERM));
+    cluster.await_end("node-1");
+    let log = cluster.log("node-1");
+    assert!(log.contains("stopped") && !log.contains("handed over"), "{log}");
 }

@@ -32,4 +32,4 @@ pub use profile::{Profile, ProfileError};
 pub use refusal::{ConnectError, Refusal, RefusalLog, Side};
 pub use register::{Register, fingerprint};
 pub use settings::{DATAGRAM_BUFFER_BYTES, Kind};
-pub use tls::{ClientTls, NodeTls, TlsError};
+pub use tls::{ClientTls, NodeTls, TlsError, first_expiry};

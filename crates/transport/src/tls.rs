@@ -77,8 +77,8 @@ pub struct NodeTls {
 #[derive(Debug)]
 struct Files {
     own: Own,
-    peers: Arc<RootCertStore>,
-    clients: Arc<RootCertStore>,
+    peers: Roots,
+    clients: Roots,
     /// Verifiers for the ports for nodes and for the port for clients.
     verifiers: [Arc<Verifier>; 2],
 }
@@ -88,16 +88,24 @@ impl Files {
         cluster: &str,
         register: &Register,
         own: Own,
-        peers: Arc<RootCertStore>,
-        clients: Arc<RootCertStore>,
+        peers: Roots,
+        clients: Roots,
     ) -> Result<Self, TlsError> {
         let verifier = |party, roots| {
             Verifier::new(party, cluster, None, roots, &own.provider, register)
                 .map_err(|error| TlsError::Roots(error.to_string()))
         };
-        let verifiers = [verifier(Party::Peer, &peers)?, verifier(Party::Client, &clients)?];
+        let verifiers =
+            [verifier(Party::Peer, &peers.store)?, verifier(Party::Client, &clients.store)?];
         Ok(Self { own, peers, clients, verifiers })
     }
+}
+
+/// The authorities of one file.
+#[derive(Clone, Debug)]
+struct Roots {
+    store: Arc<RootCertStore>,
+    valid_until: Option<u64>,
 }
 
 /// Gives a listening port the newest files.
@@ -263,10 +271,17 @@ impl NodeTls {
         &self.cluster
     }
 
-    /// When its certificate expires, in seconds since the Unix epoch.
+    /// When its certificate or another of its chain expires, in seconds since the Unix epoch.
     #[must_use]
     pub fn valid_until(&self) -> u64 {
         self.newest().own.valid_until
+    }
+
+    /// The [`first_expiry`] of the authorities that it trusts for `party`.
+    #[must_use]
+    pub fn authority_valid_until(&self, party: Party) -> Option<u64> {
+        let files = self.newest();
+        if party == Party::Peer { files.peers.valid_until } else { files.clients.valid_until }
     }
 
     /// The register of node certificates, shared by all ports.
@@ -307,7 +322,7 @@ impl NodeTls {
         expect: Option<NodeId>,
     ) -> Result<QuicClientConfig, TlsError> {
         let files = self.newest();
-        files.own.dial(&self.cluster, &files.peers, kind, expect, &self.register)
+        files.own.dial(&self.cluster, &files.peers.store, kind, expect, &self.register)
     }
 }
 
@@ -331,7 +346,7 @@ impl ClientTls {
                 return Err(TlsError::Other { found, expected });
             }
         };
-        let peers = roots(peer_authority, Party::Peer)?;
+        let peers = roots(peer_authority, Party::Peer)?.store;
         Ok(Self { cluster: cluster.to_owned(), caller, own, peers, register: Register::default() })
     }
 
@@ -379,7 +394,7 @@ impl Own {
     fn from_pem(certificate: &[u8], key: &[u8]) -> Result<(Self, Identity), TlsError> {
         let chain = certificates(certificate, "the certificate")?;
         let identity = Identity::of(&chain[0])?;
-        let valid_until = valid_until(&chain[0]).ok_or(IdentityError::Malformed)?;
+        let valid_until = first_expiry(certificate).ok_or(IdentityError::Malformed)?;
         let key = PrivateKeyDer::from_pem_slice(key).map_err(|error| TlsError::Pem {
             what: "the private key".into(),
             reason: error.to_string(),
@@ -437,8 +452,15 @@ fn certificates(pem: &[u8], what: &str) -> Result<Vec<CertificateDer<'static>>, 
     if chain.is_empty() { Err(error("there is no certificate in it".into())) } else { Ok(chain) }
 }
 
+/// The earliest end of the certificates in a PEM text, in seconds since the Unix epoch; `None` if
+/// it has no readable one.
+#[must_use]
+pub fn first_expiry(pem: &[u8]) -> Option<u64> {
+    certificates(pem, "the text").ok()?.iter().filter_map(valid_until).min()
+}
+
 /// Reads an authority's certificates. A file may hold several while one authority replaces another.
-fn roots(pem: &[u8], party: Party) -> Result<Arc<RootCertStore>, TlsError> {
+fn roots(pem: &[u8], party: Party) -> Result<Roots, TlsError> {
     let mut roots = RootCertStore::empty();
     for certificate in certificates(pem, &format!("the {party} authority"))? {
         match Identity::of(&certificate) {
@@ -450,5 +472,5 @@ fn roots(pem: &[u8], party: Party) -> Result<Arc<RootCertStore>, TlsError> {
             _ => roots.add(certificate).map_err(|error| TlsError::Roots(error.to_string()))?,
         }
     }
-    Ok(Arc::new(roots))
+    Ok(Roots { store: Arc::new(roots), valid_until: first_expiry(pem) })
 }

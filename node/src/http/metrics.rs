@@ -16,6 +16,7 @@ use cortado_membership::MemberState;
 use cortado_protocol::PROTOCOL_VERSION;
 use cortado_protocol::client::MemberState as Shown;
 use cortado_protocol::rights::Caller;
+use cortado_transport::Party;
 use prometheus_client::encoding::prometheus_text;
 use tokio::sync::oneshot;
 
@@ -50,6 +51,7 @@ pub(super) async fn metrics(
 async fn text(site: &Site, caller: &Caller) -> String {
     let mut sheet = Sheet::default();
     node(site, &mut sheet);
+    certificates(site, &mut sheet);
     if let Some(started) = site.parts() {
         members(started, &mut sheet);
         log(started, &mut sheet).await;
@@ -100,6 +102,22 @@ fn node(site: &Site, sheet: &mut Sheet) {
     sheet.one("http_connections", help, site.connections());
     let help = "How many HTTP connections may be open";
     sheet.one("http_connections_limit", help, site.places.limit as u64);
+}
+
+fn certificates(site: &Site, sheet: &mut Sheet) {
+    let help =
+        "When the first certificate of a loaded file expires, in seconds since the Unix epoch";
+    let expiries = [
+        ("node", Some(site.tls.valid_until())),
+        ("peer_ca", site.tls.authority_valid_until(Party::Peer)),
+        ("client_ca", site.tls.authority_valid_until(Party::Client)),
+        ("http", *site.http_expiry.borrow()),
+    ];
+    for (certificate, expiry) in expiries {
+        let Some(seconds) = expiry else { continue };
+        let labels = [("certificate", certificate.to_owned())];
+        sheet.set("certificate_expiry_timestamp_seconds", help, &labels, seconds);
+    }
 }
 
 fn members(started: &Started, sheet: &mut Sheet) {

@@ -15,6 +15,7 @@ use cortado_protocol::access::Access;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::rights::{Caller, Role};
 use cortado_session::Shared;
+use cortado_transport::NodeTls;
 use ring::digest::{SHA256, digest};
 use tokio::sync::{SetOnce, mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -94,6 +95,10 @@ pub struct Known {
     pub history: History,
     /// Counts and times.
     pub meters: Arc<Meters>,
+    /// The node's certificate and the authorities.
+    pub tls: NodeTls,
+    /// When the certificate for HTTP expires, in seconds since the Unix epoch.
+    pub http_expiry: watch::Receiver<Option<u64>>,
 }
 
 /// The parts of the node that exist once it has read its log.
@@ -137,6 +142,8 @@ pub(super) struct Site {
     pub(super) doctor: Doctor,
     pub(super) history: History,
     pub(super) meters: Arc<Meters>,
+    pub(super) tls: NodeTls,
+    pub(super) http_expiry: watch::Receiver<Option<u64>>,
     pub(super) cache: Cache,
     pub(super) feeds: Feeds,
     pub(super) rollups: Rollups,
@@ -160,7 +167,7 @@ impl Site {
             cache_bytes,
             ..
         } = config;
-        let Known { doctor, history, meters } = known;
+        let Known { doctor, history, meters, tls, http_expiry } = known;
         Self {
             node,
             readers,
@@ -170,6 +177,8 @@ impl Site {
             doctor,
             history,
             meters,
+            tls,
+            http_expiry,
             cache: Cache::default(),
             feeds: Feeds::default(),
             rollups: Rollups::default(),
