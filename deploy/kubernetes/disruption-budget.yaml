@@ -3,7 +3,7 @@ kind: PodDisruptionBudget
 metadata:
   name: node
 spec:
-  # Two of three copies must be reachable. A node that drains hands over first.
+  # Two of three copies must be reachable.
   maxUnavailable: 1
   # A node that is not ready serves no clients, so it must not prevent the draining of its host.
   unhealthyPodEvictionPolicy: AlwaysAllow

@@ -8,8 +8,11 @@ resources:
   - namespace.yaml
   - services.yaml
   - disruption-budget.yaml
-  - nodes.yaml
+  - members.yaml
   # - outside.yaml
+patches:
+  - path: nodes.yaml
+    target: {kind: StatefulSet}
 images:
   # Name of your image; scripts/image.sh or `docker build` makes it.
   - name: cortado

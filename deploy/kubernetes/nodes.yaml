@@ -1,21 +1,14 @@
-# The pods have the names of the nodes, node-1 to node-5. A pod uses the configuration and the
-# certificate that `cortado init` made for the node of its name.
+# What all nodes have in common: a patch for each StatefulSet in members.yaml.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: node
 spec:
   serviceName: nodes
-  # The number given to `cortado init`; to change it, see docs/guides/deploying.md.
-  replicas: 5
-  ordinals:
-    start: 1
-  # After a power cut all nodes start at once: none can serve alone.
-  podManagementPolicy: Parallel
+  replicas: 1
+  # Otherwise a change of this file would restart all nodes at once. Delete one pod at a time instead.
   updateStrategy:
-    type: RollingUpdate
-  # Time for a restarted node to get the entries that it missed, before the next one is stopped.
-  minReadySeconds: 30
+    type: OnDelete
   selector:
     matchLabels:
       app.kubernetes.io/name: cortado
@@ -24,18 +17,26 @@ spec:
       labels:
         app.kubernetes.io/name: cortado
     spec:
-      # More than `drain_seconds`: SIGTERM hands everything over.
-      terminationGracePeriodSeconds: 40
       automountServiceAccountToken: false
       enableServiceLinks: false
       topologySpreadConstraints:
-        # Two nodes on one host are lost together. Use DoNotSchedule if there are enough hosts.
-        - topologyKey: kubernetes.io/hostname
+        # Use DoNotSchedule if all hosts have this label and each zone has room.
+        - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels:
               app.kubernetes.io/name: cortado
+      # Two nodes on one host are lost together. A second spread constraint would ignore hosts without a zone.
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: cortado
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -48,7 +49,7 @@ spec:
         - name: node
           image: cortado
           imagePullPolicy: IfNotPresent
-          args: [--config, '/etc/cortado/$(POD_NAME)/node.toml']
+          args: [--config, /etc/cortado/node.toml]
           env:
             - name: POD_NAME
               valueFrom:
@@ -58,6 +59,18 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: status.podIP
+            # From 1.35 on, Kubernetes copies this label from the host. Without it, `zone` in node.toml holds.
+            - name: CORTADO_ZONE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            # A pod returns with its volume, so its data need not move.
+            - name: CORTADO_NO_DRAIN
+              value: 'true'
+            - name: CORTADO_HTTP_BIND
+              value: 0.0.0.0
+            - name: CORTADO_HTTP_HOSTS
+              value: cortado,cortado.cortado,cortado.cortado.svc,cortado.cortado.svc.cluster.local,$(POD_NAME).nodes.cortado.svc
           ports:
             - name: gossip
               protocol: UDP
@@ -68,6 +81,9 @@ spec:
             - name: clients
               protocol: UDP
               containerPort: 7402
+            - name: http
+              protocol: TCP
+              containerPort: 7403
           # `health` asks no other node, so that a cut network restarts no node.
           startupProbe:
             exec:
@@ -103,61 +119,11 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /data
-            # The whole volume, because Kubernetes never updates a mounted part of one. So each pod can
-            # read the keys of all nodes; see docs/reference/security.md.
-            - name: nodes
+            # The whole volume, because Kubernetes never updates a mounted part of one.
+            - name: secret
               mountPath: /etc/cortado
               readOnly: true
       volumes:
-        - name: nodes
-          projected:
+        - name: secret
+          secret:
             defaultMode: 0440
-            sources:
-              - secret:
-                  name: node-1
-                  items:
-                    - {key: node.toml, path: node-1/node.toml}
-                    - {key: node.pem, path: node-1/node.pem}
-                    - {key: node.key, path: node-1/node.key}
-                    - {key: peer-ca.pem, path: node-1/peer-ca.pem}
-                    - {key: client-ca.pem, path: node-1/client-ca.pem}
-              - secret:
-                  name: node-2
-                  items:
-                    - {key: node.toml, path: node-2/node.toml}
-                    - {key: node.pem, path: node-2/node.pem}
-                    - {key: node.key, path: node-2/node.key}
-                    - {key: peer-ca.pem, path: node-2/peer-ca.pem}
-                    - {key: client-ca.pem, path: node-2/client-ca.pem}
-              - secret:
-                  name: node-3
-                  items:
-                    - {key: node.toml, path: node-3/node.toml}
-                    - {key: node.pem, path: node-3/node.pem}
-                    - {key: node.key, path: node-3/node.key}
-                    - {key: peer-ca.pem, path: node-3/peer-ca.pem}
-                    - {key: client-ca.pem, path: node-3/client-ca.pem}
-              - secret:
-                  name: node-4
-                  items:
-                    - {key: node.toml, path: node-4/node.toml}
-                    - {key: node.pem, path: node-4/node.pem}
-                    - {key: node.key, path: node-4/node.key}
-                    - {key: peer-ca.pem, path: node-4/peer-ca.pem}
-                    - {key: client-ca.pem, path: node-4/client-ca.pem}
-              - secret:
-                  name: node-5
-                  items:
-                    - {key: node.toml, path: node-5/node.toml}
-                    - {key: node.pem, path: node-5/node.pem}
-                    - {key: node.key, path: node-5/node.key}
-                    - {key: peer-ca.pem, path: node-5/peer-ca.pem}
-                    - {key: client-ca.pem, path: node-5/client-ca.pem}
-  volumeClaimTemplates:
-    - metadata:
-        name: data
-      spec:
-        accessModes: [ReadWriteOnce]
-        resources:
-          requests:
-            storage: 10Gi

@@ -5,10 +5,12 @@ apiVersion: v1
 kind: Service
 metadata:
   name: outside-1
+  labels:
+    app.kubernetes.io/instance: node-1
 spec:
   type: NodePort
   selector:
-    statefulset.kubernetes.io/pod-name: node-1
+    app.kubernetes.io/instance: node-1
   ports:
     - name: clients
       protocol: UDP
@@ -19,10 +21,12 @@ apiVersion: v1
 kind: Service
 metadata:
   name: outside-2
+  labels:
+    app.kubernetes.io/instance: node-2
 spec:
   type: NodePort
   selector:
-    statefulset.kubernetes.io/pod-name: node-2
+    app.kubernetes.io/instance: node-2
   ports:
     - name: clients
       protocol: UDP
@@ -33,10 +37,12 @@ apiVersion: v1
 kind: Service
 metadata:
   name: outside-3
+  labels:
+    app.kubernetes.io/instance: node-3
 spec:
   type: NodePort
   selector:
-    statefulset.kubernetes.io/pod-name: node-3
+    app.kubernetes.io/instance: node-3
   ports:
     - name: clients
       protocol: UDP
@@ -47,10 +53,12 @@ apiVersion: v1
 kind: Service
 metadata:
   name: outside-4
+  labels:
+    app.kubernetes.io/instance: node-4
 spec:
   type: NodePort
   selector:
-    statefulset.kubernetes.io/pod-name: node-4
+    app.kubernetes.io/instance: node-4
   ports:
     - name: clients
       protocol: UDP
@@ -61,10 +69,12 @@ apiVersion: v1
 kind: Service
 metadata:
   name: outside-5
+  labels:
+    app.kubernetes.io/instance: node-5
 spec:
   type: NodePort
   selector:
-    statefulset.kubernetes.io/pod-name: node-5
+    app.kubernetes.io/instance: node-5
   ports:
     - name: clients
       protocol: UDP

@@ -1,4 +1,4 @@
-# Gives the pods names (node-1.nodes.cortado.svc and so on) for membership and data between nodes.
+# Gives the pods names (node-1-0.nodes.cortado.svc and so on) for membership and data between nodes.
 apiVersion: v1
 kind: Service
 metadata:
@@ -18,15 +18,20 @@ spec:
       port: 7401
 ---
 # The address cortado.cortado.svc:7402 for clients inside of Kubernetes: any ready node returns the
-# addresses of all nodes.
+# addresses of all nodes. HTTP is at port 7403.
 apiVersion: v1
 kind: Service
 metadata:
   name: cortado
 spec:
+  # A dataset that is uploaded over HTTP is on one node only.
+  sessionAffinity: ClientIP
   selector:
     app.kubernetes.io/name: cortado
   ports:
     - name: clients
       protocol: UDP
       port: 7402
+    - name: http
+      protocol: TCP
+      port: 7403
