@@ -11,6 +11,7 @@
 #   scripts/bench.sh --meters [--scale 0.1] [--runs 3] [--minutes 60]    views of streams; see results/meters.md
 #   scripts/bench.sh --tables [--scale 0.1] [--writers 12] [--key]    inserts and updates; see results/tables.md
 #   scripts/bench.sh --serve [--scale 0.1]    look-ups and posts; needs wrk and PostgreSQL; see results/serve.md
+#   scripts/bench.sh --backup [--scale 0.1] [--runs 3]    backups and snapshots; see results/backup.md
 #   BENCH_DIR=/elsewhere scripts/bench.sh          BENCH_BIN=DIR: programs built before
 #   BENCH_MEASURES='jobs start' scripts/bench.sh --storage    only these methods of bench/storage.py
 #   BENCH_MEASURES=against BENCH_AGAINST=DIR scripts/bench.sh --events    by turns with the programs in DIR
@@ -65,5 +66,7 @@ elif [[ " $* " == *" --tables "* ]]; then
     script=bench/tables.py
 elif [[ " $* " == *" --serve "* ]]; then
     script=bench/serve.py
+elif [[ " $* " == *" --backup "* ]]; then
+    script=bench/backup.py
 fi
 exec "$python" "$script" --bin "${BENCH_BIN:-$target/release}" --work "$work" "$@"

@@ -9,7 +9,7 @@
 #   scripts/test.sh --extras            only lints, documentation, simulation, and comparisons without a cluster
 #   SEEDS=0..10000 scripts/test.sh      more simulated clusters
 #
-# nextest, linters and Python packages are installed below target/. With root, apt-get also installs the programs
+# nextest, MinIO, linters and Python packages are installed below target/. With root, apt-get also installs the programs
 # that some tests ask, such as a browser; without root, these tests are skipped.
 set -euo pipefail
 quick='' extras='' fuzz=''
@@ -40,7 +40,7 @@ leftovers() {
     local folder comm
     for folder in /proc/[0-9]*; do
         read -r comm 2>/dev/null <"$folder/comm" || continue
-        [[ $comm == cortado* || $comm == chrom* ]] || continue
+        [[ $comm == cortado* || $comm == chrom* || $comm == minio ]] || continue
         if tr '\0' '\n' 2>/dev/null <"$folder/environ" | grep -qxF "CORTADO_TEST_RUN=$CORTADO_TEST_RUN"; then
             echo "${folder#/proc/}"
         fi
@@ -118,7 +118,7 @@ end_extras() {
 . scripts/toolchain.sh
 require_toolchain
 tools=$(realpath -m "${CARGO_TARGET_DIR:-target}/tools")
-PATH=$PATH:$tools/bin
+PATH=$PATH:$tools/bin:$tools/minio/bin
 
 if [[ -z $extras ]]; then
     for component in fmt clippy; do
@@ -138,6 +138,11 @@ if [[ -z $extras ]]; then
     fi
     [[ ${#packages[@]} -eq 0 ]] || install_packages "${packages[@]}" ||
         echo "the checks that need these packages are skipped: ${packages[*]}"
+fi
+
+if [[ -z $quick$extras ]] && ! command -v minio >/dev/null; then
+    micromamba create -qy -p "$tools/minio" --override-channels -c conda-forge minio-server ||
+        echo "MinIO can't be installed without micromamba, so the tests of S3 are skipped"
 fi
 
 # nextest runs four clusters at a time, and cargo only one.

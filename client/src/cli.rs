@@ -5,6 +5,7 @@ mod access_command;
 mod args;
 mod audit_command;
 mod audit_export;
+mod backup_command;
 mod catalog_command;
 mod chaos_command;
 mod cluster_commands;
@@ -133,6 +134,9 @@ async fn run_online(
         Command::Sql(arguments) if global.cluster.is_none() && global.connect.is_empty() => {
             return sql_command::run(None, arguments, output, false).await;
         }
+        Command::Backup(args::BackupCommand::Offline(command)) => {
+            return backup_command::run_offline(command, output).await;
+        }
         command => command,
     };
     let cluster = Arc::new(Cluster::new(&Target {
@@ -178,6 +182,7 @@ async fn run_with(
         Command::Rejects { job, table } => {
             job_commands::rejects(&cluster, job, table.as_deref(), output).await
         }
+        Command::Backup(command) => backup_command::run(cluster, command, output).await,
         Command::Nodes => cluster_commands::nodes(&cluster, output).await,
         Command::Ring => cluster_commands::ring(&cluster, output).await,
         Command::Log { follow } => log_command::log(cluster, follow, output).await,

@@ -10,6 +10,7 @@
 //! # });
 //! ```
 
+mod objects;
 mod port;
 
 use std::path::PathBuf;
@@ -19,7 +20,7 @@ use cortado_protocol::job::JobStatus;
 pub use cortado_session::{Answer, Kind, Options, Reading, Rows, Stage};
 use cortado_session::{Event, Listener, Observer, Progress, Script};
 
-pub(crate) use self::port::session_on;
+pub(crate) use self::port::{session_here, session_on};
 use crate::{Cluster, Error};
 
 /// Runs statements. A transaction may span several calls, and is rolled back if the session is dropped.
@@ -66,11 +67,7 @@ impl Session {
     #[must_use]
     pub fn in_process(options: Options) -> Self {
         let temporary = options.temporary.clone();
-        Self {
-            session: cortado_session::Session::in_process(options),
-            warnings: Warnings::default(),
-            temporary,
-        }
+        Self { session: session_here(options), warnings: Warnings::default(), temporary }
     }
 
     /// Whether the cluster keeps the results of queries under the ids of their jobs. By default it does.

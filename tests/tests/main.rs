@@ -39,6 +39,7 @@ mod posting;
 mod prometheus;
 mod refill;
 mod rights;
+mod s3;
 mod security;
 mod sizes;
 mod slow_node;

@@ -105,7 +105,7 @@ fn the_connecting_guide_runs_and_prints_what_it_shows() {
 }
 
 #[test]
-fn the_backup_guide_restores_a_dropped_stream() {
+fn the_backup_guide_restores_a_lost_cluster() {
     run_guide(&read("docs/guides/backup.md"));
 }
 

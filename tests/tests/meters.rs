@@ -1,6 +1,7 @@
 //! Streams and materialized views that SQL makes and reads. `tests/sql/cluster/` has the statements' errors.
 
 mod backfills;
+mod backups;
 mod changes;
 mod compaction;
 mod corrections;
@@ -16,6 +17,7 @@ mod outputs;
 mod queries;
 mod replays;
 mod retention;
+mod snapshots;
 mod values;
 mod warnings;
 mod windows;

@@ -94,6 +94,7 @@ tests_of!(
     "302e073/data-killed",
     [
         sql::tables_streams_and_views_are_as_they_were,
+        sql::a_backup_and_a_snapshot_have_all_of_it,
         sql::loads_and_a_query_go_on_and_tables_change,
         views::views_go_on_with_their_states_revisions_and_webhook,
         keys::a_retry_across_the_change_of_rules_counts_once,

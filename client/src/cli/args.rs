@@ -1,5 +1,6 @@
 //! The arguments of the command line. Doc comments here are what `--help` prints.
 
+mod backup;
 mod chaos;
 mod events;
 mod init;
@@ -16,6 +17,7 @@ use super::read_options::ReadOption;
 use super::rejects::MaxRejects;
 use crate::generate::coffee::Month;
 
+pub(super) use backup::{BackupCommand, NameArguments, OfflineCommand};
 pub(super) use chaos::{ChaosCommand, Group, Lasts};
 pub(super) use events::{DeadArguments, DeadCommand, EventsCommand, PublishArguments};
 pub(super) use init::{InitArguments, InitCommand, NewNodeArguments};
@@ -271,6 +273,9 @@ Examples:
         /// The node's name
         node: NodeId,
     },
+    /// Back up to a folder or to S3, and restore
+    #[command(subcommand)]
+    Backup(BackupCommand),
     /// Recover the catalog after most of its voters were lost for good
     Recover,
     /// Print a completion script

@@ -13,7 +13,10 @@ const GROUPS: [(&str, &[&str]); 5] = [
         ],
     ),
     ("Set up a cluster and its access", &["local", "init", "tokens", "revoke"]),
-    ("Operate a cluster", &["nodes", "ring", "log", "drain", "forget", "recover", "chaos"]),
+    (
+        "Operate a cluster",
+        &["nodes", "ring", "log", "drain", "forget", "backup", "recover", "chaos"],
+    ),
     ("Tools", &["gen", "completions"]),
 ];
 

@@ -21,7 +21,7 @@ use super::confirm;
 use super::output::{self, Output};
 use super::signals::{Interruption, Signals, interrupted};
 use super::sql_progress::SqlProgress;
-use crate::sql::session_on;
+use crate::sql::{session_here, session_on};
 use crate::{Cluster, Error};
 
 pub(super) async fn run(
@@ -71,7 +71,7 @@ pub(super) async fn run(
         Some(cluster) => session_on(cluster, options).keeping(!no_keep),
         None => {
             output::note("no cluster is configured, so this process computes (see --cluster)");
-            Session::in_process(options)
+            session_here(options)
         }
     };
     let session =

@@ -10,8 +10,9 @@ use cortado_protocol::JobId;
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_publisher::Outcome;
-use cortado_session::{Observer, Options, OwnFiles, Port, Progress, Reply, Session};
+use cortado_session::{Observer, Options, Port, Progress, Reply, Session};
 
+use super::objects::FilesAndObjects;
 use crate::publish::port::ClusterPort;
 use crate::requests::{Through, reply};
 use crate::{Cluster, job};
@@ -21,7 +22,12 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 /// A session that sends the files of this machine to a cluster.
 pub(crate) fn session_on(cluster: Arc<Cluster>, options: Options) -> Session {
-    Session::new(Arc::new(Through(cluster)), Arc::new(OwnFiles), Arc::default(), options)
+    Session::new(Arc::new(Through(cluster)), Arc::new(FilesAndObjects), Arc::default(), options)
+}
+
+/// A session that computes in this process.
+pub(crate) fn session_here(options: Options) -> Session {
+    Session::in_process(options).finding(Arc::new(FilesAndObjects))
 }
 
 impl Port for Through<Arc<Cluster>> {

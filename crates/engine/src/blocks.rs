@@ -7,7 +7,7 @@ use cortado_exec::dataflow::Source;
 use cortado_exec::operators::pack::Packed;
 use cortado_exec::spill::Block;
 use cortado_exec::stored::cached::CachedBlock;
-pub use cortado_exec::stored::{StoredBatch, in_memory};
+pub use cortado_exec::stored::{StoredBatch, in_memory, pack_text, unpack_text};
 use cortado_logical::{Misfit, StoredColumn};
 use cortado_protocol::catalog::Stripes;
 use cortado_protocol::part::{Part, PartKind, Span, Wanted};

@@ -15,10 +15,10 @@ pub use cortado_logical::{
 };
 
 pub use cortado_sql::{
-    Assignment, Catalog, Change, Insert, NamedQuery, NewStream, NewTable, NewView, OUTLINE_BYTES,
-    OnConflict, Origin, Parameter, Place, Query, RESULT_FILE, Setting, Shown, SqlError, Statement,
-    StreamChange, StreamColumn, TABLE_FILE, TableChange, Target, Unprepared, ViewChange, Work,
-    Write, bytes_beside_rows, function_names, outline, parse, quoted,
+    Assignment, AtSnapshot, Catalog, Change, Insert, NamedQuery, NewStream, NewTable, NewView,
+    OUTLINE_BYTES, OnConflict, Origin, Parameter, Place, Query, RESULT_FILE, Setting, Shown,
+    SqlError, Statement, StreamChange, StreamColumn, TABLE_FILE, TableChange, Target, Unprepared,
+    ViewChange, Work, Write, bytes_beside_rows, function_names, outline, parse, quoted,
 };
 pub use cortado_types::{Language, SqlState};
 

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::access::{AccessRequest, Token};
+use crate::backup::{EntryRequest, Heritage};
 use crate::catalog::{CatalogRequest, Fate, Objects, Verdict};
 use crate::chaos;
 use crate::event::Event;
@@ -144,6 +145,10 @@ pub enum ClientRequest {
     Keep(Box<KeptResult>),
     /// Deletes the job or the kept result of a statement that has written rows. The rows stay.
     Discard(JobId),
+    /// Reads entries for a backup, or stores them for a restore.
+    Entries(EntryRequest),
+    /// Submits a stream whose other entries are stored, under the name and the owner that its specification has.
+    Restore(Rules, JobSpec, Box<Heritage>),
 }
 
 impl ClientRequest {
@@ -172,6 +177,8 @@ impl ClientRequest {
             | Self::Blocks(_)
             | Self::Keep(_)
             | Self::Discard(_)
+            | Self::Entries(_)
+            | Self::Restore(..)
             | Self::Stream(
                 _,
                 StreamRequest::View(
@@ -183,6 +190,7 @@ impl ClientRequest {
                 | StreamRequest::Parts
                 | StreamRequest::Part(..)
                 | StreamRequest::Vacuum(_)
+                | StreamRequest::Image
                 | StreamRequest::Rename(_),
             ) => 24,
             Self::SubmitUnder(..)
@@ -206,7 +214,9 @@ impl ClientRequest {
     #[must_use]
     pub fn job(&self) -> Option<JobId> {
         match self {
-            Self::Submit(spec) | Self::SubmitUnder(_, spec) => Some(spec.job),
+            Self::Submit(spec) | Self::SubmitUnder(_, spec) | Self::Restore(_, spec, _) => {
+                Some(spec.job)
+            }
             Self::Spec(job)
             | Self::Rules(job)
             | Self::Profile(job)
@@ -231,6 +241,7 @@ impl ClientRequest {
             | Self::Keep(_)
             | Self::Catalog(_)
             | Self::Blocks(_)
+            | Self::Entries(_)
             | Self::Access(_)
             | Self::Drain(_) => None,
         }

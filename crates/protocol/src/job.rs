@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::backup::Heritage;
 use crate::crash::Crash;
 use crate::stream::{Publisher, SchemaFile, Seal, StreamHeader};
 use crate::view::{Succession, ViewId, ViewSpec};
@@ -257,6 +258,10 @@ pub enum JobEntry {
     },
     /// A new name of the stream, with a version like that of options.
     Rename(u32, String),
+    /// The specification of a stream from a backup.
+    Restored(Rules, JobSpec, Box<Heritage>),
+    /// The webhooks of such a stream go on.
+    Resumed,
 }
 
 impl JobEntry {
@@ -318,7 +323,9 @@ impl JobEntry {
             | Self::Successor { .. }
             | Self::Succeeded(..)
             | Self::ViewOptions { .. }
-            | Self::Rename(..) => 24,
+            | Self::Rename(..)
+            | Self::Restored(..)
+            | Self::Resumed => 24,
             _ => 22,
         }
     }
@@ -365,13 +372,14 @@ impl JobEntry {
     #[must_use]
     pub fn number(&self) -> u64 {
         match self {
-            Self::Spec(_) | Self::SpecUnder(..) => Self::SPEC,
+            Self::Spec(_) | Self::SpecUnder(..) | Self::Restored(..) => Self::SPEC,
             Self::Cancel => 1,
             Self::Manifest(_) => Self::MANIFEST,
             Self::TableEnd { table, .. } => Self::TABLE_END + u64::from(*table),
             Self::Stop => 3,
             Self::Failure(_) => Self::FAILURE,
             Self::Halt => 5,
+            Self::Resumed => 6,
             Self::View(view, _) | Self::Successor { view, .. } => Self::number_of_view(*view),
             Self::Succeeded(view, _) => Self::SUCCESSIONS + (view.0 & ((1 << 40) - 1)),
             Self::ViewOptions { version, .. } | Self::Rename(version, _) => {
@@ -388,6 +396,13 @@ impl JobEntry {
                 Self::PARDONS + (hash & ((1 << 40) - 1))
             }
         }
+    }
+
+    /// Whether a backup copies the entry with this number. The others are about the cluster that it comes from.
+    #[must_use]
+    pub fn is_backed_up(number: u64) -> bool {
+        ![Self::SPEC, Self::Resumed.number()].contains(&number)
+            && !(Self::CRASHES..Self::VIEWS).contains(&number)
     }
 }
 

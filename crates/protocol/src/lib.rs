@@ -21,6 +21,7 @@
 //! ```
 
 pub mod access;
+pub mod backup;
 pub mod catalog;
 pub mod chaos;
 pub mod client;

@@ -41,7 +41,7 @@ pub struct PartId {
     pub version: u64,
     /// What it names.
     pub kind: PartKind,
-    /// Whether a load creates its table.
+    /// Whether a load creates its table. Of other rows, whether they are the blocks of a load from a backup.
     pub creates: bool,
     /// Of this number, 47 bits count.
     pub random: u64,
@@ -84,6 +84,12 @@ impl JobId {
     #[must_use]
     pub fn is_written(self) -> bool {
         matches!(self.part_kind(), Some(PartKind::Rows | PartKind::Mask))
+    }
+
+    /// Whether a load has made the blocks of this part. They have no hidden columns.
+    #[must_use]
+    pub fn has_loaded_blocks(self) -> bool {
+        !self.is_written() || PartId::of(self).is_some_and(|id| id.creates)
     }
 
     /// The job that may write the entries with this id.

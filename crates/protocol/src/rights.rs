@@ -137,6 +137,7 @@ impl ClientRequest {
             Self::Upload(_) | Self::EndTable { .. } | Self::Cancel(_) | Self::Delete(_) => {
                 Right::Change
             }
+            Self::Entries(_) | Self::Restore(..) => Right::Operate,
             Self::Drain(_) | Self::Forget(_) | Self::Chaos(_) | Self::Access(_) => Right::Operate,
             Self::Catalog(CatalogRequest::List { .. } | CatalogRequest::Hold(_)) => Right::Any,
             Self::Catalog(
@@ -148,6 +149,7 @@ impl ClientRequest {
             }
             Self::Blocks(BlockRequest::Read(_)) => Right::Look,
             Self::Stream(_, request) => match request {
+                StreamRequest::Image => Right::Operate,
                 StreamRequest::Status
                 | StreamRequest::Schemas
                 | StreamRequest::SchemaSet(_)

@@ -162,7 +162,7 @@ pub enum StreamRequest {
     },
     /// Like [`StreamRequest::Schemas`], for the set with this number.
     SchemaSet(u32),
-    /// Lets a suspended stream go on. Answered by the job's status once that is durable.
+    /// Lets a suspended stream go on, or the webhooks of a restored one. Answered by the job's status once that is durable.
     Resume,
     /// A request about views, for a stream that has columns.
     View(ViewRequest),
@@ -174,6 +174,9 @@ pub enum StreamRequest {
     Vacuum(Vacuum),
     /// Gives the stream another name. Answered by the job's status once that is durable.
     Rename(String),
+    /// Answered by [`ClientResponse::Chunk`](crate::client::ClientResponse::Chunk), with an
+    /// [`Image`](crate::backup::Image) as tail.
+    Image,
 }
 
 impl StreamRequest {

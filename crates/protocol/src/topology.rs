@@ -177,6 +177,8 @@ pub struct Tolerance {
     pub map: MemberMap,
     /// The zones that the members have named last.
     pub zones: Zones,
+    /// The members that the node can't reach. Gossip does not list those that were stopped.
+    pub away: Vec<NodeId>,
 }
 
 impl Tolerance {

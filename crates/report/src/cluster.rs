@@ -73,8 +73,14 @@ impl Tolerance {
             !of.zones.is_empty() && member.zone.is_none() && !out.contains(&member.id)
         };
         let unzoned = members.iter().filter(lacks_zone).map(|member| member.id.clone()).collect();
-        for (what, nodes) in [("without a zone", &unzoned), ("going out", &leaving), ("out", &out)]
-        {
+        let mut stopped = names(&of.away);
+        stopped.retain(|id| !out.contains(id) && members.iter().all(|member| member.id != *id));
+        for (what, nodes) in [
+            ("without a zone", &unzoned),
+            ("stopped", &stopped),
+            ("going out", &leaving),
+            ("out", &out),
+        ] {
             if !Vec::is_empty(nodes) {
                 summary += &format!("; {what}: {}", nodes.join(", "));
             }

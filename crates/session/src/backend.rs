@@ -2,6 +2,7 @@
 
 mod committing;
 mod names;
+mod snapshots;
 
 use std::sync::Arc;
 

@@ -83,7 +83,8 @@ impl Error {
     }
 
     /// The error after which a transaction begins again.
-    pub(crate) fn stale() -> Self {
+    #[must_use]
+    pub fn stale() -> Self {
         Self::Conflict(SqlState::SERIALIZATION.tag("another transaction has changed what this one has read; nothing was stored, so run it again"))
     }
 
@@ -93,7 +94,9 @@ impl Error {
              another release; `cortado resume {id} --data DIR` continues it, and `DROP TABLE {name}` gives it up")))
     }
 
-    pub(crate) fn is_stale(&self) -> bool {
+    /// Whether the work can begin again, because something has changed under it.
+    #[must_use]
+    pub fn is_stale(&self) -> bool {
         self.code() == SqlState::SERIALIZATION
     }
 

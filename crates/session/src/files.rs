@@ -118,11 +118,10 @@ impl<'o> Files<'o> {
         pipes: &mut Pipes,
         to: &mut Catalog,
     ) -> Result<(), Error> {
-        if pattern.contains("://") {
-            let message = format!("'{pattern}': only local files are read; download it first");
-            return Err(Error::BadInput(message));
-        }
         let path = match self.finder.pipe(&self.options.data, &pattern) {
+            _ if pattern.contains("://") => {
+                pipes.download(&pattern, self.finder, &self.options.temporary).await?
+            }
             Some(pipe) => pipes.copy(pipe, &self.options.temporary).await?,
             None => pattern.clone(),
         };

@@ -9,8 +9,9 @@ use cortado_protocol::job::TableFiles;
 
 use crate::Error;
 use crate::blocking::blocking;
-use crate::pipes::STANDARD_INPUT;
 use crate::requests::Reply;
+
+pub(crate) const STANDARD_INPUT: &str = "/dev/stdin";
 
 /// Looks at files. A session on a cluster opens none of the user's files itself.
 pub trait Finder: Send + Sync {
@@ -33,6 +34,15 @@ pub trait Finder: Send + Sync {
     /// The path of a pipe, if the pattern names one that may be read.
     fn pipe(&self, _data: &Path, _pattern: &str) -> Option<PathBuf> {
         None
+    }
+
+    /// Copies the objects that a pattern with a scheme names into a folder. Returns the pattern of the copies below it.
+    fn download<'a>(&'a self, pattern: &'a str, _folder: &'a Path) -> Reply<'a, String> {
+        Box::pin(async move {
+            Err(Error::BadInput(format!(
+                "'{pattern}': only local files are read; download it first, or read s3:// with `cortado sql`"
+            )))
+        })
     }
 
     /// Like [`scan`].

@@ -17,6 +17,8 @@ pub enum Kind {
     View,
     /// A view that is computed whenever it is read.
     PlainView,
+    /// A snapshot. Snapshots have a set of names of their own.
+    Snapshot,
 }
 
 impl From<ObjectKind> for Kind {
@@ -24,6 +26,7 @@ impl From<ObjectKind> for Kind {
         match kind {
             ObjectKind::Table => Self::Table,
             ObjectKind::View => Self::PlainView,
+            ObjectKind::Snapshot => Self::Snapshot,
         }
     }
 }
@@ -36,6 +39,7 @@ impl Kind {
             Self::Stream => "STREAM",
             Self::View => "MATERIALIZED VIEW",
             Self::PlainView => "VIEW",
+            Self::Snapshot => "SNAPSHOT",
         }
     }
 }
@@ -45,6 +49,7 @@ impl fmt::Display for Kind {
         f.write_str(match self {
             Self::Table => "table",
             Self::Stream => "stream",
+            Self::Snapshot => "snapshot",
             Self::View | Self::PlainView => "view",
         })
     }

@@ -83,6 +83,10 @@ impl<'l> Warnings<'l> {
     pub(crate) fn new(to: &'l dyn Listener) -> Self {
         Self { to, told: Mutex::default() }
     }
+
+    pub(crate) fn told(&self) -> Vec<String> {
+        lock(&self.told).iter().cloned().collect()
+    }
 }
 
 impl Observer for Warnings<'_> {

@@ -1,4 +1,4 @@
-//! Copies of the pipes that statements name. A pipe gives its bytes once, and a statement reads its files several times.
+//! Copies of the pipes and the remote objects that statements name, because a statement reads its files several times.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -7,31 +7,56 @@ use std::path::{Path, PathBuf};
 
 use crate::Error;
 use crate::blocking::blocking;
+use crate::finder::{Finder, STANDARD_INPUT};
 use crate::staging::Staging;
 
-pub(crate) const STANDARD_INPUT: &str = "/dev/stdin";
 /// The name of a copy in its folder.
 const COPY: &str = "pipe";
 
-/// The copies of one session, by the paths of their pipes.
+/// The copies of one session.
 #[derive(Debug, Default)]
-pub(crate) struct Pipes(BTreeMap<PathBuf, Staging>);
+pub(crate) struct Pipes {
+    pipes: BTreeMap<PathBuf, Staging>,
+    /// Those of the present statement by their patterns, each with the pattern of its files.
+    downloads: BTreeMap<String, (Staging, String)>,
+}
 
 impl Pipes {
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.pipes.is_empty() && self.downloads.is_empty()
     }
 
     /// The absolute path of a pipe's copy. The first call reads the pipe to its end.
     pub(crate) async fn copy(&mut self, pipe: PathBuf, temporary: &Path) -> Result<String, Error> {
-        if !self.0.contains_key(&pipe) {
+        if !self.pipes.contains_key(&pipe) {
             let folder = Staging::new(temporary)?;
             let (from, to) = (pipe.clone(), folder.path.join(COPY));
             blocking(move || copy(&from, &to).map_err(|source| Error::io("copy", &from, source)))
                 .await?;
-            self.0.insert(pipe.clone(), folder);
+            self.pipes.insert(pipe.clone(), folder);
         }
-        Ok(self.0[&pipe].path.join(COPY).to_string_lossy().into_owned())
+        Ok(self.pipes[&pipe].path.join(COPY).to_string_lossy().into_owned())
+    }
+
+    /// The absolute pattern for the copies of some objects.
+    pub(crate) async fn download(
+        &mut self,
+        pattern: &str,
+        finder: &dyn Finder,
+        temporary: &Path,
+    ) -> Result<String, Error> {
+        if !self.downloads.contains_key(pattern) {
+            let folder = Staging::new(temporary)?;
+            let below = finder.download(pattern, &folder.path).await?;
+            self.downloads.insert(pattern.to_owned(), (folder, below));
+        }
+        let (folder, below) = &self.downloads[pattern];
+        Ok(format!("{}/{below}", folder.path.display()))
+    }
+
+    /// The next statement reads the objects as they are then.
+    pub(crate) fn drop_downloads(&mut self) {
+        self.downloads.clear();
     }
 }
 

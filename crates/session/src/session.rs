@@ -3,6 +3,7 @@
 mod activity;
 mod altering;
 mod altering_views;
+mod backups;
 mod changing;
 mod compacting;
 mod compat;
@@ -22,6 +23,7 @@ mod planning;
 mod queries;
 mod resuming;
 mod showing;
+mod snapshots;
 mod streams;
 mod timeout;
 mod transactions;
@@ -252,6 +254,12 @@ impl Session {
         }
     }
 
+    /// The same with another way to its files.
+    #[must_use]
+    pub fn finding(self, finder: Arc<dyn Finder>) -> Self {
+        Self { finder, ..self }
+    }
+
     /// Whether queries and small inserts leave their results under the ids of jobs. By default they do.
     #[must_use]
     pub fn keeping(self, keeps: bool) -> Self {
@@ -286,6 +294,7 @@ impl Session {
                 "--detach needs a cluster: name its profile with --cluster".to_owned(),
             ));
         }
+        self.pipes.drop_downloads();
         // Nobody is left to begin a detached job again.
         let depth = if self.options.detach { Depth::AllRows } else { Depth::Sample };
         let (turn, shared) =
@@ -294,6 +303,7 @@ impl Session {
             .as_running(turn)
             .map(|(session, statement)| shared.running.add(session, statement));
         let answer = self.transact_in_time(turn).await;
+        self.pipes.drop_downloads();
         if let Some(remote) = self.backend.cluster() {
             remote.catalog.has_sent = false;
         }
@@ -340,6 +350,13 @@ impl Session {
             }
             Some(Statement::Describe(query)) => self.describe(turn, query).await,
             Some(Statement::ShowQueries) => self.show_queries().await,
+            Some(Statement::ShowSnapshots) => self.show_snapshots().await,
+            Some(Statement::CreateSnapshot { name, if_not_exists }) => {
+                Box::pin(self.create_snapshot(turn, name, *if_not_exists)).await
+            }
+            Some(Statement::DropSnapshot { name, if_exists }) => {
+                Box::pin(self.drop_snapshot(turn, name, *if_exists)).await
+            }
             Some(Statement::ShowTimeout) => self.show_timeout(),
             Some(Statement::SetTimeout(timeout)) => {
                 self.timeout = *timeout;
@@ -457,7 +474,7 @@ impl Session {
         let ready = self.ready(turn, name, Work::Reports(reports)).await?;
         if !self.pipes.is_empty() {
             return Err(refused(
-                "only `cortado sql` reads pipes; write the input into a file".to_owned(),
+                "only `cortado sql` reads pipes and S3; write the input into a file".to_owned(),
                 None,
             ));
         }

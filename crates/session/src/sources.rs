@@ -8,7 +8,7 @@ use std::sync::Arc;
 use cortado_engine::Plan;
 use cortado_engine::sql::Catalog;
 use cortado_protocol::JobId;
-use cortado_protocol::view::{PageRequest, Snapshot, ViewRequest};
+use cortado_protocol::view::{KeyRange, PageRequest, Snapshot, ViewRequest};
 
 use crate::Error;
 use crate::listener::{Event, Listener};
@@ -133,12 +133,12 @@ impl Sources {
     }
 
     /// Whether the names still mean what the catalog says. A newer stream may have the name of an ended one.
-    fn fits(&self, job: JobId, snapshot: &Snapshot) -> bool {
+    pub(crate) fn fits(&self, job: JobId, snapshot: &Snapshot) -> bool {
         let is_altered = self.events_of(job).is_some_and(|of| of.schema_set != snapshot.schema_set);
         !(is_altered || self.is_cached && snapshot.ended)
     }
 
-    fn set_cut(&mut self, job: JobId, snapshot: &Snapshot) {
+    pub(crate) fn set_cut(&mut self, job: JobId, snapshot: &Snapshot) {
         for table in self.catalog.streams.values_mut().filter(|table| table.job == job) {
             table.cut = snapshot.into();
         }
@@ -170,31 +170,43 @@ impl Sources {
             )));
         }
         let of_views = self.views_of(stream.job()).filter_map(|(name, open)| {
-            let status = snapshot.views.iter().find(|status| status.id == open.id)?;
-            let (range, unknown) = (
-                plan.key_range(name)?,
-                snapshot.unknown.get(&open.id).map_or(&[][..], Vec::as_slice),
-            );
-            let name = view_name(name);
-            let unknown =
-                unknown.iter().filter_map(|of| gaps::of_columns(name, &open.view, of, &range));
-            Some(Vec::from_iter(
-                gaps::of_view(name, &open.view, status, &range).into_iter().chain(unknown),
-            ))
+            Some(lacks_of_view(view_name(name), open, snapshot, &plan.key_range(name)?))
         });
-        let of_stream = gaps::of_stream(&stream.name, snapshot, &self.times_of(stream.job(), plan));
-        let too_late = self
-            .views_of(stream.job())
-            .filter_map(|(name, open)| {
-                late::of_view(view_name(name), &open.view, &plan.key_range(name)?, &snapshot.late)
-            })
-            .chain(late::of_stream(
-                &stream.name,
-                &self.times_of(stream.job(), plan),
-                &snapshot.late,
-            ));
-        for warning in of_views.flatten().chain(of_stream).chain(too_late) {
+        for warning in of_views.flatten().chain(lacks_of_stream(
+            &stream.name,
+            snapshot,
+            &self.times_of(stream.job(), plan),
+        )) {
             listener.tell(Event::Warning(&warning));
         }
     }
+}
+
+/// Sentences about what some rows of a view lack.
+pub(crate) fn lacks_of_view(
+    name: &str,
+    OpenView { id, view, .. }: &OpenView,
+    snapshot: &Snapshot,
+    range: &KeyRange,
+) -> Vec<String> {
+    let gaps = snapshot
+        .views
+        .iter()
+        .filter(|status| status.id == *id)
+        .flat_map(|status| gaps::of_view(name, view, status, range));
+    let unknown = snapshot
+        .unknown
+        .get(id)
+        .into_iter()
+        .flatten()
+        .filter_map(|of| gaps::of_columns(name, view, of, range));
+    gaps.chain(unknown).chain(late::of_view(name, view, range, &snapshot.late)).collect()
+}
+
+/// The same for the events of some times.
+pub(crate) fn lacks_of_stream(name: &str, snapshot: &Snapshot, times: &Range<i64>) -> Vec<String> {
+    gaps::of_stream(name, snapshot, times)
+        .into_iter()
+        .chain(late::of_stream(name, times, &snapshot.late))
+        .collect()
 }

@@ -90,11 +90,13 @@ pub fn check_sql(rules: Rules) -> Result<(), Error> {
 }
 
 /// Sixty-four random bits.
-pub(crate) fn random() -> u64 {
+#[must_use]
+pub fn random() -> u64 {
     content_hash(&new_job_id().0.to_le_bytes())
 }
 
 /// The time since the Unix epoch.
-pub(crate) fn now() -> Duration {
+#[must_use]
+pub fn now() -> Duration {
     std::time::UNIX_EPOCH.elapsed().unwrap_or_default()
 }

@@ -78,7 +78,7 @@ pub(crate) fn alerts(
             }
             let texts: Vec<_> = group.split(SEPARATOR).map(str::to_owned).collect();
             let window = &plan.windows()[usize::from(key.0)];
-            let mut row = window_head(window, key.1, cut);
+            let mut row = window_head(window, key.1, cut, own.revision);
             let id = with_keys(format!("{}/{}/", rule.output, time_text(key.1)), &texts);
             row.insert("alert_id".into(), id.into());
             row.insert("state".into(), if raised { "raised" } else { "withdrawn" }.into());

@@ -34,9 +34,8 @@ use field::Reading;
 pub use field::{Field, Json};
 pub(crate) use identity::EventId;
 pub(crate) use options::{CHANGING, UNLIMITED};
-pub(crate) use parts::{
-    AlertRule, DEAD_PROCESSING, DEAD_VALIDATION, Payload, Piece, Rollup, Window, start_of,
-};
+pub use parts::DEAD_PROCESSING;
+pub(crate) use parts::{AlertRule, DEAD_VALIDATION, Payload, Piece, Rollup, Window, start_of};
 use retention::Retention;
 use span::span_ms;
 pub use span::{parse_span, span_text};

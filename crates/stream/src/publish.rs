@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cortado_protocol::backup::Jumps;
 use cortado_protocol::stream::{Place, StreamHeader};
 use cortado_protocol::{Edge, Slot};
 use serde_json::{Map, Value, json};
@@ -54,6 +55,8 @@ pub struct Known {
     pub outputs: Vec<(Edge, u64)>,
     /// Windows that are left out of the round, once the affected windows are known.
     pub left_out: Option<BTreeSet<WindowKey>>,
+    /// How the revisions have jumped.
+    pub jumps: Jumps,
 }
 
 /// The outcome of a round.
@@ -117,6 +120,7 @@ pub fn publish(
     let windows = windows.filter(|(window, _)| !left_out.contains(&window.key));
     let mut batch = OutputBatch::new(cut.clone(), known.until_ms);
     batch.outputs.clone_from(&known.outputs);
+    let revision = known.jumps.count(cut.batches());
     for (window, total) in windows.clone() {
         let published = published(plan, window.key, total);
         let found = published.counted + published.duplicates + published.conflicts;
@@ -124,21 +128,21 @@ pub fn publish(
             return Err(Mismatch::Events { found, valid: window.valid });
         }
         batch.oldest_ms = batch.oldest_ms.min(plan.end_of(window.key));
-        batch.rows.push(window_row(plan, cut, &published, total));
+        batch.rows.push(window_row(plan, cut, revision, &published, total));
         // A conflict that an earlier revision has reported is not reported again.
         let news = total.conflicts.iter().filter(|conflict| conflict.is_news);
         batch.rows.extend(news.map(|conflict| conflict_row(cut, conflict)));
         batch.windows.push(published);
     }
     add_alerts(plan, known, &mut batch);
-    let outputs = known.outputs.iter().map(|(_, read)| read).sum();
+    let batches = revision + known.outputs.iter().map(|(_, read)| read).sum::<u64>();
     for span in &known.spans {
         let Some(rollup) = plan.rollups().get(usize::from(span.key.0)) else { continue };
         let of_span =
             windows.clone().filter(|(of, _)| plan.spans_of(of.key).any(|of| of == span.key));
         batch
             .rows
-            .extend(Sum::new(rollup, span, of_span.map(|(_, total)| total)).rows(cut, outputs));
+            .extend(Sum::new(rollup, span, of_span.map(|(_, total)| total)).rows(cut, batches));
     }
     for of in fresh {
         batch.rows.extend(of.dead.iter().map(|letter| letter_row(cut, of, letter)));
@@ -165,9 +169,13 @@ fn published(plan: &StreamPlan, key: WindowKey, total: &Total<'_>) -> PublishedW
 /// Adds the alerts of a batch's windows. These are also compared with each other, as of the batch's cut.
 fn add_alerts(plan: &StreamPlan, known: &Known, batch: &mut OutputBatch) {
     let OutputBatch { cut, windows, rows, .. } = batch;
-    let mut all: BTreeMap<_, _> = known.recent.iter().map(|of| (of.key, of.clone())).collect();
+    let mut all: BTreeMap<_, _> = known
+        .recent
+        .iter()
+        .map(|of| (of.key, Recent { revision: known.jumps.count(of.revision), ..of.clone() }))
+        .collect();
     for window in windows.iter().filter(|window| plan.lookback(window.key.0) > 0) {
-        let (key, revision) = (window.key, cut.batches());
+        let (key, revision) = (window.key, known.jumps.count(cut.batches()));
         let counts =
             window.groups.iter().map(|(texts, n)| (Arc::from(group_key(texts)), *n)).collect();
         let alerts = all.remove(&key).map(|before| before.alerts).unwrap_or_default();
@@ -224,9 +232,15 @@ fn touches(wanted: &Wanted, totals: &[Total<'_>]) -> Vec<Touch> {
     all.into_iter().map(touch).collect()
 }
 
-fn window_row(plan: &StreamPlan, cut: &Cut, of: &PublishedWindow, total: &Total<'_>) -> OutputRow {
+fn window_row(
+    plan: &StreamPlan,
+    cut: &Cut,
+    revision: u64,
+    of: &PublishedWindow,
+    total: &Total<'_>,
+) -> OutputRow {
     let window = &plan.windows()[usize::from(of.key.0)];
-    let mut row = window_head(window, of.key.1, cut);
+    let mut row = window_head(window, of.key.1, cut, revision);
     row.insert("total".into(), of.counted.into());
     row.insert("duplicates".into(), of.duplicates.into());
     row.insert("conflicts".into(), of.conflicts.into());

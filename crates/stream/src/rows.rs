@@ -7,11 +7,16 @@ use crate::plan::{Rollup, Window};
 use crate::time::time_text;
 
 /// The first fields of a row about a window.
-pub(crate) fn window_head(window: &Window, start_ms: i64, cut: &Cut) -> Map<String, Value> {
+pub(crate) fn window_head(
+    window: &Window,
+    start_ms: i64,
+    cut: &Cut,
+    revision: u64,
+) -> Map<String, Value> {
     let mut row = Map::new();
     row.insert("window_start".into(), time_text(start_ms).into());
     row.insert("window_end".into(), time_text(start_ms.saturating_add(window.every_ms)).into());
-    row.insert("revision".into(), cut.batches().into());
+    row.insert("revision".into(), revision.into());
     row.insert("cut".into(), cut.hash_text().into());
     row
 }

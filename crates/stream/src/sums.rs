@@ -71,11 +71,11 @@ impl<'r> Sum<'r> {
         Self { rollup, span, changes, added }
     }
 
-    /// The rows. `outputs` is the number of output batches that the coordinator has read.
-    pub(crate) fn rows(&self, cut: &Cut, outputs: u64) -> impl Iterator<Item = OutputRow> {
+    /// The rows. `batches` counts those of the cut, and the output batches that the coordinator has read.
+    pub(crate) fn rows(&self, cut: &Cut, batches: u64) -> impl Iterator<Item = OutputRow> {
         // Windows may be closed because publishers are silent, and other coordinators may have published some.
         // Then the same batches give another sum.
-        let (revision, cut) = (cut.batches() + self.span.windows + outputs, cut.hash_text());
+        let (revision, cut) = (batches + self.span.windows, cut.hash_text());
         let by_row = self.changes.chunk_by(|a, b| self.row_of(a.0) == self.row_of(b.0));
         by_row.filter_map(move |changes| self.row(changes, revision, &cut))
     }

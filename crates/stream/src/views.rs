@@ -35,7 +35,7 @@ pub use error::TreeError;
 pub use folded::{Counts, FoldRequest, Folded, FoldedView, Partial, Scope, StatementCounts};
 pub use manifest::{Manifest, Refold};
 pub use page::{Page, Pinned, Readable};
-pub use revisions::{Label, next_view_id, revision_base, row_key};
+pub use revisions::{Label, next_view_id, row_key};
 pub use run::{Reading, Run};
 pub use sweep::{Progress, Sweep, Swept};
 pub use tree::{Stage, Tree};

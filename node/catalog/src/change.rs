@@ -105,4 +105,9 @@ pub enum Conflict {
     /// There are so many streams and views.
     #[error("a cluster has at most {0} streams and materialized views; drop some")]
     Crowded(usize),
+    /// A snapshot has the load.
+    #[error(
+        "a snapshot has the rows of the load {0}; remove them from their table with DELETE or DROP TABLE, or drop the snapshot first"
+    )]
+    InSnapshot(JobId),
 }

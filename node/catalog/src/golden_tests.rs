@@ -118,6 +118,7 @@ fn snapshot() -> Snapshot {
 fn details(golden: &mut Golden) {
     use Verdict::{Busy, Committed, Forbidden, Full, Stale, Unknown};
     golden.value("Verdict", &vec![Committed, Stale, Busy, Forbidden, Full, Unknown]);
+    golden.value("ObjectKind", &vec![ObjectKind::Table, ObjectKind::View, ObjectKind::Snapshot]);
     golden.value(
         "PartId",
         &[PartKind::Rows, PartKind::Mask, PartKind::Writer]

@@ -115,7 +115,7 @@ impl State {
             || self.names.values().any(|entry| entry.periods_left > 0)
     }
 
-    /// The parts of all tables.
+    /// The parts of all tables and snapshots.
     pub fn parts(&self) -> impl Iterator<Item = JobId> {
         self.objects.values().flat_map(|entry| &entry.content.parts).map(|part| part.id)
     }

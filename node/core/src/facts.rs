@@ -298,7 +298,11 @@ impl Facts {
     /// The head of a load's table, if it was dropped.
     pub(crate) fn dropped_head(&self, job: JobId) -> Option<JobId> {
         let head = LoadId::of(job)?.head().job();
-        self.ledger.is_forgotten(head).then_some(head)
+        // A head also goes when it is merged, and a snapshot outlives its table.
+        let is_listed =
+            |state: &State| state.phase(job).is_some() || state.parts().any(|part| part == job);
+        (self.ledger.is_forgotten(head) && !self.catalog.state().is_some_and(is_listed))
+            .then_some(head)
     }
 
     /// Time since anything new of a job arrived.

@@ -47,6 +47,7 @@ use crate::storage::state_files::StateFiles;
 use crate::storage::transfer::Transfers;
 use crate::streams::coordinator::Streams;
 use crate::tables::collector::Collector;
+use crate::tables::entries::Reassembly;
 use crate::tables::fetching::Fetching;
 use crate::tables::upkeep::Upkeep;
 use crate::tables::waiting::Waiters;
@@ -108,6 +109,7 @@ pub struct Core {
     upkeep: Upkeep,
     collector: Collector,
     fetching: Fetching,
+    reassembly: Reassembly,
     expiry: Expiry,
     kept: KeptResults,
     state_files: StateFiles,
@@ -157,6 +159,7 @@ impl Core {
             upkeep: Upkeep::default(),
             collector: Collector::default(),
             fetching: Fetching::default(),
+            reassembly: Reassembly::default(),
             expiry: Expiry::default(),
             kept: KeptResults::default(),
             state_files: StateFiles::default(),
@@ -289,6 +292,7 @@ impl Core {
             ClientRequest::Access(request) => self.on_access_request(ticket, request),
             ClientRequest::Catalog(of) => self.on_catalog_request(ticket, asked.caller, of),
             ClientRequest::Blocks(of) => self.on_block_request(ticket, asked.caller, of),
+            ClientRequest::Entries(of) => self.on_entry_request(ticket, asked.caller, of),
             ClientRequest::Keep(result) => self.keep_result(ticket, &asked.caller, &result),
             // Such a client expects the rows to go, too.
             ClientRequest::Delete(job) if job.is_writer() => {

@@ -2,6 +2,7 @@
 
 pub(crate) mod blocks;
 pub(crate) mod collector;
+pub(crate) mod entries;
 pub(crate) mod fetching;
 pub(crate) mod names;
 pub(crate) mod requests;

@@ -13,9 +13,9 @@ use axum::http::{HeaderMap, HeaderValue};
 use axum::response::Response;
 use cortado_log::SYNC_CLASSES;
 use cortado_membership::MemberState;
-use cortado_protocol::PROTOCOL_VERSION;
 use cortado_protocol::client::MemberState as Shown;
 use cortado_protocol::rights::Caller;
+use cortado_protocol::{NodeId, PROTOCOL_VERSION};
 use cortado_transport::Party;
 use prometheus_client::encoding::prometheus_text;
 use tokio::sync::oneshot;
@@ -53,13 +53,18 @@ async fn text(site: &Site, caller: &Caller) -> String {
     node(site, &mut sheet);
     certificates(site, &mut sheet);
     if let Some(started) = site.parts() {
-        members(started, &mut sheet);
+        let snapshot = snapshot(started).await;
+        members(
+            started,
+            snapshot.as_ref().map_or(&[], |of| &of.metrics.tolerance.away),
+            &mut sheet,
+        );
         log(started, &mut sheet).await;
         let queue = [("queue", "http".to_owned())];
         let (length, limit) = started.inside.load();
         sheet.set("queue_length", QUEUE_LENGTH, &queue, length as u64);
         sheet.set("queue_limit", QUEUE_LIMIT, &queue, limit as u64);
-        let snapshot = snapshot(started).await;
+
         sheet.one(
             "loop_answers",
             "Whether the node's loop gave its metrics in time",
@@ -120,7 +125,7 @@ fn certificates(site: &Site, sheet: &mut Sheet) {
     }
 }
 
-fn members(started: &Started, sheet: &mut Sheet) {
+fn members(started: &Started, away: &[NodeId], sheet: &mut Sheet) {
     let view = started.views.borrow();
     for state in Shown::ALL {
         let of = view.members.iter().filter(|member| Shown::from(member.state) == state);
@@ -135,10 +140,14 @@ fn members(started: &Started, sheet: &mut Sheet) {
     }
     let lead = started.leaders.borrow();
     let crash_looping = lead.crash_looping();
+    let help = "Whether a member is down, as this node sees it";
+    for stopped in away.iter().filter(|id| view.members.iter().all(|of| of.identity.id != **id)) {
+        sheet.set("member_down", help, &[("member", stopped.to_string())], true);
+    }
     for member in &view.members {
         let id = member.identity.id;
         let labels = [("member", id.to_string())];
-        let help = "Whether a member is down, as this node sees it";
+
         sheet.set("member_down", help, &labels, member.state == MemberState::Down);
         let help = "Whether a member was started too often and is left to the operator";
         sheet.set("member_crash_looping", help, &labels, crash_looping.contains(&id));

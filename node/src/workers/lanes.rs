@@ -144,6 +144,7 @@ fn bytes_read(task: &Task) -> u64 {
         | Task::Stream(..)
         | Task::Read(_)
         | Task::Blocks(_)
+        | Task::Export(..)
         | Task::Excerpts(_)
         | Task::KeptRejects(_) => 0,
     }

@@ -7,10 +7,11 @@ use bytes::Bytes;
 use cortado_engine::sql::{Catalog, Language, Query, StreamTable};
 use cortado_engine::view::{Draft, Having, View};
 use cortado_engine::{Budget, MemoryScratch};
+use cortado_protocol::backup::Jumps;
 use cortado_protocol::frame::{from_postcard, to_postcard};
 use cortado_protocol::stream::Row;
 use cortado_protocol::view::{BatchSet, KeyRange, ViewId};
-use cortado_protocol::{Coverage, Rules, Slot, SlotSet};
+use cortado_protocol::{Coverage, JobId, Rules, Slot, SlotSet};
 use cortado_stream::recount_views::{Extent, KeptEvents, LastRows, Partials, RecountedView};
 use cortado_stream::views::{
     FoldRequest, Label, Manifest, Pinned, Progress, Reading, Scope, TreeError, absorb,
@@ -180,7 +181,7 @@ fn read(view: &View, manifest: &Manifest, segment: &Bytes) -> (Option<Bytes>, Op
         page.map(|page| page.rows),
         tree.sweep
             .unwrap()
-            .step(Label { name: NAME, base: 0 }, reading)
+            .step(Label { name: NAME, ids: (JobId(0), ViewId(0)), jumps: &Jumps::NONE }, reading)
             .ok()
             .map(|swept| swept.rows),
     )

@@ -1,5 +1,6 @@
 //! Exact reads and writes while machines and zones are lost for good.
 
+use rustix::process::Signal;
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, wait_for};
 
@@ -110,4 +111,19 @@ fn a_running_cluster_is_given_zones() {
     // Without zones, these three had all copies of some slots.
     books.meter.cluster.kill_together(&["node-2", "node-5", "node-7"]);
     books.keep();
+}
+
+#[test]
+fn a_node_that_is_stopped_without_a_drain_stays_in_sight() {
+    let books = Books::on(Cluster::up(3));
+    let cluster = &books.meter.cluster;
+    assert!(cluster.process("node-3").unwrap().signal(Signal::INT));
+    books.await_tolerance("cannot lose another node; stopped: node-3");
+    assert!(
+        cluster
+            .http("node-1")
+            .get("/metrics")
+            .body
+            .contains(r#"cortado_member_down{member="node-3"} 1"#)
+    );
 }

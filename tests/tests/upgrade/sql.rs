@@ -83,3 +83,27 @@ pub(super) fn loads_and_a_query_go_on_and_tables_change(cluster: &Released) {
         alice("SELECT * FROM sales").exits(2, &["sales"]);
     });
 }
+
+pub(super) fn a_backup_and_a_snapshot_have_all_of_it(cluster: &Released) {
+    cluster.start_all();
+    let (target, sales) =
+        (path_text(&cluster.path("backups")), csv(cluster, "CREATE SNAPSHOT released; FROM sales"));
+    for object in cluster.json(&["backup", "create", &target])["objects"].as_array().unwrap() {
+        let [kind, owner, name] =
+            ["kind", "owner", "name"].map(|key| object[key].as_str().unwrap());
+        let is_shared = kind == "stream" && owner != "alice";
+        let name = if is_shared { name.to_owned() } else { format!("{owner}:{name}") };
+        if kind != "snapshot" {
+            csv(cluster, &format!("DROP {kind} IF EXISTS \"{name}\" CASCADE"));
+        }
+    }
+    assert_eq!(
+        csv(cluster, "FROM sales AT (SNAPSHOT => 'released'); DROP SNAPSHOT released"),
+        sales
+    );
+    cluster.cortado(&["backup", "restore", &target]).run().ok();
+    also_after_a_restart(cluster, || {
+        assert_answers(cluster, "stored");
+        assert_eq!(csv(cluster, "FROM sales AT (SNAPSHOT => 'released')"), sales);
+    });
+}

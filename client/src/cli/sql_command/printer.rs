@@ -6,9 +6,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use cortado_backup::error_of;
 use cortado_engine::Type;
 use cortado_engine::csv::FormulaGuard;
 use cortado_engine::sql::Statement;
+use cortado_s3::{Bucket, SCHEME};
 use cortado_session::{Answer, Rows, Script, Stage};
 use serde_json::json;
 
@@ -83,6 +85,9 @@ impl Printer {
         {
             let message = format!("{name}: rows are written as .csv, .ndjson or .parquet");
             return Err(Error::BadInput(message));
+        }
+        if object_at(path)?.is_some() {
+            return Ok(());
         }
         let probe = files::temporary(path);
         let made = File::create(&probe).and_then(|_| fs::remove_file(&probe));
@@ -182,16 +187,25 @@ impl Printer {
                 written => written,
             };
         };
-        let failed = |source| Error::io("write", path, source);
-        let part = if is_device(path) { path.to_owned() } else { files::temporary(path) };
-        let mut out = BufWriter::new(File::create(&part).map_err(failed)?);
-        let written = self.write(rows, format, &mut out, path);
-        if part == path {
-            return written;
-        }
-        if let Err(error) = written.and_then(|()| fs::rename(&part, path).map_err(failed)) {
-            let _ = fs::remove_file(&part);
-            return Err(error);
+        if let Some((bucket, key)) = object_at(path)? {
+            let copy = tempfile::NamedTempFile::new()
+                .map_err(|source| Error::io("write", &std::env::temp_dir(), source))?;
+            self.write(rows, format, &mut BufWriter::new(copy.as_file()), copy.path())?;
+            tokio::runtime::Handle::current()
+                .block_on(bucket.upload(copy.path(), key))
+                .map_err(error_of)?;
+        } else {
+            let failed = |source| Error::io("write", path, source);
+            let part = if is_device(path) { path.to_owned() } else { files::temporary(path) };
+            let mut out = BufWriter::new(File::create(&part).map_err(failed)?);
+            let written = self.write(rows, format, &mut out, path);
+            if part == path {
+                return written;
+            }
+            if let Err(error) = written.and_then(|()| fs::rename(&part, path).map_err(failed)) {
+                let _ = fs::remove_file(&part);
+                return Err(error);
+            }
         }
         output::note(&format!("wrote {} to {}", row_count(rows.count), path.display()));
         Ok(())
@@ -237,6 +251,15 @@ impl Printer {
             )),
         }
         Ok(())
+    }
+}
+
+/// The bucket and the key, if a path is a URL of S3.
+fn object_at(path: &Path) -> Result<Option<(Bucket, &str)>, Error> {
+    let Some(url) = path.to_str().filter(|url| url.starts_with(SCHEME)) else { return Ok(None) };
+    match Bucket::of(url).map_err(error_of)? {
+        (_, "") => Err(Error::BadInput(format!("'{url}' is a bucket; expected s3://BUCKET/KEY"))),
+        object => Ok(Some(object)),
     }
 }
 

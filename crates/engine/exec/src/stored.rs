@@ -144,6 +144,24 @@ pub fn owned_by(batch: Bytes, owner: u64) -> Bytes {
     batch.into()
 }
 
+/// The batch whose only value is a text; `None` if it is too long.
+#[must_use]
+pub fn pack_text(text: String, owner: u64) -> Option<(Tally, Bytes)> {
+    let (tally, batch) = pack(1, [Some((Vector::repeated(text, 1), Type::Text))].into_iter())?;
+    Some((tally, owned_by(batch, owner)))
+}
+
+/// Reads what [`pack_text`] has made.
+#[must_use]
+pub fn unpack_text(batch: &Bytes) -> Option<Vec<u8>> {
+    let parts = in_memory(batch);
+    let batch = StoredBatch::open(&parts).ok().filter(|of| of.content.rows == 1)?;
+    match batch.column(0, Type::Text).ok()?.cell(0)? {
+        Cell::Text(text) => Some(text.to_vec()),
+        Cell::Number(_) => None,
+    }
+}
+
 fn range_of(vector: &Vector, rows: usize) -> Option<(i64, i64)> {
     let number = |row| match vector.cell(row)? {
         Cell::Number(number) => Some(number.clamp(i64::MIN.into(), i64::MAX.into()) as i64),

@@ -24,6 +24,8 @@ const TOKEN_STEPS: usize = 512;
 pub struct Metered {
     /// Whether tokens and precedence are those of PostgreSQL.
     is_postgres: bool,
+    /// Whether the text has `AT (SNAPSHOT =>`. In any other one, words such as `at` and `before` can be aliases.
+    has_snapshots: bool,
     /// The steps for reading up to each token, and up to the end.
     steps_to: Vec<usize>,
     /// Where the parser has asked last, in these steps.
@@ -52,6 +54,7 @@ impl Metered {
         }
         Self {
             is_postgres: language >= Language::V2,
+            has_snapshots: language >= Language::V2 && names_snapshot(tokens),
             steps_to,
             last: 0.into(),
             free: (FREE_PASSES * all).into(),
@@ -79,6 +82,12 @@ impl Metered {
         fuel::spend(steps.saturating_sub(free));
         fuel::is_spent().then_some(Err(ParserError::RecursionLimitExceeded))
     }
+}
+
+fn names_snapshot(tokens: &[TokenWithSpan]) -> bool {
+    let words =
+        tokens.iter().map(|of| &of.token).filter(|token| !matches!(token, Token::Whitespace(_)));
+    words.clone().zip(words.skip(1)).any(|pair| matches!(pair, (Token::Word(word), Token::RArrow) if word.value.eq_ignore_ascii_case("snapshot")))
 }
 
 /// The parser has no keyword for this operator.
@@ -122,6 +131,10 @@ impl Dialect for Metered {
             fuel::spend(self.last.get() / 64);
             Ok(Expr::IsNull(Box::new(left.clone())))
         })
+    }
+
+    fn supports_table_versioning(&self) -> bool {
+        self.has_snapshots
     }
 
     fn supports_notnull_operator(&self) -> bool {

@@ -204,7 +204,7 @@ impl Load {
         let width = self.fit.map_or(columns, |fit| fit.width.into());
         match column.checked_sub(columns) {
             None => (column < width).then_some(column),
-            Some(hidden) => self.job.is_written().then_some(width + hidden),
+            Some(hidden) => (!self.job.has_loaded_blocks()).then_some(width + hidden),
         }
     }
 

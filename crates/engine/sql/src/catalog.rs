@@ -1,6 +1,7 @@
 //! What a query can name: file patterns, stored tables, streams, views and parameters.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use cortado_formats::schema::FileTable;
 use cortado_logical::{StoredTable, StreamTable, ViewTable};
@@ -61,4 +62,29 @@ pub enum Parameter {
     Number(String),
     /// A text. Like a literal, it is read as a date or a time where it is compared with one.
     Text(String),
+}
+
+/// A table, a stream or a view at a snapshot. Its text is its key in a [`Catalog`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AtSnapshot<'a> {
+    /// The name that it had.
+    pub name: &'a str,
+    /// The snapshot's name.
+    pub snapshot: &'a str,
+}
+
+impl<'a> AtSnapshot<'a> {
+    const BETWEEN: &'static str = " at snapshot ";
+
+    /// What a key says, if it names a snapshot.
+    #[must_use]
+    pub fn of(key: &'a str) -> Option<Self> {
+        key.split_once(Self::BETWEEN).map(|(name, snapshot)| Self { name, snapshot })
+    }
+}
+
+impl fmt::Display for AtSnapshot<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}{}", self.name, Self::BETWEEN, self.snapshot)
+    }
 }

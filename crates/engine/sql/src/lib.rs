@@ -18,7 +18,7 @@ mod tokens;
 mod values;
 
 pub use self::binder::window::function_names;
-pub use self::catalog::{Catalog, NamedQuery, Parameter, RESULT_FILE, TABLE_FILE};
+pub use self::catalog::{AtSnapshot, Catalog, NamedQuery, Parameter, RESULT_FILE, TABLE_FILE};
 pub use self::changes::{Assignment, Change, Insert, NewTable, OnConflict, TableChange, WholeRows};
 pub use self::definitions::{
     NewStream, NewView, Setting, Shown, StreamChange, StreamColumn, ViewChange,

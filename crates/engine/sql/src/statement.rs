@@ -2,6 +2,7 @@
 
 mod rows;
 mod session;
+mod snapshots;
 mod streams;
 mod tables;
 
@@ -149,6 +150,22 @@ pub enum Statement {
     SetTimeout(Duration),
     /// `SHOW statement_timeout`.
     ShowTimeout,
+    /// `CREATE SNAPSHOT name`.
+    CreateSnapshot {
+        /// The snapshot.
+        name: String,
+        /// Whether a snapshot of this name is left as it is.
+        if_not_exists: bool,
+    },
+    /// `DROP SNAPSHOT name`.
+    DropSnapshot {
+        /// The snapshot.
+        name: String,
+        /// Whether it may be missing.
+        if_exists: bool,
+    },
+    /// `SHOW SNAPSHOTS`.
+    ShowSnapshots,
 }
 
 impl Statement {
@@ -165,6 +182,7 @@ impl Statement {
                 | Self::ShowMaterializedViews
                 | Self::ShowCreate(..)
                 | Self::ShowQueries
+                | Self::ShowSnapshots
                 | Self::ShowTimeout
         )
     }
@@ -182,7 +200,7 @@ impl Statement {
             )
     }
 
-    /// Whether it changes a stream or a materialized view, which no transaction can take back.
+    /// Whether it changes or copies a stream or a materialized view, which no transaction can take back.
     pub const fn changes_streams(&self) -> bool {
         matches!(
             self,
@@ -192,6 +210,7 @@ impl Statement {
                 | Self::CreateView(_)
                 | Self::DropView { .. }
                 | Self::AlterView { .. }
+                | Self::CreateSnapshot { .. }
         )
     }
 }
@@ -322,6 +341,8 @@ impl<'s> Reader<'s> {
             statement
         } else if let Some(statement) = self.about_session()? {
             statement
+        } else if let Some(statement) = self.about_snapshots()? {
+            statement
         } else if let Some(statement) = self.about_rows()? {
             statement
         } else {
@@ -433,7 +454,7 @@ impl<'s> Reader<'s> {
         let message = format!(
             "{what} is not supported; expected SELECT, WITH, VALUES, COPY, EXPLAIN, DESCRIBE, INSERT INTO, \
              UPDATE, DELETE FROM, TRUNCATE, BEGIN, COMMIT, ROLLBACK, VACUUM, REFRESH, SET, or CREATE, ALTER, DROP or SHOW of a \
-             table, a stream or a view"
+             table, a stream, a view or a snapshot"
         );
         match first.token {
             Token::Word(word) if word.keyword != Keyword::NoKeyword => {

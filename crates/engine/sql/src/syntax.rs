@@ -90,3 +90,18 @@ pub(crate) fn expression(text: &str) -> Result<ast::Expr, SqlError> {
         .and_then(|expr| expect_end(&parser).map(|()| expr))
         .map_err(|problem| error(problem, None))
 }
+
+/// The name in `AT (SNAPSHOT => 'name')`.
+pub(crate) fn snapshot_of(version: &ast::TableVersion) -> Option<&str> {
+    use ast::{Expr, FunctionArg, FunctionArgExpr, FunctionArguments, TableVersion, Value};
+    if let TableVersion::Function(Expr::Function(call)) = version
+        && call.name.to_string().eq_ignore_ascii_case("at")
+        && let FunctionArguments::List(list) = &call.args
+        && let [FunctionArg::Named { name, arg: FunctionArgExpr::Expr(Expr::Value(literal)), .. }] =
+            &list.args[..]
+        && let Value::SingleQuotedString(snapshot) = &literal.value
+    {
+        return name.value.eq_ignore_ascii_case("snapshot").then_some(snapshot);
+    }
+    None
+}

@@ -58,6 +58,11 @@ impl SqlState {
     pub const IO: Self = Self(*b"58030");
     pub const DAMAGED: Self = Self(*b"XX001");
 
+    /// Whether a value is the cause.
+    pub fn is_of_data(self) -> bool {
+        self.0.starts_with(b"22")
+    }
+
     /// A message that ends with this code. A failed job keeps only its message.
     pub fn tag(self, message: impl fmt::Display) -> String {
         format!("{message}{TAG}{self})")

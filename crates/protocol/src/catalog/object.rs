@@ -41,6 +41,8 @@ pub enum ObjectKind {
     Table,
     /// It is a query with a name.
     View,
+    /// It keeps parts, which other objects may have, too.
+    Snapshot,
 }
 
 /// What an object consists of.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use cortado_engine::Block;
 use cortado_engine::blocks::Blocks;
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::Object;
+use cortado_protocol::catalog::{Object, ObjectKind};
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::kept::KeptResult;
 use futures_util::future::{try_join, try_join_all};
@@ -37,7 +37,7 @@ impl Backend {
     }
 
     /// Puts these parts on W disks, unless they are there.
-    pub(super) async fn send(&mut self, parts: BTreeSet<JobId>) -> Result<(), Error> {
+    pub(crate) async fn send(&mut self, parts: BTreeSet<JobId>) -> Result<(), Error> {
         let Some(remote) = &mut self.remote else { return Ok(()) };
         let slots = remote.terms().await?.slots;
         blocks::put(
@@ -76,7 +76,8 @@ impl Backend {
             return Ok(Vec::new());
         };
         let is_crowded = |of: &&Object| {
-            of.content.iter().any(|content| !compaction::crowd(&content.parts).is_empty())
+            of.kind == ObjectKind::Table
+                && of.content.iter().any(|content| !compaction::crowd(&content.parts).is_empty())
         };
         let edited = commit.edits.iter().filter_map(|edit| transaction.object(edit.object));
         let crowded = edited.filter(is_crowded).map(|of| of.id).collect();
@@ -90,6 +91,11 @@ impl Backend {
         let added = commit.edits.iter().flat_map(|edit| &edit.added).map(|part| part.id).collect();
         try_join(self.send(added), kept).await?;
         self.remote()?.catalog.commit(commit).await.map(|()| crowded)
+    }
+
+    /// Goes on with a new transaction. The lease of this one stays, so that one can commit its parts.
+    pub(crate) fn renew(&mut self) {
+        self.transaction = None;
     }
 
     /// Forgets the transaction, committed or not. Returns the objects that it has touched.

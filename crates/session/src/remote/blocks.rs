@@ -7,8 +7,8 @@ use bytes::Bytes;
 use cortado_engine::blocks::{Blocks, CachedBlocks};
 use cortado_engine::{Block, Plan, ScratchError, Spool};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::part::{BlockRequest, Piece, Wanted};
-use cortado_protocol::{JobId, frame};
+use cortado_protocol::part::{BlockRequest, Part, Piece, Wanted};
+use cortado_protocol::{Coverage, JobId, frame};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use crate::error::Error;
@@ -63,6 +63,24 @@ pub(crate) async fn fetch(
         Ok(())
     };
     Ok(read_all(&**port, wanted, most, keep).await?.then_some(blocks))
+}
+
+/// The first block of a part.
+pub(crate) async fn first_of(port: &dyn Port, part: &Part) -> Result<Bytes, Error> {
+    let wanted = Wanted {
+        part: part.id,
+        slots: part.slots,
+        numbers: Coverage::range(0, 1),
+        offset: 0,
+        scans: vec![Vec::new()],
+    };
+    let mut block = Bytes::new();
+    read_all(port, vec![wanted], u64::MAX, |_, bytes| {
+        block = bytes;
+        Ok(())
+    })
+    .await?;
+    Ok(block)
 }
 
 /// The same through a cache. Returns the process's own blocks, and the others.

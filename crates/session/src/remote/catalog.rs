@@ -172,7 +172,7 @@ fn refusal(verdict: Verdict) -> Error {
         ),
         Verdict::Full => Error::coded(
             SqlState::LIMIT,
-            "the catalog is full; drop tables or views, or merge the parts of tables with VACUUM",
+            "the catalog is full; drop tables, views or snapshots, or merge the parts of tables with VACUUM",
         ),
         Verdict::Unknown => unknown_outcome("the answer to a commit was lost"),
     }

@@ -36,8 +36,14 @@ impl Session {
         settled: &mut BTreeMap<JobId, u64>,
     ) -> Result<Vec<JobId>, Error> {
         self.backend.end();
-        let all: BTreeMap<_, _> =
-            self.backend.transaction().await?.objects().map(|of| (of.id, of.changed)).collect();
+        let all: BTreeMap<_, _> = self
+            .backend
+            .transaction()
+            .await?
+            .objects()
+            .filter(|of| of.kind == ObjectKind::Table)
+            .map(|of| (of.id, of.changed))
+            .collect();
         let (before, mut due) = (std::mem::take(settled), Vec::new());
         for (id, changed) in all {
             let is_settled = before.get(&id) == Some(&changed)
@@ -87,6 +93,7 @@ impl Session {
     ) -> Result<Answer, Error> {
         self.begin_statement();
         self.backend.require_catalog().await?;
+        Box::pin(self.warn_of_snapshots(turn, name)).await?;
         if self.vacuum_streams(turn, name).await? && name.is_some() {
             self.backend.end();
             return Ok(Answer::Vacuumed);

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use cortado_engine::sql::{self, FileTable, Load, Prepared, Query, StoredColumn, StoredTable};
+use cortado_engine::sql::{self, FileTable, Prepared, Query, StoredColumn, ViewTable};
 use cortado_engine::view::pack_pages;
 use cortado_engine::{Block, FinalError, Spool, Tally};
 use cortado_protocol::client_key;
@@ -17,6 +17,8 @@ use crate::job::Job;
 use crate::local::scratch::TemporaryFiles;
 use crate::sources::Sources;
 use crate::staging::{self, Staging};
+use crate::tables::Table;
+use crate::views::pages::Pages;
 use crate::{Error, local};
 
 /// The name under which the user's files appear beside the rows of views.
@@ -36,48 +38,45 @@ impl Session {
         self.backend.lengthen().await?;
         for (name, pages) in pages {
             let Some(view) = catalog.views.get_mut(&name) else { continue };
-            let (id, slots) =
-                (self.backend.new_id().await?.with(PartKind::Rows), self.backend.terms().await?.0);
-            let (fields, owner) = (view.columns.clone(), self.backend.me());
-            let (scratch, key) = (
-                TemporaryFiles::new(&self.options.temporary, self.backend.port()),
-                client_key(&owner),
-            );
-            let mut part = Part { id, slots, width: fields.len() as u16, ..Part::default() };
-            let packed = blocking(move || {
-                let (mut blocks, spool) = (BTreeMap::new(), Spool::default());
-                let keep = |tally: Tally, bytes| -> Result<(), FinalError> {
-                    let block = Block::from(bytes);
-                    (part.rows, part.bytes) =
-                        (part.rows + tally.entries, part.bytes + block.len() as u64);
-                    part.hash = part.hash.wrapping_add(tally.hash.cast_signed());
-                    spool.evict(&scratch, &block)?;
-                    blocks.insert(blocks.len() as u64, block);
-                    Ok(())
-                };
-                pack_pages(&pages.blocks, &fields, key, keep).map_err(local::failed)?;
-                Ok((Part { blocks: blocks.len() as u64, ..part }, blocks))
-            });
-            let (part, blocks) = packed.await?;
-            self.backend.keep([(id, blocks)].into()).await?;
-            let columns = view.columns.iter().map(|of| StoredColumn {
-                name: of.name.clone(),
-                ty: of.ty,
-                range: None,
-                declared: None,
-                constraints: Default::default(),
-            });
-            let loads = Vec::from_iter((part.rows > 0).then(|| Load::from(&part)));
-            let copy = StoredTable {
-                name: name.clone(),
-                owner,
-                columns: columns.collect(),
-                loads,
-                ..StoredTable::default()
-            };
+            let copy = self.pack_view(view, self.backend.me(), pages).await?.stored();
             catalog.stored.insert(view.copy.insert(key_of(&name)).clone(), copy);
         }
         prepare_again(turn, prepared.plan.name(), &work, &catalog)
+    }
+
+    /// The rows of a view as a table of this owner, which the catalog does not list.
+    pub(super) async fn pack_view(
+        &mut self,
+        view: &ViewTable,
+        owner: String,
+        pages: Pages,
+    ) -> Result<Table, Error> {
+        let (id, slots) =
+            (self.backend.new_id().await?.with(PartKind::Rows), self.backend.terms().await?.0);
+        let fields = view.columns.clone();
+        let (scratch, key) =
+            (TemporaryFiles::new(&self.options.temporary, self.backend.port()), client_key(&owner));
+        let mut part = Part { id, slots, width: fields.len() as u16, ..Part::default() };
+        let packed = blocking(move || {
+            let (mut blocks, spool) = (BTreeMap::new(), Spool::default());
+            let keep = |tally: Tally, bytes| -> Result<(), FinalError> {
+                let block = Block::from(bytes);
+                (part.rows, part.bytes) =
+                    (part.rows + tally.entries, part.bytes + block.len() as u64);
+                part.hash = part.hash.wrapping_add(tally.hash.cast_signed());
+                spool.evict(&scratch, &block)?;
+                blocks.insert(blocks.len() as u64, block);
+                Ok(())
+            };
+            pack_pages(&pages.blocks, &fields, key, keep).map_err(local::failed)?;
+            Ok((Part { blocks: blocks.len() as u64, ..part }, blocks))
+        });
+        let (part, blocks) = packed.await?;
+        self.backend.keep([(id, blocks)].into()).await?;
+        let columns = view.columns.iter().map(|of| StoredColumn::new(&of.name, of.ty)).collect();
+        let mut table = Table { name: view.name.clone(), owner, columns, ..Table::default() };
+        table.append(part);
+        Ok(table)
     }
 
     /// A job that uploads its files, and the rows of its views.

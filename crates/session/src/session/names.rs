@@ -45,6 +45,7 @@ impl Session {
             Kind::Table => format!("add rows with INSERT INTO {name}"),
             Kind::Stream if has_ended => "choose another name".to_owned(),
             Kind::Stream => format!("change its columns with ALTER STREAM {name}"),
+            Kind::Snapshot => "choose another name".to_owned(),
             Kind::View => "write CREATE OR REPLACE MATERIALIZED VIEW".to_owned(),
             Kind::PlainView => "write CREATE OR REPLACE VIEW".to_owned(),
         };
@@ -248,6 +249,7 @@ impl Session {
             (.., Kind::Table) => {
                 format!("SHOW TABLES, SHOW STREAMS and SHOW VIEWS list yours. {FILES}")
             }
+            (.., Kind::Snapshot) => "SHOW SNAPSHOTS lists yours".to_owned(),
             (.., Kind::Stream) => "SHOW STREAMS lists yours".to_owned(),
             (.., Kind::View | Kind::PlainView) => "SHOW VIEWS lists yours".to_owned(),
         };

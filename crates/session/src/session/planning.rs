@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cortado_dataset::{Depth, Survey};
 use cortado_engine::sql::{
-    Catalog, Language, SqlError, Statement, StreamCut, StreamTable, Unprepared,
+    AtSnapshot, Catalog, Language, SqlError, Statement, StreamCut, StreamTable, Unprepared,
 };
 use cortado_protocol::catalog::{ObjectKind, Stripes};
 use cortado_stream::{hidden_columns, implied_columns};
@@ -107,6 +107,9 @@ impl Session {
         lookup: Lookup,
         sources: &mut Sources,
     ) -> Result<bool, Error> {
+        if let Some(at) = AtSnapshot::of(name) {
+            return Box::pin(self.add_member(turn, at, sources)).await.map(|()| true);
+        }
         let alias = turn.alias.filter(|(alias, _)| *alias == name).map(|(_, stream)| stream);
         if let Some(stream) = alias.or_else(|| name.strip_prefix(EVENTS_OF)) {
             return self.add_stream(name, stream, sources).await;
@@ -128,6 +131,7 @@ impl Session {
                     name.to_owned(),
                     self.backend.table(object.id, Stripes::ALL).await?.stored(),
                 )),
+                ObjectKind::Snapshot => return Ok(false),
                 ObjectKind::View => {
                     drop(queries.insert(name.to_owned(), self.backend.query(object.id).await?))
                 }
@@ -162,7 +166,7 @@ impl Session {
     }
 
     /// Adds a stream to the sources, under a name of the query.
-    async fn add_stream(
+    pub(super) async fn add_stream(
         &mut self,
         name: &str,
         stream: &str,

@@ -117,10 +117,7 @@ impl Session {
                     Work::Reports(_) if !sources.needs_job() => prepared,
                     _ => prepare_again(turn, name, &work, &sources.catalog)?,
                 };
-                for (name, open) in &sources.views {
-                    turn.warn(outdated(name, &open.view).as_deref().into_iter());
-                }
-                self.warn_of_stale_joins(turn, &sources).await?;
+                self.warn_of_views(turn, &sources).await?;
                 self.warn_of_misfits(turn, &sources, &prepared.plan).await?;
                 return Ok(Ready { prepared, work, sources, pages });
             }
@@ -130,6 +127,18 @@ impl Session {
             "the query has begun {ATTEMPTS} times, and each time its stream's coordinator or definition has changed \
              before all rows were read. It is safe to try again"
         )))
+    }
+
+    /// Warns of the views whose definitions may not mean what they say.
+    pub(super) async fn warn_of_views(
+        &mut self,
+        turn: Turn<'_>,
+        sources: &Sources,
+    ) -> Result<(), Error> {
+        for (name, open) in &sources.views {
+            turn.warn(outdated(name, &open.view).as_deref().into_iter());
+        }
+        self.warn_of_stale_joins(turn, sources).await
     }
 
     pub(super) async fn rows(&mut self, turn: Turn<'_>, ready: Ready) -> Result<Rows, Error> {

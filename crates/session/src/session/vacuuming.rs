@@ -42,13 +42,16 @@ impl Session {
             let outcome = streams::vacuum(&*port, stream.job(), LetterFilter::default()).await?;
             turn.warn(streams::left_by(&outcome).iter().map(String::as_str));
             // In a stream with windows, the events that came too late lie among the others.
-            let has_late =
-                !has_columns && streams::status(&*port, stream.job()).await?.events.retired > 0;
+            let events = streams::status(&*port, stream.job()).await?.events;
+            let has_late = !has_columns && events.retired > 0;
             if outcome.letters > 0 || has_late {
                 let late = if has_late { ", besides the events that came too late" } else { "" };
                 turn.listener.tell(Event::Warning(&format!(
                     "the stream keeps {} dead letters{late}; `cortado events dead delete --stream {} --containing TEXT` removes those with a text",
                     outcome.letters, stream.name)));
+            }
+            if events.dead > outcome.letters {
+                turn.listener.tell(Event::Note(&format!("the rows of retired dead letters may quote values; `cortado events dead --stream {}` lists them", stream.name)));
             }
         }
         if !all.is_empty() {

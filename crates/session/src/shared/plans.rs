@@ -90,7 +90,8 @@ impl Plans {
         outline: String,
         Catalog { stored, streams, views, queries, .. }: &Catalog,
     ) {
-        if queries.is_empty() {
+        // The name of a snapshot is a value, which an outline lacks.
+        if queries.is_empty() && stored.keys().all(|key| sql::AtSnapshot::of(key).is_none()) {
             let names = stored.keys().chain(streams.keys()).chain(views.keys()).cloned().collect();
             let bytes = 2 * outline.len();
             self.names.insert(outline, names, bytes);

@@ -67,7 +67,7 @@ impl Table {
     }
 
     /// The same for the catalog.
-    pub(super) fn object(&self) -> Object {
+    pub(crate) fn object(&self) -> Object {
         let Self { id, name, owner, columns, began_empty, content } = self.clone();
         let definition = serde_json::json!(Definition { columns, began_empty }).to_string();
         Object {

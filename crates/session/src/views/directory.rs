@@ -19,7 +19,7 @@ pub(crate) struct Directory {
     /// The caller as a client.
     me: Caller,
     /// Ordered by id.
-    names: Arc<[Name]>,
+    pub(crate) names: Arc<[Name]>,
 }
 
 impl Directory {
@@ -86,6 +86,11 @@ impl Directory {
         let shown =
             self.all_streams().filter(|of| of.state == NameState::Live || self.is_current(of));
         shown.filter_map(|of| self.named(of)).collect()
+    }
+
+    /// The streams that queries can read, also by their ids.
+    pub(crate) fn with_data(&self) -> Vec<NamedStream> {
+        self.all_streams().filter_map(|of| self.named(of)).collect()
     }
 
     /// All streams that have had a name. The one that has it now is the last.

@@ -7,7 +7,7 @@ use super::field::Field;
 /// The outputs that every stream has.
 pub(crate) const DEAD_VALIDATION: &str = "deadletter.validation";
 /// Of events that are valid, but can't be counted.
-pub(crate) const DEAD_PROCESSING: &str = "deadletter.processing";
+pub const DEAD_PROCESSING: &str = "deadletter.processing";
 
 /// A roll-up: a sum of the windows of the plan's first kind.
 #[derive(Debug)]

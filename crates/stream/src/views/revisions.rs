@@ -6,11 +6,13 @@
 //! - A later view of a stream has a greater id and no smaller cut, so its revisions are greater whatever the clocks say.
 //! - The bases of streams are a thousand apart for each millisecond between their creations. No stream takes batches
 //!   that fast, so a stream that is made again begins above the earlier one.
+//! - After a restore, a stream counts as if it was made again at that time.
 //!
 //! Revisions stay below 2^53, which JSON readers keep exact, for two centuries.
 
 use cortado_engine::view::View;
 use cortado_protocol::JobId;
+use cortado_protocol::backup::Jumps;
 use cortado_protocol::view::ViewId;
 use serde_json::Value;
 
@@ -33,7 +35,7 @@ pub fn next_view_id(last: Option<ViewId>, wall_ms: u64, has_base: bool) -> ViewI
 
 /// The revision of a view's rows before any batch.
 #[must_use]
-pub fn revision_base(stream: JobId, ViewId(view): ViewId) -> u64 {
+fn revision_base(stream: JobId, ViewId(view): ViewId) -> u64 {
     if view & BASED == 0 {
         return 0;
     }
@@ -51,11 +53,28 @@ const JSON_BYTES: usize = 16 << 20;
 pub struct Label<'l> {
     /// The view's name.
     pub name: &'l str,
-    /// Its [`revision_base`].
-    pub base: u64,
+    /// The ids of its stream and of the view.
+    pub ids: (JobId, ViewId),
+    /// Those of its stream.
+    pub jumps: &'l Jumps,
 }
 
 impl Label<'_> {
+    /// The revision of an open row whose cut has so many batches.
+    fn revision(self, batches: u64) -> u64 {
+        let ((stream, view), states) = (self.ids, STATES.len() as u64);
+        let view_age_ms = (view.0 % BASED).saturating_sub(stream.unix_ms());
+        let restored = |(since, age_ms): (u64, u64)| {
+            // Older views keep their order by the second.
+            let rank = view_age_ms.min(age_ms) / 1_000 + view_age_ms.saturating_sub(age_ms);
+            1_000 * (stream.unix_ms() + age_ms) + states * (rank + since)
+        };
+        self.jumps
+            .passed(batches)
+            .map(restored)
+            .fold(revision_base(stream, view) + states * batches, u64::max)
+    }
+
     /// The JSON objects of rows as of a cut. `frontiers` are the first window that is not closed, and the first that
     /// is not final. If the rows are long, it returns only the first ones.
     pub(super) fn json(
@@ -65,7 +84,7 @@ impl Label<'_> {
         cut: &Cut,
         frontiers: [i128; 2],
     ) -> Result<Vec<String>, TreeError> {
-        let revisions = self.base + cut.batches() * STATES.len() as u64..;
+        let revisions = self.revision(cut.batches())..;
         let (groups, cut) = (rows.all(), cut.hash_text());
         let end = |(state, revision)| {
             format!(r#","revision":{revision},"cut":"{cut}","state":"{state}"}}"#)
@@ -117,5 +136,17 @@ mod tests {
         let (view, day_ms) = (next_view_id(None, NOW, true), 86_400_000);
         let reached = revision_base(JobId::v7(NOW - day_ms, 0), view) + 3 * 100 * day_ms;
         assert!(revision_base(JobId::v7(NOW, 0), view) > reached);
+    }
+
+    #[test]
+    fn a_restored_stream_passes_one_that_had_its_name_meanwhile() {
+        const YEAR: u64 = 365 * 86_400_000;
+        let revision = |made_ms: u64, jumps: &Jumps, batches| {
+            let ids = (JobId(u128::from(made_ms) << 80), next_view_id(None, made_ms + 5, true));
+            Label { name: "", ids, jumps }.revision(batches)
+        };
+        let restored = revision(50 * YEAR, &Jumps::NONE.with(1 << 30, YEAR), (1 << 30) + 1);
+        assert!(revision(51 * YEAR - 100, &Jumps::NONE, 1_000) < restored);
+        assert!(restored < revision(51 * YEAR + 100, &Jumps::NONE, 0));
     }
 }

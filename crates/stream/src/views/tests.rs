@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use cortado_engine::sql::{Catalog, Query, StreamTable, Work, prepare};
 use cortado_engine::view::{Draft, EventRows, Having, Value, View};
+use cortado_protocol::backup::Jumps;
 use cortado_protocol::view::{BatchSet, KeyRange, ViewId};
-use cortado_protocol::{Coverage, Edge, frame};
+use cortado_protocol::{Coverage, Edge, JobId, frame};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
@@ -14,7 +15,7 @@ use crate::{Cut, StreamPlan};
 
 const HOUR: i64 = 3_600_000;
 const VIEW: ViewId = ViewId(1);
-const LABEL: Label<'_> = Label { name: "totals", base: 0 };
+const LABEL: Label<'_> = Label { name: "totals", ids: (JobId(0), ViewId(0)), jumps: &Jumps::NONE };
 const PLAN: &str = r#"
 name = "usage"
 stream = { id = false, time = "at", retention = "8d" }

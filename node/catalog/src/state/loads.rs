@@ -34,8 +34,13 @@ impl State {
     /// The removed loads whose records are to be deleted. No other load may be deleted for being absent: a recovery may
     /// have lost its commit.
     #[must_use]
-    pub const fn garbage(&self) -> &BTreeSet<JobId> {
-        &self.garbage
+    pub fn garbage(&self) -> BTreeSet<JobId> {
+        let mut garbage = self.garbage.clone();
+        if !garbage.is_empty() {
+            // A snapshot may still have them.
+            self.parts().for_each(|part| _ = garbage.remove(&part));
+        }
+        garbage
     }
 
     /// Adds a load of a released cluster, unless it is there.
@@ -126,6 +131,9 @@ impl State {
     }
 
     pub(super) fn is_removed(&self, id: JobId) -> Result<bool, Conflict> {
+        if self.objects.values().any(|of| of.kind == ObjectKind::Snapshot && of.has_part(id)) {
+            return Err(Conflict::InSnapshot(id));
+        }
         let Some(Load { table, phase, .. }) = self.loads.get(&id) else { return Ok(true) };
         let may_be_masked =
             |of: &Entry| of.has_part(id) && of.content.parts.iter().any(Part::is_mask);

@@ -1,4 +1,4 @@
-use cortado_protocol::catalog::{Commit, Edit, Heading};
+use cortado_protocol::catalog::{Commit, Edit, Heading, ObjectKind};
 use cortado_protocol::part::{Part, PartKind};
 
 use super::loads::REMEMBERED;
@@ -41,7 +41,7 @@ fn an_insert_never_goes_into_a_later_table_of_its_name() {
     assert_eq!(state.has(&late), Err(Conflict::Dropped("t".into())));
     assert_eq!(state.has(&Change::Commit(begun)), Err(Conflict::Closed(begun)));
     assert_eq!(content(&state).loads, [new]);
-    assert_eq!(state.garbage(), &BTreeSet::from([head, begun]));
+    assert_eq!(state.garbage(), BTreeSet::from([head, begun]));
 }
 
 #[test]
@@ -166,4 +166,24 @@ fn the_fate_of_a_removed_load_says_whether_it_may_run_again() {
         [head, aborted, overtaken].map(|load| state.fate(load)),
         [Fate::Committed, Fate::GivenUp, Fate::Overtaken]
     );
+}
+
+#[test]
+fn snapshots_leave_room_for_tables() {
+    let mut state = State::default();
+    let mut create = |id: u64, kind| {
+        let mut commit = commit_of_a_part(&state, id);
+        commit.edits[0].heading = Some(Heading {
+            name: id.to_string(),
+            kind,
+            definition: "x".repeat(500 << 10),
+            ..Heading::default()
+        });
+        send(&mut state, &commit)
+    };
+    assert_eq!(
+        (1..20).find(|id| create(*id, ObjectKind::Snapshot) == Some(Verdict::Full)),
+        Some(13)
+    );
+    assert_eq!(create(20, ObjectKind::Table), Some(Verdict::Committed));
 }

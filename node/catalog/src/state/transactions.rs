@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use cortado_protocol::catalog::{Commit, Edit, Fate, Heading, Stripes, Verdict};
+use cortado_protocol::catalog::{Commit, Edit, Fate, Heading, ObjectKind, Stripes, Verdict};
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::part::Part;
 
@@ -18,6 +18,8 @@ pub(super) const VERDICTS: usize = 1_024;
 const OBJECTS: usize = 8_000;
 /// Most bytes of all contents. The state fits one file and one message.
 const BYTES: usize = 12 << 20;
+/// Most bytes of all snapshots, so that tables keep room.
+const SNAPSHOT_BYTES: usize = BYTES / 2;
 /// Most bytes of one content.
 const OBJECT_BYTES: usize = 512 << 10;
 
@@ -95,12 +97,18 @@ impl State {
     /// Whether the parts of an edit are where it expects them.
     fn fits(&self, edit: &Edit) -> bool {
         let entry = self.objects.get(&edit.object);
+        let mut shared = BTreeSet::new();
+        if edit.creates && edit.heading.as_ref().is_some_and(|of| of.kind == ObjectKind::Snapshot) {
+            shared.extend(
+                self.objects.values().flat_map(|of| &of.content.loads).copied().chain(self.parts()),
+            );
+        }
         let is_kept = |Part { id, .. }: &Part| match id.is_written() {
             true => self.is_open(*id),
             false => entry.is_some_and(|of| of.content.loads.contains(id)),
         };
         entry.is_none() == edit.creates
-            && edit.added.iter().all(is_kept)
+            && edit.added.iter().all(|part| shared.contains(&part.id) || is_kept(part))
             && edit.removed.iter().all(|id| entry.is_some_and(|of| of.has_part(*id)))
     }
 
@@ -131,6 +139,8 @@ impl State {
     fn has_room(&self, edits: &[Edit]) -> bool {
         let mut bytes: usize = self.objects.values().map(|of| of.content.bytes()).sum();
         let mut objects = self.objects.len();
+        let snapshots = self.objects.values().filter(|of| of.kind == ObjectKind::Snapshot);
+        let mut of_snapshots: usize = snapshots.map(|of| of.content.bytes()).sum();
         edits.iter().all(|edit| {
             let old =
                 self.objects.get(&edit.object).map(|of| of.content.clone()).unwrap_or_default();
@@ -138,7 +148,10 @@ impl State {
             let after = edit.applied_to(old).bytes();
             (bytes, objects) =
                 (bytes + after.saturating_sub(before), objects + usize::from(edit.creates));
-            !(edit.creates && objects > OBJECTS)
+            if edit.heading.as_ref().is_some_and(|of| of.kind == ObjectKind::Snapshot) {
+                of_snapshots += after;
+            }
+            !(edit.creates && (objects > OBJECTS || of_snapshots > SNAPSHOT_BYTES))
                 && (after <= before || after <= OBJECT_BYTES && bytes <= BYTES)
         })
     }

@@ -14,6 +14,7 @@ pub(crate) fn of(facts: &Facts) -> Tolerance {
         losses: margin(facts, |_| true).unwrap_or_default() as u16,
         survives_zone: !zones.is_empty() && zones.into_iter().all(survives),
         map: facts.map.clone(),
+        away: facts.roster.all().filter(|node| !facts.members.is_reachable(*node)).collect(),
         zones: facts
             .roster
             .all()

@@ -230,7 +230,8 @@ pub(crate) fn job_entry(entry: &Entry) -> Option<JobEntry> {
     }
     let bytes = entry.delta(META_SLOT)?;
     let decoded: JobEntry = frame::from_postcard(&bytes).ok()?;
-    if matches!(&decoded, JobEntry::Spec(spec) | JobEntry::SpecUnder(_, spec) if !has_slots(spec)) {
+    if matches!(&decoded, JobEntry::Spec(spec) | JobEntry::SpecUnder(_, spec) | JobEntry::Restored(_, spec, _) if !has_slots(spec))
+    {
         return None;
     }
     (decoded.number() == entry.head.key.number).then_some(decoded)
@@ -397,6 +398,12 @@ impl JobLog {
         self.stream.get_or_insert_default()
     }
 
+    /// Takes the promise and the floors of a restored stream.
+    pub(crate) fn take_promises(&mut self) -> Option<((i64, u32), Option<Floors>)> {
+        let heritage = &mut self.stream.as_mut()?.heritage;
+        Some((heritage.promise.take()?, heritage.floors.take()))
+    }
+
     /// Forgets a stream's publishers that are over; returns their edges.
     pub(crate) fn take_over(&mut self, floors: &Floors) -> Vec<Edge> {
         self.stream.as_mut().map_or_else(Vec::new, |stream| stream.take_over(floors))
@@ -434,6 +441,11 @@ impl JobLog {
         match entry {
             JobEntry::Spec(spec) => self.specify(spec, Rules::V1, wall_ms),
             JobEntry::SpecUnder(rules, spec) => self.specify(spec, rules, wall_ms),
+            JobEntry::Restored(rules, spec, heritage) => {
+                self.stream_mut().heritage = *heritage;
+                self.specify(spec, rules, wall_ms);
+            }
+            JobEntry::Resumed => self.stream_mut().is_resumed = true,
             JobEntry::Cancel => self.cancelled = true,
             JobEntry::View(id, spec) => self.stream_mut().views.add(id, spec),
             JobEntry::DropView(id) => self.stream_mut().views.drop(id),

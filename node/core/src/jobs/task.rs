@@ -109,6 +109,8 @@ pub enum Task {
     Read(Vec<Located>),
     /// Read blocks of parts for a client.
     Blocks(BlockReading),
+    /// Read entries for a backup, from this byte of their list on.
+    Export(Vec<Located>, usize),
     /// Read for a peer only the deltas that it wants.
     Excerpts(Vec<Excerpt>),
     /// Read the rejected rows of a table of a job that is done: all their chunks, in order.
@@ -150,7 +152,7 @@ impl Task {
                 StreamTask::Publish(_) | StreamTask::Late(_) | StreamTask::Views(_),
             ) => "publish",
             Self::Stream(..) => READ_STREAM,
-            Self::Read(_) | Self::Blocks(_) | Self::Excerpts(_) => "read",
+            Self::Read(_) | Self::Blocks(_) | Self::Export(..) | Self::Excerpts(_) => "read",
             Self::KeptRejects(_) | Self::Rejects { .. } => "rejects",
             Self::Plan(_) => "plan",
         }
@@ -172,6 +174,7 @@ impl Task {
             Self::ReadEvents { .. }
             | Self::Read(_)
             | Self::Blocks(_)
+            | Self::Export(..)
             | Self::Excerpts(_)
             | Self::KeptRejects(_) => None,
         }
@@ -194,6 +197,7 @@ impl Task {
                     | Self::Stream(..)
                     | Self::Read(_)
                     | Self::Blocks(_)
+                    | Self::Export(..)
                     | Self::Excerpts(_)
                     | Self::KeptRejects(_)
             )
@@ -212,7 +216,7 @@ pub enum TaskOutput {
     Abandoned,
     /// Of [`Task::Evict`].
     Evicted,
-    /// Of [`Task::Load`] and [`Task::Blocks`].
+    /// Of [`Task::Load`], [`Task::Blocks`] and [`Task::Export`].
     Loaded(Bytes),
     /// Of [`Task::Fold`] and [`Task::ReadEvents`]: the output of each slot.
     Outputs(Vec<(Slot, Bytes)>),
@@ -301,6 +305,9 @@ pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
         )),
         Task::Stream(_, task) => task::execute(task, records).map(TaskOutput::Stream),
         Task::Blocks(reading) => reading.run(records).map(TaskOutput::Loaded),
+        Task::Export(wanted, offset) => {
+            blocks::export(&wanted, offset, records).map(TaskOutput::Loaded)
+        }
         Task::Read(wanted) => read_whole(&wanted, records).map(TaskOutput::Entries),
         Task::Excerpts(wanted) => excerpt::read(&wanted, records).map(TaskOutput::Entries),
         Task::KeptRejects(chunks) => kept_rejects(&chunks, records),

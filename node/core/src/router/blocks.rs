@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use cortado_protocol::JobId;
-use cortado_protocol::client::ClientResponse;
+use cortado_protocol::backup::EntryRequest;
+use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::part::BlockRequest;
 use cortado_protocol::rights::Caller;
 
@@ -17,9 +18,13 @@ use crate::tables::upkeep::Duty;
 impl Core {
     pub(super) fn on_block_request(&mut self, ticket: u64, caller: Caller, request: BlockRequest) {
         match request {
-            BlockRequest::Read(wanted) => {
-                self.fetching.begin(&self.facts, &mut self.out, ticket, caller, wanted)
-            }
+            BlockRequest::Read(_) => self.fetching.begin(
+                &self.facts,
+                &mut self.out,
+                ticket,
+                caller,
+                ClientRequest::Blocks(request),
+            ),
             BlockRequest::Put { part, slots, number, bytes } => {
                 match blocks::entry(&self.facts, &caller, (part, slots), number, bytes) {
                     Ok(entry) => self.replicate(entry, Asker::Block(vec![ticket])),
@@ -28,6 +33,18 @@ impl Core {
                     }
                 }
             }
+        }
+    }
+
+    pub(super) fn on_entry_request(&mut self, ticket: u64, caller: Caller, request: EntryRequest) {
+        let EntryRequest::Write(fragment) = &request else {
+            let request = ClientRequest::Entries(request);
+            return self.fetching.begin(&self.facts, &mut self.out, ticket, caller, request);
+        };
+        match self.reassembly.take(&self.facts, fragment) {
+            Ok(Some(entry)) => self.replicate(entry, Asker::Block(vec![ticket])),
+            Ok(None) => self.reply(ticket, ClientResponse::Accepted),
+            Err(refused) => self.reply(ticket, ClientResponse::Error(refused)),
         }
     }
 
@@ -40,6 +57,7 @@ impl Core {
     }
 
     pub(super) fn tick_blocks(&mut self) {
+        self.reassembly.tick(self.facts.now);
         self.fetching.tick(&self.facts, &mut self.out);
         let Some(Collection { parts, change }) = self.collector.look(&self.facts) else { return };
         self.collect(&parts);

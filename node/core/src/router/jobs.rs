@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use cortado_protocol::backup::EntryRequest;
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::client::ClientResponse;
 use cortado_protocol::part::BlockRequest;
@@ -16,9 +17,9 @@ use crate::jobs::notices;
 use crate::jobs::purpose::{Asked, Origin};
 use crate::jobs::slot_tasks::{Kind, SlotRequest};
 use crate::storage::replicate::Asker;
-use crate::tables::blocks;
 use crate::tables::upkeep;
 use crate::tables::waiting::Waiter;
+use crate::tables::{blocks, entries};
 
 impl Core {
     /// The queue keeper sends the place of a job.
@@ -91,6 +92,9 @@ impl Core {
     pub(super) fn on_ask(&mut self, origin: Origin, asked: Asked) {
         if let ClientRequest::Blocks(BlockRequest::Read(wanted)) = asked.request {
             return blocks::serve(&self.facts, &mut self.out, origin, &asked.caller, wanted);
+        }
+        if let ClientRequest::Entries(EntryRequest::Read { job, extent, offset }) = &asked.request {
+            return entries::serve(&self.facts, &mut self.out, origin, *job, extent, *offset);
         }
         if let Some(job) =
             asked.request.job().filter(|job| job.is_query() && self.facts.knows(*job))

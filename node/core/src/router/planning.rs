@@ -12,6 +12,7 @@ use crate::jobs::task::{PlanKey, TaskOutput};
 impl Core {
     /// Gives a job's log its plan, or has the plan made. Returns whether the log has got it now.
     pub(super) fn plan_job(&mut self, job: JobId) -> bool {
+        self.inherit_promises(job);
         let Some((spec, rules)) = self.facts.jobs.get(job).and_then(JobLog::unplanned) else {
             return false;
         };

@@ -83,6 +83,24 @@ impl Core {
         }
     }
 
+    /// Makes the promises of a restored stream. Nothing below its floors was restored, so nothing lingers.
+    pub(super) fn inherit_promises(&mut self, job: JobId) {
+        let Facts { jobs, retention, .. } = &mut self.facts;
+        let Some(((before_ms, generation), floors)) =
+            jobs.get_mut(job).and_then(|log| log.take_promises())
+        else {
+            return;
+        };
+        retention.promise(job, before_ms, generation);
+        self.state_files.save(StateFile::Retention, None);
+        if let Some(floors) = floors {
+            retention.retire(job, floors.clone());
+            if retention.floors(job) == Some(&floors) {
+                self.drop_retired(job, &floors);
+            }
+        }
+    }
+
     /// The floors are on disk. Queries may still read what a compaction has replaced, so that stays for a while.
     pub(super) fn on_floors_saved(&mut self, job: JobId) {
         match self.facts.retention.floors(job).cloned() {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
+use cortado_protocol::backup::Heritage;
 use cortado_protocol::stream::{Floors, Publisher, SchemaFile, Seal};
 use cortado_protocol::{Edge, Rules};
 use cortado_stream::{Columns, SchemaSet, StreamPlan};
@@ -56,9 +57,17 @@ pub(crate) struct StreamLog {
     pub(crate) views: ViewLog,
     /// The stream's name with its version, if it was renamed.
     pub(crate) name: Option<(u32, String)>,
+    /// What it has from a backup. The router takes the floors and the promise out.
+    pub(crate) heritage: Heritage,
+    pub(crate) is_resumed: bool,
 }
 
 impl StreamLog {
+    /// Whether its webhooks wait after a restore.
+    pub(crate) fn is_paused(&self) -> bool {
+        self.heritage.has_webhooks && !self.is_resumed
+    }
+
     /// Adds a schema set, unless its number is taken.
     pub(crate) fn add_set(&mut self, set: u32, files: Vec<SchemaFile>, rules: Rules) {
         let stored = || {

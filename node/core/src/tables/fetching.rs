@@ -1,15 +1,17 @@
-//! Finds a node that has the blocks which a client of this node wants. The router calls it.
+//! Finds a node that has the blocks or the entries which a client of this node wants. The router calls it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_engine::sql::SqlState;
+use cortado_protocol::backup::EntryRequest;
 use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
-use cortado_protocol::part::{BlockRequest, Wanted};
+use cortado_protocol::job::JobEntry;
+use cortado_protocol::part::BlockRequest;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::rights::Caller;
-use cortado_protocol::{JobId, NodeId};
+use cortado_protocol::{Edge, EntryKey, NodeId, Slot};
 
 use crate::facts::Facts;
 use crate::outbox::Outbox;
@@ -23,7 +25,7 @@ struct Search {
     ticket: u64,
     caller: Caller,
     request: ClientRequest,
-    part: JobId,
+    first: EntryKey,
     /// The nodes that are still to be asked, the next one last.
     sources: Vec<NodeId>,
     unanswered: usize,
@@ -47,30 +49,26 @@ impl Fetching {
         out: &mut Outbox,
         ticket: u64,
         caller: Caller,
-        wanted: Vec<Wanted>,
+        request: ClientRequest,
     ) {
-        let Some((part, (_, slot))) = wanted
-            .first()
-            .filter(|of| of.part.is_part())
-            .and_then(|of| Some((of.part, of.first()?)))
-        else {
+        let Some((first, slot)) = first_of(&request) else {
             return out.reply(
                 ticket,
                 ClientResponse::error(ErrorKind::BadInput, "the request names no block"),
                 Bytes::new(),
             );
         };
-        let (placement, mut sources) = (facts.placement(part), Vec::from_iter(facts.others()));
+        let (placement, mut sources) = (facts.placement(first.job), Vec::from_iter(facts.others()));
         sources.sort_by_key(|node| placement.slots_of(*node).contains(slot));
         sources.push(facts.config.node);
-        let (id, request) = (out.fresh_id(), ClientRequest::Blocks(BlockRequest::Read(wanted)));
+        let id = out.fresh_id();
         self.0.insert(
             id,
             Search {
                 ticket,
                 caller,
                 request,
-                part,
+                first,
                 sources,
                 unanswered: 0,
                 asked_at: facts.now,
@@ -112,18 +110,40 @@ impl Fetching {
             let (caller, request) = (search.caller.clone(), Box::new(search.request.clone()));
             out.send(node, PeerMessage::Ask { id, caller, request });
         } else if search.unanswered == 0 || !has_time {
-            out.reply(search.ticket, not_found(facts, search.part), Bytes::new());
+            out.reply(search.ticket, not_found(facts, search.first), Bytes::new());
             self.0.remove(&id);
         }
     }
 }
 
-fn not_found(facts: &Facts, part: JobId) -> ClientResponse {
-    if facts.is_garbage(part) {
+/// The first entry that a request reads, and a slot of it.
+fn first_of(request: &ClientRequest) -> Option<(EntryKey, Slot)> {
+    let (job, edge, (number, slot)) = match request {
+        ClientRequest::Blocks(BlockRequest::Read(wanted)) => {
+            let first = wanted.first().filter(|of| of.part.is_part())?;
+            (first.part, Edge::table(0), first.first()?)
+        }
+        ClientRequest::Entries(EntryRequest::Read { job, extent, .. }) => {
+            (*job, extent.edge, extent.first(*job)?)
+        }
+        _ => return None,
+    };
+    Some((EntryKey { job, edge, number }, slot))
+}
+
+fn not_found(facts: &Facts, EntryKey { job, edge, number }: EntryKey) -> ClientResponse {
+    let may_be_over = edge == Edge::JOB && JobEntry::is_of_publisher(number);
+    if facts.retention.floors(job).is_some_and(|floors| may_be_over || floors.is_gone(edge, number))
+    {
+        let message = "a stream was compacted before the backup had read it";
+        return ClientResponse::error(ErrorKind::Conflict, SqlState::SERIALIZATION.tag(message));
+    }
+
+    if facts.is_garbage(job) {
         let message = "a part of a table was deleted before the statement had read it";
         return ClientResponse::error(ErrorKind::Conflict, SqlState::SERIALIZATION.tag(message));
     }
-    let message =
-        format!("no live node has all blocks of the part {part}; start the nodes that are down");
+    let what = if job.is_part() { "blocks of the part" } else { "entries of the stream" };
+    let message = format!("no live node has all {what} {job}; start the nodes that are down");
     ClientResponse::error(ErrorKind::Unavailable, message)
 }

@@ -86,7 +86,10 @@ pub(crate) fn error_of(conflict: &Conflict) -> ClientError {
         Conflict::Exists(_) => {
             return ClientError::new(ErrorKind::Conflict, SqlState::DUPLICATE_TABLE.tag(conflict));
         }
-        Conflict::Taken(_) | Conflict::OtherPlan(_) | Conflict::Merged(_) => ErrorKind::Conflict,
+        Conflict::Taken(_)
+        | Conflict::OtherPlan(_)
+        | Conflict::Merged(_)
+        | Conflict::InSnapshot(_) => ErrorKind::Conflict,
         Conflict::Dropped(_) | Conflict::Closed(_) => ErrorKind::NotFound,
         Conflict::Reserved(_) | Conflict::Overtaken => ErrorKind::Unavailable,
         Conflict::Crowded(_) => ErrorKind::BadInput,

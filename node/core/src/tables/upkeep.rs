@@ -60,8 +60,8 @@ impl Upkeep {
         self.unknown =
             unknown.map(|load| (*load, *self.unknown.get(load).unwrap_or(&facts.now))).collect();
         let garbage =
-            state.garbage().iter().filter(|load| facts.is_coordinator(**load)).take(AT_ONCE);
-        let of_garbage = garbage.filter_map(|load| Some((*load, of_garbage(facts, *load)?)));
+            state.garbage().into_iter().filter(|load| facts.is_coordinator(*load)).take(AT_ONCE);
+        let of_garbage = garbage.filter_map(|load| Some((load, of_garbage(facts, load)?)));
         pending
             .iter()
             .filter_map(|load| Some((*load, self.of_pending(facts, *load)?)))

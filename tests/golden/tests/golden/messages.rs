@@ -1,13 +1,17 @@
 //! The frames between nodes, and between clients and nodes.
 
+use cortado_protocol::backup::{Extent, Heritage, Image};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::frame::{self, PREFIX_BYTES};
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::peer::{Hello, LinkFrame, PeerMessage};
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::stream::StreamHeader;
+use cortado_protocol::topology::{MemberMap, Tolerance};
 use cortado_protocol::version::{Protocols, Terms, Versions};
-use cortado_protocol::{ALPN_CLIENT, ALPN_GOSSIP, ALPN_PEER, LogId, PROTOCOL_VERSION};
+use cortado_protocol::{
+    ALPN_CLIENT, ALPN_GOSSIP, ALPN_PEER, Coverage, Edge, LogId, PROTOCOL_VERSION, SlotSet,
+};
 use golden::{Format, Golden};
 
 use crate::values::{node, spec};
@@ -24,6 +28,7 @@ fn every_message_has_its_released_bytes() {
     framing(&mut golden);
     of_peers(&mut golden);
     of_clients(&mut golden);
+    tails(&mut golden);
     golden.check();
 }
 
@@ -105,4 +110,19 @@ fn of_clients(golden: &mut Golden) {
     golden.value("BatchHeader of rows", &of_rows);
     golden.value("BatchHeader of events", &BatchHeader::of_events(stream, 6, 7, 8));
     hostile::replies().iter().for_each(|reply| golden.value("BatchReply", reply));
+}
+
+fn tails(golden: &mut Golden) {
+    let (map, zones) =
+        (MemberMap::default(), [(node(), "a".to_owned().try_into().expect("a name"))].into());
+    let extent =
+        Extent { edge: Edge(1), numbers: Coverage::range(2, 3), slots: SlotSet::META, check: 4 };
+    golden.value(
+        "Tolerance",
+        &Tolerance { losses: 2, survives_zone: true, map, zones, away: vec![node()] },
+    );
+    golden.value(
+        "Image",
+        &Image { cut: "cut".into(), extents: vec![extent], heritage: Heritage::default() },
+    );
 }

@@ -1,7 +1,8 @@
-//! The messages and entries that compact, vacuum and change a stream.
+//! The messages and entries that compact, vacuum, change and restore a stream.
 
+use cortado_protocol::backup::{EntryRequest, Extent, Fragment, Heritage, Jumps};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::job::JobEntry;
+use cortado_protocol::job::{JobEntry, JobSpec};
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::{
     Floors, LetterFilter, Place, StreamRequest, StreamResponse, Vacuum, Vacuumed,
@@ -9,7 +10,7 @@ use cortado_protocol::stream::{
 use cortado_protocol::view::{
     KeyRange, PageRequest, Succession, ViewId, ViewOptions, ViewRequest, ViewResponse,
 };
-use cortado_protocol::{Edge, JobId, NodeId, PartOf, Slot};
+use cortado_protocol::{Coverage, Edge, JobId, NodeId, PartOf, Rules, Slot, SlotSet};
 
 use super::views::view_spec;
 
@@ -40,9 +41,29 @@ fn succession() -> Succession {
     }
 }
 
+fn restored() -> JobSpec {
+    JobSpec {
+        job: JobId(1),
+        owner: "ci".into(),
+        plan_name: "usage".into(),
+        plan_toml: "plan".into(),
+        slots: 4,
+        tables: Vec::new(),
+    }
+}
+
+fn heritage() -> Box<Heritage> {
+    Box::new(Heritage {
+        floors: Some(Floors { floors: vec![(Edge(8), 9)], ..floors() }),
+        promise: Some((-2, 6)),
+        jumps: Jumps::NONE.with(4, 5),
+        has_webhooks: true,
+    })
+}
+
 /// The entries of a job log that change a stream or a view.
 #[must_use]
-pub fn changing_entries() -> [JobEntry; 4] {
+pub fn changing_entries() -> [JobEntry; 6] {
     [
         JobEntry::Successor {
             view: ViewId(4),
@@ -53,6 +74,8 @@ pub fn changing_entries() -> [JobEntry; 4] {
         JobEntry::Succeeded(ViewId(4), ViewId(2)),
         JobEntry::ViewOptions { view: ViewId(4), version: 5, spec: view_spec() },
         JobEntry::Rename(6, "calls".into()),
+        JobEntry::Restored(Rules::V3, restored(), heritage()),
+        JobEntry::Resumed,
     ]
 }
 
@@ -60,7 +83,14 @@ pub(super) fn messages(job: JobId) -> [PeerMessage; 2] {
     [PeerMessage::Purge { job, floors: floors() }, PeerMessage::Purged { job, before_ms: -1 }]
 }
 
-pub(super) fn requests() -> [ClientRequest; 7] {
+pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
+    let extent =
+        Extent { edge: part(), numbers: Coverage::range(2, 3), slots: SlotSet::first(4), check: 5 };
+    let of_backups = [
+        ClientRequest::Entries(EntryRequest::Read { job: JobId(1), extent, offset: 6 }),
+        ClientRequest::Entries(EntryRequest::Write(Fragment::of(&"entry".into(), 1, 2))),
+        ClientRequest::Restore(Rules::V3, restored(), heritage()),
+    ];
     let options = ViewOptions {
         name: Some("v".into()),
         retention_ms: Some(1),
@@ -73,6 +103,7 @@ pub(super) fn requests() -> [ClientRequest; 7] {
     };
     [
         StreamRequest::Parts,
+        StreamRequest::Image,
         StreamRequest::Part(part(), Slot(1)),
         StreamRequest::Vacuum(Vacuum { id: 4, letters }),
         StreamRequest::Rename("calls".into()),
@@ -86,6 +117,8 @@ pub(super) fn requests() -> [ClientRequest; 7] {
         })),
     ]
     .map(|request| ClientRequest::Stream(JobId(1), request))
+    .into_iter()
+    .chain(of_backups)
 }
 
 pub(super) fn responses() -> [ClientResponse; 4] {

@@ -150,7 +150,11 @@ pub(super) fn responses() -> impl Iterator<Item = ClientResponse> {
     };
     let listed = ClientResponse::Objects(Some(Objects {
         version: 2,
-        objects: vec![Object { kind: ObjectKind::View, ..object.clone() }, object],
+        objects: vec![
+            Object { kind: ObjectKind::Snapshot, ..object.clone() },
+            Object { kind: ObjectKind::View, ..object.clone() },
+            object,
+        ],
         names: names(),
         is_provisional: true,
     }));

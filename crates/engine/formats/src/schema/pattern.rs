@@ -42,8 +42,9 @@ impl Bytes {
 }
 
 impl FilePattern {
-    /// Older rules know neither `**` nor extensions, and `?` is a byte there.
-    pub(super) fn new(pattern: &str, rules: Rules) -> Self {
+    /// Reads a pattern. Older rules know neither `**` nor extensions, and `?` is a byte there.
+    #[must_use]
+    pub fn new(pattern: &str, rules: Rules) -> Self {
         use Step::{Many, One, Optional};
         let checks = rules.checks_files();
         let name = pattern.rfind('/').map_or(0, |at| at + 1);

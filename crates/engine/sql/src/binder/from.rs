@@ -5,7 +5,7 @@ use cortado_logical::{ColumnId, Files, JoinKind, Relation, SortKey, Table, ViewT
 use cortado_types::{ColumnType, Type};
 use sqlparser::ast::{
     Expr, Ident, Join, JoinConstraint, JoinOperator, Query, Spanned, TableAlias, TableFactor,
-    TableWithJoins,
+    TableVersion, TableWithJoins,
 };
 use sqlparser::tokenizer::Span;
 
@@ -16,7 +16,8 @@ use super::expression::Block;
 use super::grouping::Joined;
 use super::hop::Hop;
 use super::scope::{Entry, Env, Read, Rows, Scope, depends, matching};
-use crate::syntax::catalog_key;
+use crate::catalog::AtSnapshot;
+use crate::syntax::{catalog_key, snapshot_of};
 use crate::{Catalog, Unprepared};
 
 /// A `FROM` clause, or a part of one.
@@ -115,7 +116,7 @@ impl Binder<'_> {
             } if args.is_none() || name.to_string().eq_ignore_ascii_case("hop") => {
                 let extras = [
                     (!with_hints.is_empty() || !index_hints.is_empty(), "a hint for a table"),
-                    (version.is_some(), "a version of a table"),
+                    (version.is_some() && args.is_some(), "a snapshot of hop"),
                     (*with_ordinality, "WITH ORDINALITY"),
                     (!partitions.is_empty(), "PARTITION"),
                     (json_path.is_some(), "a JSON path"),
@@ -127,7 +128,11 @@ impl Binder<'_> {
                     return Err(wrong(message, name.span()));
                 };
                 let Some(args) = args else {
-                    return self.table(name, env)?.aliased(alias.as_ref());
+                    let source = match version {
+                        Some(version) => self.at_snapshot(name, version, env),
+                        None => self.table(name, env),
+                    };
+                    return source?.aliased(alias.as_ref());
                 };
                 let hop = Hop::of(args, name.span)?;
                 if self.parameters.contains(&hop.table.span) {
@@ -188,7 +193,37 @@ impl Binder<'_> {
         if is_pattern {
             return self.files(name);
         }
+        self.listed(name, catalog_key(&name.value), env)
+    }
+
+    fn at_snapshot(
+        &mut self,
+        name: &Ident,
+        version: &TableVersion,
+        env: &Env<'_>,
+    ) -> Binding<Source> {
         let key = catalog_key(&name.value);
+        let refused = [
+            (self.is_view, "a snapshot in a materialized view"),
+            (name.quote_style == Some('\''), "a snapshot of files"),
+            (
+                env.queries().any(|(query, _)| query.alias.name.value.to_lowercase() == key),
+                "a snapshot of a WITH query",
+            ),
+        ];
+        refuse(&refused, || name.span)?;
+        let snapshot = snapshot_of(version)
+            .ok_or_else(|| wrong("expected AT (SNAPSHOT => 'name')", name.span))?;
+        self.used.scans += 1;
+        self.listed(
+            name,
+            AtSnapshot { name: &key, snapshot: &catalog_key(snapshot) }.to_string(),
+            env,
+        )
+    }
+
+    /// What the catalog has under a key.
+    fn listed(&mut self, name: &Ident, key: String, env: &Env<'_>) -> Binding<Source> {
         let key = self.inside.and_then(|view| view.sources.get(&key)).cloned().unwrap_or(key);
         let Catalog { stored, streams, views, queries, .. } = self.catalog;
         if let Some(view) = queries.get(&key) {

@@ -156,7 +156,8 @@ fn source_of(query: &ast::Query) -> Option<(ast::Ident, bool)> {
             let is_plain = select.distinct.is_none()
                 && matches!(&select.group_by, GroupByExpr::Expressions(keys, _) if keys.is_empty());
             let [from] = &select.from[..] else { return None };
-            let TableFactor::Table { name, alias, args: None, .. } = &from.relation else {
+            let TableFactor::Table { name, alias, args: None, version: None, .. } = &from.relation
+            else {
                 return None;
             };
             let name = name.0.last()?.as_ident().filter(|name| name.quote_style != Some('\''))?;

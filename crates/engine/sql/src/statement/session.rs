@@ -1,4 +1,4 @@
-//! `SET`, `RESET` and `SHOW` of a session's settings, and `SHOW QUERIES`.
+//! `SET`, `RESET` and `SHOW` of a session's settings, and `SHOW` of queries and snapshots.
 
 use std::time::Duration;
 
@@ -14,7 +14,11 @@ const UNITS: [(&str, f64); 7] =
 
 impl Reader<'_> {
     pub(super) fn about_session(&mut self) -> Result<Option<Statement>, Problem> {
-        let shown = [("queries", Statement::ShowQueries), (TIMEOUT, Statement::ShowTimeout)];
+        let shown = [
+            ("queries", Statement::ShowQueries),
+            ("snapshots", Statement::ShowSnapshots),
+            (TIMEOUT, Statement::ShowTimeout),
+        ];
         if let Some((_, statement)) = shown
             .into_iter()
             .find(|(word, _)| self.parser.peek_keyword(SHOW) && self.has_word(1, word))
@@ -50,7 +54,7 @@ impl Reader<'_> {
     }
 
     /// Whether a name stands so many tokens ahead.
-    fn has_word(&self, ahead: usize, name: &str) -> bool {
+    pub(super) fn has_word(&self, ahead: usize, name: &str) -> bool {
         matches!(&self.parser.peek_nth_token_ref(ahead).token, Token::Word(word) if word.value.eq_ignore_ascii_case(name))
     }
 }

@@ -174,7 +174,9 @@ impl Answers {
         // A node outside this node's view may know more, above all the node that asks.
         let told = |(origin, asked): &(Origin, Asked)| {
             let needs_no_spec = match asked.request {
-                ClientRequest::Submit(_) | ClientRequest::SubmitUnder(..) => true,
+                ClientRequest::Submit(_)
+                | ClientRequest::SubmitUnder(..)
+                | ClientRequest::Restore(..) => true,
                 ClientRequest::Delete(_) => is_lost_stream,
                 _ => false,
             };

@@ -55,7 +55,7 @@ pub(crate) fn on_spec(out: &mut Outbox, origin: Origin, is_whole: bool, output: 
     match output {
         TaskOutput::Entries(entries) => match entries.first().and_then(job_entry) {
             Some(JobEntry::Spec(spec)) => answer_spec(out, origin, (spec, Rules::V1), is_whole),
-            Some(JobEntry::SpecUnder(rules, spec)) => {
+            Some(JobEntry::SpecUnder(rules, spec) | JobEntry::Restored(rules, spec, _)) => {
                 answer_spec(out, origin, (spec, rules), is_whole)
             }
             _ => answer(out, origin, damaged()),

@@ -106,10 +106,13 @@ impl Answers {
             return Next::Nothing;
         }
         let rules = match asked.request {
-            ClientRequest::SubmitUnder(rules, _) => rules,
+            ClientRequest::SubmitUnder(rules, _) | ClientRequest::Restore(rules, ..) => rules,
             _ => Rules::V1,
         };
-        if let ClientRequest::Submit(spec) | ClientRequest::SubmitUnder(_, spec) = &asked.request {
+        if let ClientRequest::Submit(spec)
+        | ClientRequest::SubmitUnder(_, spec)
+        | ClientRequest::Restore(_, spec, _) = &asked.request
+        {
             let submitted = (spec.clone(), rules);
             return self.submit(facts, out, (origin, asked), submitted, searched);
         }
@@ -303,6 +306,8 @@ impl Answers {
             }
             ClientRequest::Submit(_)
             | ClientRequest::SubmitUnder(..)
+            | ClientRequest::Restore(..)
+            | ClientRequest::Entries(_)
             | ClientRequest::Upload(_)
             | ClientRequest::Cluster
             | ClientRequest::Jobs { .. }

@@ -1,11 +1,12 @@
 //! Submissions: checks a new job, and has its specification written. A load or a stream begins in the catalog first.
 //! Before there is one, a load waits for a catch-up, and the head of a table also for its [claim](crate::compat::claims).
+//! A restored stream waits for a catch-up, too, because the rest of its log is there already.
 
 use std::sync::Arc;
 
 use cortado_catalog::{Change, Table};
 use cortado_engine::{Budget, mebi};
-use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::job::{JobEntry, JobSpec};
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::part::PartId;
@@ -39,7 +40,16 @@ impl Answers {
         searched: bool,
     ) -> Next {
         let job = spec.job;
-        let checked = match submitted(facts, out, &asked.caller, (spec, rules)) {
+        let heritage = match &asked.request {
+            ClientRequest::Restore(.., heritage) => Some(heritage.clone()),
+            _ => None,
+        };
+        let caller = if heritage.is_some() {
+            &Caller::new(&spec.owner, asked.caller.role)
+        } else {
+            &asked.caller
+        };
+        let checked = match submitted(facts, out, caller, (spec, rules)) {
             Ok(accepted) => Ok(accepted),
             Err(NotReady::Refused(refused)) => Err(refused),
             Err(NotReady::Planning) => {
@@ -48,16 +58,19 @@ impl Answers {
             }
         };
         let new_load = LoadId::of(job).filter(|_| !facts.knows(job));
-        if new_load.is_some() && !searched {
+        if (new_load.is_some() || heritage.is_some()) && !searched {
             return self.search(facts, out, (origin, job), asked);
         }
         let next = checked.and_then(|Accepted { rules, spec, new_stream, new_writer }| {
+            if heritage.is_some() {
+                facts.admits(Rules::V3)?;
+            }
             if let Some(open) = new_writer.filter(|open| !facts.has_applied(open)) {
                 return Ok(Next::Catalog(open, origin, Box::new(asked)));
             }
-            if let Some(reserve) =
-                new_stream.and_then(|plan| names::reserve_stream(facts, &spec, plan.has_columns()))
-            {
+            if let Some(reserve) = new_stream.and_then(|plan| {
+                names::reserve_stream(facts, &spec, plan.has_columns() && heritage.is_none())
+            }) {
                 return Ok(Next::Catalog(reserve, origin, Box::new(asked)));
             }
             if facts.is_catalogued(job) {
@@ -74,7 +87,11 @@ impl Answers {
                     return Ok(claim);
                 }
             }
-            Ok(self.record(origin, job, JobEntry::spec(rules, spec)))
+            let entry = match heritage {
+                Some(heritage) => JobEntry::Restored(rules, spec, heritage),
+                None => JobEntry::spec(rules, spec),
+            };
+            Ok(self.record(origin, job, entry))
         });
         next.unwrap_or_else(|refused| {
             answer(out, origin, ClientResponse::Error(refused));

@@ -180,7 +180,7 @@ impl LoggedBatches<'_> {
                 Some(JobEntry::Spec(spec)) => {
                     plan = StreamPlan::parse_under(&spec.plan_toml, Rules::V1).ok()
                 }
-                Some(JobEntry::SpecUnder(rules, spec)) => {
+                Some(JobEntry::SpecUnder(rules, spec) | JobEntry::Restored(rules, spec, _)) => {
                     plan = StreamPlan::parse_under(&spec.plan_toml, rules).ok()
                 }
                 Some(JobEntry::Schemas { files, .. } | JobEntry::SchemasUnder { files, .. }) => {

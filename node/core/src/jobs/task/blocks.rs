@@ -1,12 +1,14 @@
-//! Reads blocks for a session that computes a statement itself.
+//! Reads blocks for a session that computes a statement itself, and entries for a backup.
 
 use bytes::Bytes;
 use cortado_engine::blocks::{StoredBatch, in_memory};
+use cortado_protocol::backup::Fragment;
 use cortado_protocol::frame;
+use cortado_protocol::limits::CLIENT_FRAME_BYTES;
 use cortado_protocol::part::{Piece, Wanted};
 
 use crate::storage::excerpt::home_of;
-use crate::storage::reading::{Records, Stop, read_entry};
+use crate::storage::reading::{Records, Stop, for_each, read_entry};
 use crate::storage::record::Located;
 
 /// An answer ends with the block that exceeds these bytes. A piece has at most twice as many.
@@ -69,4 +71,22 @@ fn whole(located: &Located, records: &dyn Records) -> Result<Bytes, Stop> {
     let block =
         read_entry(located, records).and_then(|entry| entry.delta(located.2.iter().next()?));
     block.ok_or_else(|| Stop::Unreadable(vec![*located]))
+}
+
+/// A fragment of the list of some entries.
+pub(super) fn export(
+    wanted: &[Located],
+    offset: usize,
+    records: &dyn Records,
+) -> Result<Bytes, Stop> {
+    let mut entries = Vec::new();
+    for_each(wanted, records, |entry, slots| {
+        entries.push(entry.encode_slots(slots));
+        Ok(())
+    })?;
+    Ok(frame::to_postcard(&Fragment::of(
+        &frame::to_postcard(&entries),
+        offset,
+        CLIENT_FRAME_BYTES - 1_024,
+    )))
 }

@@ -37,6 +37,9 @@ const HALTED_PAUSE: Duration = Duration::from_secs(1);
 /// A cancelled stream gives a webhook up when one row has failed so often.
 const HALTED_ATTEMPTS: u32 = 4;
 
+/// What the status says of a webhook that waits.
+const PAUSED: &str = "paused since the restore: `cortado events resume` lets it go on";
+
 impl Stream {
     /// Begins and ends deliveries, so that each webhook of the plan and of the views has one.
     fn follow_webhooks(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
@@ -92,12 +95,18 @@ impl Stream {
         // A stream that is made again repeats cuts and places. Earlier streams keep the ids that receivers know.
         let names_stream = brief.is_some_and(|of| of.rules > Rules::V2);
         let is_halted = facts.jobs[job].stream().is_halted;
+        let is_paused = facts.jobs[job].stream().is_paused();
         for place in 0..self.deliveries.all.len() {
             let Deliveries { all, letters, .. } = &mut self.deliveries;
             let of = &mut all[place];
             if let Some((past, floor)) = self.state.last_checkpoint().and_then(|of| of.past()) {
                 of.done.advance(past, floor, 0);
                 of.ahead.advance(past, floor, 0);
+            }
+            if is_paused {
+                (of.error, of.is_gone) = (Some(PAUSED.to_owned()), is_halted);
+            } else {
+                of.error.take_if(|error| error == PAUSED);
             }
             if is_halted {
                 let latest = facts.now + HALTED_PAUSE;
@@ -110,7 +119,9 @@ impl Stream {
             }
             of.advance();
             let target = Target { webhook: Arc::clone(&of.webhook), is_admins };
-            send_due(facts.now, out, (job, &target), names_stream, of);
+            if !is_paused {
+                send_due(facts.now, out, (job, &target), names_stream, of);
+            }
             if !of.is_reading && of.has_room() && letters.len() < LETTERS {
                 let (number, after) = (of.number, of.ahead.clone());
                 let wanted = RowsWanted {

@@ -51,7 +51,7 @@ fn awaited_checkpoint(facts: &Facts, job: JobId, state: &State) -> Option<(Edge,
 }
 
 /// The number behind the durable entries of an edge that follow each other from a number on.
-fn run_end(facts: &Facts, job: JobId, edge: Edge, from: u64) -> u64 {
+pub(super) fn run_end(facts: &Facts, job: JobId, edge: Edge, from: u64) -> u64 {
     let runs = facts.ledger.edge(job, edge).map_or(&[][..], |index| index.meta().intervals());
     runs.iter().find(|(start, end)| (*start..*end).contains(&from)).map_or(from, |(_, end)| *end)
 }
@@ -171,7 +171,15 @@ pub(super) fn segments(
 ) -> Segments {
     let located = facts.located(job, runs.iter().flat_map(|run| &run.logged), SlotSet::META);
     let located = located.into_iter().map(|of| ((of.0.edge, of.0.number), of)).collect();
-    Segments { job, view: Arc::clone(view), located, step_bytes: facts.config.memory.view_step() }
+    let jumps =
+        facts.jobs.get(job).map(|log| log.stream().heritage.jumps.clone()).unwrap_or_default();
+    Segments {
+        job,
+        jumps,
+        view: Arc::clone(view),
+        located,
+        step_bytes: facts.config.memory.view_step(),
+    }
 }
 
 /// Where this node has the parts with letters or rows, if the stream has any.

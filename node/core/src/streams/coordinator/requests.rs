@@ -30,6 +30,7 @@ mod answer;
 mod changes;
 mod checks;
 mod followers;
+mod image;
 mod views;
 
 pub(crate) use answer::Answer;
@@ -70,6 +71,13 @@ impl Streams {
                 let answer = self.on_view_request(facts, out, (origin, job), request);
                 return answer.unwrap_or_else(|refused| now(ClientResponse::Error(refused)));
             }
+            StreamRequest::Resume
+                if log.stream().is_paused()
+                    && log.blame().and_then(Blame::suspension).is_none() =>
+            {
+                Ok(JobEntry::Resumed)
+            }
+            StreamRequest::Image => return image::answer(facts, job, self.all.get(&job)),
             StreamRequest::Resume => pardon(facts, log),
             StreamRequest::Rename(name) => changes::rename(log, name),
             StreamRequest::Parts => return now(self.parts(facts, job)),

@@ -122,6 +122,7 @@ impl Stream {
         let (plan, packing) = (Arc::clone(&self.plan), packing(facts));
         let sets = facts.jobs.get(job).map(|log| log.stream().schemas.clone()).unwrap_or_default();
         self.make(
+            facts,
             out,
             job,
             Box::new(Making { plan, cut, wanted, parts, fresh, sets, known, packing }),
@@ -146,10 +147,11 @@ impl Stream {
             return;
         }
         making.known = Known { left_out: Some(waiting), ..self.state.known(&self.plan, &keys) };
-        self.make(out, job, making);
+        self.make(facts, out, job, making);
     }
 
-    fn make(&mut self, out: &mut Outbox, job: JobId, making: Box<Making>) {
+    fn make(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, mut making: Box<Making>) {
+        making.known.jumps.clone_from(&facts.jobs[job].stream().heritage.jumps);
         self.run_step(out, job, StreamTask::Publish(making));
     }
 

@@ -6,12 +6,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cortado_engine::view::Having;
+use cortado_protocol::backup::Jumps;
 use cortado_protocol::stream::Cursor;
 use cortado_protocol::view::{PageRequest, ViewId};
 use cortado_protocol::{Edge, JobId, Slot};
 use cortado_stream::views::Merged;
 use cortado_stream::views::{
-    Baseline, Compaction, Label, Pinned, Readable, Reading, Sweep, TreeError, absorb, revision_base,
+    Baseline, Compaction, Label, Pinned, Readable, Reading, Sweep, TreeError, absorb,
 };
 use cortado_stream::{Attachment, Cut, EncodedRound, OutputBatch, PackedRows};
 
@@ -74,6 +75,7 @@ pub struct Segments {
     pub(crate) view: Arc<StoredView>,
     pub(crate) located: BTreeMap<(Edge, u64), Located>,
     pub(crate) step_bytes: usize,
+    pub(crate) jumps: Jumps,
 }
 
 impl From<TreeError> for Stop {
@@ -87,7 +89,7 @@ impl From<TreeError> for Stop {
 
 impl Segments {
     fn label(&self) -> Label<'_> {
-        Label { name: &self.view.spec.name, base: revision_base(self.job, self.view.id) }
+        Label { name: &self.view.spec.name, ids: (self.job, self.view.id), jumps: &self.jumps }
     }
 
     fn read<T>(

@@ -1,6 +1,8 @@
-use cortado_catalog::{Output, Released, Replica, View};
+use cortado_catalog::{Output, Released, Replica, Table, View};
 use cortado_protocol::catalog::{Commit, Edit, Heading, Lease, Verdict};
+use cortado_protocol::expiry::{Forgotten, Reason};
 use cortado_protocol::part::{Part, PartId, PartKind};
+use cortado_protocol::table::LoadId;
 use cortado_protocol::{Edge, EntryKey};
 
 use super::*;
@@ -14,14 +16,20 @@ struct Node {
     facts: Facts,
     collector: Collector,
     part: JobId,
+    released: Released,
 }
 
 impl Node {
     fn new() -> Self {
+        Self::adopting(Released::default())
+    }
+
+    fn adopting(released: Released) -> Self {
         let mut node = Self {
             facts: facts_of(&["a"]),
             collector: Collector::default(),
             part: JobId::default(),
+            released,
         };
         node.pass(Duration::from_secs(10));
         node.part =
@@ -41,7 +49,7 @@ impl Node {
             View { members, may_found: true, made_for: 1, ..surroundings::view(&self.facts) };
         let replica = &mut self.facts.catalog;
         if replica.owes_promise() {
-            replica.promise(&view, Released::default());
+            replica.promise(&view, self.released.clone());
         }
         while replica.advance(&view).iter().any(|output| matches!(output, Output::Save)) {
             replica.saved();
@@ -154,4 +162,25 @@ fn a_part_whose_commit_a_recovery_may_have_lost_stays_until_it_is_freed() {
     assert!(node.state().recovery() > 0 && !is_needless(node.state(), node.part));
     node.apply(Change::FreeUnlisted(node.state().version()));
     assert!(!node.keeps_part(None));
+}
+
+#[test]
+fn a_released_load_stays_while_it_is_listed_although_its_head_is_gone() {
+    let [head, listed, unlisted] = [0, 1, 2].map(|number| LoadId::new("t", 0, number).job());
+    let named = [(head, Table { name: "t".into(), owner: "ann".into() })].into();
+    let Node { mut facts, .. } =
+        Node::adopting(Released { named, done: [head, listed].into(), ..Released::default() });
+    let by = facts.config.node;
+    facts.ledger.forget(
+        head,
+        Forgotten {
+            by,
+            number: 1,
+            accepted: vec![by],
+            known: 1,
+            min_copies: 1,
+            reason: Reason::Deleted,
+        },
+    );
+    assert_eq!([listed, unlisted].map(|load| facts.dropped_head(load)), [None, Some(head)]);
 }

@@ -116,7 +116,7 @@ impl State {
             first: self.first(plan, keys),
             until_ms: self.age_of_rows(plan),
             outputs: self.outputs.iter().map(|(edge, read)| (*edge, *read)).collect(),
-            left_out: None,
+            ..Known::default()
         }
     }
 

@@ -1,0 +1,169 @@
+//! `cortado backup`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cortado_backup::{Repository, Selection, Summary, Watcher};
+use cortado_session::Options;
+
+use super::args::{BackupCommand, NameArguments, OfflineCommand};
+use super::output::{self, Output, bytes, grouped, quoted, table};
+use super::progress_bar::ProgressBar;
+use super::signals::{Signals, interrupted};
+use crate::requests::Through;
+use crate::sql::session_on;
+use crate::{Cluster, Error};
+
+/// Commands that are shorter show no progress.
+const QUIET: Duration = Duration::from_millis(400);
+
+impl Watcher for ProgressBar {
+    fn progress(&self, files: usize, total: usize, size: u64) {
+        let (files, total) = (files as u64, total as u64);
+        self.steps(
+            files,
+            total,
+            format!("{} of {} files, {}", grouped(files), grouped(total), bytes(size)),
+        );
+    }
+
+    fn warn(&self, warning: &str) {
+        self.say(&format!("warning: {warning}"));
+    }
+}
+
+/// Shows the progress of some work. `left` says what an interruption leaves.
+async fn watch<T>(
+    left: &str,
+    work: impl AsyncFnOnce(&ProgressBar) -> Result<T, cortado_session::Error>,
+) -> Result<T, Error> {
+    let (bar, mut signals) = (ProgressBar::after(QUIET), Signals::catch()?);
+    let outcome = tokio::select! {
+        outcome = work(&bar) => Some(outcome),
+        _ = signals.next() => None,
+    };
+    bar.finish();
+    Ok(outcome.ok_or_else(|| interrupted(left))??)
+}
+
+pub(super) async fn run(
+    cluster: Arc<Cluster>,
+    command: BackupCommand,
+    output: Output,
+) -> Result<(), Error> {
+    let (mut session, cluster) =
+        (session_on(Arc::clone(&cluster), Options::default()), Through(cluster));
+    match command {
+        BackupCommand::Create { target, names: NameArguments { only, except } } => {
+            let (target, selection) = (Repository::at(&target.place)?, Selection { only, except });
+            let created =
+                watch("the same command goes on from the files that are written", async |bar| {
+                    cortado_backup::create(&cluster, &mut session, &target, &selection, bar).await
+                })
+                .await?;
+            output.show(&created, |of| {
+                format!(
+                    "{}created backup {} with {}, of which {} are new",
+                    lines("saved", &of.backup),
+                    of.backup.id,
+                    bytes(of.backup.bytes),
+                    bytes(of.written_bytes.min(of.backup.bytes))
+                )
+            })
+        }
+        BackupCommand::Restore {
+            target,
+            backup,
+            names: NameArguments { only, except },
+            skip_existing,
+        } => {
+            let (source, selection) = (Repository::at(&target.place)?, Selection { only, except });
+            let restored = watch(
+                "each object is restored whole or not at all; --skip-existing restores the others",
+                async |bar| {
+                    cortado_backup::restore(
+                        &cluster,
+                        &mut session,
+                        (&source, backup.as_deref()),
+                        &selection,
+                        skip_existing,
+                        bar,
+                    )
+                    .await
+                },
+            )
+            .await?;
+            for stream in &restored.paused {
+                output::warn(&format!(
+                    "webhooks wait for: cortado events resume --stream {}",
+                    quoted(stream.as_ref())
+                ));
+            }
+            output.show(&restored, |of| {
+                format!(
+                    "{}backup {} has what was acknowledged by {}",
+                    lines("restored", &of.backup),
+                    of.backup.id,
+                    of.backup.created
+                )
+            })
+        }
+        BackupCommand::Offline(command) => run_offline(command, output).await,
+    }
+}
+
+pub(super) async fn run_offline(command: OfflineCommand, output: Output) -> Result<(), Error> {
+    match command {
+        OfflineCommand::List { target } => {
+            let (backups, faults) = Repository::at(&target.place)?.list().await?;
+            let row = |of: &Summary| {
+                vec![
+                    of.id.clone(),
+                    of.created.clone(),
+                    of.objects.len().to_string(),
+                    bytes(of.bytes),
+                ]
+            };
+            output.show(&backups, |all| {
+                table(&["ID", "CREATED", "OBJECTS", "SIZE"], &[2, 3], all.iter().map(row).collect())
+            })?;
+            check(&faults)
+        }
+        OfflineCommand::Verify { target, backup } => {
+            let target = Repository::at(&target.place)?;
+            let verified = watch("nothing has changed", async |bar| {
+                target.verify(backup.as_deref(), bar).await
+            })
+            .await?;
+            output.show(&verified, |of| {
+                of.whole.iter().map(|id| format!("backup {id} is whole\n")).collect()
+            })?;
+            check(&Vec::from_iter(verified.damaged.iter().flat_map(|(id, faults)| {
+                faults.iter().map(move |why| format!("backup {id}: {why}"))
+            })))
+        }
+        OfflineCommand::Prune { target, keep } => {
+            let pruned = Repository::at(&target.place)?.prune(keep.get()).await?;
+            output.show(&pruned, |of| {
+                format!(
+                    "kept {} of {} backups, and freed {}",
+                    of.kept.len(),
+                    of.kept.len() + of.deleted.len(),
+                    bytes(of.freed_bytes)
+                )
+            })
+        }
+    }
+}
+
+fn lines(verb: &str, backup: &Summary) -> String {
+    backup.objects.iter().map(|item| format!("{verb} {item}\n")).collect()
+}
+
+fn check(faults: &[String]) -> Result<(), Error> {
+    const ADVICE: &str = "Move any damaged file away. The next backup writes a missing file again, if the cluster still has its content";
+    faults
+        .is_empty()
+        .then_some(())
+        .ok_or_else(|| Error::Incomplete(format!("{}\n{ADVICE}", faults.join("\n"))))
+}

@@ -1,0 +1,25 @@
+//! Backups of a cluster in a folder or in S3.
+//!
+//! A backup is an index, and the files of entries that it names. The name of such a file follows from its entries, which
+//! never change. So a backup copies only the files that the target lacks, also after an interruption. It writes its index
+//! last.
+
+mod create;
+mod entries;
+mod format;
+mod index;
+mod listing;
+mod lock;
+mod repository;
+mod restore;
+mod selection;
+mod storage;
+mod upkeep;
+
+pub use self::create::{Created, create};
+pub use self::index::Summary;
+pub use self::repository::{Repository, Watcher};
+pub use self::restore::{Restored, restore};
+pub use self::selection::{Item, Selection};
+pub use self::storage::error_of;
+pub use self::upkeep::{Pruned, Verified};

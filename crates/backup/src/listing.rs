@@ -1,0 +1,111 @@
+//! Lists what a cluster has now: its objects at one version of the catalog, and each stream at one cut.
+
+use cortado_protocol::backup::Image;
+use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::job::JobSpec;
+use cortado_protocol::stream::{Cursor, StreamRequest, StreamResponse, StreamStatus};
+use cortado_protocol::view::ViewRequest;
+use cortado_protocol::{Edge, JobId, PROTOCOL_VERSION, Rules, frame};
+use cortado_session::{Error, Requests, Session, streams, terms};
+use cortado_stream::{Cut, DEAD_PROCESSING};
+
+use crate::index::{File, Index, Stream};
+use crate::selection::{Item, Selection};
+
+/// The index of a backup whose files are not written yet. Those of streams come first, because a compaction may end them.
+pub(crate) async fn list(
+    cluster: &dyn Requests,
+    session: &mut Session,
+    selection: &Selection,
+) -> Result<Index, Error> {
+    let mut index = Index {
+        protocol: PROTOCOL_VERSION,
+        created_ms: terms::now().as_millis() as i64,
+        is_partial: !(selection.only.is_empty() && selection.except.is_empty()),
+        ..Index::default()
+    };
+    let (objects, names) = session.pin().await?;
+    let items =
+        objects.iter().map(Item::of_object).chain(Item::of_names(&names).map(|(item, _)| item));
+    selection.check("the cluster", &Vec::from_iter(items.filter(|item| !item.is_hidden())))?;
+    for object in objects.iter().filter(|of| of.exists && selection.has(&Item::of_object(of))) {
+        index.objects.push(session.export(object).await?);
+    }
+    for (item, name) in Item::of_names(&names).filter(|(item, _)| selection.has(item)) {
+        let (stream, image) = match describe(cluster, item, name).await {
+            // It may just have been dropped.
+            Err(Error::NotFound(_) | Error::Ended(_)) if session.pin().await?.1 != names => {
+                return Err(Error::stale());
+            }
+            Err(Error::Unreachable(why)) => {
+                return Err(Error::Unreachable(format!(
+                    "the stream '{name}' can't be read; --except {name} backs up the rest: {why}"
+                )));
+            }
+            described => described?,
+        };
+        index.files.extend(image.extents.into_iter().map(|extent| File {
+            job: stream.spec.job,
+            extent,
+            bytes: 0,
+        }));
+        index.streams.push(stream);
+    }
+    index.files.sort_by_key(|file| file.extent.edge.is_part());
+    index.files.extend(index.parts().into_values().flat_map(File::of_part));
+    Ok(index)
+}
+
+async fn describe(
+    cluster: &dyn Requests,
+    Item { id: job, views, .. }: Item,
+    name: &str,
+) -> Result<(Stream, Image), Error> {
+    let (ClientResponse::Spec(spec), tail) = cluster.ask(ClientRequest::Spec(job)).await? else {
+        return Err(Error::unexpected());
+    };
+    let rules = Rules::of_tail(&tail);
+    let (status, mut acknowledged) = (streams::status(cluster, job).await?, Cut::default());
+    if !status.ended && status.schema_set.is_some() {
+        let barrier =
+            ViewRequest::Snapshot { query: terms::random(), views: Vec::new(), times: 0..0 };
+        let (_, tail) =
+            cluster.ask(ClientRequest::Stream(job, StreamRequest::View(barrier))).await?;
+        acknowledged = frame::first_of_postcard(&tail).map_err(|_| Error::unexpected())?;
+    }
+    let (_, tail) = cluster.ask(ClientRequest::Stream(job, StreamRequest::Image)).await?;
+    let image: Image = frame::from_postcard(&tail).map_err(|_| Error::unexpected())?;
+    let cut: Cut = frame::from_postcard(&image.cut).map_err(|_| Error::unexpected())?;
+    // Another coordinator may have answered, which is behind.
+    let has_summary = image.extents.iter().any(|of| of.edge == Edge::RESULT);
+    if !cut.contains(&acknowledged)
+        || has_summary != status.ended
+        || status.ended && !reaches_end(cluster, job, (&image, &cut), &status).await?
+    {
+        return Err(Error::stale());
+    }
+    let spec = JobSpec { plan_name: name.to_owned(), ..spec };
+    Ok((
+        Stream { spec, rules, views, batches: cut.batches(), heritage: image.heritage.clone() },
+        image,
+    ))
+}
+
+/// Whether the image of a stream that has ended has all its batches, and all its outputs.
+async fn reaches_end(
+    cluster: &dyn Requests,
+    job: JobId,
+    (image, cut): (&Image, &Cut),
+    status: &StreamStatus,
+) -> Result<bool, Error> {
+    let (mut after, floors) =
+        (Cursor::default(), image.heritage.floors.iter().flat_map(|of| of.floors.iter().copied()));
+    let ends = floors.chain(image.extents.iter().map(|of| (of.edge, of.numbers.end())));
+    ends.filter(|(edge, _)| edge.is_output()).for_each(|(edge, end)| after.advance(edge, end, 0));
+    let rows = StreamRequest::Rows { output: DEAD_PROCESSING.to_owned(), after: after.clone() };
+    let (answer, _) = cluster.ask(ClientRequest::Stream(job, rows)).await?;
+    Ok(
+        matches!(answer, ClientResponse::Stream(StreamResponse::Rows { ended: true, cursor, .. }) if after.reaches(&cursor))
+            && status.publishers.iter().all(|of| cut.of(of.publisher.edge()) >= of.prefix),
+    )
+}

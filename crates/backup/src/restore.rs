@@ -1,0 +1,213 @@
+//! Restores a backup. All entries are stored under new ids before anything gets its name. The nodes drop what gets none.
+
+use std::collections::BTreeMap;
+
+use cortado_protocol::backup::Heritage;
+use cortado_protocol::client::ClientRequest;
+use cortado_protocol::entry::{Entry, Source};
+use cortado_protocol::job::JobSpec;
+use cortado_protocol::part::{PartId, PartKind};
+use cortado_protocol::rights::Right;
+use cortado_protocol::{Edge, JobId, SlotSet, home_slot};
+use cortado_session::{Error, Requests, Session, terms};
+use futures_util::{StreamExt, TryStreamExt, stream};
+use serde::Serialize;
+
+use crate::entries;
+use crate::index::{DATA, File, Index, Stream, Summary};
+use crate::repository::{AT_ONCE, Repository, Watcher};
+use crate::selection::{Item, Selection, some_of};
+
+/// Entries of one file that are under way at the same time.
+const ENTRIES_AT_ONCE: usize = 8;
+
+/// What a restore has made.
+#[derive(Debug, Serialize)]
+pub struct Restored {
+    /// The backup, with the objects that were restored.
+    #[serde(flatten)]
+    pub backup: Summary,
+    /// The streams whose webhooks wait.
+    pub paused: Vec<String>,
+}
+
+/// Restores the backup with this id, or the newest one, into the cluster of an admin's session.
+///
+/// # Errors
+/// [`Error::Conflict`] if a name is taken, unless the restore `skips_existing` ones. [`Error::Incomplete`] names a
+/// damaged or missing file.
+pub async fn restore(
+    cluster: &dyn Requests,
+    session: &mut Session,
+    (source, id): (&Repository, Option<&str>),
+    selection: &Selection,
+    skips_existing: bool,
+    watcher: &dyn Watcher,
+) -> Result<Restored, Error> {
+    cluster.caller().may(Right::Operate)?;
+    let id = source.chosen(id).await?.pop().unwrap_or_default();
+    let mut index = source.index(&id).await.map_err(in_vain)?;
+    selection.check(&format!("backup {id}"), &index.items())?;
+    if index.is_partial && selection.only.is_empty() {
+        watcher.warn(&format!("backup {id} was made with --only or --except; --backup ID --skip-existing adds the objects of another one"));
+    }
+    let (objects, names) = session.pin().await?;
+    let existing = Vec::from_iter(
+        objects.iter().map(Item::of_object).chain(Item::of_names(&names).map(|(item, _)| item)),
+    );
+    let (keys, taken): (Vec<_>, Vec<_>) =
+        narrow(&mut index, selection, &existing).into_iter().partition(Item::is_hidden);
+    match (taken.is_empty(), skips_existing) {
+        (true, _) => {}
+        (false, true) => watcher.warn(&format!(
+            "these are not restored, because their names are taken: {}",
+            some_of(&taken)
+        )),
+        (false, false) => {
+            return Err(Error::Conflict(format!(
+                "a restore overwrites nothing, and the names of these exist in the cluster: {}. Drop or rename what has them, or add --only OWNER:NAME or --skip-existing",
+                some_of(&taken)
+            )));
+        }
+    }
+    for Item { owner, .. } in keys {
+        watcher.warn(&format!(
+            "the idempotency keys of '{owner}' are left as they are, because the cluster has some"
+        ));
+    }
+
+    let ids = new_ids(session, &index).await?;
+    index.files.retain(|file| ids.contains_key(&file.job));
+    store(cluster, source, &index.files, &ids, watcher).await.map_err(in_vain)?;
+    let paused = index
+        .streams
+        .iter()
+        .filter(|of| of.heritage.has_webhooks)
+        .map(|of| of.spec.plan_name.clone())
+        .collect();
+    let restored = Restored { backup: index.summary(id), paused };
+    give_names(cluster, session, index, &ids).await.map(|()| restored).map_err(|error| {
+        watcher.warn("some objects may be restored, each of them whole; --skip-existing restores the others");
+        if error.is_stale() { Error::Conflict("a name was taken during the restore, or the cluster has not heard from it for too long".to_owned()) } else { error }
+    })
+}
+
+fn in_vain(error: Error) -> Error {
+    match error {
+        Error::Incomplete(why) => Error::Incomplete(format!(
+            "{why}, so nothing was restored; `cortado backup verify` says which backups are whole"
+        )),
+        other => other,
+    }
+}
+
+/// Leaves the selected objects whose names are free. Returns the other selected ones.
+fn narrow(index: &mut Index, selection: &Selection, existing: &[Item]) -> Vec<Item> {
+    let mut taken = Vec::new();
+    let mut stays = |item: Item| {
+        let (is_selected, is_free) =
+            (selection.has(&item), !existing.iter().any(|of| of.collides_with(&item)));
+        taken.extend((is_selected && !is_free).then_some(item));
+        is_selected && is_free
+    };
+    index.objects.retain(|object| stays(Item::of_object(object)));
+    index.streams.retain(|stream| stays(stream.item()));
+    taken
+}
+
+/// The new id of each part and each stream.
+async fn new_ids(session: &mut Session, index: &Index) -> Result<BTreeMap<JobId, JobId>, Error> {
+    // The revisions of views follow from the time in the id of their stream.
+    const TIME: u128 = u128::MAX << 80;
+    let of_stream =
+        |of: &Stream| (of.spec.job, JobId(of.spec.job.0 & TIME | terms::new_job_id().0 & !TIME));
+    let mut ids = BTreeMap::from_iter(index.streams.iter().map(of_stream));
+    for (id, part) in index.parts() {
+        let kind = if part.is_mask() { PartKind::Mask } else { PartKind::Rows };
+        ids.insert(
+            id,
+            PartId { kind, creates: id.has_loaded_blocks(), ..session.new_id().await? }.job(),
+        );
+    }
+    Ok(ids)
+}
+
+async fn store(
+    cluster: &dyn Requests,
+    source: &Repository,
+    files: &[File],
+    ids: &BTreeMap<JobId, JobId>,
+    watcher: &dyn Watcher,
+) -> Result<(), Error> {
+    source.check_present(files, &source.0.list(DATA).await?)?;
+    let (mut done, mut bytes) = (0, 0);
+    // Streams expire while they wait. A seal or an end in their job logs would keep batches out.
+    let phase_of = |file: &File| {
+        if file.job.is_part() { 0 } else { 1 + u8::from(file.extent.edge == Edge::JOB) }
+    };
+    for phase in 0..3 {
+        let stored = stream::iter(files.iter().filter(|file| phase_of(file) == phase)).map(
+            |file| async move {
+                let entries = source
+                    .entries(file)
+                    .await?
+                    .into_iter()
+                    .map(|entry| Ok(moved(entry, ids[&file.job], file)));
+                stream::iter(entries)
+                    .try_for_each_concurrent(ENTRIES_AT_ONCE, |entry| {
+                        entries::store(cluster, entry)
+                    })
+                    .await
+                    .map(|()| file.bytes)
+            },
+        );
+        let mut stored = stored.buffer_unordered(AT_ONCE);
+        while let Some(size) = stored.try_next().await? {
+            (done, bytes) = (done + 1, bytes + size);
+            watcher.progress(done, files.len(), bytes);
+        }
+    }
+    Ok(())
+}
+
+/// An entry under another id. The slot of a block depends on that.
+fn moved(mut entry: Entry, to: JobId, file: &File) -> Entry {
+    let head = &mut entry.head;
+    head.key.job = to;
+    if to.is_part() {
+        let home = home_slot(to, 0, head.key.number, file.extent.slots.len() as u8);
+        (head.source, head.slots) = (Source::default(), SlotSet::one(home));
+        head.parts.iter_mut().for_each(|part| part.slot = home);
+    }
+    entry
+}
+
+async fn give_names(
+    cluster: &dyn Requests,
+    session: &mut Session,
+    mut index: Index,
+    ids: &BTreeMap<JobId, JobId>,
+) -> Result<(), Error> {
+    // The order of the ids tells which snapshot is the last one.
+    let first = session.new_id().await?;
+    for (place, object) in (0..).zip(&mut index.objects) {
+        object.id = PartId { random: first.random.wrapping_add(place), ..first }.job();
+        object
+            .content
+            .iter_mut()
+            .flat_map(|of| &mut of.parts)
+            .for_each(|part| part.id = ids[&part.id]);
+    }
+    session.import(index.objects).await?;
+    let created_ms = index.created_ms.unsigned_abs();
+    for Stream { spec, rules, batches, heritage, .. } in index.streams {
+        let age_ms =
+            (terms::now().as_millis() as u64).max(created_ms) - spec.job.unix_ms().min(created_ms);
+        let heritage =
+            Box::new(Heritage { jumps: heritage.jumps.with(batches, age_ms), ..heritage });
+        cluster
+            .ask(ClientRequest::Restore(rules, JobSpec { job: ids[&spec.job], ..spec }, heritage))
+            .await?;
+    }
+    Ok(())
+}
