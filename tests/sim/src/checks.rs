@@ -125,8 +125,13 @@ impl World {
 
     /// A copy that an owner lacks, in a sentence.
     fn missing_copies(&self) -> Option<String> {
-        let live: Vec<_> =
-            self.nodes.iter().filter(|node| node.process.is_some()).map(|node| node.id).collect();
+        // A member stays out while the catalog waits for its recovery.
+        let live: Vec<_> = self
+            .nodes
+            .iter()
+            .filter(|node| node.process.is_some() && !self.map.current.out.contains(&node.id))
+            .map(|node| node.id)
+            .collect();
         let copies = usize::from(self.config.replicas);
         let done =
             self.clients.iter().filter(|client| client.is_done()).map(|client| (client.job(), 0));

@@ -516,3 +516,13 @@ fn reads_and_writes_go_on_while_members_stay_away() {
         assert!((0..4).map(acknowledged).sum::<usize>() > 0, "{outage:?}");
     }
 }
+
+#[test]
+fn a_member_stays_out_while_the_catalog_has_no_leader() {
+    run(7_819_520, Scenario::drawn(7_819_520));
+}
+
+#[test]
+fn a_webhook_gets_the_keys_that_a_deposed_coordinator_has_shown() {
+    run(7_902_944, Scenario::with_outage(7_902_944));
+}

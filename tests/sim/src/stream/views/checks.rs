@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cortado_protocol::Edge;
-use cortado_protocol::stream::{EventCounts, Place, StreamStatus};
+use cortado_protocol::stream::{EventCounts, Place, Row, StreamStatus};
 use cortado_stream::key_of_view;
 use cortado_stream::views::Baseline;
 use serde_json::Value;
@@ -62,9 +62,7 @@ impl Analyst {
                 .published(view)
                 .map_err(|wrong| format!("view {name}: {wrong}; {:?}", view.status))?;
             if view.definition.has_webhook {
-                view.rows.iter().filter(|row| row.edge != Baseline::EDGE).try_for_each(|row| {
-                    webhook.check(key_of_view(&row.json), &format!("{row:?}"))
-                })?;
+                check_delivery(&view.rows, webhook)?;
             }
         }
         Ok(checker.checked)
@@ -237,4 +235,25 @@ impl Checker<'_> {
         let wrong = dead().chain(with(Fate::TooLate)).find(|place| !letters.contains(place));
         wrong.map_or(Ok(()), |place| Err(format!("the event at {place:?} has no dead letter")))
     }
+}
+
+/// A follower behind a cut may see the last batch of a deposed coordinator, which does not count. The webhook must then get
+/// each of its keys from another coordinator, with at least that revision.
+fn check_delivery(rows: &[Row], webhook: &Webhook) -> Result<(), String> {
+    let check = |row: &Row| webhook.check(key_of_view(&row.json), &format!("{row:?}"));
+    let field = |row: &Row, name: &str| {
+        serde_json::from_str::<Value>(&row.json).unwrap_or_default()[name].take()
+    };
+    let is_replaced = |row: &Row| {
+        rows.iter().all(|of| of.edge != row.edge || of.batch <= row.batch)
+            && rows.iter().any(|of| {
+                of.edge != row.edge
+                    && field(of, "key") == field(row, "key")
+                    && field(of, "revision").as_u64() >= field(row, "revision").as_u64()
+                    && check(of).is_ok()
+            })
+    };
+    rows.iter()
+        .filter(|row| row.edge != Baseline::EDGE && check(row).is_err() && !is_replaced(row))
+        .try_for_each(check)
 }
