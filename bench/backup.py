@@ -20,9 +20,9 @@ from typing import Any
 from uuid import uuid4
 
 from cluster import Cluster
+from figure import Figure
 from meter.nodes import MEMORY_MIB, NODES, Meter, start_meter
 from meter.usage import OCTOBER, Rows, Usage, check, event
-from meters import Figure
 from queries import dataset
 
 LAST_DAY = OCTOBER + timedelta(days=30)

@@ -14,10 +14,10 @@ from functools import partial
 from itertools import cycle
 from pathlib import Path
 from statistics import linear_regression, mean, median
-from typing import NamedTuple
 
 from cluster import Cluster
 from events import Events, percentile
+from figure import Figure
 from meter.age import (
     CUSTOMER,
     GROUPING,
@@ -41,19 +41,6 @@ VIEWS = ["hourly", "monthly"]
 LOAD_RATE = 10_000
 LOAD_BATCH = 1_000
 LOAD_REQUESTS = 30
-
-
-class Figure(NamedTuple):
-    what: str
-    value: float
-    baseline: float | None = None
-
-    def __str__(self) -> str:
-        def spell(value: float) -> str:
-            return f"{value:,.0f}" if abs(value) >= 100 else f"{value:.1f}"
-
-        compared = f"{spell(self.baseline)} | {self.value / self.baseline:.2f}" if self.baseline else "|"
-        return f"| {self.what} | {spell(self.value)} | {compared} |"
 
 
 def under_load(send: Callable[[Path], None], load: list[Path], ask: Callable[[str], Rows], sums: Rows) -> list[float]:

@@ -1,0 +1,16 @@
+"""A row of a table of results."""
+
+from typing import NamedTuple
+
+
+class Figure(NamedTuple):
+    what: str
+    value: float
+    baseline: float | None = None
+
+    def __str__(self) -> str:
+        def spell(value: float) -> str:
+            return f"{value:,.0f}" if abs(value) >= 100 else f"{value:.1f}"
+
+        compared = f"{spell(self.baseline)} | {self.value / self.baseline:.2f}" if self.baseline else "|"
+        return f"| {self.what} | {spell(self.value)} | {compared} |"
