@@ -11,8 +11,9 @@ use cortado_session::{Error, Requests, Session};
 use futures_util::{StreamExt, stream};
 use serde::Serialize;
 
-use crate::index::{DATA, File, Index, Summary};
+use crate::index::{DATA, Index, Summary};
 use crate::lock::{Lock, Purpose};
+use crate::pace::Pace;
 use crate::repository::{AT_ONCE, Repository, Watcher, index_name};
 use crate::selection::{Item, Selection, some_of};
 use crate::{entries, listing};
@@ -133,7 +134,7 @@ impl Copier<'_> {
     ) -> Result<Index, Error> {
         for round in 0..ROUNDS {
             let copied = match listing::list(self.cluster, session, selection).await {
-                Ok(mut index) => self.copy(&mut index.files).await.map(|()| index),
+                Ok(mut index) => self.copy(&mut index).await.map(|()| index),
                 failed => failed,
             };
             if !copied.as_ref().is_err_and(Error::is_stale) {
@@ -147,7 +148,8 @@ impl Copier<'_> {
     }
 
     /// Copies the files that are not present, and notes all sizes. What can still be read serves the next round.
-    async fn copy(&mut self, files: &mut [File]) -> Result<(), Error> {
+    async fn copy(&mut self, Index { files, streams, .. }: &mut Index) -> Result<(), Error> {
+        let mut pace = Pace::of(streams.iter().map(|of| of.spec.job));
         let Self { cluster, target, watcher, ref unchecked, .. } = *self;
         let lacking =
             Vec::from_iter(files.iter().filter(|file| !self.present.contains_key(&file.name())));
@@ -168,6 +170,7 @@ impl Copier<'_> {
                 Ok((name, bytes, written)) => {
                     self.written_bytes += written;
                     self.present.insert(name, bytes);
+                    pace.after(cluster, bytes).await;
                 }
                 Err(gone) if gone.is_stale() => outcome = Err(gone),
                 Err(error) => return Err(error),

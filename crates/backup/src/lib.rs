@@ -10,6 +10,7 @@ mod format;
 mod index;
 mod listing;
 mod lock;
+mod pace;
 mod repository;
 mod restore;
 mod selection;
