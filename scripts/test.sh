@@ -289,6 +289,7 @@ step 'tests' tests
 step 'TPC-H against DuckDB' scripts/tpch.sh
 step_with python3 'a meter against Python' env EVENTS_BIN="$bin" DEMO_DIR="$scratch/meter" RATE=500 \
     SECONDS_OF_EVENTS=10 scripts/events/run_meter.sh
+step 'PostgreSQL clients' env CLIENTS_BIN="$bin" scripts/clients.sh
 step 'HTTP as described' env OPENAPI_BIN="$bin" scripts/openapi.sh
 end_extras
 if [[ -n $fuzz ]]; then

@@ -25,7 +25,7 @@ use cortado_protocol::client::{
 use cortado_protocol::limits::BATCH_TARGET_BYTES;
 use cortado_protocol::listing::{JobRow, Listing};
 use cortado_protocol::rights::Caller;
-use cortado_protocol::topology::Tolerance;
+use cortado_protocol::topology::{PgAddrs, Tolerance, pg_addrs};
 use cortado_protocol::version::Versions;
 use cortado_protocol::{Edge, JobId, NodeId, limits};
 use cortado_stream::compaction::Contents;
@@ -107,7 +107,7 @@ struct Known {
 }
 
 /// What one node says about its cluster.
-type Overview = (ClusterView, Versions, Option<CatalogStatus>, Option<Tolerance>);
+type Overview = (ClusterView, Versions, Option<CatalogStatus>, PgAddrs, Option<Tolerance>);
 
 impl Cluster {
     /// This client's identity, from its certificate.
@@ -248,7 +248,13 @@ impl Cluster {
                 member.client_addr = published;
             }
         }
-        (view, Versions::decode(tail), CatalogStatus::decode(tail), Tolerance::decode(tail))
+        (
+            view,
+            Versions::decode(tail),
+            CatalogStatus::decode(tail),
+            pg_addrs(tail),
+            Tolerance::decode(tail),
+        )
     }
 
     /// The copies that the cluster makes (R), by the last [`Cluster::view`].

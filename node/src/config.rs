@@ -134,6 +134,8 @@ pub struct Settings {
     pub http_bind: IpAddr,
     /// Where browsers reach this node over HTTP, if not at `advertise` and `http_port`.
     pub http_advertise: Option<SocketAddr>,
+    /// TCP port for PostgreSQL clients, at `http_bind`.
+    pub pg_port: Option<u16>,
     /// The readers over HTTP: `local` (programs on this machine), `everyone`, or `tokens`.
     #[serde(default = "local")]
     pub http_readers: Readers,
@@ -403,6 +405,9 @@ impl Settings {
         }
         if let Some(mib) = self.memory_mib.filter(|mib| !MEMORY_MIB.contains(mib)) {
             bail!("memory_mib = {mib}: expected {} or more", MEMORY_MIB.start());
+        }
+        if self.pg_port.is_some_and(|port| port == 0 || self.http_port.is_none()) {
+            bail!("pg_port: expected 1 to 65535, and an http_port beside it");
         }
         if self.http_cert.is_some() != self.http_key.is_some() {
             bail!("http_cert and http_key: expected both or none");

@@ -41,6 +41,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
+use cortado_engine::sql::SqlState;
+use cortado_postgres::Failure;
 use tokio::net::TcpListener;
 use tokio::runtime::Builder;
 use tokio::sync::watch;
@@ -68,23 +70,53 @@ impl Http {
     /// # Errors
     /// If the port can't be used, or the system refuses a thread.
     pub fn open(config: HttpConfig, known: Known) -> io::Result<Self> {
-        let listener = std::net::TcpListener::bind(config.bind)?;
-        listener.set_nonblocking(true)?;
-        let addr = listener.local_addr()?;
-        let places = Places::within(crate::system::machine::most_files());
-        let site = Arc::new(Site::new(config, known, places.clone()));
-        let (stopping, stop) = watch::channel(false);
-        let router = routes::router(Arc::clone(&site));
-        let connections = (places, site.certificate.clone());
         let runtime = Builder::new_current_thread().enable_all().build()?;
-        let handle = runtime.handle().clone();
+        let (handle, most_files) = (runtime.handle().clone(), crate::system::machine::most_files());
+        let bind = |port| {
+            let listener = std::net::TcpListener::bind((config.bind.ip(), port))?;
+            let _entered = handle.enter();
+            listener.set_nonblocking(true).and_then(|()| TcpListener::from_std(listener))
+        };
+        let of_postgres = |port| {
+            bind(port)
+                .map_err(|error| io::Error::new(error.kind(), format!("pg_port {port}: {error}")))
+        };
+        let bound = bind(config.bind.port()).and_then(|http| {
+            Ok((http.local_addr()?, http, config.pg_port.map(of_postgres).transpose()?))
+        });
+        let (addr, http, postgres) = match bound {
+            Ok(bound) => bound,
+            Err(error) => {
+                runtime.shutdown_background();
+                return Err(error);
+            }
+        };
+        let (site, (stopping, stop)) =
+            (Arc::new(Site::new(config, known, Places::within(most_files))), watch::channel(false));
+        if let Some(listener) = postgres {
+            let places = site.places.beside(most_files);
+            let (site, refusal) = (
+                Arc::clone(&site),
+                Failure::fatal(
+                    SqlState::TOO_BUSY,
+                    format!("this node has {} connections", places.limit),
+                ),
+            );
+            handle.spawn(serve::run(
+                listener,
+                places,
+                move |socket, _| sql::postgres::serve(Arc::clone(&site), socket),
+                refusal.encoded(),
+                stop.clone(),
+            ));
+        }
+        let (router, certificate) = (routes::router(Arc::clone(&site)), site.certificate.clone());
+        let serve =
+            move |socket, from| serve::http(socket, from, router.clone(), certificate.clone());
+        let served =
+            serve::run(http, site.places.clone(), serve, serve::refusal(site.places.limit), stop);
         let thread = std::thread::Builder::new().name("http".to_owned()).spawn(move || {
-            runtime.block_on(async {
-                match TcpListener::from_std(listener) {
-                    Ok(listener) => serve::run(listener, router, connections, stop).await,
-                    Err(error) => tracing::error!(%error, "nothing is answered over HTTP"),
-                }
-            });
+            runtime.block_on(served);
             // Does not wait for a check of a disk that hangs.
             runtime.shutdown_background();
         })?;

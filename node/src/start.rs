@@ -409,6 +409,9 @@ fn core_config(settings: &Settings, generation: u64) -> Config {
         max_running_jobs: settings.max_running_jobs,
         upload_idle: settings.upload_idle(),
         zone: settings.zone.clone(),
+        pg_addr: settings
+            .pg_port
+            .and_then(|port| Some(SocketAddr::new(settings.http_addr(port)?.ip(), port))),
         rereplicate_after: settings.rereplicate_after(),
         memory: Budget::of(settings.memory(), long_tasks(settings.threads())),
         job_ttl: settings.job_ttl(),

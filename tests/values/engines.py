@@ -15,7 +15,8 @@ import psycopg
 
 
 @contextlib.contextmanager
-def postgres(programs):
+def postgres_server(programs):
+    """Gives the address of a new server."""
     # The server refuses to run as root.
     user = "nobody" if os.geteuid() == 0 else None
     with tempfile.TemporaryDirectory() as folder, socket.socket() as reserved:
@@ -35,11 +36,15 @@ def postgres(programs):
         with subprocess.Popen(command, user=user, cwd=folder, stderr=subprocess.PIPE) as server:
             try:
                 assert any(b"ready to accept connections" in line for line in server.stderr)
-                address = f"host=127.0.0.1 port={port} user=test password={password} dbname=postgres"
-                with psycopg.connect(address, autocommit=True, prepare_threshold=None) as connection:
-                    yield answering(connection, psycopg.Error)
+                yield f"postgresql://test:{password}@127.0.0.1:{port}/postgres"
             finally:
                 server.send_signal(signal.SIGINT)
+
+
+@contextlib.contextmanager
+def postgres(programs):
+    with postgres_server(programs) as url, psycopg.connect(url, autocommit=True, prepare_threshold=None) as connection:
+        yield answering(connection, psycopg.Error)
 
 
 def duck():

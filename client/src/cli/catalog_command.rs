@@ -37,7 +37,7 @@ pub(super) async fn recover(
     confirmed: bool,
     output: Output,
 ) -> Result<(), Error> {
-    let (view, _, before, _) = cluster.overview().await?;
+    let (view, _, before, ..) = cluster.overview().await?;
     let is_here = |node: &NodeId| {
         view.members.iter().any(|of| of.id == *node && of.state != MemberState::Down)
     };

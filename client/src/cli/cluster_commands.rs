@@ -16,11 +16,12 @@ use crate::cluster::unexpected;
 use crate::{Cluster, Error};
 
 pub(super) async fn nodes(cluster: &Cluster, output: Output) -> Result<(), Error> {
-    let (view, versions, status, tolerance) = cluster.overview().await?;
+    let (view, versions, status, pg_addrs, tolerance) = cluster.overview().await?;
     let zones = tolerance.as_ref().map(|of| of.zones.clone()).unwrap_or_default();
     let catalog = catalog_command::line(status.as_ref());
     let report = cortado_report::Cluster::new(&view, &versions)
         .with_catalog(status)
+        .with_pg_addrs(&pg_addrs)
         .with_tolerance(tolerance);
     output.show(&report, |report| {
 let tolerance = report.tolerance.as_ref().map(|of| format!("\nthe cluster {}", of.summary)).unwrap_or_default();

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use cortado_protocol::version::Versions;
 use rustix::process::Signal;
 use serde_json::json;
 
@@ -90,18 +89,18 @@ fn open(arguments: &NodeArguments, profile: Option<&Path>) -> Result<(Folder, No
 }
 
 async fn show_up(report: &UpReport, output: Output) -> Result<(), Error> {
-    let (versions, catalog, tolerance) = match output.json {
+    let (versions, catalog, pg_addrs, tolerance) = match output.json {
         true => {
-            let (_, versions, catalog, tolerance) =
+            let (_, versions, catalog, pg_addrs, tolerance) =
                 Cluster::from_folder(&report.folder)?.overview().await?;
-            (versions, catalog, tolerance)
+            (versions, catalog, pg_addrs, tolerance)
         }
-        false => (Versions::default(), None, None),
+        false => Default::default(),
     };
     let value = json!({
         "dir": report.folder,
         "started": report.started,
-        "cluster": cortado_report::Cluster::new(&report.view, &versions).with_catalog(catalog).with_tolerance(tolerance),
+        "cluster": cortado_report::Cluster::new(&report.view, &versions).with_catalog(catalog).with_pg_addrs(&pg_addrs).with_tolerance(tolerance),
         "durability": report.durability,
     });
     output.show(&value, |_| {

@@ -9,7 +9,7 @@ use std::io::{self, IsTerminal};
 use std::path::Path;
 use std::sync::Arc;
 
-use cortado_engine::sql::{SqlState, Statement};
+use cortado_engine::sql::{Assigned, SqlState, Statement};
 use cortado_protocol::job::JobState;
 use cortado_session::{Options, Script, Session};
 use serde_json::json;
@@ -32,7 +32,16 @@ pub(super) async fn run(
 ) -> Result<(), Error> {
     let printer = Printer::new(&arguments, output)?;
     let SqlArguments {
-        statements, file, data, types, read, detach, no_keep, idempotency_key, ..
+        statements,
+        file,
+        data,
+        types,
+        read,
+        detach,
+        no_keep,
+        idempotency_key,
+        dialect,
+        ..
     } = arguments;
     if !data.is_dir() {
         let message =
@@ -74,6 +83,8 @@ pub(super) async fn run(
             session_here(options)
         }
     };
+    let session = session
+        .beginning_with([Assigned::new("dialect", Some(&dialect)).map_err(Error::BadInput)?]);
     let session =
         if script.is_none() { session.open_ended() } else { session.idempotent(idempotency_key) };
     let signals = Signals::catch()?;

@@ -35,7 +35,9 @@ pub(super) fn grow(folder: &Folder, count: u16) -> Result<Vec<PortClaim>, Error>
         _ => u16::try_from(existing.max(count.into()) + 1).unwrap_or(u16::MAX),
     };
     let mut taken: BTreeSet<u16> = nodes.iter().flat_map(NodeFolder::ports).collect();
-    taken.extend(nodes.iter().filter_map(|node| node.config.http_port));
+    taken.extend(
+        nodes.iter().flat_map(|node| [node.config.http_port, node.config.pg_port]).flatten(),
+    );
     let mut random = Random::new(seed(), "ports");
     let mut claims = Vec::new();
     let first = nodes.last().and_then(number).unwrap_or(0) + 1;
@@ -90,6 +92,7 @@ fn config(
         peer_port: port + 1,
         client_port: port + 2,
         http_port: Some(port + 3),
+        pg_port: Some(port + 4),
         join: Vec::new(),
         expected_nodes,
         replicas,

@@ -35,6 +35,8 @@ pub(super) struct NodeConfig {
     /// Nodes of earlier versions have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) http_port: Option<u16>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) pg_port: Option<u16>,
     pub(super) join: Vec<String>,
     pub(super) expected_nodes: u16,
     pub(super) replicas: u8,

@@ -10,8 +10,10 @@ use std::ops::Range;
 
 /// The range of the search.
 pub(super) const RANGE: Range<u16> = 10_000..32_000;
-/// UDP ports of one node: gossip, peer, client. The next one is its TCP port, for HTTP.
+/// UDP ports of one node: gossip, peer, client.
 const UDP: u16 = 3;
+/// With its TCP ports behind them: HTTP, PostgreSQL.
+const ALL: u16 = UDP + 2;
 /// Attempts before the search fails.
 const ATTEMPTS: usize = 1_000;
 
@@ -19,7 +21,7 @@ const ATTEMPTS: usize = 1_000;
 pub struct PortClaim {
     first: u16,
     tcp: Vec<TcpListener>,
-    udp: Option<UdpSocket>,
+    udp: Vec<UdpSocket>,
 }
 
 impl PortClaim {
@@ -28,22 +30,26 @@ impl PortClaim {
     pub(super) fn new(first: u16) -> Self {
         let http = first + UDP;
         let tcp = (first..http).filter_map(|port| TcpListener::bind(at(port)).ok()).collect();
-        Self { first, tcp, udp: UdpSocket::bind(at(http)).ok() }
+        Self {
+            first,
+            tcp,
+            udp: (http..first + ALL).filter_map(|port| UdpSocket::bind(at(port)).ok()).collect(),
+        }
     }
 
     /// Whether no other process has the ports. Claimed ones are not tried, because their node may be about to
     /// bind them.
     fn is_free(&self) -> bool {
         let http = self.first + UDP;
-        let is_whole = self.tcp.len() == usize::from(UDP) && self.udp.is_some();
+        let is_whole = self.tcp.len() + self.udp.len() == usize::from(ALL);
         is_whole
             && (self.first..http).all(|port| UdpSocket::bind(at(port)).is_ok())
-            && TcpListener::bind(at(http)).is_ok()
+            && (http..self.ports().end).all(|port| TcpListener::bind(at(port)).is_ok())
     }
 
-    /// The ports: gossip, peer, client, HTTP.
+    /// The ports: gossip, peer, client, HTTP, PostgreSQL.
     pub(super) fn ports(&self) -> Range<u16> {
-        self.first..self.first + UDP + 1
+        self.first..self.first + ALL
     }
 }
 
@@ -53,10 +59,10 @@ fn at(port: u16) -> (Ipv4Addr, u16) {
 
 /// Picks free ports for a node that are not in `taken`. `random` returns numbers below its argument.
 pub(super) fn pick(taken: &BTreeSet<u16>, mut random: impl FnMut(u16) -> u16) -> Option<PortClaim> {
-    let bases = RANGE.end - RANGE.start - UDP - 1;
+    let bases = RANGE.end - RANGE.start - ALL;
     (0..ATTEMPTS).find_map(|_| {
         let first = RANGE.start + random(bases);
-        let is_taken = (first..=first + UDP).any(|port| taken.contains(&port));
+        let is_taken = (first..first + ALL).any(|port| taken.contains(&port));
         if is_taken { None } else { Some(PortClaim::new(first)).filter(PortClaim::is_free) }
     })
 }
@@ -108,14 +114,15 @@ mod tests {
             next
         });
         let claim = claim.unwrap();
-        let [gossip, peer, client, http] = claim.ports().collect::<Vec<_>>()[..] else {
-            panic!("four ports")
+        let [gossip, peer, client, http, postgres] = claim.ports().collect::<Vec<_>>()[..] else {
+            panic!("five ports")
         };
-        let is_passed_over = || (gossip - UDP..=http).all(|first| !PortClaim::new(first).is_free());
+        let is_passed_over =
+            || (gossip + 1 - ALL..=postgres).all(|first| !PortClaim::new(first).is_free());
         assert!(is_passed_over());
         let node = (
             [gossip, peer, client].map(|port| UdpSocket::bind(at(port)).unwrap()),
-            TcpListener::bind(at(http)).unwrap(),
+            [http, postgres].map(|port| TcpListener::bind(at(port)).unwrap()),
         );
         drop(claim);
         let _again = PortClaim::new(gossip);

@@ -46,7 +46,9 @@ use cortado_types::calendar;
 pub use cortado_types::calendar::{parse_date, parse_time, write_date, write_time};
 pub use cortado_types::number::write_decimal;
 pub use cortado_types::wire::{Cell, DeltaError};
-pub use cortado_types::{ColumnType, Numeric, Tally, TimeReader, Type, unit};
+pub use cortado_types::{
+    ColumnType, Field, Numeric, Tally, TimeReader, Type, instant, unit, zoned,
+};
 
 pub use self::map::{Mapped, map_batch, map_within};
 pub use self::names::RECEIPT_FILE;

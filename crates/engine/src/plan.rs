@@ -196,6 +196,16 @@ impl Plan {
         self.compiled.warnings.iter().map(String::as_str)
     }
 
+    /// The text of `now()`, if it has that value.
+    pub(crate) fn now(&self) -> Option<String> {
+        let (now, mut text) = (
+            cortado_types::instant::from_nanos(i128::from(self.compiled.found.now_us?) * 1_000)?,
+            Vec::new(),
+        );
+        cortado_types::Type::Timestamp.write(now.into(), &mut text);
+        String::from_utf8(text).ok()
+    }
+
     /// Whether it is a load that may have [misfits](crate::sql::Misfit).
     #[must_use]
     pub fn checks_values(&self) -> bool {

@@ -44,6 +44,9 @@ pub struct Receipt {
     /// The streams and views that were read.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cuts: Vec<CutReceipt>,
+    /// The value of `now()` in UTC, if a query has read the time or its session.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub now: Option<String>,
     /// The queries and their input, in the plan's order: one entry for each table of a query.
     pub queries: Vec<QueryReceipt>,
     /// The result files, without the receipt itself.

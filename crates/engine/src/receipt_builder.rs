@@ -71,6 +71,7 @@ impl SummaryFold {
             batches_twice: twice,
             tables,
             cuts: self.cuts(),
+            now: self.plan.now(),
             queries: queries.collect(),
             results: results.iter().map(result).collect::<Result<_, FinalError>>()?,
         };

@@ -15,12 +15,14 @@ pub use cortado_logical::{
 };
 
 pub use cortado_sql::{
-    Assignment, AtSnapshot, Catalog, Change, Insert, NamedQuery, NewStream, NewTable, NewView,
-    OUTLINE_BYTES, OnConflict, Origin, Parameter, Place, Query, RESULT_FILE, Setting, Shown,
-    SqlError, Statement, StreamChange, StreamColumn, TABLE_FILE, TableChange, Target, Unprepared,
-    ViewChange, Work, Write, bytes_beside_rows, function_names, outline, parse, quoted,
+    Assigned, Assignment, AtSnapshot, Catalog, Change, CopyFormat, CopyOptions, Description,
+    Discarded, INPUT, Insert, Lifetime, NamedQuery, NewStream, NewTable, NewView, OUTLINE_BYTES,
+    OnConflict, Origin, Parameter, Place, Query, RESULT_FILE, Setting, Shown, SqlError, Statement,
+    StreamChange, StreamColumn, TABLE_FILE, TableChange, Target, Unprepared, Variables, ViewChange,
+    Work, Write, bytes_beside_rows, describe, function_names, outline, parameters_in, parse,
+    quoted,
 };
-pub use cortado_types::{Language, SqlState};
+pub use cortado_types::{Choice, Context, Language, Settings, SqlState};
 
 pub use self::prepare::{Prepared, prepare};
 pub use crate::plan::sql::work_in;

@@ -39,7 +39,7 @@ pub use self::folder::{EmitState, Folder};
 pub use self::heir::Heir;
 pub use self::json::{EmitRow, is_text_in_json};
 pub use self::merger::Merger;
-pub use self::page::pack_pages;
+pub use self::page::{pack_chunks, pack_pages};
 pub use self::recount::Events;
 pub use self::rows::Having;
 pub use counter::Counter;

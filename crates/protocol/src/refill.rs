@@ -1,5 +1,7 @@
 //! Messages about members that may lack what they have acknowledged, and about their refill.
 
+use std::net::SocketAddr;
+
 use serde::{Deserialize, Serialize};
 
 use crate::topology::{MemberMap, Zone};
@@ -22,6 +24,8 @@ pub struct Standing {
     pub vouches: bool,
     /// The zone in its configuration.
     pub zone: Option<Zone>,
+    /// Where PostgreSQL clients reach the sender.
+    pub pg_addr: Option<SocketAddr>,
     /// Its map, unless it has sent that one before.
     pub map: Option<Box<MemberMap>>,
 }

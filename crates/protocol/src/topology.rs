@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
@@ -192,6 +193,17 @@ impl Tolerance {
                 .3,
         )
     }
+}
+
+/// Where PostgreSQL clients reach each member.
+pub type PgAddrs = BTreeMap<NodeId, Option<SocketAddr>>;
+
+/// Reads them from the tail of [`ClientResponse::Cluster`](crate::client::ClientResponse::Cluster).
+#[must_use]
+pub fn pg_addrs(tail: &[u8]) -> PgAddrs {
+    frame::first_of_postcard::<(Versions, Vec<u64>, Option<CatalogStatus>, Tolerance, _)>(tail)
+        .map(|of| of.4)
+        .unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -130,6 +130,8 @@ pub struct Member {
     pub client_addr: String,
     /// Its address for HTTP, if others can reach it.
     pub http_addr: Option<String>,
+    /// Its address for PostgreSQL clients, if others can reach it.
+    pub pg_addr: Option<String>,
     /// Grows with every start.
     pub generation: u64,
     /// Jobs whose records it holds; only known for the node that answers.
@@ -249,6 +251,20 @@ impl Cluster {
         Self { tolerance: Some(Tolerance::new(&tolerance, &self.members)), ..self }
     }
 
+    /// The same with the addresses for PostgreSQL clients.
+    #[must_use]
+    pub fn with_pg_addrs(mut self, all: &topology::PgAddrs) -> Self {
+        for member in &mut self.members {
+            member.pg_addr = member
+                .id
+                .parse()
+                .ok()
+                .and_then(|node| *all.get(&node)?)
+                .map(|addr| addr.to_string());
+        }
+        self
+    }
+
     /// The same with the state of the catalog.
     #[must_use]
     pub fn with_catalog(self, catalog: Option<CatalogStatus>) -> Self {
@@ -267,6 +283,7 @@ impl Member {
             jobs: view.jobs,
             reason: view.reason.clone(),
             zone: None,
+            pg_addr: None,
             terms: versions.of(view.id).map(|terms| Terms {
                 version: terms.program.clone(),
                 oldest_protocol: terms.protocols.oldest,

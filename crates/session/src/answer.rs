@@ -88,7 +88,7 @@ pub enum Answer {
     Committed,
     /// A transaction has ended without an effect.
     RolledBack,
-    /// `SET` or `RESET` has changed a setting of the session.
+    /// A statement has changed a variable or a savepoint of the session.
     Set,
 }
 

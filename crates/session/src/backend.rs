@@ -33,6 +33,10 @@ pub(crate) struct Backend {
     transaction: Option<Transaction>,
 }
 
+/// A transaction with its blocks, as it was at a savepoint.
+#[derive(Clone)]
+pub(crate) struct Saved(Transaction, Blocks);
+
 impl Backend {
     pub(crate) fn on(remote: Remote) -> Self {
         Self { remote: Some(remote), ..Self::default() }
@@ -88,6 +92,15 @@ impl Backend {
             ),
         };
         Ok(self.transaction.insert(transaction))
+    }
+
+    pub(crate) async fn save(&mut self) -> Result<Saved, Error> {
+        Ok(Saved(self.transaction().await?.clone(), self.blocks.clone()))
+    }
+
+    pub(crate) fn rewind(&mut self, Saved(earlier, blocks): Saved) {
+        self.transaction = Some(self.transaction.take().unwrap_or_default().rewound(earlier));
+        self.blocks = blocks;
     }
 
     pub(crate) async fn has_catalog(&mut self) -> Result<bool, Error> {

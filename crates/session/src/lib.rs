@@ -58,7 +58,7 @@ pub use self::progress::{Observer, Progress};
 pub use self::rejects::check_accepted;
 pub use self::report::{Report, ReportRows};
 pub use self::requests::{Reply, Requests};
-pub use self::rows::{Rows, type_name};
+pub use self::rows::{Rows, RowsReader, RowsWriter, type_name};
 pub use self::script::Script;
 pub use self::session::{Planned, Session};
 pub use self::shared::Shared;

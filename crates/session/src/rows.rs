@@ -1,13 +1,16 @@
 //! The rows of a result.
 
-use std::io::{self, Write};
+use std::io::{self, BufRead, BufReader, Write};
 use std::path::Path;
+use std::sync::Arc;
 
 use cortado_engine::csv::{ResultRow, ResultRows};
 use cortado_engine::{Chunk, ColumnType, Receipt, ResultChunks, Type};
 use cortado_protocol::JobId;
+use tempfile::NamedTempFile;
 
 use crate::csv::{Csv, CsvWriter};
+use crate::port::Port;
 use crate::report::Report;
 use crate::{Error, temporary};
 
@@ -42,19 +45,13 @@ impl Rows {
         columns: &[(&str, Type)],
         rows: impl IntoIterator<Item = Vec<Option<String>>>,
     ) -> Result<Self, Error> {
-        let field = |value: Option<String>| match value {
-            Some(text) if text.is_empty() || text.contains([',', '"', '\n', '\r']) => {
-                format!("\"{}\"", text.replace('"', "\"\""))
-            }
-            value => value.unwrap_or_default(),
-        };
-        let (mut text, mut count) = (String::new(), 0);
+        let (mut text, mut count) = (Vec::new(), 0);
         let header = columns.iter().map(|(name, _)| Some((*name).to_owned())).collect();
         for row in std::iter::once(header).chain(rows.into_iter().inspect(|_| count += 1)) {
-            text += &(Vec::from_iter(row.into_iter().map(field)).join(",") + "\n");
+            write_row(&row, &mut text);
         }
         let mut file = CsvWriter::new(folder, text.len() as u64)?;
-        file.write(text.as_bytes(), || Ok(()))?;
+        file.write(&text, || Ok(()))?;
         let columns = columns.iter().map(|(name, ty)| ((*name).to_owned(), *ty)).collect();
         Ok(Self { columns, count, job: None, receipt: None, file: file.finish() })
     }
@@ -109,6 +106,22 @@ impl Rows {
         Ok(chunks.map(move |chunk| chunk.map_err(failed)))
     }
 
+    /// A reader that owns the rows.
+    ///
+    /// # Errors
+    /// If the temporary file can't be read.
+    pub fn into_reader(self) -> Result<RowsReader, Error> {
+        let file: Box<dyn BufRead + Send> = match &self.file {
+            Csv::Memory(bytes) => Box::new(io::Cursor::new(bytes.clone())),
+            Csv::File(file) => {
+                Box::new(BufReader::new(file.reopen().map_err(|source| self.unreadable(source))?))
+            }
+        };
+        let mut reader = RowsReader { file, rows: ResultRows::default() };
+        reader.read()?;
+        Ok(reader)
+    }
+
     /// Visits the first rows.
     pub(crate) fn visit(&self, most: usize, mut each: impl FnMut(&ResultRow)) -> Result<(), Error> {
         let failed = |source| self.unreadable(source);
@@ -138,6 +151,93 @@ impl Rows {
 
     fn unreadable(&self, source: io::Error) -> Error {
         Error::io("read", self.path(), source)
+    }
+}
+
+fn write_row(row: &[Option<String>], out: &mut Vec<u8>) {
+    for (at, value) in row.iter().enumerate() {
+        out.extend((at > 0).then_some(b','));
+        match value.as_deref() {
+            Some(text) if text.is_empty() || text.contains([',', '"', '\n', '\r']) => {
+                out.extend(format!("\"{}\"", text.replace('"', "\"\"")).bytes())
+            }
+            value => out.extend_from_slice(value.unwrap_or_default().as_bytes()),
+        }
+    }
+    out.push(b'\n');
+}
+
+/// Reads [`Rows`] one by one.
+pub struct RowsReader {
+    file: Box<dyn BufRead + Send>,
+    rows: ResultRows,
+}
+
+impl RowsReader {
+    /// The next row; `None` after the last one.
+    ///
+    /// # Errors
+    /// If the temporary file can't be read.
+    pub fn read(&mut self) -> Result<Option<&ResultRow>, Error> {
+        self.rows
+            .read(&mut self.file)
+            .map_err(|source| Error::io("read", Path::new("the result"), source))
+    }
+}
+
+/// Writes any number of [`Rows`] of texts.
+pub struct RowsWriter {
+    file: NamedTempFile,
+    unwritten: Vec<u8>,
+    width: usize,
+    count: u64,
+    port: Option<Arc<dyn Port>>,
+}
+
+impl RowsWriter {
+    pub(crate) fn new(
+        folder: &Path,
+        width: usize,
+        port: Option<Arc<dyn Port>>,
+    ) -> Result<Self, Error> {
+        let mut unwritten = Vec::new();
+        write_row(&vec![Some(String::new()); width], &mut unwritten);
+        Ok(Self { file: temporary::file(folder)?, unwritten, width, count: 0, port })
+    }
+
+    /// Adds a row.
+    ///
+    /// # Errors
+    /// If the disk has no room.
+    pub fn push(&mut self, row: &[Option<String>]) -> Result<(), Error> {
+        write_row(row, &mut self.unwritten);
+        self.count += 1;
+        if self.unwritten.len() as u64 > Csv::MEMORY_BYTES { self.flush() } else { Ok(()) }
+    }
+
+    fn flush(&mut self) -> Result<(), Error> {
+        let room =
+            self.port.as_ref().map_or(Ok(()), |port| port.check_room(self.unwritten.len() as u64));
+        room.and_then(|()| self.file.write_all(&self.unwritten))
+            .map_err(|source| Error::io("write", self.file.path(), source))?;
+        self.unwritten.clear();
+        Ok(())
+    }
+
+    /// All rows.
+    ///
+    /// # Errors
+    /// If the disk has no room.
+    pub fn finish(mut self) -> Result<Rows, Error> {
+        self.flush()?;
+        let columns = (0..self.width).map(|at| (format!("#{}", at + 1), Type::Text)).collect();
+        Ok(Rows {
+            columns,
+            count: self.count,
+            job: None,
+            receipt: None,
+            file: Csv::File(self.file),
+        })
     }
 }
 

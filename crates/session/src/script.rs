@@ -84,7 +84,9 @@ impl Script {
         sql::outline(&self.text, at)
     }
 
-    pub(crate) fn text(&self) -> &str {
+    /// Its text.
+    #[must_use]
+    pub fn text(&self) -> &str {
         &self.text
     }
 

@@ -22,24 +22,28 @@ mod names;
 mod planning;
 mod queries;
 mod resuming;
+mod savepoints;
+mod serving;
 mod showing;
 mod snapshots;
 mod streams;
 mod timeout;
 mod transactions;
 mod vacuuming;
+mod variables;
 mod views;
 mod writing;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::future::pending;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_dataset::Depth;
 use cortado_engine::sql::{
-    Constraints, OnConflict, Prepared, Query, RESULT_FILE, SqlError, SqlState, Statement,
-    StoredTable, Target, Unprepared, Work,
+    Constraints, Discarded, Lifetime, OnConflict, Parameter, Prepared, Query, RESULT_FILE,
+    Settings, SqlError, SqlState, Statement, StoredTable, Target, Unprepared, Variables, Work,
 };
 use cortado_engine::{Receipt, Type};
 use cortado_protocol::JobId;
@@ -49,7 +53,7 @@ use cortado_protocol::part::PartId;
 use serde::{Deserialize, Serialize};
 
 use crate::answer::Answer;
-use crate::backend::Backend;
+use crate::backend::{Backend, Saved};
 use crate::files::{Options, Seen};
 use crate::finder::{Finder, OwnFiles};
 use crate::job::Job;
@@ -58,9 +62,12 @@ use crate::pipes::Pipes;
 use crate::port::Port;
 use crate::remote::Remote;
 use crate::requests::Reply;
+use crate::rows::Rows;
 use crate::script::Script;
 use crate::shared::Shared;
 use crate::staging::Staging;
+use crate::streams::lines::Lines;
+use crate::views::named::NamedStream;
 use crate::{Error, losses};
 
 /// The name of a query's plan in lists of jobs.
@@ -77,8 +84,13 @@ pub struct Session {
     shared: Arc<Shared>,
     /// Whether statements leave kept results.
     keeps: bool,
-    /// `statement_timeout`; zero is no limit.
-    timeout: Duration,
+    variables: Variables,
+    /// The value of `now()`, since the Unix epoch.
+    now: Duration,
+    /// Whether its caller carries the rows of `COPY`.
+    is_served: bool,
+    /// The rows for the present `COPY … FROM STDIN`.
+    input: Option<Arc<Rows>>,
     /// The columns of the tables, streams and views that statements have named.
     stored_columns: BTreeSet<String>,
     /// Whether more scripts may follow, so that an option which names nothing so far is no mistake.
@@ -97,19 +109,47 @@ pub struct Session {
 struct Block {
     is_read_only: bool,
     has_failed: bool,
-    /// The session's timeout before it.
-    timeout: Duration,
+    /// Those of the session before it.
+    variables: Variables,
+    savepoints: Vec<Savepoint>,
+    /// What it has inserted into a stream.
+    events: Option<NewEvents>,
+    /// Whether the caller has seen more than `ran` has, so that a conflict fails it.
+    is_unrepeatable: bool,
     /// The place of `BEGIN` in its script.
     at: usize,
     ran: Vec<Ran>,
+    /// About their size.
+    ran_bytes: usize,
     /// The answers that it has had before, under the same idempotency key.
     repeats: Option<BTreeMap<usize, Answer>>,
+}
+
+/// The state of a transaction at `SAVEPOINT`.
+#[derive(Clone)]
+struct Savepoint {
+    name: String,
+    tables: Saved,
+    variables: Variables,
+    events: Option<NewEvents>,
+}
+
+/// Checked events that are not sent yet.
+#[derive(Clone)]
+struct NewEvents {
+    stream: NamedStream,
+    /// The schema set that has checked them.
+    set: Option<u32>,
+    lines: Lines,
 }
 
 /// A statement that can run again after a conflict, and what its caller has seen of it.
 struct Ran {
     script: Script,
     at: usize,
+    parameters: Vec<Parameter>,
+    variables: Variables,
+    input: Option<Arc<Rows>>,
     intake: Intake,
     /// JSON, or a hash of its rows.
     answer: serde_json::Value,
@@ -179,6 +219,8 @@ struct Turn<'a> {
     is_aside: bool,
     /// A name in the query, and the name of the stream that it stands for.
     alias: Option<(&'a str, &'a str)>,
+    /// Those of its text, if they are not the session's.
+    settings: Option<&'a Settings>,
 }
 
 impl<'a> Turn<'a> {
@@ -192,6 +234,7 @@ impl<'a> Turn<'a> {
             rest: None,
             is_aside: false,
             alias: None,
+            settings: None,
         }
     }
 
@@ -234,7 +277,7 @@ impl Session {
         shared: Arc<Shared>,
         options: Options,
     ) -> Self {
-        let (seen, pipes, timeout, stored_columns, is_open_ended, block, idempotency_key, intake) =
+        let (seen, pipes, variables, stored_columns, is_open_ended, block, idempotency_key, intake) =
             Default::default();
         Self {
             backend,
@@ -244,7 +287,10 @@ impl Session {
             pipes,
             shared,
             keeps: true,
-            timeout,
+            variables,
+            now: Duration::ZERO,
+            is_served: false,
+            input: None,
             stored_columns,
             is_open_ended,
             block,
@@ -289,6 +335,20 @@ impl Session {
         at: usize,
         listener: &dyn Listener,
     ) -> Result<Answer, Error> {
+        self.execute_until(script, at, listener, pending()).await
+    }
+
+    /// The same, but it gives the statement up when `cancelled` ends.
+    ///
+    /// # Errors
+    /// Like [`Session::execute`].
+    pub async fn execute_until(
+        &mut self,
+        script: &Script,
+        at: usize,
+        listener: &dyn Listener,
+        cancelled: impl Future<Output = ()>,
+    ) -> Result<Answer, Error> {
         if self.options.detach && self.backend.port().is_none() {
             return Err(Error::BadInput(
                 "--detach needs a cluster: name its profile with --cluster".to_owned(),
@@ -302,7 +362,8 @@ impl Session {
         let _listed = self
             .as_running(turn)
             .map(|(session, statement)| shared.running.add(session, statement));
-        let answer = self.transact_in_time(turn).await;
+        let answer = self.transact_in_time(turn, cancelled).await;
+        self.input = None;
         self.pipes.drop_downloads();
         if let Some(remote) = self.backend.cluster() {
             remote.catalog.has_sent = false;
@@ -357,18 +418,32 @@ impl Session {
             Some(Statement::DropSnapshot { name, if_exists }) => {
                 Box::pin(self.drop_snapshot(turn, name, *if_exists)).await
             }
-            Some(Statement::ShowTimeout) => self.show_timeout(),
-            Some(Statement::SetTimeout(timeout)) => {
-                self.timeout = *timeout;
+            Some(Statement::Show(name)) => self.show_variables(*name),
+            Some(Statement::Set(assigned, lifetime)) => Ok(self.set(turn, assigned, *lifetime)),
+            Some(Statement::Discard(Discarded::Variables | Discarded::All)) => {
+                self.variables.end(Lifetime::Session);
                 Ok(Answer::Set)
             }
+            Some(Statement::Discard(_)) => Ok(Answer::Set),
+            Some(Statement::Savepoint(name)) => self.save(name).await,
+            Some(Statement::Release(name)) => self.release(name),
+            Some(Statement::RollbackTo(name)) => self.roll_back_to(name),
+            Some(Statement::CopyIn(..) | Statement::CopyOut(..)) if !self.is_served => {
+                Err(Error::coded(
+                    SqlState::UNSUPPORTED,
+                    "COPY FROM STDIN and TO STDOUT need the PostgreSQL port; write a query, or INSERT INTO name FROM '-'",
+                ))
+            }
+            Some(Statement::CopyOut(query, _)) => self.query(turn, query, Answer::Rows).await,
             Some(Statement::ShowTables) => self.show_tables(turn).await,
             Some(Statement::ShowCreate(shown, name)) => self.show_create(turn, *shown, name).await,
             Some(Statement::CreateTable(new)) => self.create(turn, new).await,
-            Some(Statement::Insert(insert)) => match self.changed_stream(&insert.name).await? {
-                Some(stream) => Box::pin(self.insert_events(turn, stream, insert)).await,
-                None => self.insert(turn, insert).await,
-            },
+            Some(Statement::Insert(insert) | Statement::CopyIn(insert, _)) => {
+                match self.changed_stream(&insert.name).await? {
+                    Some(stream) => Box::pin(self.insert_events(turn, stream, insert)).await,
+                    None => self.insert(turn, insert).await,
+                }
+            }
             Some(Statement::Change(change)) => self.change(turn, change).await,
             Some(Statement::Truncate(names)) => self.truncate(turn, names).await,
             Some(Statement::AlterTable { name, if_exists, changes }) => {
@@ -497,6 +572,7 @@ impl Session {
     fn end_unless_in_block(&mut self) {
         if self.block.is_none() {
             self.backend.end();
+            self.now = crate::terms::now();
         }
     }
 

@@ -246,7 +246,7 @@ fn text(key: &str, value: &Parameter) -> Result<Value, String> {
 fn size(key: &str, value: &Parameter) -> Result<i64, String> {
     let bytes = match value {
         Parameter::Number(digits) | Parameter::Text(digits) => digits.replace('_', "").parse().ok(),
-        Parameter::Null | Parameter::Bool(_) => None,
+        _ => None,
     };
     let bytes = bytes.filter(|bytes| *bytes > 0);
     bytes.ok_or_else(|| format!("the option '{key}' is a number of bytes, such as 1000000000"))

@@ -1,5 +1,6 @@
 //! Settings of a node. The shell passes them to the core at the start.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use cortado_protocol::client::{ClientError, ErrorKind};
@@ -31,6 +32,8 @@ pub struct Config {
     pub min_copies: u8,
     /// The nodes that may fail together with this one.
     pub zone: Option<Zone>,
+    /// Where PostgreSQL clients reach this node.
+    pub pg_addr: Option<SocketAddr>,
     /// Slots of new jobs.
     pub slots: u8,
     /// Members that must have joined before the first job is accepted.
@@ -180,6 +183,7 @@ pub(crate) mod tests {
             max_running_jobs: 4,
             upload_idle: Duration::from_secs(30),
             zone: None,
+            pg_addr: None,
             rereplicate_after: Duration::from_secs(60),
             memory: Budget::of(1 << 30, 1),
             program: String::new(),

@@ -49,6 +49,7 @@ fn config() -> Config {
         max_running_jobs: 4,
         upload_idle: Duration::from_secs(30),
         zone: None,
+        pg_addr: None,
         rereplicate_after: Duration::from_secs(60),
         memory: Budget::of(1 << 30, 1),
         program: String::new(),

@@ -9,7 +9,7 @@ use axum::response::{IntoResponse, Response};
 use cortado_protocol::PROTOCOL_VERSION;
 use cortado_protocol::catalog::CatalogStatus;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::topology::Tolerance;
+use cortado_protocol::topology::{Tolerance, pg_addrs};
 use cortado_protocol::version::Versions;
 use cortado_report::{Cluster, Event, Ring};
 use serde::{Deserialize, Serialize};
@@ -36,7 +36,8 @@ pub(super) async fn nodes(
         match of.ask(ClientRequest::Cluster).await? {
             (ClientResponse::Cluster(view), tail) => {
                 let cluster = Cluster::new(&view, &Versions::decode(&tail))
-                    .with_tolerance(Tolerance::decode(&tail));
+                    .with_tolerance(Tolerance::decode(&tail))
+                    .with_pg_addrs(&pg_addrs(&tail));
                 Ok(Answer::json(&cluster.with_catalog(CatalogStatus::decode(&tail))))
             }
             (other, _) => Err(Refused::unexpected(&other)),

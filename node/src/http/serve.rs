@@ -53,10 +53,15 @@ impl Places {
             tracing::warn!(
                 most_files,
                 connections = limit,
-                "HTTP takes few connections: raise the hard limit of open files (ulimit -Hn, LimitNOFILE=)"
+                "a port takes few connections: raise the hard limit of open files (ulimit -Hn, LimitNOFILE=)"
             );
         }
         Self { free: Arc::new(Semaphore::new(limit)), limit }
+    }
+
+    /// The places of a second port, from the files that these leave. So its idle connections keep no request out.
+    pub(super) fn beside(&self, most_files: u64) -> Self {
+        Self::within(most_files.saturating_sub(self.limit as u64 * FILES_PER_CONNECTION))
     }
 
     /// How many connections are open.
@@ -66,10 +71,11 @@ impl Places {
 }
 
 /// Serves connections until it is asked to stop.
-pub(super) async fn run(
+pub(super) async fn run<F: Future<Output = ()> + Send + 'static>(
     listener: TcpListener,
-    router: Router,
-    (places, certificate): (Places, Option<Arc<Certificate>>),
+    places: Places,
+    serve: impl Fn(TcpStream, SocketAddr) -> F,
+    refusal: Vec<u8>,
     mut stop: watch::Receiver<bool>,
 ) {
     let mut connections = JoinSet::new();
@@ -78,27 +84,15 @@ pub(super) async fn run(
             accepted = listener.accept() => match accepted {
                 Ok((stream, from)) => match Arc::clone(&places.free).try_acquire_owned() {
                     Ok(place) => {
-                        let router = router.clone();
-                        let config = certificate.as_ref().map(|certificate| certificate.config());
+                        prepare(&stream);
+                        let served = serve(stream, from);
                         connections.spawn(async move {
-                            prepare(&stream);
-                            match config {
-                                None => serve(stream, from, router).await,
-                                Some(config) => {
-                                    let shaking = TlsAcceptor::from(config).accept(stream);
-                                    match tokio::time::timeout(HEAD, shaking).await {
-                                        Ok(Ok(stream)) => serve(stream, from, router).await,
-                                        Ok(Err(error)) => {
-                                            tracing::debug!(%from, %error, "no TLS with a client of HTTP");
-                                        }
-                                        Err(_) => {}
-                                    }
-                                }
-                            }
+                            served.await;
                             drop(place);
                         });
                     }
-                    Err(_) => refuse(stream, places.limit),
+                    // It does not block.
+                    Err(_) => _ = stream.into_std().map(|mut stream| stream.write(&refusal)),
                 },
                 Err(error) => {
                     tracing::warn!(%error, "a connection could not be accepted");
@@ -108,7 +102,7 @@ pub(super) async fn run(
             _ = stop.changed() => break,
             Some(ended) = connections.join_next() => {
                 if let Err(error) = ended {
-                    tracing::error!(%error, "an HTTP connection failed");
+                    tracing::error!(%error, "a connection failed");
                 }
             }
         }
@@ -116,23 +110,37 @@ pub(super) async fn run(
     connections.shutdown().await;
 }
 
-/// Answers that there are too many connections, if that does not block.
-fn refuse(stream: TcpStream, limit: usize) {
+/// Serves a connection of HTTP.
+pub(super) async fn http(
+    stream: TcpStream,
+    from: SocketAddr,
+    router: Router,
+    certificate: Option<Arc<Certificate>>,
+) {
+    let Some(certificate) = certificate else { return serve(stream, from, router).await };
+    match tokio::time::timeout(HEAD, TlsAcceptor::from(certificate.config()).accept(stream)).await {
+        Ok(Ok(stream)) => serve(stream, from, router).await,
+        Ok(Err(error)) => tracing::debug!(%from, %error, "no TLS with a client of HTTP"),
+        Err(_) => {}
+    }
+}
+
+/// The answer of HTTP if there are too many connections.
+pub(super) fn refusal(limit: usize) -> Vec<u8> {
     let body = format!("{{\"error\":\"this node has {limit} connections\"}}\n");
     let answer = format!(
         "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\
          Retry-After: 1\r\nConnection: close\r\n\r\n{body}",
         body.len()
     );
-    if let Ok(mut stream) = stream.into_std() {
-        let _ = stream.write(answer.as_bytes());
-    }
+    answer.into_bytes()
 }
 
 fn prepare(stream: &TcpStream) {
     let _ = stream.set_nodelay(true);
     let socket = socket2::SockRef::from(stream);
     let _ = socket.set_tcp_user_timeout(Some(UNACKNOWLEDGED));
+    let _ = socket.set_tcp_keepalive(&socket2::TcpKeepalive::new().with_time(4 * UNACKNOWLEDGED));
 }
 
 async fn serve<S>(stream: S, from: SocketAddr, router: Router)

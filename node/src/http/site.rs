@@ -10,6 +10,7 @@ use axum::response::Response;
 use bytes::Bytes;
 use cortado_log::Meter;
 use cortado_membership::{Lead, View};
+use cortado_postgres::Cancellers;
 use cortado_protocol::NodeId;
 use cortado_protocol::access::Access;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
@@ -49,6 +50,8 @@ pub struct HttpConfig {
     pub node: NodeId,
     /// The address to listen on.
     pub bind: SocketAddr,
+    /// The PostgreSQL port, at the same address.
+    pub pg_port: Option<u16>,
     /// The readers.
     pub readers: Readers,
     /// Names under which this node is asked.
@@ -77,6 +80,7 @@ impl HttpConfig {
         Ok(Some(Self {
             node: settings.node,
             bind: SocketAddr::new(settings.http_bind, port),
+            pg_port: settings.pg_port,
             readers: settings.http_readers,
             hosts,
             events_bytes: usize::from(settings.http_events_mib) << 20,
@@ -149,6 +153,7 @@ pub(super) struct Site {
     pub(super) rollups: Rollups,
     pub(super) publishers: Publishers,
     pub(super) turns: Arc<Turns>,
+    pub(super) cancellers: Cancellers,
     pub(super) shared: Arc<Shared>,
     pub(super) slow_statement: Duration,
     pub(super) places: Places,
@@ -184,6 +189,7 @@ impl Site {
             rollups: Rollups::default(),
             publishers: Publishers::default(),
             turns: Arc::default(),
+            cancellers: Cancellers::default(),
             shared: Arc::new(Shared::within(cache_bytes)),
             slow_statement,
             places,

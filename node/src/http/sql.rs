@@ -14,6 +14,7 @@ mod outcome;
 
 mod pipe;
 mod port;
+pub(super) mod postgres;
 mod request;
 mod running;
 pub(super) mod statements;

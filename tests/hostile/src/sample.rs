@@ -430,6 +430,7 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
             marks: vec![DiskMark { boot: 2, count: 3 }],
             vouches: true,
             zone: member_map().zones().into_values().next(),
+            pg_addr: Some(([10, 1, 2, 3], 5432).into()),
             map: Some(member_map().into()),
         })),
         empty(PeerMessage::Refill(RefillRequest {

@@ -190,6 +190,7 @@ impl World {
             max_running_jobs: 4,
             upload_idle: Duration::from_secs(rng.random_range(2..=30)),
             zone: None,
+            pg_addr: None,
             rereplicate_after: scenario.rereplicate_after,
             memory: memory(&scenario),
             program: String::new(),

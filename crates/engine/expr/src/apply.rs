@@ -74,11 +74,12 @@ impl<'a> Arguments<'a> {
             Function::FromZone => times::from_zone(self.take(), rows, texts),
             Function::AddDays => dates::add_days(self.take(), rows),
             Function::Difference(unit) => times::difference(unit, self.take(), rows),
-            Function::Cast { .. } if ty == Type::Text => {
+            Function::Cast { .. } if ty == Type::Text && self.operands.len() == 1 => {
                 casts::to_text(self.one(), self.types[0], rows, arena)?
             }
             Function::Cast { digits, lenient } => {
                 let column = match ty.is_numeric() {
+                    _ if self.operands.len() == 2 => times::cast_in(self.take(), rows, arena)?,
                     true => numerics::convert(self, arena)?,
                     false => casts::convert(self.one(), (self.types[0], ty), digits, rows, texts),
                 };

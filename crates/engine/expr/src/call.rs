@@ -14,6 +14,9 @@ pub(crate) fn plain_arguments(function: &Function) -> Result<Vec<&Expr>, String>
         || function.null_treatment.is_some()
         || !function.within_group.is_empty()
         || !matches!(function.parameters, FunctionArguments::None);
+    if !extras && matches!(function.args, FunctionArguments::None) {
+        return Ok(Vec::new());
+    }
     let FunctionArguments::List(list) = &function.args else { return Err(bad()) };
     if extras || list.duplicate_treatment.is_some() || !list.clauses.is_empty() {
         return Err(bad());

@@ -6,16 +6,19 @@ mod casts;
 mod choices;
 mod conditions;
 mod constants;
+mod context;
 mod literals;
 mod numbers;
+mod parameters;
 mod patterns;
+mod session_zone;
 mod syntax;
 mod texts;
 pub(super) mod times;
 pub(super) mod type_names;
 mod zones;
 
-use cortado_types::{ColumnType, Type};
+use cortado_types::{Choice, ColumnType, Type};
 use sqlparser::ast::{BinaryOperator, Expr, UnaryOperator, Value};
 
 use crate::constant::Constant;
@@ -85,6 +88,9 @@ impl Compiler<'_> {
     /// Adds a node whose nullability and fallibility follow from its operands. One over literals is computed now if
     /// it can be, and not for each row.
     pub(super) fn node(&mut self, op: Op, ty: Type, operands: &[NodeId], fails: bool) -> NodeId {
+        if let Some(zoned) = self.in_session_zone(&op, ty) {
+            return zoned;
+        }
         let nullable = operands.iter().any(|id| self.program.ty(*id).nullable);
         let fallible = fails || operands.iter().any(|id| self.program.nodes[*id].fallible);
         let node = Node { op, ty: ColumnType { ty, nullable }, fallible };
@@ -153,6 +159,9 @@ impl Compiler<'_> {
 
     fn literal(&mut self, value: &Value) -> Compiled {
         match value {
+            Value::Number(text, _) if text.contains(['.', 'e', 'E']) => {
+                self.number(text).map(|node| self.divisible(node))
+            }
             Value::Number(text, _) => self.number(text),
             Value::SingleQuotedString(text) => Ok(self.text_literal(text)),
             Value::Boolean(value) => {
@@ -182,7 +191,7 @@ impl Compiler<'_> {
             let node = self.truth(inner)?;
             return Ok(self.negate_if(true, node));
         }
-        let node = self.argument(inner, Type::Int)?;
+        let node = self.any_number(inner)?;
         match op {
             UnaryOperator::Plus if self.ty(node).is_number() => Ok(node),
             UnaryOperator::Minus if self.ty(node).is_number() => {
@@ -250,6 +259,14 @@ impl Compiler<'_> {
 
     pub(super) fn calculation(&mut self, op: Arithmetic, left: &Expr, right: &Expr) -> Compiled {
         let (l, r) = (self.expression(left)?, self.expression(right)?);
+        let (l, r) = (self.infer_number(l, r), self.infer_number(r, l));
+        let both = [self.adapt(l, Type::Int), self.adapt(r, Type::Int)];
+        if op == Arithmetic::Divide
+            && both.map(|node| self.ty(node)) == [Type::Int; 2]
+            && self.program.has(Choice::WholeDivision)
+        {
+            return Ok(self.call(Function::Quotient, Type::Int, &both, true));
+        }
         self.arithmetic(op, l, r)
     }
 }

@@ -78,7 +78,7 @@ pub enum Function {
     /// How many starts of a unit lie between two times.
     Difference(Unit),
     /// Another type, with at most so many digits. What can't be converted is null if it is lenient,
-    /// otherwise an error.
+    /// otherwise an error. A second operand names the zone for the text of an instant.
     Cast {
         digits: u8,
         lenient: bool,

@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 use cortado_types::wire::Cell;
-use cortado_types::{ColumnType, Language, Type};
+use cortado_types::{Choice, ColumnType, Language, Type};
 use hashbrown::HashMap;
 use serde::{Deserialize, Serialize};
 
@@ -171,6 +171,11 @@ impl Program {
     pub fn corrects(&mut self, correction: Correction) -> bool {
         self.remarks.corrections.insert(correction);
         self.is_corrected()
+    }
+
+    /// Whether its dialect makes this choice.
+    pub fn has(&self, choice: Choice) -> bool {
+        self.remarks.settings.has(choice)
     }
 
     /// Whether its language has all [corrections](Correction).

@@ -3,7 +3,7 @@
 
 mod entry;
 
-use cortado_types::Type::{Bool, Date, Float, Int, Text};
+use cortado_types::Type::{Bool, Date, Float, Int, LocalTimestamp, Text, Time, Timestamp};
 
 pub(crate) use self::entry::Form;
 use self::entry::{Compute, Entry, bound, kernel, syntax};
@@ -36,6 +36,7 @@ static ENTRIES: &[Entry] = &[
     bound("log", |c, _, args| c.logarithm(args)),
     kernel("power pow", &[Float, Float], Float, |a, _| Ok(numbers::power(a.take(), a.rows)))
         .fallible(),
+    kernel("rint", &[Float], Float, |a, _| Ok(a.floats(libm::rint))),
     kernel("sqrt", &[Float], Float, |a, _| Ok(a.floats(libm::sqrt))).fallible(),
     kernel("exp", &[Float], Float, |a, _| Ok(a.floats(libm::exp))).fallible(),
     kernel("ln", &[Float], Float, |a, _| Ok(a.floats(libm::log))).fallible(),
@@ -98,6 +99,26 @@ static ENTRIES: &[Entry] = &[
     bound("monthname", |c, name, args| c.written(name, exactly::<1>(name, args)?[0], "%B")),
     kernel("make_date", &[Int, Int, Int], Date, |a, _| Ok(dates::make(a.take(), a.rows)))
         .fallible(),
+    // The session.
+    bound("now current_timestamp transaction_timestamp", |c, name, args| {
+        c.now(name, args, Timestamp)
+    }),
+    bound("current_date today", |c, name, args| c.now(name, args, Date)),
+    bound("localtimestamp", |c, name, args| c.now(name, args, LocalTimestamp)),
+    bound("localtime", |c, name, args| c.now(name, args, Time)),
+    bound("current_user session_user", |c, name, args| c.fact(name, args, |of| of.user)),
+    bound("current_database current_catalog", |c, name, args| {
+        c.fact(name, args, |_| "cortado".into())
+    }),
+    bound("current_schema", |c, name, args| c.fact(name, args, |_| "public".into())),
+    bound("version", |c, name, args| {
+        c.fact(name, args, |mut of| {
+            format!("PostgreSQL {}", of.variables.remove("server_version").unwrap_or_default())
+        })
+    }),
+    bound("current_setting", |c, name, args| c.setting(name, exactly(name, args)?)),
+    // Pools call it, and no session has such a lock.
+    bound("pg_advisory_unlock_all", |c, name, args| c.fact(name, args, |_| String::new())),
 ];
 
 const PARTS: &str = "year isoyear half quarter month week day dayofweek isodow dayofyear hour minute second \

@@ -1,9 +1,9 @@
-//! What the compiler and the binder note about a query, beside its plan.
+//! What the compiler and the binder know about a query, beside its plan.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use cortado_types::SqlState;
+use cortado_types::{Context, Settings, SqlState, Type};
 
 #[derive(Clone, Debug, Default)]
 pub struct Remarks {
@@ -14,6 +14,13 @@ pub struct Remarks {
     pub code: Option<SqlState>,
     /// By column, the node that computes its timestamps.
     pub times: BTreeMap<usize, usize>,
+    /// Those of the text that is being compiled.
+    pub settings: Settings,
+    pub context: Option<Context>,
+    /// Whether the last error is for lack of the context.
+    pub needs_context: bool,
+    /// By its node, the place of each parameter without a value, and the type that it has first met.
+    pub parameters: BTreeMap<usize, (usize, Option<Type>)>,
 }
 
 /// A construct for which [`Language::V1`](cortado_types::Language::V1) can give a wrong result.

@@ -15,6 +15,7 @@ mod grouping;
 mod hop;
 mod items;
 mod load;
+mod naming;
 mod nodes;
 mod origins;
 mod parameters;
@@ -33,7 +34,7 @@ use std::collections::BTreeSet;
 
 use cortado_expr::{Correction, fuel};
 use cortado_logical::{ColumnId, Logical, Output, Packing, StoredColumn};
-use cortado_types::{Language, SqlState};
+use cortado_types::{Choice, Language, Settings, SqlState};
 use sqlparser::ast;
 use sqlparser::tokenizer::Span;
 
@@ -59,6 +60,7 @@ const COLUMNS: usize = 1_024;
 /// Makes the logical plan of a job. Call it within [`cortado_expr::fuel::run`].
 pub fn bind(work: &Work, catalog: &Catalog) -> Result<(Logical, Findings), Unprepared> {
     let mut binder = Binder::new(catalog);
+    binder.found.now_us = catalog.context.as_ref().map(|of| of.now_us);
     binder.work(work).map(|()| (binder.plan, binder.found))
 }
 
@@ -119,6 +121,8 @@ impl<'c> Binder<'c> {
         let (reads, parameters, used, nulls, inserted, found) = Default::default();
         let mut plan = Logical::default();
         plan.scalars.program.language = Some(catalog.language);
+        plan.scalars.program.remarks.settings.clone_from(&catalog.settings);
+        plan.scalars.program.remarks.context.clone_from(&catalog.context);
         Self {
             catalog,
             is_view: false,
@@ -160,6 +164,18 @@ impl<'c> Binder<'c> {
     /// Whether the language has a correction, on which the query depends.
     fn corrects(&mut self, correction: Correction) -> bool {
         self.plan.scalars.program.corrects(correction)
+    }
+
+    fn has(&self, choice: Choice) -> bool {
+        self.plan.scalars.program.has(choice)
+    }
+
+    /// Binds a part that has settings of its own.
+    fn under<T>(&mut self, settings: Settings, bind: impl FnOnce(&mut Self) -> T) -> T {
+        let outer = std::mem::replace(&mut self.plan.scalars.program.remarks.settings, settings);
+        let bound = bind(self);
+        self.plan.scalars.program.remarks.settings = outer;
+        bound
     }
 
     fn is_corrected(&self) -> bool {

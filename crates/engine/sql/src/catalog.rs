@@ -5,11 +5,13 @@ use std::fmt;
 
 use cortado_formats::schema::FileTable;
 use cortado_logical::{StoredTable, StreamTable, ViewTable};
-use cortado_types::Language;
+use cortado_types::{Context, Language, Settings, Type};
 use serde::{Deserialize, Serialize};
 
 /// The result file of a load: a [`StoredTable`] with that one load, as JSON.
 pub const TABLE_FILE: &str = "table.json";
+/// The name of the rows that a client has sent with `COPY`.
+pub const INPUT: &str = "#input";
 /// The result file of a single query.
 pub const RESULT_FILE: &str = "result.csv";
 
@@ -31,6 +33,12 @@ pub struct Catalog {
     pub queries: BTreeMap<String, NamedQuery>,
     /// The values of `$1`, `$2` and so on.
     pub parameters: Vec<Parameter>,
+    /// The dialect and the zone.
+    #[serde(default, skip_serializing_if = "Settings::is_default")]
+    pub settings: Settings,
+    /// The time and the session, once a query has asked for them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub context: Option<Context>,
     /// The patterns of which only a sample was seen.
     #[serde(skip)]
     pub sampled: BTreeSet<String>,
@@ -48,6 +56,9 @@ pub struct NamedQuery {
     pub columns: Vec<(String, String)>,
     /// For each name in its `FROM`, the name with the owner. So it means the same to everybody.
     pub sources: BTreeMap<String, String>,
+    /// The dialect and the zone that it was made in.
+    #[serde(default, skip_serializing_if = "Settings::is_default")]
+    pub settings: Settings,
 }
 
 /// The value of a parameter. It stands where a literal would, and is never read as SQL.
@@ -62,6 +73,10 @@ pub enum Parameter {
     Number(String),
     /// A text. Like a literal, it is read as a date or a time where it is compared with one.
     Text(String),
+    /// A value of a type, as a literal would spell it, or a null of that type.
+    Typed(Type, Option<String>),
+    /// No value yet. A statement with such a parameter is only described.
+    Open,
 }
 
 /// A table, a stream or a view at a snapshot. Its text is its key in a [`Catalog`].

@@ -21,7 +21,7 @@ pub struct NewTable {
 }
 
 /// `INSERT`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Insert {
     /// The table.
     pub name: String,
@@ -132,4 +132,63 @@ pub enum TableChange {
         /// Whether it is set.
         is_set: bool,
     },
+}
+
+/// The formats of `COPY` to and from a client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CopyFormat {
+    /// Lines with backslashes.
+    Text,
+    /// Lines with quotes.
+    Csv,
+    /// Values with their lengths.
+    Binary,
+}
+
+/// How the rows of such a `COPY` are written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CopyOptions {
+    /// The format.
+    pub format: CopyFormat,
+    /// Whether the first line has names.
+    pub has_header: bool,
+    /// What stands between values.
+    pub delimiter: u8,
+    /// What stands for a null.
+    pub null: String,
+    /// What encloses a value of CSV.
+    pub quote: u8,
+    /// What stands before a quote within quotes.
+    pub escape: u8,
+}
+
+impl CopyOptions {
+    /// The defaults of a format.
+    #[must_use]
+    pub fn of(format: CopyFormat) -> Self {
+        let (delimiter, null) = if format == CopyFormat::Csv { (b',', "") } else { (b'\t', "\\N") };
+        Self {
+            format,
+            has_header: false,
+            delimiter,
+            null: null.to_owned(),
+            quote: b'"',
+            escape: b'"',
+        }
+    }
+}
+
+/// What a statement lets a session forget.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Discarded {
+    /// `RESET ALL`.
+    Variables,
+    /// `CLOSE ALL`.
+    Portals,
+    /// `UNLISTEN *`. No session has a channel.
+    Channels,
+    /// `DEALLOCATE` of one prepared statement, or of all.
+    Prepared(Option<String>),
+    /// `DISCARD ALL`.
+    All,
 }

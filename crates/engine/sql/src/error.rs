@@ -85,6 +85,9 @@ pub enum Unprepared {
     /// The catalog lacks this stored table, stream or view. Add it and call again, or report the error.
     #[error("{1}")]
     NeedsTable(String, SqlError),
+    /// The catalog lacks its context. Add it, and call again.
+    #[error("the time and the session are not known")]
+    NeedsContext,
     /// The query of a load does more than filter and compute the rows of one file pattern. Run it by itself, and
     /// load its result.
     #[error("the query has to run before its rows can be loaded")]

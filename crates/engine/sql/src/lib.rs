@@ -7,6 +7,7 @@ pub mod binder;
 mod catalog;
 mod changes;
 mod definitions;
+mod description;
 mod error;
 pub mod optimizer;
 mod outline;
@@ -16,16 +17,24 @@ mod statement;
 pub mod syntax;
 mod tokens;
 mod values;
+mod variables;
 
 pub use self::binder::window::function_names;
-pub use self::catalog::{AtSnapshot, Catalog, NamedQuery, Parameter, RESULT_FILE, TABLE_FILE};
-pub use self::changes::{Assignment, Change, Insert, NewTable, OnConflict, TableChange, WholeRows};
+pub use self::catalog::{
+    AtSnapshot, Catalog, INPUT, NamedQuery, Parameter, RESULT_FILE, TABLE_FILE,
+};
+pub use self::changes::{
+    Assignment, Change, CopyFormat, CopyOptions, Discarded, Insert, NewTable, OnConflict,
+    TableChange, WholeRows,
+};
 pub use self::definitions::{
     NewStream, NewView, Setting, Shown, StreamChange, StreamColumn, ViewChange,
 };
+pub use self::description::{Description, describe};
 pub use self::error::{Place, SqlError, Unprepared};
 pub use self::outline::{OUTLINE_BYTES, outline};
 pub use self::query::{Query, quoted};
 pub use self::spec::{Origin, Target, Work, Write};
 pub use self::statement::{Statement, parse};
-pub use self::values::bytes_beside_rows;
+pub use self::values::{bytes_beside_rows, parameters_in};
+pub use self::variables::{Assigned, Lifetime, Variables};

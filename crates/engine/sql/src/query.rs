@@ -25,6 +25,12 @@ impl Query {
         Self { text, place: None }
     }
 
+    /// Whether it is a list of `VALUES`.
+    #[must_use]
+    pub fn is_list(&self) -> bool {
+        self.text.get(.."VALUES".len()).is_some_and(|word| word.eq_ignore_ascii_case("VALUES"))
+    }
+
     /// An error in its text, as one in its script.
     pub fn placed(&self, error: SqlError) -> SqlError {
         SqlError { place: error.place.zip(self.place).map(|(at, start)| at.behind(start)), ..error }

@@ -1,5 +1,6 @@
 //! Cuts a script into statements, and finds the query of each.
 
+mod copying;
 mod rows;
 mod session;
 mod snapshots;
@@ -15,14 +16,14 @@ use sqlparser::keywords::Keyword;
 use sqlparser::parser::{IsOptional, Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan};
 use std::ops::Range;
-use std::time::Duration;
 
-use crate::changes::{Change, Insert, NewTable, TableChange};
+use crate::changes::{Change, CopyOptions, Discarded, Insert, NewTable, TableChange};
 use crate::definitions::{NewStream, NewView, Shown, StreamChange, ViewChange};
 use crate::error::{Place, SqlError};
 use crate::query::Query;
 use crate::syntax::{self, STATEMENT_BYTES};
 use crate::values::{self, Cut};
+use crate::variables::{Assigned, Lifetime};
 
 /// Longest name of a table, in bytes.
 const NAME_BYTES: usize = cortado_protocol::limits::NAME_BYTES;
@@ -146,10 +147,22 @@ pub enum Statement {
     ShowMaterializedViews,
     /// `SHOW QUERIES`.
     ShowQueries,
-    /// `SET statement_timeout`; zero is no limit.
-    SetTimeout(Duration),
-    /// `SHOW statement_timeout`.
-    ShowTimeout,
+    /// `SET` or `RESET`.
+    Set(Assigned, Lifetime),
+    /// `SHOW` of one variable, or of all.
+    Show(Option<&'static str>),
+    /// `RESET ALL` and the like.
+    Discard(Discarded),
+    /// `SAVEPOINT name`.
+    Savepoint(String),
+    /// `RELEASE name`.
+    Release(String),
+    /// `ROLLBACK TO name`.
+    RollbackTo(String),
+    /// `COPY name FROM STDIN`, as an insert of the [`INPUT`](crate::INPUT).
+    CopyIn(Insert, CopyOptions),
+    /// `COPY … TO STDOUT`.
+    CopyOut(Query, CopyOptions),
     /// `CREATE SNAPSHOT name`.
     CreateSnapshot {
         /// The snapshot.
@@ -183,7 +196,7 @@ impl Statement {
                 | Self::ShowCreate(..)
                 | Self::ShowQueries
                 | Self::ShowSnapshots
-                | Self::ShowTimeout
+                | Self::Show(_)
         )
     }
 
@@ -196,7 +209,12 @@ impl Statement {
                     | Self::Begin { .. }
                     | Self::Commit
                     | Self::Rollback
-                    | Self::SetTimeout(_)
+                    | Self::Set(..)
+                    | Self::Discard(_)
+                    | Self::Savepoint(_)
+                    | Self::Release(_)
+                    | Self::RollbackTo(_)
+                    | Self::CopyOut(..)
             )
     }
 
@@ -339,14 +357,14 @@ impl<'s> Reader<'s> {
             self.copy()?
         } else if let Some(statement) = self.about_tables()? {
             statement
-        } else if let Some(statement) = self.about_session()? {
-            statement
         } else if let Some(statement) = self.about_snapshots()? {
             statement
         } else if let Some(statement) = self.about_rows()? {
             statement
+        } else if let Some(statement) = self.about_streams()? {
+            statement
         } else {
-            self.about_streams()?.ok_or_else(|| self.unsupported())?
+            self.about_session()?.ok_or_else(|| self.unsupported())?
         })
     }
 
@@ -360,6 +378,7 @@ impl<'s> Reader<'s> {
 
     /// The name of something that exists. In double quotes it may have its owner in front: `"alice:usage"`.
     fn known_name(&mut self, kind: &str) -> Result<String, Problem> {
+        self.skip_schema();
         match self.parser.peek_token().token {
             Token::Word(word)
                 if word.quote_style.is_some() && word.value.len() <= 2 * NAME_BYTES + 1 =>
@@ -502,31 +521,15 @@ impl<'s> Reader<'s> {
         Ok(Query { text: format!("{BEFORE}{text}"), place })
     }
 
-    fn copy(&mut self) -> Result<Statement, Problem> {
-        let query = if self.parser.consume_token(&Token::LParen) {
-            let query = self.query()?;
-            self.parser.expect_token(&Token::RParen)?;
-            query
-        } else {
-            self.query_or_table()?
-        };
-        let at = self.parser.peek_token_ref().span.start;
-        if self.takes(&[Keyword::FROM]) {
-            let message = "COPY FROM is not supported; write INSERT INTO name SELECT * FROM 'file'";
-            return Err(Problem::Unsupported(message.to_owned(), at));
-        }
-        self.parser.expect_keyword_is(Keyword::TO)?;
-        let to = self.parser.parse_literal_string()?;
-        match self.parser.peek_token_ref() {
-            TokenWithSpan { token: Token::EOF, .. } => Ok(Statement::Copy { query, to }),
-            more => {
-                let message = "options of COPY are not supported; the file has a header, and --format says its format";
-                Err(Problem::Unsupported(message.to_owned(), more.span.start))
-            }
+    /// Skips `public.`, the one schema of all tables.
+    fn skip_schema(&mut self) {
+        if self.parser.peek_nth_token_ref(1).token == Token::Period && self.takes_word("public") {
+            self.parser.advance_token();
         }
     }
 
     fn name(&mut self, kind: &str) -> Result<String, Problem> {
+        self.skip_schema();
         let Ident { value, quote_style, span } = self.parser.parse_identifier()?;
         let is_plain =
             value.chars().all(|c| c.is_alphanumeric() || c == '_') && quote_style != Some('\'');

@@ -93,6 +93,9 @@ impl Lexemes<'_> {
     /// Goes behind `INSERT INTO name … VALUES`.
     fn before_rows(&mut self) -> Option<()> {
         (self.takes("insert") && self.takes("into")).then(|| self.next())?;
+        if self.takes(".") {
+            self.next();
+        }
         if self.takes("as") {
             self.next();
         }
@@ -184,6 +187,19 @@ fn long_lists(script: &str) -> Vec<Vec<Range<usize>>> {
 /// The bytes of a script that are no rows of a long list. They decide how much memory its parsing takes.
 pub fn bytes_beside_rows(script: &str) -> usize {
     script.len() - long_lists(script).iter().map(|pieces| whole(pieces).len()).sum::<usize>()
+}
+
+/// The place of a parameter such as `$1`.
+pub(crate) fn place_of(name: &str) -> Option<usize> {
+    name.strip_prefix('$')?.parse::<usize>().ok()?.checked_sub(1)
+}
+
+/// The number of a script's last parameter.
+#[must_use]
+pub fn parameters_in(script: &str) -> usize {
+    let places =
+        Lexemes { text: script, at: 0, tokens: 0 }.filter_map(|word| place_of(&script[word]));
+    places.max().map_or(0, |last| last + 1)
 }
 
 fn whole(pieces: &[Range<usize>]) -> Range<usize> {

@@ -12,7 +12,7 @@ use cortado_protocol::Rules;
 use cortado_sql::binder::corrections;
 use cortado_sql::{Query, Work};
 use cortado_types::wire::Cell;
-use cortado_types::{Field, Language, Numeric, Type};
+use cortado_types::{Field, Language, Numeric, Settings, Type};
 
 use super::bound::BoundView;
 use super::definition::Definition;
@@ -91,6 +91,12 @@ impl View {
     #[must_use]
     pub fn query(&self) -> &str {
         &self.definition.query
+    }
+
+    /// The dialect and the zone of its query.
+    #[must_use]
+    pub fn settings(&self) -> &Settings {
+        &self.definition.settings
     }
 
     /// Whether `HAVING` hides some of its keys.

@@ -9,7 +9,7 @@ use cortado_exec::error::FinalError;
 use cortado_logical::{StoredColumn, StoredTable, StreamTable};
 use cortado_protocol::frame;
 use cortado_sql::Catalog;
-use cortado_types::{Field, Language, MAX_SCALE};
+use cortado_types::{Field, Language, MAX_SCALE, Settings};
 use serde::{Deserialize, Serialize};
 
 use super::page::Encoded;
@@ -32,6 +32,9 @@ pub(super) struct Definition {
     /// The [bound plan](super::bound). From version 2 on, it follows the other fields.
     #[serde(skip)]
     pub(super) plan: Option<String>,
+    /// Those of the query. They follow the plan, unless they are the default ones.
+    #[serde(skip)]
+    pub(super) settings: Settings,
 }
 
 /// A stored table as it was when the view was created.
@@ -49,7 +52,8 @@ impl Definition {
     /// `None` if the body is too long.
     pub(super) fn encode(&self) -> Option<Bytes> {
         let body = match &self.plan {
-            Some(plan) => frame::to_postcard(&(self, plan)),
+            Some(plan) if self.settings.is_default() => frame::to_postcard(&(self, plan)),
+            Some(plan) => frame::to_postcard(&(self, plan, &self.settings)),
             None => frame::to_postcard(self),
         };
         (body.len() <= BODY_BYTES).then(|| {
@@ -66,11 +70,16 @@ impl Definition {
             let body = lz4_flex::block::decompress(
                 block,
                 BODY_BYTES.min(u32::from_le_bytes(*len) as usize),
-            );
+            )
+            .ok()?;
             let definition = match language {
-                Language::V1 => frame::from_postcard(&body.ok()?),
-                Language::V2 => frame::from_postcard(&body.ok()?)
-                    .map(|(rest, plan)| Self { plan: Some(plan), ..rest }),
+                Language::V1 => frame::from_postcard(&body),
+                Language::V2 => frame::from_postcard(&body)
+                    .or_else(|_| {
+                        frame::from_postcard(&body)
+                            .map(|(rest, plan)| (rest, plan, Settings::default()))
+                    })
+                    .map(|(rest, plan, settings)| Self { plan: Some(plan), settings, ..rest }),
             };
             definition.ok().filter(Self::has_known_types)
         };
@@ -112,6 +121,7 @@ impl Definition {
             streams: [(self.stream.clone(), stream)].into(),
             stored: self.tables.iter().map(stored).collect(),
             language: self.language(),
+            settings: self.settings.clone(),
             ..Catalog::default()
         }
     }

@@ -68,6 +68,7 @@ impl Draft {
             time: stream.time,
             tables: tables.into_iter().map(frozen).collect(),
             plan,
+            settings: catalog.settings.clone(),
         };
         Ok(Self { definition, warnings })
     }

@@ -57,6 +57,28 @@ pub fn pack_pages(
     pages: &[Block],
     columns: &[Field],
     owner: u64,
+    keep: impl FnMut(Tally, Bytes) -> Result<(), FinalError>,
+) -> Result<(), FinalError> {
+    pack_chunks(
+        |take| {
+            for_each_chunk(pages, &mut |encoded| {
+                take(Chunk::decode(&encoded.bytes, columns, encoded.rows)?)
+            })
+        },
+        columns,
+        owner,
+        keep,
+    )
+}
+
+/// The same for the chunks that `read` passes on.
+///
+/// # Errors
+/// If a row is too wide, or one of the functions fails.
+pub fn pack_chunks(
+    read: impl FnOnce(&mut dyn FnMut(Chunk) -> Result<(), FinalError>) -> Result<(), FinalError>,
+    columns: &[Field],
+    owner: u64,
     mut keep: impl FnMut(Tally, Bytes) -> Result<(), FinalError>,
 ) -> Result<(), FinalError> {
     let mut pack = |chunk: Chunk| {
@@ -65,14 +87,12 @@ pub fn pack_pages(
             .iter()
             .zip(columns)
             .map(|(vector, of)| Some((Vector::clone(vector), of.ty)));
-        let too_wide =
-            || FinalError::Query("a row of the view is too wide for the nodes".to_owned());
+        let too_wide = || FinalError::Query("a row is too wide for the nodes".to_owned());
         let (tally, block) = stored::pack(chunk.rows, vectors).ok_or_else(too_wide)?;
         keep(tally, stored::owned_by(block, owner))
     };
     let mut rows = Builder::new(columns);
-    for_each_chunk(pages, &mut |encoded| {
-        let chunk = Chunk::decode(&encoded.bytes, columns, encoded.rows)?;
+    read(&mut |chunk| {
         let all = Vec::from_iter(0..chunk.rows as u32);
         for some in all.chunks(chunk.rows_within(BLOCK_BYTES)) {
             rows.append_rows(&chunk, some);

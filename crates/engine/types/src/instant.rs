@@ -152,7 +152,7 @@ pub fn parse(field: &[u8]) -> Option<i64> {
 /// Like [`parse`], but it takes the day and the time of day as they are written, whatever offset follows them.
 pub fn parse_local(field: &[u8]) -> Option<i64> {
     let instant = parse(field)?;
-    let offset = field.get(11..).and_then(parse_clock).and_then(|clock| clock.offset).unwrap_or(0);
+    let offset = offset_in(field).unwrap_or(0);
     let (day, nanos) = parts(instant);
     let (day, nanos) = crate::calendar::carried(day, nanos + offset * NANOS_PER_SECOND);
     from_parts(day, nanos)
@@ -244,6 +244,11 @@ fn two_digits(text: &[u8]) -> Option<(u32, &[u8])> {
     let (two, rest) = text.split_first_chunk::<2>()?;
     let value = calendar::digits::<2>(two)?;
     Some((value, rest))
+}
+
+/// The offset that the text of a timestamp names, in seconds.
+pub(crate) fn offset_in(field: &[u8]) -> Option<i64> {
+    parse_clock(field.get(11..)?)?.offset
 }
 
 #[cfg(test)]

@@ -18,6 +18,7 @@ mod language;
 pub mod number;
 pub mod numeric;
 pub mod packed;
+mod settings;
 mod sql_state;
 mod tally;
 pub mod time_format;
@@ -26,12 +27,14 @@ pub mod unit;
 mod value;
 mod value_reader;
 pub mod wire;
+pub mod zoned;
 #[cfg(test)]
 mod zones;
 
 pub use column_type::{ColumnType, Field, MAX_SCALE, Type};
 pub use language::Language;
 pub use numeric::Numeric;
+pub use settings::{Choice, Context, Dialect, Settings};
 pub use sql_state::SqlState;
 pub use tally::Tally;
 pub use time_reader::TimeReader;

@@ -86,7 +86,9 @@ impl Session {
                 let query = Query::generated(old.1.view.query().to_owned());
                 let job = named.stream.job().to_string();
                 let alias = Some((old.1.view.stream(), &*job));
-                let (draft, _) = self.draft(Turn { alias, ..turn }, &query).await?;
+                let (draft, _) = self
+                    .draft(Turn { alias, settings: Some(old.1.view.settings()), ..turn }, &query)
+                    .await?;
                 let definition = self.define(turn, draft).await?;
                 self.succeed(turn, &old, ViewOptions::default(), definition, Vec::new()).await?;
             }

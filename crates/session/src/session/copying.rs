@@ -4,9 +4,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use cortado_engine::sql::{self, FileTable, Prepared, Query, StoredColumn, ViewTable};
-use cortado_engine::view::pack_pages;
-use cortado_engine::{Block, FinalError, Spool, Tally};
+use cortado_engine::view::{pack_chunks, pack_pages};
+use cortado_engine::{Block, Field, FinalError, Spool, Tally};
 use cortado_protocol::client_key;
 use cortado_protocol::part::{Part, PartKind};
 
@@ -15,6 +16,7 @@ use super::{PLAN, Session, Turn, columns_of, unrounded};
 use crate::blocking::blocking;
 use crate::job::Job;
 use crate::local::scratch::TemporaryFiles;
+use crate::rows::Rows;
 use crate::sources::Sources;
 use crate::staging::{self, Staging};
 use crate::tables::Table;
@@ -23,6 +25,9 @@ use crate::{Error, local};
 
 /// The name under which the user's files appear beside the rows of views.
 const FILES: &str = "files";
+
+/// Takes a block.
+type Keep<'k> = &'k mut dyn FnMut(Tally, Bytes) -> Result<(), FinalError>;
 
 impl Session {
     /// The plan of a transient query that reads copies of its views.
@@ -51,15 +56,48 @@ impl Session {
         owner: String,
         pages: Pages,
     ) -> Result<Table, Error> {
+        self.pack(&view.name, &view.columns, owner, move |fields, key, keep| {
+            pack_pages(&pages.blocks, fields, key, keep)
+        })
+        .await
+    }
+
+    /// The same for rows that the session has.
+    pub(super) async fn pack_rows(&mut self, name: &str, rows: Arc<Rows>) -> Result<Table, Error> {
+        let fields =
+            Vec::from_iter(rows.columns.iter().cloned().map(|(name, ty)| Field { name, ty }));
+        let unread = |error: Error| FinalError::Query(error.to_string());
+        self.pack(name, &fields, self.backend.me(), move |fields, key, keep| {
+            pack_chunks(
+                |take| {
+                    rows.chunks()
+                        .map_err(unread)?
+                        .try_for_each(|chunk| take(chunk.map_err(unread)?))
+                },
+                fields,
+                key,
+                keep,
+            )
+        })
+        .await
+    }
+
+    async fn pack(
+        &mut self,
+        name: &str,
+        columns: &[Field],
+        owner: String,
+        write: impl FnOnce(&[Field], u64, Keep<'_>) -> Result<(), FinalError> + Send + 'static,
+    ) -> Result<Table, Error> {
         let (id, slots) =
             (self.backend.new_id().await?.with(PartKind::Rows), self.backend.terms().await?.0);
-        let fields = view.columns.clone();
+        let fields = columns.to_vec();
         let (scratch, key) =
             (TemporaryFiles::new(&self.options.temporary, self.backend.port()), client_key(&owner));
         let mut part = Part { id, slots, width: fields.len() as u16, ..Part::default() };
         let packed = blocking(move || {
             let (mut blocks, spool) = (BTreeMap::new(), Spool::default());
-            let keep = |tally: Tally, bytes| -> Result<(), FinalError> {
+            let mut keep = |tally: Tally, bytes| -> Result<(), FinalError> {
                 let block = Block::from(bytes);
                 (part.rows, part.bytes) =
                     (part.rows + tally.entries, part.bytes + block.len() as u64);
@@ -68,13 +106,13 @@ impl Session {
                 blocks.insert(blocks.len() as u64, block);
                 Ok(())
             };
-            pack_pages(&pages.blocks, &fields, key, keep).map_err(local::failed)?;
+            write(&fields, key, &mut keep).map_err(local::failed)?;
             Ok((Part { blocks: blocks.len() as u64, ..part }, blocks))
         });
         let (part, blocks) = packed.await?;
         self.backend.keep([(id, blocks)].into()).await?;
-        let columns = view.columns.iter().map(|of| StoredColumn::new(&of.name, of.ty)).collect();
-        let mut table = Table { name: view.name.clone(), owner, columns, ..Table::default() };
+        let columns = columns.iter().map(|of| StoredColumn::new(&of.name, of.ty)).collect();
+        let mut table = Table { name: name.to_owned(), owner, columns, ..Table::default() };
         table.append(part);
         Ok(table)
     }

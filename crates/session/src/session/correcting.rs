@@ -3,14 +3,17 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use cortado_engine::sql::{Assignment, Change, Insert, Query, SqlState, quoted};
+use cortado_engine::Field;
+use cortado_engine::sql::{
+    Assignment, Change, Declared, Insert, Query, SqlState, StoredColumn, Target, Work, quoted,
+};
 use cortado_protocol::rights::Right;
 use cortado_protocol::{Edge, Rules};
 use cortado_publisher::{Lane, newest_rules, now_ms};
 use cortado_stream::statement::Record;
 use cortado_stream::{hidden_columns, time_text};
 
-use super::{PLAN, Session, Turn, unrounded};
+use super::{NewEvents, PLAN, Session, Turn, unrounded};
 use crate::answer::Answer;
 use crate::blocking::blocking;
 use crate::kind::Kind;
@@ -38,7 +41,7 @@ impl Session {
         }
         let (port, directory) = self.backend.streams().await?;
         let Some(stream) = directory.readable_stream(&*port, name).await? else { return Ok(None) };
-        self.check_outside_of_transactions()?;
+        self.check_direct()?;
         port.caller().may_with(Right::Change, &stream.listed.owner)?;
         stream.check_running()?;
         self.backend.require_catalog().await?;
@@ -59,6 +62,10 @@ impl Session {
             let message = "ROLLBACK could not take a change of a stream back; run it outside of the transaction";
             return Err(Error::coded(SqlState::IN_TRANSACTION, message));
         }
+        self.check_direct()
+    }
+
+    fn check_direct(&self) -> Result<(), Error> {
         if self.idempotency_key.is_some() || self.options.detach {
             let message = "a change of a stream takes no idempotency key and no --detach; an event with a key counts once anyway";
             return Err(Error::coded(SqlState::UNSUPPORTED, message));
@@ -82,13 +89,19 @@ impl Session {
             Error::coded(SqlState::UNSUPPORTED, "an event needs VALUES or a query")
         })?;
         let copy = self.as_copy(insert, &changed.schema).await?;
-        let mut results = Vec::new();
-        for query in if insert.pieces.is_empty() {
+        let mut results = Vec::from_iter(self.input.clone());
+        let queries = if insert.pieces.is_empty() {
             std::slice::from_ref(copy.as_ref().unwrap_or(query))
         } else {
             &insert.pieces
-        } {
-            results.push(self.rows_aside(turn, query.clone()).await?);
+        };
+        for query in if results.is_empty() { queries } else { &[] } {
+            let work = if query.is_list() && !insert.by_name {
+                Work::Rows(target_of(insert, &changed.schema), query.clone())
+            } else {
+                unrounded(query.clone())
+            };
+            results.push(Arc::new(self.work_aside(turn, work).await?));
         }
         let given = results.first().map_or(&[][..], |rows| &rows.columns);
         let form = match copy {
@@ -99,9 +112,34 @@ impl Session {
                 &changed.schema,
             )?),
         };
-        let Changed { stream, port, schema } = changed;
-        let (folder, set) = (self.options.temporary.clone(), schema.set);
-        let lines = blocking(move || Lines::of(&results, &form, &schema, folder)).await?;
+        let (Changed { stream, schema, .. }, zone) = (changed, self.variables.zone());
+        let (set, table, rows) =
+            (schema.set, stream.name.clone(), results.iter().map(|of| of.count).sum());
+        let lines = match self.block.as_ref().and_then(|block| block.events.as_ref()) {
+            None => Lines::new(&self.options.temporary)?,
+            Some(earlier) if earlier.stream.job() != stream.job() => return Err(not_atomic()),
+            Some(earlier) if earlier.set != set => return Err(Error::stale()),
+            Some(earlier) => earlier.lines.clone(),
+        };
+        let events = NewEvents {
+            stream,
+            set,
+            lines: blocking(move || lines.with(&results, &form, &schema, &zone)).await?,
+        };
+        match &mut self.block {
+            Some(block) => block.events = Some(events),
+            None => self.store_events(turn, events).await?,
+        }
+        Ok(Answer::Inserted { table, rows })
+    }
+
+    /// Sends the events of an `INSERT`, or of all in a transaction.
+    pub(super) async fn store_events(
+        &mut self,
+        turn: Turn<'_>,
+        NewEvents { stream, set, lines }: NewEvents,
+    ) -> Result<(), Error> {
+        let port = StreamPort(Arc::clone(&self.backend.remote()?.port), stream.job());
         let lane = open(port, 1..Edge::LANES, set).await?;
         if let Some(retired) =
             lane.status.retired_ms().filter(|retired| lines.times.start() < retired)
@@ -119,12 +157,12 @@ impl Session {
             ));
         }
         let (newest_ms, edge) = (*lines.times.end(), lane.edge());
-        let rows = self.publish(lane, lines, "INSERT", newest_ms).await?;
+        self.publish(lane, lines, "INSERT", newest_ms).await?;
         // The statement has taken effect, whether or not the coordinator can say this now.
         if let Ok(Some(repeats @ 1..)) = self.repeats(&stream, edge).await {
             turn.listener.tell(Event::Note(&format!("{repeats} of these rows do not count, because the stream has or had events with their keys")));
         }
-        Ok(Answer::Inserted { table: stream.name, rows })
+        Ok(())
     }
 
     /// How many events of a statement do not count, once they are all folded.
@@ -164,15 +202,19 @@ impl Session {
         changed: Changed,
         change: &Change,
     ) -> Result<Answer, Error> {
+        self.check_outside_of_transactions()?;
         let (Changed { stream, port, schema }, deletes) = (changed, change.assignments.is_empty());
         let query = correction(change, &schema)?;
         let form =
             Form::Corrections(change.assignments.iter().map(|of| of.column.clone()).collect());
         let mut lane = open(port, 0..1, schema.set).await?;
         let lines = lane.during(async {
-            let (rows, folder) =
-                (self.rows_aside(turn, query).await?, self.options.temporary.clone());
-            blocking(move || Lines::of(&[rows], &form, &schema, folder)).await
+            let (rows, lines, zone) = (
+                self.rows_aside(turn, query).await?,
+                Lines::new(&self.options.temporary)?,
+                self.variables.zone(),
+            );
+            blocking(move || lines.with(&[Arc::new(rows)], &form, &schema, &zone)).await
         });
         let rows = match lines.await {
             Ok(lines) => {
@@ -190,8 +232,12 @@ impl Session {
 
     /// The rows of a query whose result the cluster does not keep.
     pub(super) async fn rows_aside(&mut self, turn: Turn<'_>, query: Query) -> Result<Rows, Error> {
+        self.work_aside(turn, unrounded(query)).await
+    }
+
+    async fn work_aside(&mut self, turn: Turn<'_>, work: Work) -> Result<Rows, Error> {
         let (listener, turn) = (turn.listener, Turn { is_aside: true, ..turn });
-        let ready = self.ready(turn, PLAN, unrounded(query)).await?;
+        let ready = self.ready(turn, PLAN, work).await?;
         let rows = self.rows(turn, ready).await?;
         if let Some(job) = rows.job.filter(|job| !job.keeps_nothing())
             && let Err(error) =
@@ -207,7 +253,7 @@ impl Session {
     async fn publish(
         &mut self,
         mut lane: Lane<StreamPort>,
-        mut lines: Lines,
+        lines: Lines,
         statement: &str,
         newest_ms: i64,
     ) -> Result<u64, Error> {
@@ -215,8 +261,8 @@ impl Session {
             lane.abandon().await;
             return Ok(0);
         }
-        while let Some(payload) = lines.next_payload()? {
-            if !lane.send(payload).await? {
+        for payload in lines.payloads() {
+            if !lane.send(payload?).await? {
                 return Err(Error::stale());
             }
         }
@@ -236,6 +282,13 @@ impl Session {
     }
 }
 
+pub(super) fn not_atomic() -> Error {
+    Error::coded(
+        SqlState::IN_TRANSACTION,
+        "a transaction can change tables or insert into one stream, but nothing more would be atomic; COMMIT first",
+    )
+}
+
 /// Opens a lane, if the columns are still those of this schema set.
 async fn open(
     port: StreamPort,
@@ -248,6 +301,19 @@ async fn open(
     }
     lane.abandon().await;
     Err(Error::stale())
+}
+
+/// The columns by which a list of `VALUES` reads values of different types. None of them rounds a number.
+fn target_of(insert: &Insert, schema: &StreamSchema) -> Target {
+    let column = |of: Field| StoredColumn {
+        declared: (!of.ty.is_number()).then_some(Declared::Type),
+        ..StoredColumn::new(of.name, of.ty)
+    };
+    Target {
+        columns: schema.columns.typed().into_iter().map(column).collect(),
+        given: insert.columns.clone(),
+        ..Target::default()
+    }
 }
 
 /// The columns that get the columns of an `INSERT`'s query.

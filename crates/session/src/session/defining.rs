@@ -57,7 +57,12 @@ impl Session {
                 format!("two columns are named '{}'; rename one with AS", columns[twice].1),
             ));
         }
-        let view = NamedQuery { text: query.text.clone(), columns, sources: sources.full_names };
+        let view = NamedQuery {
+            text: query.text.clone(),
+            columns,
+            sources: sources.full_names,
+            settings: sources.catalog.settings,
+        };
         let content =
             Some(Content { definition: serde_json::json!(view).to_string(), ..Content::default() });
         let (id, owner, kind) =

@@ -5,8 +5,8 @@
 
 use cortado_engine::blocks::Written;
 use cortado_engine::sql::{
-    self, Catalog, Constraints, Duplicates, Insert, Loaded, NewTable, OnConflict, Query, SqlState,
-    Work,
+    self, Catalog, Choice, Constraints, Declared, Duplicates, Insert, Loaded, NewTable, OnConflict,
+    Query, SqlState, StoredColumn, Work,
 };
 use cortado_protocol::catalog::{Content, ObjectKind, Stripes};
 
@@ -85,11 +85,7 @@ impl Session {
             }
             Some(query) => (insert.columns.clone(), query),
         };
-        let is_list = query
-            .text
-            .get(.."VALUES".len())
-            .is_some_and(|word| word.eq_ignore_ascii_case("VALUES"));
-        if !(is_list && self.backend.has_catalog().await?)
+        if !(query.is_list() && self.backend.has_catalog().await?)
             && let Some(answer) = self.load(turn, &mut table, &given, query).await?
         {
             return Ok(answer);
@@ -193,7 +189,11 @@ impl Session {
         query: &Query,
     ) -> Result<Option<Answer>, Error> {
         let is_alone = self.block.is_none() && self.idempotency_key.is_none();
-        if !is_alone || table.columns.iter().any(|column| column.constraints.not_null) {
+        let is_strict = self.variables.settings().has(Choice::StrictLength);
+        let is_checked = |of: &StoredColumn| {
+            of.constraints.not_null || is_strict && matches!(of.declared, Some(Declared::Length(_)))
+        };
+        if !is_alone || self.input.is_some() || table.columns.iter().any(is_checked) {
             return Ok(None);
         }
         let (target, has_catalog) =

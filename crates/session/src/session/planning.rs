@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use cortado_dataset::{Depth, Survey};
 use cortado_engine::sql::{
-    AtSnapshot, Catalog, Language, SqlError, Statement, StreamCut, StreamTable, Unprepared,
+    AtSnapshot, Catalog, INPUT, Language, SqlError, SqlState, Statement, StreamCut, StreamTable,
+    Unprepared,
 };
 use cortado_protocol::catalog::{ObjectKind, Stripes};
 use cortado_stream::{hidden_columns, implied_columns};
@@ -33,12 +34,21 @@ impl Session {
         let (options, finder) = (self.options.clone(), Arc::clone(&self.finder));
         let catalog = Catalog {
             parameters: options.parameters.clone(),
+            settings: turn.settings.cloned().unwrap_or_else(|| self.variables.settings()),
             stored: turn.sources.cloned().unwrap_or_default(),
             ..Catalog::default()
         };
         let mut sources = Sources { catalog, ..Sources::default() };
         let mut files = Files::new(&options, &*finder);
         let is_query = !options.detach && matches!(turn.statement(), Some(Statement::Query(_)));
+        if !sources.catalog.settings.is_default()
+            && Language::of(self.backend.rules().await?) < Language::V2
+        {
+            return Err(Error::coded(
+                SqlState::UNSUPPORTED,
+                "a dialect or a time zone needs all nodes to run this release; see `cortado nodes`",
+            ));
+        }
         for name in expected {
             self.look_up(turn, name, lookup, &mut sources).await?;
         }
@@ -50,6 +60,7 @@ impl Session {
                     language if language == sources.catalog.language => break Ok(planned),
                     older => sources.catalog.language = older,
                 },
+                Err(Unprepared::NeedsContext) => sources.catalog.context = Some(self.context()),
                 Err(Unprepared::Indirect) => return Ok(None),
                 // Another view may have the name by now.
                 Err(Unprepared::Wrong(_)) if sources.is_cached => {
@@ -109,6 +120,13 @@ impl Session {
     ) -> Result<bool, Error> {
         if let Some(at) = AtSnapshot::of(name) {
             return Box::pin(self.add_member(turn, at, sources)).await.map(|()| true);
+        }
+        if let Some(rows) = self.input.clone().filter(|_| name == INPUT) {
+            sources
+                .catalog
+                .stored
+                .insert(name.to_owned(), Box::pin(self.pack_rows(name, rows)).await?.stored());
+            return Ok(true);
         }
         let alias = turn.alias.filter(|(alias, _)| *alias == name).map(|(_, stream)| stream);
         if let Some(stream) = alias.or_else(|| name.strip_prefix(EVENTS_OF)) {

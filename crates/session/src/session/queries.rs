@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cortado_engine::Receipt;
-use cortado_engine::sql::{self, Catalog, Prepared, Query, Unprepared, Work};
+use cortado_engine::sql::{self, Catalog, Prepared, Query, SqlState, Unprepared, Work};
 use cortado_protocol::rights::Right;
 
 use super::views::outdated;
@@ -100,6 +100,20 @@ impl Session {
             else {
                 return Ok(Ready { prepared, work, sources, pages: BTreeMap::new() });
             };
+            if let Some(new) = self
+                .block
+                .iter()
+                .flat_map(|of| &of.events)
+                .find(|of| sources.all_streams().contains_key(&of.stream.job()))
+            {
+                return Err(Error::coded(
+                    SqlState::UNSUPPORTED,
+                    format!(
+                        "a query would lack the events that this transaction has inserted into '{}'; COMMIT first",
+                        new.stream.name
+                    ),
+                ));
+            }
             if sources.needs_job() {
                 port.caller().may(Right::Submit).map_err(|refusal| {
                     Error::Forbidden(format!("a query over files or events is a job: {refusal}"))

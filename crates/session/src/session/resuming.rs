@@ -31,7 +31,10 @@ impl Session {
         ready: &mut Ready,
     ) -> Result<bool, Error> {
         let plan = &ready.prepared.plan;
-        let is_alone = self.block.is_none() && self.idempotency_key.is_none();
+        // Another session would finish the statement in its own settings.
+        let is_alone = self.block.is_none()
+            && self.idempotency_key.is_none()
+            && self.variables.settings().is_default();
         let has_user = self.backend.port().is_some_and(|port| port.can_resume());
         let Some(rest) = turn.rest.filter(|_| is_alone && has_user && !plan.tables().is_empty())
         else {

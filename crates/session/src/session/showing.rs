@@ -1,7 +1,9 @@
 //! `SHOW CREATE`: the statement that makes something again.
 
 use cortado_engine::Type;
-use cortado_engine::sql::{NamedQuery, Query, Shown, SqlState, StoredColumn, quoted};
+use cortado_engine::sql::{
+    Choice, NamedQuery, Query, Settings, Shown, SqlState, StoredColumn, quoted,
+};
 use cortado_protocol::catalog::{Object, ObjectKind, Stripes};
 use cortado_stream::{SchemaSet, statement_of, with_options};
 
@@ -23,9 +25,10 @@ impl Session {
     ) -> Result<Answer, Error> {
         let object = self.backend.resolve(name).await?.filter(|of| of.exists);
         let statement = match (shown, object) {
-            (Shown::Table, Some(of)) if of.kind == ObjectKind::Table => {
-                Some(of_table(&self.backend.table(of.id, Stripes::NONE).await?))
-            }
+            (Shown::Table, Some(of)) if of.kind == ObjectKind::Table => Some(of_table(
+                &self.backend.table(of.id, Stripes::NONE).await?,
+                &self.variables.settings(),
+            )),
             (Shown::View, Some(of)) if of.kind == ObjectKind::View => {
                 Some(self.of_query(turn, &of).await?)
             }
@@ -53,7 +56,9 @@ impl Session {
     }
 
     async fn of_query(&mut self, turn: Turn<'_>, view: &Object) -> Result<String, Error> {
-        let NamedQuery { mut text, columns, .. } = self.backend.query(view.id).await?;
+        let NamedQuery { mut text, columns, settings, .. } = self.backend.query(view.id).await?;
+        self.warn_of_settings(turn, &settings);
+        let turn = Turn { settings: Some(&settings), ..turn };
         let (own, names): (Vec<_>, Vec<_>) =
             columns.iter().map(|(own, name)| (&**own, &**name)).unzip();
         // A `*` may stand for more columns by now. The text does not bind if it is another owner's.
@@ -89,6 +94,7 @@ impl Session {
         let Some(named) = directory.view(name) else { return Ok(None) };
         self.backend.require_catalog().await?;
         let Some(open) = named.open(&*port).await? else { return Ok(None) };
+        self.warn_of_settings(turn, open.view.settings());
         let spec = named.options(&*port).await?;
         if spec.webhook.is_some() {
             let warning =
@@ -109,9 +115,21 @@ impl Session {
             open.view.query()
         )))
     }
+
+    fn warn_of_settings(&self, turn: Turn<'_>, of_view: &Settings) {
+        if *of_view != self.variables.settings() {
+            let (dialect, zone) = (
+                format!("{:?}", of_view.dialect).to_lowercase(),
+                of_view.zone.as_deref().unwrap_or("UTC"),
+            );
+            turn.listener.tell(Event::Warning(&format!(
+                "the statement needs SET dialect = '{dialect}'; SET TIME ZONE '{zone}'"
+            )));
+        }
+    }
 }
 
-fn of_table(table: &Table) -> String {
+fn of_table(table: &Table, settings: &Settings) -> String {
     let column = |of: &StoredColumn| {
         let not_null = if of.constraints.not_null { " NOT NULL" } else { "" };
         let default = of
@@ -120,7 +138,12 @@ fn of_table(table: &Table) -> String {
             .as_ref()
             .map(|value| format!(" DEFAULT {value}"))
             .unwrap_or_default();
-        format!("{} {}{not_null}{default}", quoted(&of.name), of.type_name())
+        let zone = if of.ty == Type::Timestamp && settings.has(Choice::LocalTimestamp) {
+            "tz"
+        } else {
+            ""
+        };
+        format!("{} {}{zone}{not_null}{default}", quoted(&of.name), of.type_name())
     };
     let mut items = Vec::from_iter(table.stored().visible().map(column));
     items.extend((!table.key().is_empty()).then(|| format!("PRIMARY KEY ({})", list(table.key()))));

@@ -7,7 +7,7 @@ mod streams;
 use std::collections::BTreeMap;
 
 use cortado_engine::Type;
-use cortado_engine::sql::{AtSnapshot, SqlState};
+use cortado_engine::sql::{AtSnapshot, Settings, SqlState};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{ObjectKind, Stripes};
 use cortado_protocol::limits::NAME_BYTES;
@@ -68,6 +68,7 @@ impl Session {
             Some(previous) => self.backend.open_snapshot(previous).await?,
             None => Snapshot::default(),
         };
+        let turn = Turn { settings: Some(&Settings::default()), ..turn };
         let mut snapshot = Snapshot::default();
         for stream in self.backend.streams().await?.1.with_data() {
             self.copy_stream(turn, &stream, &previous, &mut snapshot).await?;

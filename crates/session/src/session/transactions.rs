@@ -7,10 +7,11 @@ use std::hash::Hasher;
 use std::io::BufRead;
 use std::time::Instant;
 
-use cortado_engine::sql::{SqlState, Statement};
+use cortado_engine::sql::{Lifetime, Parameter, SqlState, Statement};
 use cortado_protocol::{ContentHasher, JobId};
 use serde_json::{Value, json};
 
+use super::correcting::not_atomic;
 use super::{Block, Intake, Ran, Session, Turn};
 use crate::answer::Answer;
 use crate::error::Error;
@@ -20,6 +21,11 @@ use crate::listener::Event;
 const OPTIMISTIC: usize = 2;
 /// So many attempts are made however long they take.
 const ATTEMPTS: usize = 5;
+
+/// Most bytes of the statements that are kept to run again.
+const REPEATED_BYTES: usize = 16 << 20;
+/// What the open file of a `COPY` counts as.
+const INPUT_BYTES: usize = 1 << 20;
 
 /// The attempts of one transaction.
 pub(super) struct Attempts {
@@ -39,6 +45,12 @@ impl Session {
     #[must_use]
     pub const fn is_in_transaction(&self) -> bool {
         self.block.is_some()
+    }
+
+    /// Whether a transaction waits for `ROLLBACK`.
+    #[must_use]
+    pub fn has_failed(&self) -> bool {
+        self.block.as_ref().is_some_and(|block| block.has_failed)
     }
 
     /// A script could not be parsed. So a transaction that has begun can only be rolled back.
@@ -65,7 +77,7 @@ impl Session {
             (Statement::Begin { is_read_only }, None) => self.begin(turn, *is_read_only).await,
             (Statement::Commit, Some(block)) if !block.has_failed => self.commit(turn).await,
             (Statement::Commit | Statement::Rollback, Some(block)) => {
-                (self.timeout, self.block) = (block.timeout, None);
+                (self.variables, self.block) = (block.variables.clone(), None);
                 self.backend.end();
                 let failed = "a statement has failed, so the transaction is rolled back";
                 (*statement == Statement::Rollback)
@@ -147,7 +159,7 @@ impl Session {
             is_read_only,
             at: turn.at,
             repeats,
-            timeout: self.timeout,
+            variables: self.variables.clone(),
             ..Block::default()
         });
         Ok(Answer::Began)
@@ -156,7 +168,18 @@ impl Session {
     /// The transaction counts as failed until the statement has ended well, since its caller may give it up.
     async fn in_block(&mut self, turn: Turn<'_>, statement: &Statement) -> Result<Answer, Error> {
         let block = self.block.get_or_insert_default();
-        if std::mem::replace(&mut block.has_failed, true) {
+        let is_known = block
+            .ran
+            .last()
+            .is_some_and(|last| std::ptr::eq(last.script.text(), turn.script.text()));
+        block.ran_bytes += 2 * size_of::<Ran>()
+            + if is_known { 0 } else { turn.script.text().len() }
+            + self.options.parameters.iter().map(bytes_of).sum::<usize>()
+            + self.input.as_ref().map_or(0, |_| INPUT_BYTES);
+        block.is_unrepeatable |= block.has_failed || block.ran_bytes > REPEATED_BYTES;
+        if std::mem::replace(&mut block.has_failed, true)
+            && !matches!(statement, Statement::RollbackTo(_))
+        {
             return Err(Error::coded(
                 SqlState::FAILED_TRANSACTION,
                 "a statement of this transaction has failed; end it with ROLLBACK",
@@ -178,12 +201,20 @@ impl Session {
         };
         self.backend.drop_unlisted();
         let block = self.block.get_or_insert_default();
-        block.ran.push(Ran {
-            script: turn.script.clone(),
-            at: turn.at,
-            intake: self.intake,
-            answer: seen(&answer)?,
-        });
+        if block.events.is_some() && self.backend.transaction().await?.commit().is_some() {
+            return Err(not_atomic());
+        }
+        if !block.is_unrepeatable || self.idempotency_key.is_some() {
+            block.ran.push(Ran {
+                script: turn.script.clone(),
+                at: turn.at,
+                parameters: self.options.parameters.clone(),
+                variables: self.variables.clone(),
+                input: self.input.take(),
+                intake: self.intake,
+                answer: seen(&answer)?,
+            });
+        }
         block.has_failed = false;
         Ok(answer)
     }
@@ -191,11 +222,15 @@ impl Session {
     async fn commit(&mut self, turn: Turn<'_>) -> Result<Answer, Error> {
         let block =
             self.block.replace(Block { has_failed: true, ..Block::default() }).unwrap_or_default();
-        let crowded = self.commit_block(turn, &block).await;
-        self.block = None;
-        if crowded.is_err() {
-            self.timeout = block.timeout;
-        }
+        let variables = self.variables.clone();
+        let crowded = match block.events.clone() {
+            Some(events) => self.store_events(turn, events).await.map(|()| Vec::new()),
+            None => self.commit_block(turn, &block).await,
+        };
+        (self.variables, self.block) =
+            (if crowded.is_ok() { variables } else { block.variables }, None);
+        self.variables.end(Lifetime::Transaction);
+        self.backend.end();
         self.relieve(turn, crowded?).await;
         Ok(Answer::Committed)
     }
@@ -220,8 +255,14 @@ impl Session {
         if block.repeats.is_some() || replays && self.recall(turn, block.at).await?.is_some() {
             return Ok(Some(Vec::new()));
         }
+        if replays && block.is_unrepeatable {
+            return Ok(None);
+        }
+        self.block = Some(Block { has_failed: true, ..Block::default() });
         for ran in if replays { &block.ran[..] } else { &[] } {
             self.intake = Intake { files: 0, ..ran.intake };
+            (self.options.parameters, self.variables, self.input) =
+                (ran.parameters.clone(), ran.variables.clone(), ran.input.clone());
             match self.run(Turn::new(&ran.script, ran.at, &())).await {
                 Ok(answer) if seen(&answer)? == ran.answer && self.intake == ran.intake => {
                     self.backend.drop_unlisted()
@@ -253,4 +294,14 @@ fn seen(answer: &Answer) -> Result<Value, Error> {
         file.consume(length);
     }
     Ok(json!(hash.finish()))
+}
+
+fn bytes_of(parameter: &Parameter) -> usize {
+    size_of::<Parameter>()
+        + match parameter {
+            Parameter::Text(text) | Parameter::Number(text) | Parameter::Typed(_, Some(text)) => {
+                text.len()
+            }
+            _ => 0,
+        }
 }

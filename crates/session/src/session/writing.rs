@@ -1,7 +1,7 @@
 //! Computes the parts of a statement.
 
 use cortado_engine::blocks::Written;
-use cortado_engine::sql::{Declared, Misfit, Origin, SqlState, StoredColumn, Work};
+use cortado_engine::sql::{Choice, Declared, Misfit, Origin, SqlState, StoredColumn, Work};
 use cortado_protocol::catalog::{ObjectKind, Stripes};
 use cortado_protocol::content_hash;
 use cortado_protocol::part::PartId;
@@ -90,6 +90,22 @@ impl Session {
                 self.intake.files.wrapping_add(content_hash(files.content_hash.as_bytes()));
         }
         let written: Written = done.loaded()?;
+        if let Some(column) = written
+            .misfits
+            .iter()
+            .find(|(_, of)| *of == Misfit::TooLong)
+            .and_then(|(at, _)| table.columns.get(*at))
+            && self.variables.settings().has(Choice::StrictLength)
+        {
+            return Err(Error::coded(
+                SqlState::TOO_LONG,
+                format!(
+                    "a text is too long for the column '{}', which is {}",
+                    column.name,
+                    column.type_name()
+                ),
+            ));
+        }
         if let Some(load) = first.filter(|_| {
             self.keeps
                 && done.job.is_none()

@@ -1,13 +1,16 @@
 //! Turns the rows of a statement's query into the lines of its batches. All are checked before the first is sent.
 
 use std::fs::File;
-use std::io::{BufReader, BufWriter, Read, Seek, Write};
+use std::io::{BufWriter, Seek, SeekFrom, Write};
 use std::ops::RangeInclusive;
-use std::path::PathBuf;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use bytes::Bytes;
-use cortado_engine::Type;
 use cortado_engine::sql::SqlState;
+use cortado_engine::zoned::{self, TimeZone};
+use cortado_engine::{Type, instant};
 use cortado_protocol::Rules;
 use cortado_protocol::limits::{EVENT_BYTES, EVENTS_BATCH_BYTES, EVENTS_PER_BATCH};
 use cortado_publisher::now_ms;
@@ -30,10 +33,14 @@ pub(crate) enum Form {
     Corrections(Vec<String>),
 }
 
-/// The payloads of a statement's batches, in a temporary file.
+/// The payloads of a statement's batches, in a temporary file. A clone is a savepoint: lines that are added to it
+/// replace the later ones.
+#[derive(Clone)]
 pub(crate) struct Lines {
-    file: BufReader<File>,
-    lengths: std::vec::IntoIter<usize>,
+    file: Arc<File>,
+    lengths: Vec<usize>,
+    /// The events of the last batch.
+    in_batch: usize,
     folder: PathBuf,
     pub(crate) events: u64,
     /// The times of the events, in milliseconds since the Unix epoch.
@@ -43,23 +50,41 @@ pub(crate) struct Lines {
 type Values<'r> = [Option<&'r [u8]>];
 
 impl Lines {
+    pub(crate) fn new(folder: &Path) -> Result<Self, Error> {
+        let (file, times) = (
+            Arc::new(temporary::file(folder)?.into_file()),
+            RangeInclusive::new(i64::MAX, i64::MIN),
+        );
+        Ok(Self {
+            file,
+            lengths: Vec::new(),
+            in_batch: 0,
+            folder: folder.to_owned(),
+            events: 0,
+            times,
+        })
+    }
+
+    /// The same with more rows, whose local times are those of the zone.
+    ///
     /// # Errors
     /// If a row gives no valid event.
-    pub(crate) fn of(
-        results: &[Rows],
+    pub(crate) fn with(
+        self,
+        results: &[Arc<Rows>],
         form: &Form,
         schema: &StreamSchema,
-        folder: PathBuf,
+        zone: &TimeZone,
     ) -> Result<Self, Error> {
+        let Self { file, mut lengths, mut in_batch, folder, mut events, times } = self;
         let failed = temporary::failed(&folder);
         let schemas = SchemaSet::compile(&schema.plan, &schema.files, Rules::NEWEST)
             .map_err(|error| Error::Incomplete(error.to_string()))?;
-        let (mut file, mut lengths) =
-            (BufWriter::new(temporary::file(&folder)?.into_file()), Vec::new());
-        let (mut events, mut in_batch, mut first, mut last, mut before) =
-            (0, 0, i64::MAX, i64::MIN, (Target::default(), Vec::new()));
+        let (mut file, (mut first, mut last), mut before) =
+            (BufWriter::new(file), times.into_inner(), (Target::default(), Vec::new()));
+        file.seek(SeekFrom::Start(lengths.iter().sum::<usize>() as u64)).map_err(failed)?;
         for rows in results {
-            let writer = Writer::new(schema, &schemas, form, rows)?;
+            let writer = Writer::new(schema, &schemas, form, rows, zone)?;
             let mut add = |values: &Values<'_>| {
                 let refused = |why| {
                     Error::coded(
@@ -67,7 +92,7 @@ impl Lines {
                         format!("row {}: {why}; nothing was stored", events + 1),
                     )
                 };
-                let (target, line) = writer.line(values).map_err(refused)?;
+                let (target, line) = writer.line_in_zone(values).map_err(refused)?;
                 if matches!(form, Form::Corrections(_))
                     && (&target.id, target.at_ms) == (&before.0.id, before.0.at_ms)
                 {
@@ -101,23 +126,19 @@ impl Lines {
             })?;
             outcome?;
         }
-        let mut file = file.into_inner().map_err(|error| failed(error.into_error()))?;
-        file.rewind().map_err(failed)?;
-        Ok(Self {
-            file: BufReader::new(file),
-            lengths: lengths.into_iter(),
-            events,
-            times: first..=last,
-            folder: folder.clone(),
-        })
+        let file = file.into_inner().map_err(|error| failed(error.into_error()))?;
+        Ok(Self { file, lengths, in_batch, events, times: first..=last, folder: folder.clone() })
     }
 
-    /// The payload of the next batch.
-    pub(crate) fn next_payload(&mut self) -> Result<Option<Bytes>, Error> {
-        let Some(length) = self.lengths.next() else { return Ok(None) };
-        let mut payload = vec![0; length];
-        self.file.read_exact(&mut payload).map_err(temporary::failed(&self.folder))?;
-        Ok(Some(payload.into()))
+    /// The payload of each batch.
+    pub(crate) fn payloads(&self) -> impl Iterator<Item = Result<Bytes, Error>> + Send {
+        let mut end = 0;
+        self.lengths.iter().map(move |length| {
+            let mut payload = vec![0; *length];
+            self.file.read_exact_at(&mut payload, end).map_err(temporary::failed(&self.folder))?;
+            end += *length as u64;
+            Ok(payload.into())
+        })
     }
 }
 
@@ -128,6 +149,9 @@ struct Writer<'s> {
     assigner: Assigner<'s>,
     /// The place of the time of arrival among the values, if a statement gives it.
     arrival: Option<usize>,
+    zone: &'s TimeZone,
+    /// The places and the types of the values that become instants by that zone, or texts of instants.
+    local: Vec<(usize, Type)>,
 }
 
 impl<'s> Writer<'s> {
@@ -136,6 +160,7 @@ impl<'s> Writer<'s> {
         schemas: &'s SchemaSet,
         form: &'s Form,
         rows: &Rows,
+        zone: &'s TimeZone,
     ) -> Result<Self, Error> {
         let names = match form {
             Form::Values(names) | Form::Corrections(names) => &names[..],
@@ -143,6 +168,14 @@ impl<'s> Writer<'s> {
         };
         let mut wanted: Vec<(&str, Type)> =
             names.iter().zip(&rows.columns).map(|(name, (_, ty))| (&**name, *ty)).collect();
+        let is_local = |(name, ty): (&str, Type)| {
+            let other = if ty == Type::Timestamp { Type::Text } else { Type::Timestamp };
+            schema.columns.find(name).is_ok_and(|column| column.ty() == other)
+        };
+        let local = (0..wanted.len())
+            .filter(|at| *zone != TimeZone::UTC && is_local(wanted[*at]))
+            .map(|at| (at, wanted[at].1))
+            .collect();
         let time = schema.columns.time().filter(|_| schema.plan.has_arrival_times());
         let arrival = wanted
             .iter()
@@ -150,7 +183,25 @@ impl<'s> Writer<'s> {
         arrival.into_iter().for_each(|at| _ = wanted.remove(at));
         let assigner = Assigner::new(&schema.columns, &wanted)
             .map_err(|why| Error::coded(SqlState::UNDEFINED_COLUMN, why))?;
-        Ok(Self { schema, schemas, form, assigner, arrival })
+        Ok(Self { schema, schemas, form, assigner, arrival, zone, local })
+    }
+
+    fn line_in_zone(&self, values: &Values<'_>) -> Result<(Target, Vec<u8>), String> {
+        let converted = |(at, ty): &(usize, Type)| {
+            let mut text = Vec::new();
+            match ty {
+                Type::Timestamp => {
+                    zoned::write(instant::parse(values[*at]?)?, self.zone, &mut text)
+                }
+                _ => Type::Timestamp
+                    .write(zoned::parse(values[*at]?.trim_ascii(), self.zone)?.into(), &mut text),
+            }
+            Some((*at, text))
+        };
+        let (times, mut values) =
+            (Vec::from_iter(self.local.iter().filter_map(converted)), values.to_vec());
+        times.iter().for_each(|(at, text)| values[*at] = Some(text));
+        self.line(&values)
     }
 
     /// The line of a row, and the event that it is about.

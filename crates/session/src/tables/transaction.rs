@@ -11,7 +11,7 @@ use super::table::Table;
 use crate::shared::Listed;
 
 /// Nobody else sees its changes before the commit.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Transaction {
     version: u64,
     /// Other transactions share them until it changes one.
@@ -66,6 +66,11 @@ impl Transaction {
         if !matches!(self.listed.get(&id), Some(None)) {
             *self.reads.entry(id).or_default() |= rows;
         }
+    }
+
+    /// An earlier state of it. It still depends on all that it has read, because its caller has seen that.
+    pub(crate) fn rewound(self, earlier: Self) -> Self {
+        Self { reads: self.reads, reads_names: self.reads_names, ..earlier }
     }
 
     /// It depends on which objects exist.

@@ -93,7 +93,9 @@ impl Column {
         (&self.table.ty, self.field.name(), self.field.path(), &self.table.format, &self.table.zone)
     }
 
-    pub(crate) fn ty(&self) -> Type {
+    /// Its type.
+    #[must_use]
+    pub fn ty(&self) -> Type {
         self.reader.ty()
     }
 

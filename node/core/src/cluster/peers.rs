@@ -5,6 +5,7 @@
 //! would go unnoticed if all nodes were restarted before its node returned.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -60,6 +61,8 @@ pub(crate) struct Peers {
     is_blank: bool,
     /// Whether [`PeersFile`] has changed since it was written.
     is_changed: bool,
+    /// Where PostgreSQL clients reach each peer, by its last standing.
+    pub(crate) pg_addrs: BTreeMap<NodeId, Option<SocketAddr>>,
 }
 
 impl Peers {

@@ -120,6 +120,7 @@ impl Standings {
             marks: self.saved.clone(),
             vouches: facts.vouches(facts.config.node),
             zone: facts.config.zone.clone(),
+            pg_addr: facts.config.pg_addr,
             map: lacks_map.then(|| facts.map.clone().into()),
         })
     }

@@ -113,6 +113,7 @@ impl Core {
             self.facts.peers.withdraws_doubt(peer);
         }
         self.facts.peers.set_zone(peer, standing.zone.clone());
+        self.facts.peers.pg_addrs.insert(peer, standing.pg_addr);
         standing.map.iter().for_each(|map| self.on_map(map));
     }
 

@@ -72,8 +72,15 @@ impl Core {
         let view = views::cluster(&self.facts, &|job| self.works(job), &awaited);
         let revoked: Vec<_> =
             self.facts.access.revoked().chain(self.facts.roster.barred()).collect();
-        let tail =
-            frame::to_postcard(&(self.versions(), revoked, self.catalog(), self.tolerance()));
+        let mut pg_addrs = self.facts.peers.pg_addrs.clone();
+        pg_addrs.insert(self.facts.config.node, self.facts.config.pg_addr);
+        let tail = frame::to_postcard(&(
+            self.versions(),
+            revoked,
+            self.catalog(),
+            self.tolerance(),
+            pg_addrs,
+        ));
         self.out.reply(ticket, ClientResponse::Cluster(view), tail);
     }
 

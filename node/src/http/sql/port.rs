@@ -13,29 +13,58 @@ use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::rights::Caller;
 use cortado_protocol::{JobId, Rules};
 use cortado_publisher::Outcome;
-use cortado_session::{Allowance, Error, Observer, Port, Reply, Requests};
+use cortado_session::{Allowance, Error, Observer, Options, Port, Reply, Requests, Session};
 use tempfile::TempDir;
 
 use super::abandoned;
+use super::failure::SqlProblem;
 use super::turns::RequestTurn;
+use crate::http::answer::Refused;
 use crate::http::datasets::queried::{Hold, Queried};
 use crate::http::datasets::sending::{End, Sending};
 use crate::http::datasets::store::Datasets;
 use crate::http::publisher::InsidePort;
+use crate::http::site::Site;
 use crate::network::clients::Inside;
 use crate::session::WAIT_MS;
 use crate::system::lock::lock;
 
 /// See the module's description.
-pub(super) struct SessionPort {
-    pub(super) inside: Inside,
-    pub(super) datasets: Arc<Datasets>,
-    pub(super) queried: Arc<Queried>,
-    pub(super) turn: Arc<RequestTurn>,
+struct SessionPort {
+    inside: Inside,
+    datasets: Arc<Datasets>,
+    queried: Arc<Queried>,
+    turn: Arc<RequestTurn>,
     /// The folder for temporary files.
-    pub(super) folder: PathBuf,
+    folder: PathBuf,
     /// The datasets of the last job that reads files, and the note about that job.
-    pub(super) hold: Mutex<Option<(Hold, TempDir)>>,
+    hold: Mutex<Option<(Hold, TempDir)>>,
+}
+
+/// A session in a caller's name, whose paths begin in one dataset or in all.
+pub(super) fn session_of(
+    site: &Site,
+    caller: &Caller,
+    dataset: Option<String>,
+    turn: &Arc<RequestTurn>,
+    options: Options,
+) -> Result<Session, SqlProblem> {
+    let (datasets, folder) = (site.datasets()?, abandoned::folder(site.data()?));
+    let queried = Arc::new(Queried::new(Arc::clone(&datasets), caller.clone(), dataset));
+    let options = Options { data: queried.folder()?, temporary: folder.clone(), ..options };
+    let port = SessionPort {
+        inside: site.inside()?.of(caller.clone()),
+        datasets,
+        queried: Arc::clone(&queried),
+        turn: Arc::clone(turn),
+        folder,
+        hold: Mutex::default(),
+    };
+    Ok(Session::new(Arc::new(port), queried, Arc::clone(&site.shared), options))
+}
+
+pub(super) fn too_busy(refused: Refused) -> Error {
+    Error::Unreachable(SqlState::TOO_BUSY.tag(refused.into_message()))
 }
 
 impl SessionPort {
@@ -105,12 +134,7 @@ impl Port for SessionPort {
     }
 
     fn lengthen(&self) -> Reply<'_, ()> {
-        Box::pin(async {
-            self.turn
-                .lengthen()
-                .await
-                .map_err(|busy| Error::Unreachable(SqlState::TOO_BUSY.tag(busy.into_message())))
-        })
+        Box::pin(async { self.turn.lengthen().await.map_err(too_busy) })
     }
 
     fn allowance(&self, bytes: u64) -> Reply<'_, Option<Allowance>> {

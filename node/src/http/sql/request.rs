@@ -13,7 +13,9 @@ use super::super::body::BODY_BYTES;
 use crate::http::answer::Refused;
 
 /// Most bytes of all statements of a request, beside rows. Their tokens take a hundred times as much memory.
-const SQL_BYTES: usize = 128 << 10;
+pub(super) const SQL_BYTES: usize = 128 << 10;
+/// A longer body takes long to plan.
+pub(super) const BRIEF_BYTES: usize = 16 << 10;
 /// Most bytes of a body with 16 MiB of rows, which JSON may have escaped.
 pub(super) const LONG_BYTES: usize = 20 << 20;
 

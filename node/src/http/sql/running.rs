@@ -1,9 +1,8 @@
 //! Runs the statements of a request and writes their response. It blocks one of the [threads](super::threads).
 
 use std::io::BufWriter;
-use std::path::Path;
-use std::sync::{Arc, Mutex};
-use std::time::Instant;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use axum::Extension;
 use axum::http::StatusCode;
@@ -20,11 +19,10 @@ use super::format::Format;
 use super::notes::Notes;
 use super::outcome::Outcome;
 use super::pipe::{PIECE_BYTES, Pipe};
-use super::port::SessionPort;
+use super::port::session_of;
 use super::request::Choices;
 use super::turns::RequestTurn;
 use crate::http::answer::Refused;
-use crate::http::datasets::queried::Queried;
 use crate::http::request_id::Routine;
 use crate::http::site::Site;
 use crate::system::lock::lock;
@@ -83,7 +81,15 @@ impl Running {
         check_rights(script, &self.caller)?;
         script.check_closed()?;
         let folder = abandoned::folder(self.site.data()?);
-        let mut session = self.session(options, &folder)?;
+        let mut session = session_of(
+            &self.site,
+            &self.caller,
+            self.choices.dataset.clone(),
+            &self.turn,
+            options,
+        )?
+        .keeping(self.choices.keep.unwrap_or(true))
+        .idempotent(self.idempotency_key.clone());
         let (notes, mut answer) = (Notes::default(), Answer::Unchanged);
         for at in 0..script.statements().len() {
             notes.begin_statement();
@@ -102,23 +108,6 @@ impl Running {
         Ok(Outcome::of(answer, remarks, &folder)?)
     }
 
-    fn session(&self, options: Options, folder: &Path) -> Result<Session, SqlProblem> {
-        let (datasets, chosen) = (self.site.datasets()?, self.choices.dataset.clone());
-        let queried = Arc::new(Queried::new(Arc::clone(&datasets), self.caller.clone(), chosen));
-        let options = Options { data: queried.folder()?, temporary: folder.to_owned(), ..options };
-        let port = SessionPort {
-            inside: self.site.inside()?.of(self.caller.clone()),
-            datasets,
-            queried: Arc::clone(&queried),
-            turn: Arc::clone(&self.turn),
-            folder: folder.to_owned(),
-            hold: Mutex::default(),
-        };
-        Ok(Session::new(Arc::new(port), queried, Arc::clone(&self.site.shared), options)
-            .keeping(self.choices.keep.unwrap_or(true))
-            .idempotent(self.idempotency_key.clone()))
-    }
-
     /// Runs one statement. Nobody could continue its job, so that is cancelled unless it is done.
     async fn execute(
         &mut self,
@@ -135,26 +124,36 @@ impl Running {
         if let Err(error) = session.cancel().await {
             tracing::warn!(%error, "the job of a statement can't be cancelled");
         }
-        let (took, slow) = (began.elapsed(), self.site.slow_statement);
-        if took >= slow && !slow.is_zero() {
-            let (job, code) = (
-                lock(&notes.remarks).job.clone(),
-                answer.as_ref().err().map(|error| error.code().to_string()),
-            );
-            let (took_ms, statement) = (took.as_millis() as u64, script.outline(at));
-            tracing::warn!(
-                client = self.caller.name,
-                took_ms,
-                job,
-                code,
-                statement,
-                "a slow statement"
-            );
-        }
+        log_if_slow(
+            &self.site,
+            &self.caller,
+            (script, at),
+            began.elapsed(),
+            lock(&notes.remarks).job.as_deref(),
+            answer.as_ref().err(),
+        );
         if script.statements()[at].is_change() || lock(&notes.remarks).job.is_some() {
             self.site.cache.job_changed();
         }
         lock(&notes.failure).take().map_or(answer, Err)
+    }
+}
+
+pub(super) fn log_if_slow(
+    site: &Site,
+    caller: &Caller,
+    (script, at): (&Script, usize),
+    took: Duration,
+    job: Option<&str>,
+    error: Option<&Error>,
+) {
+    if took >= site.slow_statement && !site.slow_statement.is_zero() {
+        let (took_ms, code, statement) = (
+            took.as_millis() as u64,
+            error.map(|error| error.code().to_string()),
+            script.outline(at),
+        );
+        tracing::warn!(client = caller.name, took_ms, job, code, statement, "a slow statement");
     }
 }
 

@@ -17,16 +17,13 @@ use super::super::body::{BODY_BYTES, BODY_TIME};
 use super::failure::SqlProblem;
 use super::format::Format;
 use super::outcome::SqlResult;
-use super::request::{Choices, LONG_BYTES, SqlRequest, too_long};
+use super::request::{BRIEF_BYTES, Choices, LONG_BYTES, SqlRequest, too_long};
 use super::running::Running;
 use super::threads;
 use super::turns::{RequestTurn, Turn};
 use crate::http::answer::Refused;
 use crate::http::body;
 use crate::http::site::{Shown, Site};
-
-/// A longer body takes long to plan.
-const BRIEF_BYTES: usize = 16 << 10;
 
 /// Runs SQL over stored tables, streams, views and the caller's datasets on this node, and returns the rows of the last
 /// statement. A statement is cancelled if the connection closes.

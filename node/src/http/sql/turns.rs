@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use cortado_session::Allowance;
-use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::http::answer::Refused;
 use crate::system::lock::lock;
@@ -60,12 +60,12 @@ pub(super) struct Turn {
     _permits: [OwnedSemaphorePermit; 2],
 }
 
-/// The turn of a request.
+/// The turn of a request. A PostgreSQL connection begins and ends it for each query.
 pub(super) struct RequestTurn {
     turns: Arc<Turns>,
     client: String,
     brief: Mutex<Option<Turn>>,
-    long: OnceCell<[Turn; 2]>,
+    long: tokio::sync::Mutex<Option<[Turn; 2]>>,
 }
 
 impl Default for Turns {
@@ -79,31 +79,42 @@ impl Default for Turns {
 impl Turns {
     /// Waits until a request of a client may begin.
     pub(super) async fn take(self: &Arc<Self>, client: &str) -> Result<RequestTurn, Refused> {
-        let brief = tokio::time::timeout(PATIENCE, self.brief.take(client))
-            .await
-            .map_err(|_| busy("statements"))?;
-        Ok(RequestTurn {
-            turns: Arc::clone(self),
-            client: client.to_owned(),
-            brief: Mutex::new(Some(brief)),
-            long: OnceCell::new(),
-        })
+        let turn = self.of(client);
+        tokio::time::timeout(PATIENCE, turn.begin()).await.map_err(|_| busy("statements"))?;
+        Ok(turn)
+    }
+
+    /// A turn that has not begun.
+    pub(super) fn of(self: &Arc<Self>, client: &str) -> RequestTurn {
+        let (brief, long) = Default::default();
+        RequestTurn { turns: Arc::clone(self), client: client.to_owned(), brief, long }
     }
 }
 
 impl RequestTurn {
+    pub(super) async fn begin(&self) {
+        let brief = self.turns.brief.take(&self.client).await;
+        *lock(&self.brief) = Some(brief);
+    }
+
+    pub(super) async fn end(&self) {
+        lock(&self.brief).take();
+        self.long.lock().await.take();
+    }
+
     /// Gives up the brief turn, and waits for a long one.
     pub(super) async fn lengthen(&self) -> Result<(), Refused> {
-        let take = || async {
+        let mut long = self.long.lock().await;
+        if long.is_none() {
             let admitted = self
                 .turns
                 .long_or_waiting
                 .try_take(&self.client)
                 .ok_or_else(|| busy("long statements"))?;
             lock(&self.brief).take();
-            Ok([admitted, self.turns.long.take(&self.client).await])
-        };
-        self.long.get_or_try_init(take).await.map(drop)
+            *long = Some([admitted, self.turns.long.take(&self.client).await]);
+        }
+        Ok(())
     }
 
     /// Waits until the request may read a large body.

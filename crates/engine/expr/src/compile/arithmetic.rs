@@ -1,6 +1,6 @@
 //! Chooses the type of a calculation, and the type in which two values meet.
 
-use cortado_types::{MAX_SCALE, Type, number};
+use cortado_types::{Choice, MAX_SCALE, Type, number};
 
 use super::{Compiled, Compiler};
 use crate::program::{Arithmetic, NodeId, Op, quotient_scale};
@@ -91,7 +91,12 @@ impl Compiler<'_> {
         };
         let is_inexact = op == Arithmetic::Divide && !self.divides_evenly(l, r, scale);
         if is_inexact || types.iter().any(|ty| matches!(ty, Type::Quotient(_))) {
-            return self.program.corrects(Correction::Quotient).then_some(Type::Quotient(scale));
+            let least =
+                if self.program.has(Choice::LongQuotients) { Choice::QUOTIENT_SCALE } else { 0 };
+            return self
+                .program
+                .corrects(Correction::Quotient)
+                .then_some(Type::Quotient(scale.max(least)));
         }
         let is_long = match op {
             Arithmetic::Multiply => ls + rs > FIXED_SCALE,
@@ -124,11 +129,14 @@ impl Compiler<'_> {
         }
     }
 
-    /// The type in which dates and timestamps meet. A date or a literal is as local as the other side.
+    /// The type in which dates and timestamps meet. A date is as local as the other side, and so is a literal under
+    /// the default settings.
     fn common_time(&self, nodes: [NodeId; 2]) -> Option<Type> {
         let types = nodes.map(|node| self.ty(node));
         let is_instant = |node: &NodeId| {
-            self.ty(*node) == Type::Timestamp && self.program.literal(*node).is_none()
+            self.ty(*node) == Type::Timestamp
+                && (self.program.literal(*node).is_none()
+                    || !self.program.remarks.settings.is_default())
         };
         let is_local = types.contains(&Type::LocalTimestamp) && !nodes.iter().any(is_instant);
         let are_times = types.iter().all(|ty| ty.is_timestamp() || *ty == Type::Date);

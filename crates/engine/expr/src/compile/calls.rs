@@ -1,6 +1,6 @@
 //! Compiles calls by the entries of the registry.
 
-use cortado_types::{SqlState, Type};
+use cortado_types::Type;
 use sqlparser::ast::{Expr, Function as Call};
 
 use super::{Compiled, Compiler};
@@ -16,9 +16,7 @@ use crate::unit;
 const OF_RULES_1: &str = "abs coalesce concat date date_diff date_part date_trunc exp greatest least left length ln \
                           lower ltrim nullif replace right round rtrim sqrt time upper year_half year_month";
 /// Functions whose result would differ between nodes and between attempts.
-const VOLATILE: &str = "now today current_date current_time current_timestamp localtime localtimestamp random uuid \
-    gen_random_uuid";
-
+const VOLATILE: &str = "clock_timestamp random uuid gen_random_uuid";
 /// Aggregates of other databases. They are no slips of the pen, so they get no suggestion.
 const UNSUPPORTED: &str =
     "array_agg corr covar_pop covar_samp group_concat json_agg list mode string_agg";
@@ -26,12 +24,9 @@ const UNSUPPORTED: &str =
 impl Compiler<'_> {
     pub(super) fn function(&mut self, call: &Call) -> Compiled {
         let name = &*call.name.to_string().to_ascii_lowercase();
+        let name = name.strip_prefix("pg_catalog.").unwrap_or(name);
         if VOLATILE.split(' ').any(|volatile| volatile == name) {
-            self.program.remarks.code = Some(SqlState::UNSUPPORTED);
-            return Err(format!(
-                "'{name}' is not supported, because a result must be the same whenever it is computed; write the \
-                 value, or pass it as a parameter"
-            ));
+            return Err(self.volatile(name));
         }
         let is_known = || !self.is_query() || Scalar::named(name).is_some();
         let args = plain_arguments(call)

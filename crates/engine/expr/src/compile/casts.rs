@@ -2,7 +2,7 @@
 
 use cortado_types::decimal::MAX_DIGITS;
 use cortado_types::wire::Cell;
-use cortado_types::{ColumnType, Type, calendar};
+use cortado_types::{Choice, ColumnType, Type, calendar};
 use sqlparser::ast::{DataType, Expr, TimezoneInfo, TypedString};
 
 use super::choices::is_null;
@@ -30,7 +30,10 @@ impl Compiler<'_> {
         }
         let node = self.expression(expr)?;
         // Both kinds are called `timestamp`.
-        if self.ty(node).is_timestamp() && *to == DataType::Timestamp(None, TimezoneInfo::None) {
+        if self.ty(node).is_timestamp()
+            && *to == DataType::Timestamp(None, TimezoneInfo::None)
+            && ty == Type::Timestamp
+        {
             return Ok(node);
         }
         self.convert_to(node, ty, declared, lenient)
@@ -42,6 +45,11 @@ impl Compiler<'_> {
             self.newer(&name);
         }
         match Declared::of(ty) {
+            Some((_, declared))
+                if name == "timestamp" && self.program.has(Choice::LocalTimestamp) =>
+            {
+                Ok((Type::LocalTimestamp, declared))
+            }
             Some((Type::LocalTimestamp, declared)) if !self.program.is_corrected() => {
                 Ok((Type::Timestamp, declared))
             }
@@ -66,6 +74,7 @@ impl Compiler<'_> {
         if !to.is_numeric() {
             return self.convert_within(node, to, declared.digits(), lenient);
         }
+        let node = self.infer(node, to);
         let node = self.adapt(node, Type::Int);
         let to = match self.ty(node) {
             own if own.is_numeric() => own,
@@ -90,6 +99,7 @@ impl Compiler<'_> {
         digits: u8,
         lenient: bool,
     ) -> Compiled {
+        let node = self.infer(node, to);
         if self.is_query() && self.program.nodes[node].op == Op::Null {
             return Ok(self.null(to));
         }
@@ -99,7 +109,7 @@ impl Compiler<'_> {
             (_, Type::Date) if from.is_timestamp() => Some(Op::DateOf(node)),
             (_, Type::Time) if from.is_timestamp() => Some(Op::TimeOf(node)),
             (Type::Date, _) if to.is_timestamp() => {
-                let midnight = self.as_timestamp(node);
+                let midnight = self.as_local(node);
                 return self.convert(midnight, to);
             }
             (Type::Text, Type::Date)
@@ -153,7 +163,12 @@ impl Compiler<'_> {
     }
 
     fn converted(&mut self, node: NodeId, to: Type, digits: u8, lenient: bool) -> NodeId {
-        let op = Op::Call(Function::Cast { digits, lenient }, [node].into());
+        let is_zoned = matches!(
+            (self.ty(node), to),
+            (Type::Text, Type::Timestamp) | (Type::Timestamp, Type::Text)
+        ) && !self.program.remarks.settings.is_default();
+        let operands = [node].into_iter().chain(is_zoned.then(|| self.session_zone())).collect();
+        let op = Op::Call(Function::Cast { digits, lenient }, operands);
         let fits = digits == MAX_DIGITS
             && to.scale().is_some_and(|scale| self.ty(node).always_fits(scale));
         let fits = fits || (to.is_numeric() && self.ty(node).is_number());

@@ -81,8 +81,10 @@ impl Compiler<'_> {
         let mut nodes = args.iter();
         let first = nodes.next().ok_or("'coalesce' takes at least 1 argument, found 0")?;
         let mut result = self.expression(first)?;
+        let mut all = vec![result];
         for next in nodes {
             let next = self.expression(next)?;
+            all.push(next);
             if self.is_bare_null(result) && result == next {
                 continue;
             }
@@ -92,6 +94,7 @@ impl Compiler<'_> {
             let ty = ColumnType { ty: widest(self.ty(l), self.ty(r)), nullable };
             result = self.program.add(Op::Coalesce(l, r), ty, fallible);
         }
+        all.into_iter().for_each(|node| _ = self.infer(node, self.ty(result)));
         Ok(result)
     }
 
@@ -108,6 +111,11 @@ impl Compiler<'_> {
         let value =
             if self.is_bare_null(value) { self.adapt(value, self.ty(other)) } else { value };
         let equal = self.compare(Comparison::Equal, value, other)?;
+        let value = if matches!(self.ty(other), Type::Int | Type::Text) {
+            value
+        } else {
+            self.divisible(value)
+        };
         let null = self.null(self.ty(value));
         Ok(self.choose(equal, null, value))
     }

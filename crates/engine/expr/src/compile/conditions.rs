@@ -49,6 +49,7 @@ impl Compiler<'_> {
     /// A literal midnight as its day if the other value is a date, so that no row's date has to be converted.
     fn as_day_beside(&mut self, node: NodeId, other: NodeId) -> NodeId {
         if self.is_query()
+            && self.program.remarks.settings.zone.is_none()
             && (self.ty(node), self.ty(other)) == (Type::Timestamp, Type::Date)
             && let Op::Number(time) = self.program.nodes[node].op
             && let (day, 0) = instant::parts(time as i64)

@@ -20,6 +20,7 @@ impl Compiler<'_> {
     /// A bare null as a null of the wanted type, and a text literal as a number if one is wanted. Any other node
     /// stays as it is.
     pub(crate) fn adapt(&mut self, node: NodeId, wanted: Type) -> NodeId {
+        let node = self.infer(node, wanted);
         if wanted != Type::Text && self.is_bare_null(node) {
             self.newer("null");
             return self.null(wanted);
@@ -45,6 +46,7 @@ impl Compiler<'_> {
     /// Compiles an argument, which gets the wanted type if it has none of its own. The caller checks the type.
     pub(crate) fn argument(&mut self, expr: &Expr, wanted: Type) -> Compiled {
         let node = self.expression(expr)?;
+        let node = self.infer(node, wanted);
         let Some(literal) = self.literal_as(node, wanted)? else {
             return Ok(self.adapt(node, wanted));
         };
@@ -71,13 +73,24 @@ impl Compiler<'_> {
             let text = String::from_utf8_lossy(&text);
             format!("'{text}' is not a {wanted:#}; expected for example '{example}'")
         })?;
+        if wanted == Type::Timestamp && self.program.remarks.settings.zone.is_some() {
+            return self.convert(node, wanted).map(Some);
+        }
         Ok(Some(self.node(Op::Number(value), wanted, &[], false)))
     }
 
     /// The value and type of an expression that is the same for all rows.
-    pub(super) fn known(&mut self, expr: &Expr) -> Result<Option<(Constant, Type)>, String> {
+    pub(super) fn known(
+        &mut self,
+        expr: &Expr,
+        wanted: Type,
+    ) -> Result<Option<(Constant, Type)>, String> {
         self.newer("a constant in the place of a literal");
         let node = self.expression(expr)?;
+        let node = self.infer(node, wanted);
+        if self.program.remarks.parameters.contains_key(&node) {
+            return Ok(Some((Constant::Null, wanted)));
+        }
         Ok(self.program.constant(&self.program.nodes[node]).map(|value| (value, self.ty(node))))
     }
 
@@ -86,7 +99,7 @@ impl Compiler<'_> {
         if let Some(text) = text_literal(expr) {
             return Ok(Some(text.to_owned()));
         }
-        match self.known(expr)? {
+        match self.known(expr, Type::Text)? {
             Some((Constant::Text(text), Type::Text)) => Ok(Some(text)),
             Some((Constant::Null, _)) => Ok(None),
             _ => Err(format!(
@@ -100,7 +113,7 @@ impl Compiler<'_> {
         if let Some(number) = whole_literal(expr) {
             return Ok(Some(number));
         }
-        match self.known(expr)? {
+        match self.known(expr, Type::Int)? {
             Some((Constant::Number(number), Type::Int)) => Ok(Some(number as i64)),
             Some((Constant::Null, _)) => Ok(None),
             _ => Err(format!(

@@ -1,6 +1,6 @@
 //! Compiles functions of numbers.
 
-use cortado_types::{MAX_SCALE, Type, number};
+use cortado_types::{Choice, MAX_SCALE, Type, number};
 use sqlparser::ast::{CeilFloorKind, DateTimeField, Expr};
 
 use super::{Compiled, Compiler};
@@ -11,11 +11,17 @@ use crate::program::{Arithmetic, NodeId, Op};
 impl Compiler<'_> {
     /// Compiles an argument that must be a number.
     pub(super) fn numeric(&mut self, name: &str, arg: &Expr) -> Compiled {
-        let node = self.argument(arg, Type::Int)?;
+        let node = self.any_number(arg)?;
         match self.ty(node) {
             ty if ty.is_number() => Ok(node),
             ty => Err(format!("'{name}' can't be applied to {ty:#}; expected a number")),
         }
+    }
+
+    /// An integer as a decimal, if the dialect would cut its quotients.
+    pub(super) fn divisible(&mut self, node: NodeId) -> NodeId {
+        let is_cut = self.ty(node) == Type::Int && self.program.has(Choice::WholeDivision);
+        if is_cut { self.call(Function::Relabel, Type::Decimal(0), &[node], false) } else { node }
     }
 
     pub(crate) fn absolute(&mut self, [arg]: [&Expr; 1]) -> Compiled {
@@ -25,7 +31,8 @@ impl Compiler<'_> {
 
     pub(crate) fn sign(&mut self, [arg]: [&Expr; 1]) -> Compiled {
         let node = self.numeric("sign", arg)?;
-        Ok(self.call(Function::Sign, Type::Int, &[node], false))
+        let sign = self.call(Function::Sign, Type::Int, &[node], false);
+        Ok(self.divisible(sign))
     }
 
     /// Compiles `log(x)`, whose base is 10, and `log(base, x)`.
@@ -49,7 +56,9 @@ impl Compiler<'_> {
                 let quotient = self.arithmetic(Arithmetic::Divide, l, r)?;
                 self.rounded(Rounding::TowardZero, quotient, 0)?
             }
-            (Type::Int, Type::Int) => self.call(Function::Quotient, Type::Int, &[l, r], true),
+            (Type::Int, Type::Int) if !self.program.has(Choice::WholeDivision) => {
+                self.call(Function::Quotient, Type::Int, &[l, r], true)
+            }
             _ => self.call(Function::Quotient, Type::Decimal(0), &[l, r], true),
         })
     }
@@ -59,7 +68,15 @@ impl Compiler<'_> {
         let ([value], [digits]) = optional(name, args)?;
         let digits = digits.map_or(Ok(Some(0)), |digits| self.known_whole(digits, name))?;
         let node = self.numeric(name, value)?;
+        let node = self.divisible(node);
         match digits {
+            Some(0)
+                if rounding == Rounding::Nearest
+                    && self.ty(node) == Type::Float
+                    && self.program.has(Choice::Functions) =>
+            {
+                Ok(self.kernel("rint", &[node]))
+            }
             Some(digits) => self.rounded(rounding, node, digits),
             None => Ok(self.null(self.ty(node))),
         }
@@ -77,6 +94,7 @@ impl Compiler<'_> {
             return Err(format!("'{name}' takes 1 argument"));
         }
         let node = self.numeric(name, value)?;
+        let node = self.divisible(node);
         self.rounded(rounding, node, 0)
     }
 

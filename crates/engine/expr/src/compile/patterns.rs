@@ -1,6 +1,6 @@
 //! Compiles `like` and the operators and functions with regular expressions.
 
-use cortado_types::Type;
+use cortado_types::{Choice, Type};
 use sqlparser::ast::{BinaryOperator, Expr};
 
 use super::{Compiled, Compiler};
@@ -41,7 +41,8 @@ impl Compiler<'_> {
         let text = self.text(name, text)?;
         let text = self.lower_if(any_case, text);
         let escape = match escape {
-            None => None,
+            None => self.program.has(Choice::LikeEscape).then_some('\\'),
+            Some(escape) if text_literal(escape) == Some("") && self.program.is_corrected() => None,
             Some(escape) => {
                 let Some(given) = self.known_text(escape, "escape")? else {
                     return Ok(self.null(Type::Bool));
@@ -107,6 +108,12 @@ impl Compiler<'_> {
 
     /// Compiles `regexp_matches(x, pattern, flags)`; with `full`, the match must be the whole text.
     pub(crate) fn regex_matches(&mut self, name: &str, args: &[&Expr], full: bool) -> Compiled {
+        if name == "regexp_matches" && self.program.has(Choice::Functions) {
+            return Err(
+                "PostgreSQL's regexp_matches is not supported; write regexp_like or regexp_extract"
+                    .to_owned(),
+            );
+        }
         let ([text, pattern], [flags]) = optional(name, args)?;
         let text = self.text(name, text)?;
         let Some(regex) = self.regex(pattern, flags, full)? else {
@@ -182,7 +189,7 @@ fn check(program: &mut Program, written: &str, flags: &str, full: bool) -> Resul
     if written.len() > REGEX_BYTES {
         return Err(format!("a regular expression has at most {REGEX_BYTES} bytes"));
     }
-    let mut pattern = String::new();
+    let mut pattern = if program.has(Choice::Functions) { "(?s)" } else { "" }.to_owned();
     for flag in flags.chars() {
         pattern.push_str(match flag {
             'i' => "(?i)",

@@ -1,12 +1,12 @@
 //! Compiles functions of texts.
 
-use cortado_types::{ColumnType, Type};
+use cortado_types::{Choice, ColumnType, Type};
 use sqlparser::ast::{BinaryOperator, Expr, TrimWhereField};
 
 use super::{Compiled, Compiler};
 use crate::call::{optional, text_literal};
 use crate::function::{Function, Side};
-use crate::program::{Arithmetic, NodeId, Op};
+use crate::program::{Arithmetic, Comparison, NodeId, Op};
 
 /// What `trim` removes if nothing else is said: Unicode's space separators.
 const SPACES: &str = " \u{a0}\u{1680}\u{2000}\u{2001}\u{2002}\u{2003}\u{2004}\u{2005}\u{2006}\u{2007}\
@@ -57,12 +57,34 @@ impl Compiler<'_> {
         if let Some(length) = length {
             nodes.push(self.whole("substring", length)?);
         }
+        if self.program.has(Choice::Functions)
+            && !matches!(self.program.nodes[nodes[1]].op, Op::Number(0..))
+        {
+            self.clamp_start(&mut nodes[1..])?;
+        }
         // A length can be negative.
         let fails = nodes.get(2).is_some_and(|length| {
             !(self.is_query() && matches!(self.program.nodes[*length].op, Op::Number(0..)))
         });
         let op = Op::Call(Function::Substring, nodes.as_slice().into());
         Ok(self.node(op, Type::Text, &nodes, fails))
+    }
+
+    /// Lets a negative start lie before the text, where the kernel would count from its end.
+    fn clamp_start(&mut self, range: &mut [NodeId]) -> Result<(), String> {
+        let (from, zero) = (range[0], self.program.apply(Op::Number(0), Type::Int));
+        let is_before = self.compare(Comparison::Less, from, zero)?;
+        range[0] = self.choose(is_before, zero, from);
+        if let Some(length) = range.get_mut(1) {
+            let (has_some, rest) = (
+                self.compare(Comparison::Greater, *length, zero)?,
+                self.arithmetic(Arithmetic::Add, *length, from)?,
+            );
+            let rest = self.call(Function::Greatest, Type::Int, &[rest, zero], false);
+            let rest = self.choose(has_some, rest, *length);
+            *length = self.choose(is_before, rest, *length);
+        }
+        Ok(())
     }
 
     pub(crate) fn trim(
@@ -74,6 +96,7 @@ impl Compiler<'_> {
     ) -> Compiled {
         let text = self.text(name, text)?;
         let characters = match characters.map(|given| (given, text_literal(given))) {
+            None if self.program.has(Choice::Functions) => self.text_literal(" "),
             None => self.text_literal(SPACES),
             Some((_, Some(literal))) => self.text_literal(literal),
             Some((given, None)) => {

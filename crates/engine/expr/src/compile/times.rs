@@ -1,5 +1,6 @@
 //! Compiles functions of dates and times, and their arithmetic.
 
+use cortado_types::Choice;
 use cortado_types::Type::{self, Date, LocalTimestamp, Timestamp};
 use cortado_types::calendar::{self, NANOS_PER_DAY};
 use cortado_types::time_format::TimeFormat;
@@ -21,6 +22,9 @@ const EPOCH_SCALE: u8 = 9;
 /// A bin without an origin starts at this Monday, in nanoseconds since 1970.
 pub const BIN_ORIGIN: i128 = (calendar::days_from_civil(2000, 1, 3) * NANOS_PER_DAY) as i128;
 
+/// Makes a timestamp of a date.
+type FromDate<C> = fn(&mut C, NodeId) -> NodeId;
+
 impl Compiler<'_> {
     /// Compiles `extract(part from x)`, `date_part('part', x)` and `part(x)`.
     pub(crate) fn extract(&mut self, name: &str, from: &Expr) -> Compiled {
@@ -30,13 +34,24 @@ impl Compiler<'_> {
         let wrong = |ty| Err(format!("'{name}' can't be applied to {ty:#}; expected a timestamp"));
         match (part, self.ty(node)) {
             (Part::Date(part), Date | Timestamp | LocalTimestamp) => {
-                Ok(self.date_part(part, Type::Int, node))
+                let number = self.date_part(part, Type::Int, node);
+                Ok(self.divisible(number))
             }
             (Part::Clock(part), Timestamp | LocalTimestamp | Type::Time) => {
-                Ok(self.clock_part(part, node))
+                let scale = match part {
+                    _ if !self.program.has(Choice::Functions) => {
+                        return Ok(self.clock_part(part, node));
+                    }
+                    ClockPart::Second => 6,
+                    ClockPart::Millisecond => 3,
+                    _ => 0,
+                };
+                let number =
+                    self.clock_part(if scale > 0 { ClockPart::Microsecond } else { part }, node);
+                Ok(self.call(Function::Relabel, Type::Decimal(scale), &[number], false))
             }
             (Part::Epoch, Date | Timestamp | LocalTimestamp) => {
-                let node = self.as_timestamp(node);
+                let node = self.as_local(node);
                 let op = Op::Call(Function::Epoch, [node].into());
                 Ok(self.node(op, Type::Decimal(EPOCH_SCALE), &[node], false))
             }
@@ -46,10 +61,11 @@ impl Compiler<'_> {
 
     /// Compiles `date_part('part', x)`.
     pub(crate) fn named_part(&mut self, [part, value]: [&Expr; 2]) -> Compiled {
-        match self.known_text(part, "part of a time")? {
-            Some(part) => self.extract(&part, value),
-            None => Ok(self.null(Type::Int)),
-        }
+        let node = match self.known_text(part, "part of a time")? {
+            Some(part) => self.extract(&part, value)?,
+            None => self.null(Type::Int),
+        };
+        if self.program.has(Choice::Functions) { self.float(node) } else { Ok(node) }
     }
 
     /// Compiles `year_month(x)`, `year_half(x)`, `date(x)` and `time(x)`.
@@ -106,30 +122,46 @@ impl Compiler<'_> {
 
     /// Compiles an argument that must be a date or a timestamp, as a timestamp.
     fn moment(&mut self, name: &str, expr: &Expr) -> Compiled {
+        self.moment_by(name, expr, Self::as_timestamp)
+    }
+
+    /// The same with this conversion of a date.
+    fn moment_by(&mut self, name: &str, expr: &Expr, convert: FromDate<Self>) -> Compiled {
         let node = self.argument(expr, Timestamp)?;
         match self.ty(node) {
-            Date | Timestamp | LocalTimestamp => Ok(self.as_timestamp(node)),
+            Date | Timestamp | LocalTimestamp => Ok(convert(self, node)),
             ty => Err(format!("'{name}' can't be applied to {ty:#}; expected a date or timestamp")),
         }
+    }
+
+    /// The null that a function of this time gives for a null argument.
+    fn no_moment(&mut self, name: &str, time: &Expr, convert: FromDate<Self>) -> Compiled {
+        if !self.program.has(Choice::LocalTimestamp) {
+            return Ok(self.null(Timestamp));
+        }
+        self.moment_by(name, time, convert).map(|node| self.null(self.ty(node)))
     }
 
     /// Compiles `date_trunc('unit', x)` and `date_trunc('unit', x, 'zone')`.
     pub(crate) fn truncate(&mut self, args: &[&Expr]) -> Compiled {
         let ([name, value], [zone]) = optional("date_trunc", args)?;
-        let Some(unit) = self.known_unit(name)? else { return Ok(self.null(Timestamp)) };
+        let Some(unit) = self.known_unit(name)? else {
+            return self.no_moment("date_trunc", value, Self::as_timestamp);
+        };
         let node = self.moment("date_trunc", value)?;
         if let Some(zone) = zone {
             self.newer("date_trunc with a time zone");
-            let Some(name) = self.known_text(zone, "time zone")? else {
-                return Ok(self.null(Timestamp));
-            };
-            TimeFormat::Iso.zone(&name)?;
+            let Some(zone) = self.zone(zone)? else { return Ok(self.null(Timestamp)) };
             if matches!(self.program.nodes[node].op, Op::Call(Function::InZone, _)) {
                 return Err(
                     "'date_trunc' with a zone takes a time in UTC; name the zone once".to_owned()
                 );
             }
-            let operands = [node, self.text_literal(&name)];
+            let operands = [
+                self.in_session_zone(&Op::Call(Function::Relabel, [node].into()), Timestamp)
+                    .unwrap_or(node),
+                zone,
+            ];
             return Ok(self.call(Function::TruncateIn(unit), Timestamp, &operands, true));
         }
         let op = Op::Call(Function::Truncate(unit), [node].into());
@@ -166,8 +198,10 @@ impl Compiler<'_> {
             }
             _ => return Ok(None),
         };
-        let Some(interval) = interval else { return Ok(Some(self.null(Timestamp))) };
-        let node = self.moment("interval", time)?;
+        let Some(interval) = interval else {
+            return self.no_moment("interval", time, Self::as_local).map(Some);
+        };
+        let node = self.moment_by("interval", time, Self::as_local)?;
         let op = Op::Call(Function::Shift(interval), [node].into());
         Ok(Some(self.node(op, self.ty(node), &[node], true)))
     }
@@ -207,9 +241,16 @@ impl Compiler<'_> {
     /// Compiles `date_bin(width, x, origin)`. Without an origin, weeks begin on Monday.
     pub(crate) fn bin(&mut self, name: &str, args: &[&Expr]) -> Compiled {
         let ([width, time], [origin]) = optional(name, args)?;
-        let Some(nanos) = self.width(name, width)? else { return Ok(self.null(Timestamp)) };
-        let time = self.moment(name, time)?;
+        let convert = if origin.is_some() { Self::as_timestamp } else { Self::as_local };
+        let Some(nanos) = self.width(name, width)? else {
+            return self.no_moment(name, time, convert);
+        };
+        let time = self.moment_by(name, time, convert)?;
         let origin = match origin {
+            Some(origin) if !self.program.remarks.settings.is_default() => {
+                let origin = self.argument(origin, self.ty(time))?;
+                self.convert(origin, self.ty(time))?
+            }
             Some(origin) => self.moment(name, origin)?,
             None => self.program.apply(Op::Number(BIN_ORIGIN), Timestamp),
         };
@@ -316,7 +357,7 @@ impl Compiler<'_> {
         let text = if is_written_out(value) {
             value.to_string()
         } else {
-            match self.known(value)? {
+            match self.known(value, Type::Text)? {
                 Some((Constant::Null, _)) => return Ok(None),
                 Some((Constant::Text(text), Type::Text)) => text,
                 Some((Constant::Number(number), Type::Int)) => number.to_string(),

@@ -1,8 +1,8 @@
 //! Compiles `at time zone`, which makes a local time of an instant, and an instant of a local time.
 
-use cortado_types::Type;
 use cortado_types::time_format::TimeFormat;
 use cortado_types::wire::Cell;
+use cortado_types::{Choice, Type};
 use sqlparser::ast::{DataType, Expr, TimezoneInfo, TypedString};
 
 use super::{Compiled, Compiler};
@@ -13,11 +13,15 @@ use crate::remarks::Correction;
 impl Compiler<'_> {
     pub(super) fn in_zone(&mut self, written: &Expr, zone: &Expr) -> Compiled {
         self.newer("at time zone");
-        let Some(name) = self.known_text(zone, "time zone")? else {
-            return Ok(self.null(Type::Timestamp));
+        let (time, zone) = if self.program.is_corrected() {
+            (
+                self.argument(written, Type::Timestamp)?,
+                self.zone(zone)?.unwrap_or_else(|| self.null(Type::Text)),
+            )
+        } else {
+            let Some(name) = self.known_zone(zone)? else { return Ok(self.null(Type::Timestamp)) };
+            (self.argument(written, Type::Timestamp)?, self.text_literal(&name))
         };
-        TimeFormat::Iso.zone(&name)?;
-        let (time, zone) = (self.argument(written, Type::Timestamp)?, self.text_literal(&name));
         let (function, ty) = match self.ty(time) {
             Type::LocalTimestamp if self.program.corrects(Correction::LocalTime) => {
                 (Function::FromZone, Type::Timestamp)
@@ -32,9 +36,29 @@ impl Compiler<'_> {
                 ));
             }
         };
-        let warning = self.doubt(written, time, &name);
+        let warning = self.doubt(written, time, zone);
         self.program.remarks.warnings.extend(warning);
         Ok(self.call(function, ty, &[time, zone], true))
+    }
+
+    /// Compiles the name of a zone; `None` for a null.
+    pub(super) fn zone(&mut self, expr: &Expr) -> Result<Option<NodeId>, String> {
+        if !self.program.is_corrected() {
+            return Ok(self.known_zone(expr)?.map(|name| self.text_literal(&name)));
+        }
+        let node = self.text("time zone", expr)?;
+        if let Some(Cell::Text(name)) = self.program.literal(node)
+            && !self.program.remarks.parameters.contains_key(&node)
+        {
+            TimeFormat::Iso.zone(&String::from_utf8_lossy(name))?;
+        }
+        Ok(Some(node))
+    }
+
+    fn known_zone(&mut self, expr: &Expr) -> Result<Option<String>, String> {
+        self.known_text(expr, "time zone")?
+            .map(|name| TimeFormat::Iso.zone(&name).map(|_| name))
+            .transpose()
     }
 
     /// For the language without local times.
@@ -53,7 +77,13 @@ impl Compiler<'_> {
     }
 
     /// A warning, if PostgreSQL's `timestamp` would convert in the other direction.
-    fn doubt(&self, written: &Expr, time: NodeId, zone: &str) -> Option<String> {
+    fn doubt(&self, written: &Expr, time: NodeId, zone: NodeId) -> Option<String> {
+        let Some(Cell::Text(zone)) =
+            self.program.literal(zone).filter(|_| !self.program.has(Choice::LocalTimestamp))
+        else {
+            return None;
+        };
+        let zone = String::from_utf8_lossy(zone);
         let is_utc = |name: &[u8]| name.eq_ignore_ascii_case(b"utc");
         if is_utc(zone.as_bytes()) {
             return None;
@@ -72,10 +102,15 @@ impl Compiler<'_> {
             Op::Number(_)
                 | Op::Call(Function::Midnight | Function::Cast { .. } | Function::ReadTime, _)
         );
-        let is_in_doubt = self.ty(time) == Type::Timestamp && lacks_zone && !says_zone(written);
+        let may_be_now = self.program.remarks.context.is_some()
+            && matches!(source, Op::Number(_))
+            && !matches!(written, Expr::TypedString(_) | Expr::Cast { .. } | Expr::Value(_));
+        let own = self.program.remarks.settings.zone.as_deref().unwrap_or("UTC");
+        let is_in_doubt =
+            self.ty(time) == Type::Timestamp && lacks_zone && !may_be_now && !says_zone(written);
         is_in_doubt.then(|| {
             format!(
-                "{written} is a time in UTC, and AT TIME ZONE gives what the clocks of '{zone}' \
+                "{written} is a time in {own}, and AT TIME ZONE gives what the clocks of '{zone}' \
                  show then; for the instant at which they show this time, cast it to timestamp \
                  without time zone (timestamptz ends this warning)"
             )

@@ -1,20 +1,23 @@
 //! Parts of times, and calculations with them.
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
 use cortado_types::Type;
 use cortado_types::batch::{Column, ERROR, Texts, VALUE, Values};
 use cortado_types::calendar::{self, NANOS_PER_DAY, NANOS_PER_SECOND, carried};
 use cortado_types::instant::{self, Clock, Days};
 use cortado_types::time_format::TimeFormat;
+use cortado_types::zoned::{self, START, offset_at};
+use jiff::SignedDuration;
 use jiff::fmt::strtime::BrokenDownTime;
-use jiff::tz::{AmbiguousOffset, TimeZone};
-use jiff::{SignedDuration, Timestamp, civil};
+use jiff::tz::TimeZone;
 
 use super::dates::day_from_monday;
 use super::{Operand, characters, checked, combine, map, spans};
 use crate::arena::{Full, StringArena};
 use crate::function::{ClockPart, Interval, Unit};
 
-const START: civil::DateTime = civil::datetime(1970, 1, 1, 0, 0, 0, 0);
 const MINUTE: i64 = 60 * NANOS_PER_SECOND;
 const HOUR: i64 = 60 * MINUTE;
 
@@ -82,13 +85,12 @@ pub(crate) fn truncate_in(
     rows: usize,
     texts: Texts<'_>,
 ) -> Column {
-    let zone = zone_of(zone, rows, texts);
-    moved(time, rows, |day, nanos| {
-        let offset = offset_at(zone.as_ref()?, day, nanos)?;
+    moved_in([time, zone], rows, texts, |zone, day, nanos| {
+        let offset = offset_at(zone, day, nanos)?;
         let (day, nanos) = carried(day, nanos + offset);
         match instant::is_day(day).then(|| start_of(unit, day, nanos))? {
             (day, nanos) if unit.is_of_clock() => Some(carried(day, nanos - offset)),
-            (day, _) => Clock::MIDNIGHT.on(day, zone.as_ref()).map(instant::parts),
+            (day, _) => Clock::MIDNIGHT.on(day, Some(zone)).map(instant::parts),
         }
     })
 }
@@ -122,41 +124,54 @@ pub(crate) fn shift(interval: Interval, operand: Operand<'_>, rows: usize) -> Co
     })
 }
 
-/// The local times of a zone, whose name is a literal.
-pub(crate) fn in_zone([time, zone]: [Operand<'_>; 2], rows: usize, texts: Texts<'_>) -> Column {
-    let zone = zone_of(zone, rows, texts);
-    moved(time, rows, |day, nanos| {
-        Some(carried(day, nanos + offset_at(zone.as_ref()?, day, nanos)?))
+/// The local times of instants.
+pub(crate) fn in_zone(operands: [Operand<'_>; 2], rows: usize, texts: Texts<'_>) -> Column {
+    moved_in(operands, rows, texts, |zone, day, nanos| {
+        Some(carried(day, nanos + offset_at(zone, day, nanos)?))
     })
 }
 
-/// The instants of local times. As in PostgreSQL, a time that the clocks show twice is the second of both, and one
-/// that they skip has the offset from before the change.
-pub(crate) fn from_zone([time, zone]: [Operand<'_>; 2], rows: usize, texts: Texts<'_>) -> Column {
-    let zone = zone_of(zone, rows, texts);
-    moved(time, rows, |day, nanos| {
-        let seconds = SignedDuration::from_secs(day * 86_400 + nanos / NANOS_PER_SECOND);
-        let local = zone.as_ref()?.to_ambiguous_timestamp(START.checked_add(seconds).ok()?);
-        let (AmbiguousOffset::Unambiguous { offset }
-        | AmbiguousOffset::Gap { before: offset, .. }
-        | AmbiguousOffset::Fold { after: offset, .. }) = local.offset();
-        Some(carried(day, nanos - i64::from(offset.seconds()) * NANOS_PER_SECOND))
+/// The instants of local times.
+pub(crate) fn from_zone(operands: [Operand<'_>; 2], rows: usize, texts: Texts<'_>) -> Column {
+    moved_in(operands, rows, texts, zoned::to_utc)
+}
+
+/// Like [`moved`], with the zone that each row names.
+fn moved_in(
+    [time, zone]: [Operand<'_>; 2],
+    rows: usize,
+    texts: Texts<'_>,
+    f: impl Fn(&TimeZone, i64, i64) -> Option<(i64, i64)>,
+) -> Column {
+    let zones = RefCell::new(BTreeMap::new());
+    checked(combine(time, zone), rows, Type::Timestamp, |row| {
+        let ((day, nanos), mut zones) = (instant::parts(time.narrow(row)), zones.borrow_mut());
+        let zone = zones
+            .entry(texts.get(zone.span(row)))
+            .or_insert_with_key(|name| TimeZone::get(characters(name)).ok());
+        let (day, nanos) = f(zone.as_ref()?, day, nanos)?;
+        instant::from_parts(day, nanos).map(i128::from)
     })
 }
 
-fn zone_of(name: Operand<'_>, rows: usize, texts: Texts<'_>) -> Option<TimeZone> {
-    let name = (rows > 0).then(|| texts.get(name.span(0)))?;
-    TimeZone::get(str::from_utf8(name).ok()?).ok()
-}
-
-/// The nanoseconds by which a zone's clocks are ahead at a time in UTC.
-fn offset_at(zone: &TimeZone, day: i64, nanos: i64) -> Option<i64> {
-    // The library's times end a day before ours.
-    let second = (day * 86_400 + nanos / NANOS_PER_SECOND).min(Timestamp::MAX.as_second());
-    Some(
-        i64::from(zone.to_offset(Timestamp::from_second(second).ok()?).seconds())
-            * NANOS_PER_SECOND,
-    )
+/// Casts instants to texts, or texts to instants. The zone is a literal that the session has checked.
+pub(crate) fn cast_in(
+    [value, zone]: [Operand<'_>; 2],
+    rows: usize,
+    arena: &mut StringArena<'_>,
+) -> Result<Column, Full> {
+    let (zone, mut text) =
+        (TimeZone::get(characters(arena.get(zone.span(0)))).unwrap_or(TimeZone::UTC), Vec::new());
+    if value.is_text() {
+        let read =
+            |row| zoned::parse(arena.get(value.span(row)).trim_ascii(), &zone).map(i128::from);
+        return Ok(checked(value.states().to_vec(), rows, Type::Timestamp, read));
+    }
+    spans(&[value], rows, |row| {
+        text.clear();
+        zoned::write(value.narrow(row), &zone, &mut text);
+        arena.push(&text).map(|()| arena.close())
+    })
 }
 
 /// How many starts of the unit lie between two timestamps.

@@ -215,7 +215,7 @@ impl Block<'_, '_> {
 /// The only key of a call's order, and whether it descends.
 pub(super) fn only_key<'q>(call: &Call<'q>, example: &str) -> Binding<(&'q Expr, bool)> {
     let name = call.name;
-    match keys_of(call.order)?[..] {
+    match keys_of(call.order, false)?[..] {
         [(expr, SortKey { descending, nulls_first: false, .. })] => Ok((expr, descending)),
         _ => {
             let message =

@@ -13,6 +13,16 @@ pub(super) fn simple_name(name: &ObjectName) -> Option<&Ident> {
     if let [ObjectNamePart::Identifier(name)] = &name.0[..] { Some(name) } else { None }
 }
 
+/// The same, also behind the name of this schema.
+pub(super) fn name_in<'n>(schema: &str, name: &'n ObjectName) -> Option<&'n Ident> {
+    match &name.0[..] {
+        [ObjectNamePart::Identifier(first), own] if first.value.eq_ignore_ascii_case(schema) => {
+            own.as_ident()
+        }
+        _ => simple_name(name),
+    }
+}
+
 /// A call without its `OVER` clause.
 pub(super) struct Call<'q> {
     /// In lower case.

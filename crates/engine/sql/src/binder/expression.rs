@@ -101,6 +101,9 @@ impl<'b, 'c> Block<'b, 'c> {
         let node =
             Compiler { table: "", columns: &[], program: &mut program, names }.expression(expr);
         self.binder.plan.scalars.program = program;
+        if self.binder.plan.scalars.program.remarks.needs_context && !self.binder.is_view {
+            return Err(Unprepared::NeedsContext);
+        }
         let (failure, place) = (self.failure.take(), self.failed_at.take());
         let code = self
             .binder
@@ -127,6 +130,7 @@ impl<'b, 'c> Block<'b, 'c> {
     /// A constant whole number, or null.
     pub(super) fn whole(&mut self, expr: &Expr) -> Binding<Option<i64>> {
         let node = self.value(expr)?;
+        let node = self.binder.compiler().infer(node, Type::Int);
         match (self.binder.plan.scalars.op(node), self.binder.ty(node)) {
             (Op::Null, _) => Ok(None),
             (Op::Number(value), Type::Int) => Ok(i64::try_from(*value).ok()),
@@ -214,6 +218,13 @@ impl<'b, 'c> Block<'b, 'c> {
         };
         let of_table = self.column(Some(&parts[0]), &joined(&parts[1..]));
         match of_table {
+            Err(_)
+                if parts.len() == 3
+                    && parts[0].value.eq_ignore_ascii_case("public")
+                    && !self.scope.of(Some(&parts[1])).is_empty() =>
+            {
+                self.path(&parts[1..])
+            }
             Err(error) if self.binder.is_corrected() => {
                 self.column(None, &joined(parts)).map_err(|_| error)
             }
@@ -228,6 +239,7 @@ impl<'b, 'c> Block<'b, 'c> {
         let construct = match expr {
             Expr::Identifier(name) => return self.column(None, name).map(Some),
             Expr::CompoundIdentifier(parts) => return self.path(parts).map(Some),
+            Expr::Value(value) => return self.binder.parameter(value),
             Expr::Function(function) => return self.call(function),
             Expr::GroupingSets(_) => "GROUPING SETS",
             Expr::Cube(_) => "CUBE",

@@ -16,6 +16,8 @@ pub struct Findings {
     pub checks: Vec<(usize, Misfit)>,
     /// The columns of files that are better read with the types of that table.
     pub retyped: Vec<Retyped>,
+    /// The time of its [context](crate::Catalog::context).
+    pub now_us: Option<i64>,
 }
 
 /// A column of a file pattern, and the type that keeps its values.

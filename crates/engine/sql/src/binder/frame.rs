@@ -1,8 +1,8 @@
 //! Binds an `OVER` clause: named windows, partitions, orders and frames.
 
 use cortado_logical::{Bound, Frame, FrameUnit, SortKey};
-use cortado_types::Numeric;
 use cortado_types::wire::Cell;
+use cortado_types::{Choice, Numeric};
 use sqlparser::ast::{
     BinaryOperator, Expr, Ident, NamedWindowDefinition, NamedWindowExpr, OrderByExpr, Spanned,
     WindowFrame, WindowFrameBound, WindowFrameUnits, WindowSpec, WindowType,
@@ -62,7 +62,8 @@ impl Block<'_, '_> {
             WindowType::WindowSpec(spec) => Parts::of(spec, self.named_windows)?,
             WindowType::NamedWindow(name) => Parts::named(name, self.named_windows)?,
         };
-        let (mut over, keys) = (Over::ALL, keys_of(parts.order)?);
+        let (mut over, keys) =
+            (Over::ALL, keys_of(parts.order, self.binder.has(Choice::GreatNulls))?);
         for expr in parts.partition {
             over.partition.push(self.value(expr)?);
         }

@@ -2,7 +2,7 @@
 
 use cortado_expr::{Comparison, NodeId, Op, fuel};
 use cortado_logical::{ColumnId, Files, JoinKind, Relation, SortKey, Table, ViewTable};
-use cortado_types::{ColumnType, Type};
+use cortado_types::{ColumnType, Settings, Type};
 use sqlparser::ast::{
     Expr, Ident, Join, JoinConstraint, JoinOperator, Query, Spanned, TableAlias, TableFactor,
     TableVersion, TableWithJoins,
@@ -10,7 +10,7 @@ use sqlparser::ast::{
 use sqlparser::tokenizer::Span;
 
 use super::Binder;
-use super::call::simple_name;
+use super::call::{name_in, simple_name};
 use super::error::{Binding, mismatch, refuse, unknown, unsupported, wrong};
 use super::expression::Block;
 use super::grouping::Joined;
@@ -123,7 +123,7 @@ impl Binder<'_> {
                     (sample.is_some(), "TABLESAMPLE"),
                 ];
                 refuse(&extras, || name.span())?;
-                let Some(name) = simple_name(name) else {
+                let Some(name) = name_in("public", name) else {
                     let message = format!("{name} is no table; write files in quotes: '{name}'");
                     return Err(wrong(message, name.span()));
                 };
@@ -271,7 +271,8 @@ impl Binder<'_> {
             let node = self.read(entry.id);
             values.push((
                 column.name.clone(),
-                self.converted(node, column.ty).map_err(|why| wrong(why, file.span))?,
+                self.under(Settings::default(), |this| this.converted(node, column.ty))
+                    .map_err(|why| wrong(why, file.span))?,
             ));
         }
         Ok(Source::of(self.projected(Rows::new(relation, Vec::new()), values)))

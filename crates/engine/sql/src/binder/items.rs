@@ -1,6 +1,7 @@
 //! Binds the list of a `SELECT`, and finds the items that other clauses name.
 
 use cortado_expr::{NodeId, fuel};
+use cortado_types::Choice;
 use sqlparser::ast::{
     ExcludeSelectItem, Expr, Ident, ObjectNamePart, SelectItem, SelectItemQualifiedWildcardKind,
     Spanned, WildcardAdditionalOptions,
@@ -11,6 +12,7 @@ use super::call::simple_name;
 use super::error::{Binding, refuse, unsupported, wrong};
 use super::expression::{Block, Clause};
 use super::grouping::Joined;
+use super::naming;
 use super::scope::{Env, Read, matching};
 
 /// An expression that is selected, or that orders the result.
@@ -32,11 +34,13 @@ impl<'b> Block<'b, '_> {
         let (calls, reads) = (self.calls, self.binder.reads.len());
         let (node, joins) = self.within(Clause::results("SELECT"), |block| block.value(expr))?;
         let name = match (alias, expr) {
+            (Some(alias), _) if self.binder.has(Choice::ShortNames) => naming::folded(alias),
             (Some(alias), _) => alias.value.clone(),
             (_, Expr::Identifier(name)) => self.spelling(name, node),
             (_, Expr::CompoundIdentifier(parts)) if parts.len() == 2 => {
                 self.spelling(&parts[1], node)
             }
+            _ if self.binder.has(Choice::ShortNames) => naming::short_name(expr),
             _ => expr.to_string(),
         };
         fuel::spend(name.len());

@@ -2,7 +2,7 @@
 
 use cortado_expr::{Compiled, Compiler, NodeId, Op};
 use cortado_logical::ColumnId;
-use cortado_types::Type;
+use cortado_types::{Choice, Type};
 
 use super::Binder;
 use super::scope::{Column, Rows};
@@ -40,6 +40,7 @@ impl Binder<'_> {
 
     /// The node, or a null of this type if it is a bare `NULL`.
     pub(super) fn typed(&mut self, node: NodeId, ty: Type) -> NodeId {
+        let node = self.compiler().infer(node, ty);
         let is_bare = self.is_literal(node) && *self.plan.scalars.op(node) == Op::Null;
         if is_bare { self.compiler().null(ty) } else { node }
     }
@@ -58,6 +59,17 @@ impl Binder<'_> {
 
     pub(super) fn converted(&mut self, node: NodeId, ty: Type) -> Compiled {
         if self.ty(node) == ty { Ok(node) } else { self.compiler().convert(node, ty) }
+    }
+
+    /// An average that shows as many digits as the dialect asks for.
+    pub(super) fn in_full(&mut self, node: NodeId) -> NodeId {
+        let is_short = matches!(self.ty(node), Type::Quotient(..Choice::QUOTIENT_SCALE))
+            && self.has(Choice::LongQuotients);
+        if is_short {
+            self.converted(node, Type::Quotient(Choice::QUOTIENT_SCALE)).unwrap_or(node)
+        } else {
+            node
+        }
     }
 
     /// The value of a query's column.

@@ -1,12 +1,13 @@
 //! Parses a query with the values of its parameters.
 
-use cortado_expr::fuel;
+use cortado_expr::{NodeId, fuel};
 use cortado_types::SqlState;
-use sqlparser::ast::Query;
+use sqlparser::ast::{Query, Value, ValueWithSpan};
 use sqlparser::tokenizer::Token;
 
 use super::Binder;
 use super::error::{Binding, coded};
+use crate::values::place_of;
 use crate::{Parameter, syntax};
 
 impl Binder<'_> {
@@ -31,17 +32,34 @@ impl Binder<'_> {
         }
         if self.parameters.is_empty() { Ok(query) } else { Ok(syntax::query(tokens, language)?) }
     }
+
+    /// The node of a parameter that no token stands for.
+    pub(super) fn parameter(&mut self, value: &ValueWithSpan) -> Binding<Option<NodeId>> {
+        let Value::Placeholder(name) = &value.value else { return Ok(None) };
+        let given = place_of(name)
+            .filter(|_| self.parameters.contains(&value.span))
+            .and_then(|at| Some((at, self.catalog.parameters.get(at)?)));
+        Ok(Some(match given {
+            Some((at, Parameter::Open)) => self.compiler().open_parameter(at),
+            Some((_, Parameter::Typed(ty, None))) => self.compiler().null(*ty),
+            Some((_, Parameter::Typed(ty, Some(text)))) => self
+                .compiler()
+                .typed_parameter(*ty, text)
+                .map_err(|why| coded(SqlState::INVALID_TEXT, why, value.span))?,
+            _ => return Ok(None),
+        }))
+    }
 }
 
 fn literal(name: &str, parameters: &[Parameter]) -> Result<Token, String> {
-    let index = name.strip_prefix('$').and_then(|n| n.parse::<usize>().ok()?.checked_sub(1));
-    let index =
-        index.ok_or_else(|| format!("{name} is no parameter; expected $1, $2 and so on"))?;
+    let index = place_of(name)
+        .ok_or_else(|| format!("{name} is no parameter; expected $1, $2 and so on"))?;
     let is_number = |text: &str| {
         text.parse::<f64>().is_ok() && text.chars().all(|c| "0123456789+-.eE".contains(c))
     };
     match parameters.get(index) {
         None => Err(format!("parameter {name} has no value; {} are given", parameters.len())),
+        Some(Parameter::Typed(..) | Parameter::Open) => Ok(Token::Placeholder(name.to_owned())),
         Some(Parameter::Null) => Ok(Token::make_keyword("NULL")),
         Some(Parameter::Bool(value)) => Ok(Token::make_keyword(&value.to_string())),
         Some(Parameter::Text(text)) => Ok(Token::SingleQuotedString(text.clone())),

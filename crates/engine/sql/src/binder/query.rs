@@ -2,6 +2,7 @@
 
 use cortado_expr::Correction;
 use cortado_logical::{ColumnId, SortKey};
+use cortado_types::Choice;
 use sqlparser::ast::{
     Cte, Expr, Fetch, Ident, LimitClause, OrderBy, OrderByExpr, OrderByKind, OrderByOptions,
     OrderBySort, Query, SetExpr, Spanned, Value, With,
@@ -20,14 +21,16 @@ pub(super) enum Order<'q> {
 }
 
 impl<'q> Order<'q> {
-    fn of(clause: Option<&'q OrderBy>) -> Binding<Self> {
+    fn of(clause: Option<&'q OrderBy>, has_great_nulls: bool) -> Binding<Self> {
         let Some(clause @ OrderBy { kind, interpolate }) = clause else {
             return Ok(Self::Keys(Vec::new()));
         };
         refuse(&[(interpolate.is_some(), "INTERPOLATE")], || clause.span())?;
         let keys = match kind {
-            OrderByKind::All(options) => return direction(options, clause).map(Self::All),
-            OrderByKind::Expressions(keys) => keys_of(keys)?,
+            OrderByKind::All(options) => {
+                return direction(options, has_great_nulls, clause).map(Self::All);
+            }
+            OrderByKind::Expressions(keys) => keys_of(keys, has_great_nulls)?,
         };
         Ok(match keys[..] {
             [(Expr::Identifier(Ident { value, quote_style: None, .. }), key)]
@@ -62,22 +65,33 @@ impl<'q> Order<'q> {
 }
 
 /// The expressions of an order, each with its direction.
-pub(super) fn keys_of(keys: &[OrderByExpr]) -> Binding<Vec<(&Expr, SortKey)>> {
+pub(super) fn keys_of(
+    keys: &[OrderByExpr],
+    has_great_nulls: bool,
+) -> Binding<Vec<(&Expr, SortKey)>> {
     let keys = keys.iter().map(|OrderByExpr { expr, options, with_fill }| {
         refuse(&[(with_fill.is_some(), "WITH FILL")], || expr.span())?;
-        Ok((expr, direction(options, expr)?))
+        Ok((expr, direction(options, has_great_nulls, expr)?))
     });
     keys.collect()
 }
 
-fn direction(options: &OrderByOptions, at: &impl Spanned) -> Binding<SortKey> {
+fn direction(
+    options: &OrderByOptions,
+    has_great_nulls: bool,
+    at: &impl Spanned,
+) -> Binding<SortKey> {
     let OrderByOptions { sort, nulls_first } = options;
     let descending = match sort {
         None | Some(OrderBySort::Asc) => false,
         Some(OrderBySort::Desc) => true,
         Some(OrderBySort::Using(_)) => return Err(unsupported("ORDER BY … USING", at.span())),
     };
-    Ok(SortKey { column: 0, descending, nulls_first: nulls_first.unwrap_or(false) })
+    Ok(SortKey {
+        column: 0,
+        descending,
+        nulls_first: nulls_first.unwrap_or(descending && has_great_nulls),
+    })
 }
 
 impl Binder<'_> {
@@ -104,7 +118,7 @@ impl Binder<'_> {
         ];
         refuse(&extras, || query.span())?;
         let env = &Env::With(with.as_ref().map_or(Ok(&[][..]), named_queries)?, env);
-        let order = Order::of(order_by.as_ref())?;
+        let order = Order::of(order_by.as_ref(), self.has(Choice::GreatNulls))?;
         self.used.depth += 1;
         let rows = match &**body {
             SetExpr::Select(select) => self.select(select, &order, env)?,

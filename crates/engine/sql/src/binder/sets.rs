@@ -48,7 +48,10 @@ impl Binder<'_> {
             }
             let value = |(at, expr)| match inserted.get(at) {
                 Some(column) if is_default(expr) => block.binder.default_of(column),
-                _ => block.value(expr),
+                Some(column) => {
+                    block.value(expr).map(|node| block.binder.compiler().infer(node, column.ty))
+                }
+                None => block.value(expr),
             };
             rows.push(row.content.iter().enumerate().map(value).collect::<Binding<_>>()?);
             if !block.joins.is_empty() {

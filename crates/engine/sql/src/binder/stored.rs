@@ -61,7 +61,7 @@ impl<'c> Binder<'c> {
     pub(super) fn named_query(&mut self, name: &Ident, view: &'c NamedQuery) -> Binding<Rows> {
         refuse(&[(self.is_view, "a view in a materialized view")], || name.span)?;
         let outer = (self.inside.replace(view), std::mem::take(&mut self.parameters));
-        let rows = self.rows_of(name, view);
+        let rows = self.under(view.settings.clone(), |this| this.rows_of(name, view));
         (self.inside, self.parameters) = outer;
         let place = Place::of(name.span.start);
         rows.map_err(|error| match error {

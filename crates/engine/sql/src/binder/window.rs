@@ -6,7 +6,7 @@ use cortado_types::SqlState;
 use sqlparser::ast::Function;
 
 use super::aggregate::{AGGREGATES, Form};
-use super::call::{Call, simple_name};
+use super::call::{Call, name_in};
 use super::error::{Binding, coded, refuse, unknown, unsupported, wrong};
 use super::expression::{Block, Clause};
 
@@ -37,7 +37,7 @@ impl Block<'_, '_> {
 
     /// `None` for a function of one row.
     pub(super) fn call(&mut self, function: &Function) -> Binding<Option<NodeId>> {
-        let Some(written) = simple_name(&function.name) else { return Ok(None) };
+        let Some(written) = name_in("pg_catalog", &function.name) else { return Ok(None) };
         let (name, at) = (written.value.to_lowercase(), written.span);
         if !Self::function_names().any(|known| known == name) {
             let known: Vec<_> = Self::function_names().collect();
@@ -57,7 +57,9 @@ impl Block<'_, '_> {
         match (&function.over, form) {
             (None, None) => Err(wrong(format!("'{name}' needs OVER (…)"), at)),
             (None, Some(_)) if !clause.has_aggregates => Err(misplaced("aggregate")),
-            (None, Some(form)) => self.over_groups(form, &call).map(Some),
+            (None, Some(form)) => {
+                self.over_groups(form, &call).map(|node| Some(self.binder.in_full(node)))
+            }
             (Some(_), _) if !clause.has_windows => Err(misplaced("window function")),
             (Some(window), form) => {
                 let (node, joins) = self.within(Clause::groups("a window function"), |block| {
@@ -69,7 +71,7 @@ impl Block<'_, '_> {
                     Ok(block.windows.add(&mut block.binder.plan.scalars, function, over))
                 })?;
                 self.window_joins.extend(joins);
-                Ok(Some(node))
+                Ok(Some(self.binder.in_full(node)))
             }
         }
     }

@@ -5,8 +5,8 @@ use sqlparser::ast::{
 };
 use sqlparser::keywords::Keyword::{
     ABORT, AS, BEGIN, BY, COMMIT, CONFLICT, DEFAULT, DELETE, DO, END, FROM, INSERT, INTO, NAME,
-    NOTHING, NoKeyword, ON, RETURNING, ROLLBACK, SET, START, TABLE, TRANSACTION, TRUNCATE, UPDATE,
-    USING, VALUES, WHERE, WORK,
+    NOTHING, NoKeyword, ON, RELEASE, RETURNING, ROLLBACK, SAVEPOINT, SET, START, TABLE, TO,
+    TRANSACTION, TRUNCATE, UPDATE, USING, VALUES, WHERE, WORK,
 };
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
@@ -36,6 +36,12 @@ impl Reader<'_> {
 
     /// Every level of isolation is serializable.
     fn about_transactions(&mut self) -> Result<Option<Statement>, Problem> {
+        if self.takes(&[SAVEPOINT]) {
+            return self.savepoint().map(|name| Some(Statement::Savepoint(name)));
+        }
+        if self.takes(&[RELEASE]) {
+            return self.savepoint().map(|name| Some(Statement::Release(name)));
+        }
         let Some(word) =
             self.parser.parse_one_of_keywords(&[BEGIN, START, COMMIT, END, ROLLBACK, ABORT])
         else {
@@ -44,6 +50,7 @@ impl Reader<'_> {
         let _ = self.parser.parse_one_of_keywords(&[TRANSACTION, WORK]);
         Ok(Some(match word {
             COMMIT | END => Statement::Commit,
+            ROLLBACK if self.takes(&[TO]) => Statement::RollbackTo(self.savepoint()?),
             ROLLBACK | ABORT => Statement::Rollback,
             _ => {
                 let read_only = TransactionMode::AccessMode(TransactionAccessMode::ReadOnly);
@@ -52,6 +59,12 @@ impl Reader<'_> {
                 }
             }
         }))
+    }
+
+    fn savepoint(&mut self) -> Result<String, Problem> {
+        self.takes(&[SAVEPOINT]);
+        let name = self.parser.parse_identifier()?;
+        Ok(if name.quote_style.is_some() { name.value } else { name.value.to_lowercase() })
     }
 
     /// The name of a table, and that by which the expressions know it.

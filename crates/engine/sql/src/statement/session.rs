@@ -1,67 +1,114 @@
-//! `SET`, `RESET` and `SHOW` of a session's settings, and `SHOW` of queries and snapshots.
+//! `SET`, `RESET` and `SHOW` of a session's variables, `SHOW` of queries and snapshots, and what pools send to clean a session.
 
-use std::time::Duration;
-
-use sqlparser::keywords::Keyword::{DEFAULT, RESET, SESSION, SET, SHOW, TO};
+use sqlparser::ast::{TransactionAccessMode, TransactionMode};
+use sqlparser::keywords::Keyword::{
+    ALL, AS, CLOSE, DEALLOCATE, DEFAULT, DISCARD, ISOLATION, LEVEL, LOCAL, PREPARE, RESET, SESSION,
+    SET, SHOW, TIME, TO, TRANSACTION, UNLISTEN, ZONE,
+};
 use sqlparser::tokenizer::Token;
 
 use super::{Problem, Reader, Statement};
-
-const TIMEOUT: &str = "statement_timeout";
-/// PostgreSQL's units of time, in milliseconds.
-const UNITS: [(&str, f64); 7] =
-    [("", 1.0), ("us", 1e-3), ("ms", 1.0), ("s", 1e3), ("min", 6e4), ("h", 36e5), ("d", 864e5)];
+use crate::changes::Discarded;
+use crate::variables::{Assigned, Lifetime};
 
 impl Reader<'_> {
+    /// It takes any `SHOW`, so it is asked last.
     pub(super) fn about_session(&mut self) -> Result<Option<Statement>, Problem> {
-        let shown = [
-            ("queries", Statement::ShowQueries),
-            ("snapshots", Statement::ShowSnapshots),
-            (TIMEOUT, Statement::ShowTimeout),
-        ];
-        if let Some((_, statement)) = shown
-            .into_iter()
-            .find(|(word, _)| self.parser.peek_keyword(SHOW) && self.has_word(1, word))
-        {
-            self.parser.advance_token();
-            self.parser.advance_token();
-            return Ok(Some(statement));
-        }
-        let resets = self.takes(&[RESET]);
-        if !(resets || self.takes(&[SET, SESSION]) || self.takes(&[SET])) {
+        Ok(Some(if self.takes(&[SHOW]) {
+            self.show()?
+        } else if self.takes(&[RESET, ALL]) {
+            Statement::Discard(Discarded::Variables)
+        } else if self.takes(&[RESET]) {
+            Statement::Set(self.variable()?, Lifetime::Session)
+        } else if self.takes(&[SET, LOCAL]) {
+            Statement::Set(self.assigned()?, Lifetime::Transaction)
+        } else if self.takes(&[SET, SESSION]) || self.takes(&[SET]) {
+            Statement::Set(self.assigned()?, Lifetime::Session)
+        } else if self.takes(&[DISCARD, ALL]) {
+            Statement::Discard(Discarded::All)
+        } else if self.takes(&[CLOSE, ALL]) {
+            Statement::Discard(Discarded::Portals)
+        } else if self.takes(&[UNLISTEN]) {
+            self.parser.expect_token(&Token::Mul)?;
+            Statement::Discard(Discarded::Channels)
+        } else if self.takes(&[DEALLOCATE, PREPARE]) || self.takes(&[DEALLOCATE]) {
+            let name =
+                if self.takes(&[ALL]) { None } else { Some(self.parser.parse_identifier()?.value) };
+            Statement::Discard(Discarded::Prepared(name))
+        } else {
             return Ok(None);
+        }))
+    }
+
+    fn show(&mut self) -> Result<Statement, Problem> {
+        Ok(if self.takes_word("queries") {
+            Statement::ShowQueries
+        } else if self.takes_word("snapshots") {
+            Statement::ShowSnapshots
+        } else if self.takes(&[ALL]) {
+            Statement::Show(None)
+        } else {
+            Statement::Show(Some(self.variable()?.name))
+        })
+    }
+
+    fn variable(&mut self) -> Result<Assigned, Problem> {
+        let at = self.here();
+        let name = if self.takes(&[TIME, ZONE]) {
+            "timezone".to_owned()
+        } else if self.takes(&[TRANSACTION, ISOLATION, LEVEL]) {
+            "transaction_isolation".to_owned()
+        } else {
+            self.parser.parse_identifier()?.value
+        };
+        Assigned::new(&name, None).map_err(|why| Problem::Unsupported(why, at))
+    }
+
+    fn assigned(&mut self) -> Result<Assigned, Problem> {
+        let (at, is_zone) = (self.here(), self.parser.peek_keyword(TIME));
+        if self.takes_word("characteristics") && self.takes(&[AS, TRANSACTION])
+            || self.takes(&[TRANSACTION])
+        {
+            if self
+                .parser
+                .parse_transaction_modes()?
+                .contains(&TransactionMode::AccessMode(TransactionAccessMode::ReadOnly))
+            {
+                return Err(Problem::Unsupported(
+                    "SET … READ ONLY is not supported; write BEGIN READ ONLY".to_owned(),
+                    at,
+                ));
+            }
+            return Assigned::new("transaction_isolation", None)
+                .map_err(|why| Problem::Other(why, at));
         }
-        if !self.has_word(0, TIMEOUT) {
-            let message = format!("this setting is not supported; expected {TIMEOUT}");
-            return Err(Problem::Unsupported(message, self.here()));
-        }
-        self.parser.advance_token();
-        if !(resets || self.takes(&[TO])) {
+        let reset = self.variable()?;
+        if !(is_zone || self.takes(&[TO])) {
             self.parser.expect_token(&Token::Eq)?;
         }
-        if resets || self.takes(&[DEFAULT]) {
-            return Ok(Some(Statement::SetTimeout(Duration::ZERO)));
+        if self.takes(&[DEFAULT]) || is_zone && self.takes(&[LOCAL]) {
+            return Ok(reset);
         }
-        let at = self.here();
-        let limit = match self.parser.next_token().token {
-            Token::Number(text, _) | Token::SingleQuotedString(text) => duration(&text),
-            _ => None,
-        };
-        let expected = "expected milliseconds, or a time such as '30s' or '5min' of at most 24 days; 0 is no limit";
-        Ok(Some(Statement::SetTimeout(
-            limit.ok_or_else(|| Problem::Other(expected.to_owned(), at))?,
-        )))
+        let (at, value) =
+            (self.here(), self.several(|reader| Ok(reader.word_or_text()))?.join(", "));
+        Assigned::new(reset.name, Some(&value)).map_err(|why| Problem::Other(why, at))
+    }
+
+    /// The next token, without its quotes.
+    pub(super) fn word_or_text(&mut self) -> String {
+        match self.parser.next_token().token {
+            Token::SingleQuotedString(text) | Token::EscapedStringLiteral(text) => text,
+            Token::Word(word) => word.value,
+            other => other.to_string(),
+        }
     }
 
     /// Whether a name stands so many tokens ahead.
     pub(super) fn has_word(&self, ahead: usize, name: &str) -> bool {
         matches!(&self.parser.peek_nth_token_ref(ahead).token, Token::Word(word) if word.value.eq_ignore_ascii_case(name))
     }
-}
 
-fn duration(text: &str) -> Option<Duration> {
-    let number = text.trim().trim_end_matches(char::is_alphabetic);
-    let (_, unit) = UNITS.iter().find(|(name, _)| *name == &text.trim()[number.len()..])?;
-    let millis = (number.trim().parse::<f64>().ok()? * unit).ceil();
-    (0.0..=f64::from(i32::MAX)).contains(&millis).then(|| Duration::from_millis(millis as u64))
+    pub(super) fn takes_word(&mut self, name: &str) -> bool {
+        self.has_word(0, name).then(|| self.parser.advance_token()).is_some()
+    }
 }

@@ -1,0 +1,58 @@
+//! Compiles `now()` and the other functions that read the session. Each becomes a literal.
+
+use cortado_types::{Context, SqlState, Type, instant};
+use sqlparser::ast::Expr;
+
+use super::{Compiled, Compiler};
+use crate::call::exactly;
+use crate::program::Op;
+
+impl Compiler<'_> {
+    fn context(&mut self, name: &str) -> Result<Context, String> {
+        self.program.remarks.context.clone().filter(|_| self.program.is_corrected()).ok_or_else(
+            || {
+                self.program.remarks.needs_context = self.program.is_corrected();
+                self.volatile(name)
+            },
+        )
+    }
+
+    /// The error for a function whose result would differ between nodes and between attempts.
+    pub(super) fn volatile(&mut self, name: &str) -> String {
+        self.program.remarks.code = Some(SqlState::UNSUPPORTED);
+        format!(
+            "'{name}' is not supported, because a result must be the same whenever it is computed; write the value, or pass it as a parameter"
+        )
+    }
+
+    pub(crate) fn now(&mut self, name: &str, args: &[&Expr], ty: Type) -> Compiled {
+        exactly::<0>(name, args)?;
+        let now = instant::from_nanos(i128::from(self.context(name)?.now_us) * 1_000)
+            .ok_or("the clock is wrong")?;
+        let node = self.program.apply(Op::Number(now.into()), Type::Timestamp);
+        self.convert(node, ty)
+    }
+
+    /// A function without arguments that says something about the session.
+    pub(crate) fn fact(
+        &mut self,
+        name: &str,
+        args: &[&Expr],
+        text: fn(Context) -> String,
+    ) -> Compiled {
+        exactly::<0>(name, args)?;
+        self.context(name).map(|context| self.text_literal(&text(context)))
+    }
+
+    pub(crate) fn setting(&mut self, name: &str, [wanted]: [&Expr; 1]) -> Compiled {
+        let Some(wanted) = self.known_text(wanted, "setting")? else {
+            return Ok(self.null(Type::Text));
+        };
+        let value =
+            self.context(name)?.variables.remove(&wanted.to_lowercase()).ok_or_else(|| {
+                self.program.remarks.code = Some(SqlState::UNDEFINED_OBJECT);
+                format!("there is no setting '{wanted}'; SHOW ALL lists them")
+            })?;
+        Ok(self.text_literal(&value))
+    }
+}

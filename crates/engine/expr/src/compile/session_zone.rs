@@ -1,0 +1,81 @@
+//! Applies the zone of the session. Kernels work in UTC, so an instant becomes a local time before it is cut into days.
+
+use cortado_types::Type::{self, LocalTimestamp, Timestamp};
+
+use super::Compiler;
+use crate::function::{Function, Interval};
+use crate::program::{NodeId, Op};
+
+impl Compiler<'_> {
+    /// What an operation becomes, if it depends on the zone and that is not UTC.
+    pub(super) fn in_session_zone(&mut self, op: &Op, ty: Type) -> Option<NodeId> {
+        self.program.remarks.settings.zone.as_ref()?;
+        let operands = op.operands();
+        let (&first, has_instant) =
+            (operands.first()?, operands.iter().any(|node| self.ty(*node) == Timestamp));
+        Some(match *op {
+            Op::Call(Function::Difference(unit), _) if unit.is_of_clock() && has_instant => {
+                let op = op.with_operands(|node| self.moved_to(Timestamp, node));
+                self.program.apply(op, ty)
+            }
+            Op::DateOf(_)
+            | Op::TimeOf(_)
+            | Op::Call(Function::WriteTime | Function::Difference(_), _)
+                if has_instant =>
+            {
+                let op = op.with_operands(|node| self.moved_to(LocalTimestamp, node));
+                self.node(op.clone(), ty, &op.operands(), true)
+            }
+            Op::Call(Function::Relabel, _) if ty.is_timestamp() => self.moved_to(ty, first),
+            Op::Call(Function::Midnight, _) if ty == Timestamp => {
+                let local = self.call(Function::Midnight, LocalTimestamp, &operands, false);
+                self.moved_to(Timestamp, local)
+            }
+            Op::Call(Function::Truncate(unit), _) if has_instant => {
+                let zone = self.session_zone();
+                self.call(Function::TruncateIn(unit), ty, &[first, zone], true)
+            }
+            Op::Call(Function::Shift(by), _) if has_instant && (by.months, by.days) != (0, 0) => {
+                let local = self.moved_to(LocalTimestamp, first);
+                let local = self.call(
+                    Function::Shift(Interval { nanos: 0, ..by }),
+                    LocalTimestamp,
+                    &[local],
+                    true,
+                );
+                let instant = self.moved_to(Timestamp, local);
+                self.call(
+                    Function::Shift(Interval { months: 0, days: 0, ..by }),
+                    ty,
+                    &[instant],
+                    true,
+                )
+            }
+            _ => return None,
+        })
+    }
+
+    /// A timestamp as one of this kind. Any other value stays.
+    fn moved_to(&mut self, ty: Type, node: NodeId) -> NodeId {
+        let function = match (self.ty(node), ty) {
+            (Timestamp, LocalTimestamp) => Function::InZone,
+            (LocalTimestamp, Timestamp) => Function::FromZone,
+            _ => return node,
+        };
+        let zone = self.session_zone();
+        self.call(function, ty, &[node, zone], true)
+    }
+
+    pub(super) fn session_zone(&mut self) -> NodeId {
+        let name = self.program.remarks.settings.zone.clone();
+        self.text_literal(name.as_deref().unwrap_or("UTC"))
+    }
+
+    /// A date as its start, for what PostgreSQL computes without a zone.
+    pub(super) fn as_local(&mut self, node: NodeId) -> NodeId {
+        if self.ty(node) == Type::Date && !self.program.remarks.settings.is_default() {
+            return self.call(Function::Midnight, LocalTimestamp, &[node], false);
+        }
+        self.as_timestamp(node)
+    }
+}

@@ -1,0 +1,44 @@
+//! The types of a statement's parameters and columns, without a plan.
+
+use std::collections::BTreeMap;
+
+use cortado_expr::fuel::{self, Budget};
+use cortado_logical::Logical;
+use cortado_types::Type;
+
+use crate::binder::bind;
+use crate::catalog::Catalog;
+use crate::error::{SqlError, Unprepared};
+use crate::spec::Work;
+
+/// What a statement takes and gives.
+#[derive(Clone, Debug, Default)]
+pub struct Description {
+    /// The types that its [open](crate::Parameter::Open) parameters have met, by their places. The others are texts.
+    pub parameters: BTreeMap<usize, Type>,
+    /// The names and types of its columns.
+    pub columns: Vec<(String, Type)>,
+}
+
+/// Describes the query of some work.
+///
+/// # Errors
+/// What the catalog lacks, or what is wrong.
+pub fn describe(work: &Work, catalog: &Catalog) -> Result<Description, Unprepared> {
+    let described = |Logical { scalars, outputs, .. }| Description {
+        parameters: scalars
+            .program
+            .remarks
+            .parameters
+            .values()
+            .filter_map(|(place, ty)| Some((*place, (*ty)?)))
+            .collect(),
+        columns: outputs
+            .into_iter()
+            .flat_map(|of| of.select)
+            .map(|(name, id)| (name, scalars.column_type(id)))
+            .collect(),
+    };
+    fuel::run(Budget::NEW, || bind(work, catalog).map(|(plan, _)| described(plan)))
+        .map_err(|why| SqlError::new(why, None))?
+}

@@ -1,0 +1,113 @@
+//! Reads `COPY`.
+
+use sqlparser::keywords::Keyword::{AS, FROM, TO, WITH};
+use sqlparser::tokenizer::Token;
+
+use super::{Problem, Reader, Statement};
+use crate::catalog::INPUT;
+use crate::changes::{CopyFormat, CopyOptions, Insert};
+use crate::query::{Query, quoted};
+use crate::syntax::catalog_key;
+
+impl Reader<'_> {
+    pub(super) fn copy(&mut self) -> Result<Statement, Problem> {
+        let query = if self.parser.consume_token(&Token::LParen) {
+            let query = self.query()?;
+            self.parser.expect_token(&Token::RParen)?;
+            query
+        } else {
+            self.skip_schema();
+            let (first, all) = (self.parser.peek_token().token, self.query_or_table()?);
+            let (at, columns) = (self.here(), self.column_names()?);
+            if self.takes(&[FROM]) {
+                let (Token::Word(name), true) = (first, self.takes_word("stdin")) else {
+                    return Err(Problem::Unsupported("COPY FROM is not supported for files; write INSERT INTO name SELECT * FROM 'file'".to_owned(), at));
+                };
+                let query = Some(Query::generated(format!("FROM {}", quoted(INPUT))));
+                return Ok(Statement::CopyIn(
+                    Insert { name: catalog_key(&name.value), columns, query, ..Insert::default() },
+                    self.copy_options()?,
+                ));
+            }
+            let list = Vec::from_iter(columns.iter().map(|name| quoted(name))).join(", ");
+            if columns.is_empty() {
+                all
+            } else {
+                Query::generated(format!("SELECT {list} {}", all.text))
+            }
+        };
+        self.parser.expect_keyword_is(TO)?;
+        if self.takes_word("stdout") {
+            return Ok(Statement::CopyOut(query, self.copy_options()?));
+        }
+        let to = self.parser.parse_literal_string()?;
+        if self.parser.peek_token_ref().token == Token::EOF {
+            return Ok(Statement::Copy { query, to });
+        }
+        let message = "options of COPY are not supported; the file has a header, and --format says its format";
+        Err(Problem::Unsupported(message.to_owned(), self.here()))
+    }
+
+    /// Reads options in parentheses, or in the older form without them.
+    fn copy_options(&mut self) -> Result<CopyOptions, Problem> {
+        let (at, mut given) = (self.here(), Vec::new());
+        self.takes(&[WITH]);
+        if self.parser.peek_token_ref().token == Token::LParen {
+            self.list(|reader| {
+                let name = reader.word_or_text().to_lowercase();
+                let is_bare =
+                    matches!(reader.parser.peek_token_ref().token, Token::Comma | Token::RParen);
+                given.push((name, if is_bare { "true".to_owned() } else { reader.word_or_text() }));
+                Ok(())
+            })?;
+        }
+        while self.parser.peek_token_ref().token != Token::EOF {
+            let name = self.word_or_text().to_lowercase();
+            self.takes(&[AS]);
+            given.push(match &*name {
+                "csv" | "binary" => ("format".to_owned(), name),
+                "header" => (name, "true".to_owned()),
+                _ => (name, self.word_or_text()),
+            });
+        }
+        options_of(given).map_err(|why| Problem::Unsupported(why, at))
+    }
+}
+
+fn options_of(mut given: Vec<(String, String)>) -> Result<CopyOptions, String> {
+    let mut options = CopyOptions::of(CopyFormat::Text);
+    given.sort_by_key(|(name, _)| (name != "format", name == "escape"));
+    for (name, value) in given {
+        let sign = value.bytes().next().filter(|sign| {
+            value.len() == 1 && !sign.is_ascii_alphanumeric() && !b"\r\n.".contains(sign)
+        });
+        let (is_csv, has_lines) =
+            (options.format == CopyFormat::Csv, options.format != CopyFormat::Binary);
+        match (&*name, &*value.to_lowercase(), sign) {
+            ("format", "csv", _) => options = CopyOptions::of(CopyFormat::Csv),
+            ("format", "binary", _) => options = CopyOptions::of(CopyFormat::Binary),
+            ("format", "text", _)
+            | ("encoding", "utf8" | "utf-8", _)
+            | ("header", "false" | "off" | "0", _)
+            | ("freeze", ..) => {}
+            ("header", "true" | "on" | "1", _) if has_lines => options.has_header = true,
+            ("delimiter", _, Some(sign)) if has_lines && sign != b'\\' => options.delimiter = sign,
+            ("null", ..) if has_lines => options.null = value,
+            ("quote", _, Some(sign)) if is_csv => (options.quote, options.escape) = (sign, sign),
+            ("escape", _, Some(sign)) if is_csv => options.escape = sign,
+            _ => {
+                return Err(format!(
+                    "{name} '{value}' is not supported in this COPY; expected FORMAT, HEADER, DELIMITER, NULL, QUOTE or ESCAPE"
+                ));
+            }
+        }
+    }
+    let is_clear = options.delimiter != options.quote
+        && !options
+            .null
+            .bytes()
+            .any(|byte| [options.delimiter, options.quote, b'\r', b'\n'].contains(&byte));
+    is_clear.then_some(options).ok_or_else(|| {
+        "DELIMITER, QUOTE and NULL must differ from each other, and from a line break".to_owned()
+    })
+}

@@ -1,0 +1,190 @@
+//! What `SET` and `SHOW` know.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use cortado_types::zoned::TimeZone;
+use cortado_types::{Dialect, Settings};
+
+/// A value as `SHOW` gives it, or what was expected.
+type Checked = Result<String, &'static str>;
+
+struct Variable {
+    name: &'static str,
+    default: &'static str,
+    /// Without it, there is no other value.
+    check: Option<fn(&str) -> Checked>,
+}
+
+const fn fixed(name: &'static str, default: &'static str) -> Variable {
+    Variable { name, default, check: None }
+}
+
+const fn free(name: &'static str, default: &'static str, check: fn(&str) -> Checked) -> Variable {
+    Variable { name, default, check: Some(check) }
+}
+
+static VARIABLES: [Variable; 20] = [
+    free("application_name", "", |name| Ok(name.chars().take(63).collect())),
+    free("client_encoding", "UTF8", |name| {
+        one_of(&name.replace(['-', '\''], ""), "utf8, unicode, sql_ascii").map(|_| "UTF8".into())
+    }),
+    free("client_min_messages", "notice", |level| one_of(level, "notice, warning, error")),
+    free("DateStyle", "ISO, MDY", |style| {
+        one_of(style.split(',').next().unwrap_or(style), "iso").map(|_| "ISO, MDY".into())
+    }),
+    free("default_transaction_isolation", "serializable", isolation),
+    fixed("default_transaction_read_only", "off"),
+    free("dialect", "cortado", |name| one_of(name, "cortado, postgres")),
+    free("extra_float_digits", "1", |digits| one_of(digits, "1, 2, 3")),
+    fixed("in_hot_standby", "off"),
+    fixed("integer_datetimes", "on"),
+    fixed("IntervalStyle", "postgres"),
+    fixed("max_identifier_length", "100"),
+    fixed("search_path", "public"),
+    fixed("server_encoding", "UTF8"),
+    fixed("server_version", concat!("14.0 (Cortado ", env!("CARGO_PKG_VERSION"), ")")),
+    fixed("server_version_num", "140000"),
+    fixed("standard_conforming_strings", "on"),
+    free("statement_timeout", "0", timeout),
+    free("TimeZone", "UTC", zone),
+    free("transaction_isolation", "serializable", isolation),
+];
+
+/// PostgreSQL's units of time, in milliseconds.
+const UNITS: [(&str, f64); 7] =
+    [("d", 864e5), ("h", 36e5), ("min", 6e4), ("s", 1e3), ("ms", 1.0), ("us", 1e-3), ("", 1.0)];
+
+fn one_of(value: &str, all: &'static str) -> Checked {
+    all.split(", ").find(|known| known.eq_ignore_ascii_case(value)).map(str::to_owned).ok_or(all)
+}
+
+/// Every level is serializable.
+fn isolation(level: &str) -> Checked {
+    one_of(level, "serializable, repeatable read, read committed, read uncommitted")
+        .map(|_| "serializable".into())
+}
+
+fn zone(name: &str) -> Checked {
+    TimeZone::get(name)
+        .ok()
+        .and_then(|zone| zone.iana_name().map(str::to_owned))
+        .ok_or("a name such as 'Europe/Madrid'")
+}
+
+fn millis(text: &str) -> Option<f64> {
+    let number = text.trim().trim_end_matches(char::is_alphabetic);
+    let (_, unit) = UNITS.iter().find(|(name, _)| *name == &text.trim()[number.len()..])?;
+    Some((number.trim().parse::<f64>().ok()? * unit).ceil())
+        .filter(|millis| (0.0..=f64::from(i32::MAX)).contains(millis))
+}
+
+/// A limit in its largest whole unit.
+fn timeout(text: &str) -> Checked {
+    let millis = millis(text).ok_or(
+        "milliseconds, or a time such as '30s' or '5min' of at most 24 days; 0 is no limit",
+    )?;
+    let unit = UNITS.iter().find(|(_, size)| millis > 0.0 && millis % size == 0.0);
+    Ok(unit.map_or("0".to_owned(), |(name, size)| format!("{}{name}", millis / size)))
+}
+
+/// A checked value for a variable.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Assigned {
+    pub(crate) name: &'static str,
+    /// `None` for the value that the session began with.
+    value: Option<String>,
+}
+
+impl Assigned {
+    /// Checks a name and a value.
+    ///
+    /// # Errors
+    /// A sentence that says what is expected.
+    pub fn new(name: &str, value: Option<&str>) -> Result<Self, String> {
+        let variable = VARIABLES.iter().find(|of| of.name.eq_ignore_ascii_case(name));
+        let Variable { name, default, check } = variable.ok_or_else(|| format!("the setting '{name}' is not supported; SHOW ALL lists statement_timeout and the others"))?;
+        let value = value
+            .map(|value| check.map_or_else(|| one_of(value, default), |check| check(value)))
+            .transpose();
+        Ok(Self {
+            name,
+            value: value
+                .map_err(|expected| format!("this is no value for {name}; expected {expected}"))?,
+        })
+    }
+}
+
+/// How long a value lasts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Lifetime {
+    /// Until the transaction ends.
+    Transaction,
+    /// Until `RESET`.
+    Session,
+    /// `RESET` returns to it.
+    Initial,
+}
+
+/// The values of a session.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Variables(BTreeMap<(&'static str, Lifetime), String>);
+
+impl Variables {
+    /// Changes a value.
+    pub fn set(&mut self, Assigned { name, value }: Assigned, lifetime: Lifetime) {
+        let value = value.unwrap_or_else(|| self.lasting(name, Lifetime::Initial).to_owned());
+        self.0.retain(|(of, own), _| *of != name || *own > lifetime);
+        self.0.insert((name, lifetime), value);
+    }
+
+    /// Forgets the values that last at most so long.
+    pub fn end(&mut self, lifetime: Lifetime) {
+        self.0.retain(|(_, own), _| *own > lifetime);
+    }
+
+    fn lasting(&self, name: &'static str, least: Lifetime) -> &str {
+        let set = self
+            .0
+            .range((name, least)..=(name, Lifetime::Initial))
+            .next()
+            .map(|(_, value)| &**value);
+        set.or_else(|| VARIABLES.iter().find(|of| of.name == name).map(|of| of.default))
+            .unwrap_or_default()
+    }
+
+    /// The value of a variable.
+    #[must_use]
+    pub fn get(&self, name: &'static str) -> &str {
+        self.lasting(name, Lifetime::Transaction)
+    }
+
+    /// All names and values.
+    pub fn all(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        VARIABLES.iter().map(|of| (of.name, self.get(of.name)))
+    }
+
+    /// The limit of a statement, if there is one.
+    #[must_use]
+    pub fn timeout(&self) -> Option<Duration> {
+        millis(self.get("statement_timeout"))
+            .filter(|millis| *millis > 0.0)
+            .map(|millis| Duration::from_millis(millis as u64))
+    }
+
+    /// The zone.
+    #[must_use]
+    pub fn zone(&self) -> TimeZone {
+        TimeZone::get(self.get("TimeZone")).unwrap_or(TimeZone::UTC)
+    }
+
+    /// What they mean for a query.
+    #[must_use]
+    pub fn settings(&self) -> Settings {
+        let dialect =
+            if self.get("dialect") == "postgres" { Dialect::Postgres } else { Dialect::Cortado };
+        let zone =
+            Some(self.get("TimeZone")).filter(|name| !["UTC", "Etc/UTC", "GMT"].contains(name));
+        Settings { dialect, zone: zone.map(str::to_owned) }
+    }
+}

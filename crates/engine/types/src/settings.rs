@@ -1,0 +1,67 @@
+//! What a query depends on beside its text and its rows.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+/// The dialects have the same constructs, and differ only in each [`Choice`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Dialect {
+    #[default]
+    Cortado,
+    Postgres,
+}
+
+/// What the dialect `postgres` does, and `cortado` does not.
+#[derive(Clone, Copy, Debug)]
+pub enum Choice {
+    /// `7 / 2` is 3. So `extract`, `round`, `sign` and `1e3` give no integers.
+    WholeDivision,
+    /// A quotient shows at least [`Choice::QUOTIENT_SCALE`] fractional digits.
+    LongQuotients,
+    /// Nulls come first under `DESC`.
+    GreatNulls,
+    /// A backslash escapes in `LIKE`.
+    LikeEscape,
+    /// `timestamp` is a local time.
+    LocalTimestamp,
+    /// Too long a text for a `varchar(n)` column is an error.
+    StrictLength,
+    /// `count(*)` is called `count`, and an alias without quotes is in lower case.
+    ShortNames,
+    /// `substr`, `trim`, `regexp_matches`, `extract` and `round` are those of PostgreSQL.
+    Functions,
+}
+
+impl Choice {
+    pub const QUOTIENT_SCALE: u8 = 16;
+}
+
+/// What a text means. A view keeps the settings that it was made with.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Settings {
+    pub dialect: Dialect,
+    /// The name of the zone in which instants have their days; `None` is UTC.
+    pub zone: Option<String>,
+}
+
+impl Settings {
+    pub fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+
+    pub fn has(&self, _: Choice) -> bool {
+        self.dialect == Dialect::Postgres
+    }
+}
+
+/// What `now()` and its kin read. The plan of a job has it, so all nodes compute the same.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Context {
+    /// In microseconds since the Unix epoch.
+    pub now_us: i64,
+    pub user: String,
+    /// What `SHOW` gives, by names in lower case.
+    pub variables: BTreeMap<String, String>,
+}

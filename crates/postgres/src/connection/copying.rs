@@ -1,0 +1,170 @@
+//! Carries the rows of `COPY` from and to the client.
+
+use cortado_engine::sql::{CopyFormat, CopyOptions, SqlState};
+use cortado_session::{Rows, RowsWriter, Script};
+use pgwire::messages::PgWireFrontendMessage as Frontend;
+use pgwire::messages::copy::{CopyData, CopyDone, CopyInResponse, CopyOutResponse};
+
+use super::{Columns, Connection};
+use crate::copy::{BINARY_END, BINARY_HEAD, Reader, write_value};
+use crate::failure::Failure;
+use crate::values::Codec;
+use crate::wire::{HEAD_BYTES, IDLE_TIME, PIECE_BYTES};
+
+/// The rows that have come, all checked against their columns.
+struct Received<'o> {
+    reader: Reader<'o>,
+    columns: Vec<(String, Codec)>,
+    rows: RowsWriter,
+    count: u64,
+}
+
+impl Received<'_> {
+    /// Takes some bytes, or none at the end.
+    fn take(&mut self, bytes: &[u8]) -> Result<(), Failure> {
+        self.reader.push(bytes);
+        loop {
+            let number = self.count + 1;
+            let malformed = |why: &str| {
+                Failure::new(
+                    SqlState::INVALID_COPY,
+                    format!("row {number}: {why}; nothing was stored"),
+                )
+            };
+            let Some(row) = self.reader.next(bytes.is_empty()).map_err(malformed)? else {
+                return Ok(());
+            };
+            if row.len() != self.columns.len() {
+                return Err(malformed(&format!(
+                    "expected {} values, found {}",
+                    self.columns.len(),
+                    row.len()
+                )));
+            }
+            let values = row.iter().zip(&self.columns).map(|(value, (name, codec))| {
+                value
+                    .as_deref()
+                    .map(|value| codec.read(value))
+                    .transpose()
+                    .map_err(|why| why.at(format_args!("row {number}, column '{name}'")))
+            });
+            self.rows.push(&values.collect::<Result<Vec<_>, _>>()?)?;
+            self.count = number;
+        }
+    }
+}
+
+fn with_codecs(columns: Columns, is_binary: bool) -> Vec<(String, Codec)> {
+    columns.into_iter().map(|(name, ty)| (name, Codec::new(ty, is_binary))).collect()
+}
+
+impl Connection {
+    /// Receives all rows of a statement, and gives them to the session.
+    pub(super) async fn receive(
+        &mut self,
+        script: &Script,
+        at: usize,
+        options: &CopyOptions,
+    ) -> Result<(), Failure> {
+        self.host.make_room(PIECE_BYTES).await?;
+        let columns = Box::pin(self.session.description(script, at)).await?.columns;
+        let (width, is_binary) = (columns.len(), options.format == CopyFormat::Binary);
+        let mut received = Received {
+            reader: Reader::new(options),
+            columns: with_codecs(columns, is_binary),
+            rows: self.session.new_input(width)?,
+            count: 0,
+        };
+        self.wire.send(&CopyInResponse::new(
+            is_binary.into(),
+            width as i16,
+            vec![is_binary.into(); width],
+        ))?;
+        self.wire.flush().await?;
+        loop {
+            if let (b'd', bytes) = self.wire.peek(IDLE_TIME).await? {
+                let mut left = bytes - self.wire.take(HEAD_BYTES).await?.len();
+                while left > 0 {
+                    let piece = self.wire.take(left.min(PIECE_BYTES)).await?;
+                    left -= piece.len();
+                    if let Err(failure) = received.take(&piece) {
+                        return self.wire.skip(left).await.and(Err(failure));
+                    }
+                }
+                continue;
+            }
+            match self.wire.next(PIECE_BYTES).await? {
+                Frontend::CopyDone(_) => break received.take(&[])?,
+                Frontend::CopyFail(why) => {
+                    return Err(Failure::new(
+                        SqlState::CANCELLED,
+                        format!("the client has ended the COPY: {}", why.message),
+                    ));
+                }
+                Frontend::Sync(_) | Frontend::Flush(_) => {}
+                _ => return Err(Failure::violation("expected the rows of COPY")),
+            }
+        }
+        self.session.feed(received.rows.finish()?);
+        Ok(())
+    }
+
+    /// Each row is one message, and the head of the binary format goes with the first.
+    pub(super) async fn copy_out(
+        &mut self,
+        rows: Rows,
+        options: &CopyOptions,
+    ) -> Result<(), Failure> {
+        let (width, is_binary, zone) = (
+            rows.columns.len(),
+            options.format == CopyFormat::Binary,
+            self.session.variables().zone(),
+        );
+        let (columns, mut rows) =
+            (with_codecs(rows.columns.clone(), is_binary), rows.into_reader()?);
+        let (mut bytes, mut text) =
+            (if is_binary { BINARY_HEAD.to_vec() } else { Vec::new() }, Vec::new());
+        let write = |at: usize, value: Option<&[u8]>, out: &mut Vec<u8>| {
+            write_value(options, value, out);
+            out.push(if at + 1 == width { b'\n' } else { options.delimiter });
+        };
+        self.wire.send(&CopyOutResponse::new(
+            is_binary.into(),
+            width as i16,
+            vec![is_binary.into(); width],
+        ))?;
+        if options.has_header {
+            columns
+                .iter()
+                .enumerate()
+                .for_each(|(at, (name, _))| write(at, Some(name.as_bytes()), &mut bytes));
+            self.send_data(&mut bytes).await?;
+        }
+        while let Some(row) = rows.read()? {
+            if is_binary {
+                bytes.extend((width as i16).to_be_bytes());
+            }
+            for (at, (value, (_, codec))) in row.fields().zip(&columns).enumerate() {
+                if is_binary {
+                    codec.write_field(value, &zone, &mut bytes)?;
+                } else {
+                    text.clear();
+                    let written =
+                        value.map(|value| codec.write(value, &zone, &mut text)).transpose()?;
+                    write(at, written.map(|()| &*text), &mut bytes);
+                }
+            }
+            self.send_data(&mut bytes).await?;
+        }
+        if is_binary {
+            bytes.extend(BINARY_END);
+            self.send_data(&mut bytes).await?;
+        }
+        self.wire.send(&CopyDone::new())
+    }
+
+    async fn send_data(&mut self, bytes: &mut Vec<u8>) -> Result<(), Failure> {
+        self.wire.send(&CopyData::new(bytes.drain(..).collect()))?;
+        self.flush_if_full().await
+    }
+}

@@ -1,0 +1,267 @@
+//! Extended queries: prepared statements and portals.
+
+use std::sync::Arc;
+
+use cortado_engine::Type;
+use cortado_engine::sql::{Description, Parameter, SqlState, Statement, parameters_in};
+use cortado_session::{Error, Script};
+use pgwire::messages::data::ParameterDescription;
+use pgwire::messages::extendedquery::{
+    Bind, BindComplete, Close, CloseComplete, Describe, Execute, Parse, ParseComplete,
+    TARGET_TYPE_BYTE_STATEMENT,
+};
+use pgwire::messages::response::EmptyQueryResponse;
+
+use super::running::stands_alone;
+use super::{Columns, Connection, Portal, Prepared};
+use crate::failure::Failure;
+use crate::values::{Codec, carrier, declared};
+use crate::wire::MESSAGE_TIME;
+
+/// Most prepared statements of a connection.
+const STATEMENTS: usize = 1_000;
+/// Most portals.
+const PORTALS: usize = 16;
+/// Beyond so many bytes of either, there is room only for the one without a name.
+const KEPT_BYTES: usize = 8 << 20;
+
+fn check_room(
+    name: &str,
+    sizes: impl ExactSizeIterator<Item = usize>,
+    most: usize,
+    what: &str,
+) -> Result<(), Failure> {
+    let has_room = name.is_empty()
+        || name.len() <= 256 && sizes.len() < most && sizes.sum::<usize>() < KEPT_BYTES;
+    has_room.then_some(()).ok_or_else(|| Failure::new(SqlState::LIMIT, format!("a connection has at most {most} {what}, of 8 MiB in all and with names of 256 bytes; close some")))
+}
+
+fn no_portal(name: &str) -> Failure {
+    Failure::new(
+        SqlState::NO_SUCH_PORTAL,
+        format!("there is no portal '{name}'; a portal ends with its transaction"),
+    )
+}
+
+/// A client names no format, one for all values, or one for each.
+fn codecs(
+    types: impl ExactSizeIterator<Item = Type>,
+    formats: &[i16],
+) -> Result<Vec<Codec>, Failure> {
+    if formats.len() > 1 && formats.len() != types.len()
+        || formats.iter().any(|format| !(0..=1).contains(format))
+    {
+        return Err(Failure::new(
+            SqlState::PROTOCOL,
+            format!("these are no formats for {} values", types.len()),
+        ));
+    }
+    Ok(types
+        .enumerate()
+        .map(|(at, ty)| Codec::new(ty, formats.get(at).or(formats.first()) == Some(&1)))
+        .collect())
+}
+
+/// Checks that rows can be sent as they were described.
+fn check_columns(described: &Columns, found: &Columns) -> Result<(), Failure> {
+    let fits = |(told, own): (&(String, Type), &(String, Type))| {
+        carrier(told.1) == carrier(own.1) || own.1 == Type::Int && told.1.is_number()
+    };
+    let is_same = described.len() == found.len() && described.iter().zip(found).all(fits);
+    is_same.then_some(()).ok_or_else(|| {
+        Failure::new(
+            SqlState::UNSUPPORTED,
+            "cached plan must not change result type; prepare the statement again",
+        )
+    })
+}
+
+impl Connection {
+    pub(super) fn statement(&self, name: &str) -> Result<Arc<Prepared>, Failure> {
+        self.prepared.get(name).cloned().ok_or_else(|| {
+            Failure::new(
+                SqlState::NO_SUCH_STATEMENT,
+                format!("there is no prepared statement '{name}'"),
+            )
+        })
+    }
+
+    async fn description(
+        &mut self,
+        script: &Script,
+        parameters: Vec<Parameter>,
+    ) -> Result<Description, Error> {
+        if matches!(script.statements(), [Statement::CopyIn(..)]) {
+            return Ok(Description::default());
+        }
+        self.session.bind(parameters);
+        Box::pin(self.session.description(script, 0)).await
+    }
+
+    pub(super) async fn parse(
+        &mut self,
+        Parse { name, query, type_oids: mut ids, .. }: Parse,
+    ) -> Result<(), Failure> {
+        let name = name.unwrap_or_default();
+        if name.is_empty() {
+            self.prepared.remove(&name);
+        }
+        if self.prepared.contains_key(&name) {
+            return Err(Failure::new(
+                SqlState::DUPLICATE_STATEMENT,
+                format!("the prepared statement '{name}' exists"),
+            ));
+        }
+        check_room(
+            &name,
+            self.prepared.values().map(|of| of.script.text().len() + size_of_val(&*of.parameters)),
+            STATEMENTS,
+            "prepared statements",
+        )?;
+        let (script, count) = (self.script(&query)?, parameters_in(&query).max(ids.len()));
+        if script.statements().len() > 1 || count > u16::MAX.into() {
+            return Err(Failure::new(
+                SqlState::SYNTAX,
+                "a prepared statement is one statement, with at most 65,535 parameters",
+            ));
+        }
+        ids.resize(count, 0);
+        let types = ids.iter().copied().map(declared).collect::<Result<Vec<_>, _>>()?;
+        let open = types.iter().map(|ty| {
+            ty.filter(|ty| *ty != Type::Text)
+                .map_or(Parameter::Open, |ty| Parameter::Typed(ty, None))
+        });
+        let described = match self.description(&script, open.collect()).await {
+            Err(error @ Error::Mistake { .. }) if count > 0 => Err(Failure::of(error, &query)),
+            other => Ok(other.map_err(|error| Failure::of(error, &query))?),
+        };
+        let parameter = |at: usize| {
+            let inferred = described
+                .as_ref()
+                .ok()
+                .and_then(|of| of.parameters.get(&at).copied())
+                .unwrap_or(Type::Text);
+            types[at].map_or((inferred, carrier(inferred).2), |ty| (ty, ids[at]))
+        };
+        let parameters = (0..count).map(parameter).collect();
+        self.prepared.insert(
+            name,
+            Arc::new(Prepared { script, parameters, columns: described.map(|of| of.columns) }),
+        );
+        self.wire.send(&ParseComplete::new())
+    }
+
+    pub(super) async fn bind(&mut self, bind: Bind) -> Result<(), Failure> {
+        let (name, prepared) = (
+            bind.portal_name.unwrap_or_default(),
+            self.statement(&bind.statement_name.unwrap_or_default())?,
+        );
+        if !name.is_empty() && self.portals.contains_key(&name) {
+            return Err(Failure::new(
+                SqlState::DUPLICATE_PORTAL,
+                format!("the portal '{name}' exists"),
+            ));
+        }
+        check_room(&name, self.portals.values().map(|of| of.bytes), PORTALS, "portals")?;
+        let (script, given, wanted) =
+            (prepared.script.clone(), bind.parameters.len(), prepared.parameters.len());
+        if given != wanted {
+            return Err(Failure::new(
+                SqlState::PROTOCOL,
+                format!("the statement has {wanted} parameters, but {given} are given"),
+            ));
+        }
+        let mut parameters = Vec::new();
+        for (codec, value) in
+            codecs(prepared.parameters.iter().map(|(ty, _)| *ty), &bind.parameter_format_codes)?
+                .into_iter()
+                .zip(&bind.parameters)
+        {
+            parameters.push(
+                codec
+                    .parameter(value.as_deref())
+                    .map_err(|why| why.at(format_args!("${}", parameters.len() + 1)))?,
+            );
+        }
+        let columns = match prepared.columns.clone() {
+            Ok(columns) => columns,
+            Err(_) => {
+                self.description(&script, parameters.clone())
+                    .await
+                    .map_err(|error| Failure::of(error, script.text()))?
+                    .columns
+            }
+        };
+        let codecs = codecs(columns.iter().map(|(_, ty)| *ty), &bind.result_column_format_codes)?;
+        let bytes = script.text().len()
+            + bind.parameters.iter().flatten().map(|of| of.len()).sum::<usize>();
+        self.portals
+            .insert(name, Portal { script, parameters, bytes, columns, codecs, rows: None });
+        self.wire.send(&BindComplete::new())
+    }
+
+    pub(super) fn describe(
+        &mut self,
+        Describe { target_type, name, .. }: Describe,
+    ) -> Result<(), Failure> {
+        let name = name.unwrap_or_default();
+        if target_type != TARGET_TYPE_BYTE_STATEMENT {
+            let Portal { columns, codecs, .. } =
+                self.portals.get(&name).ok_or_else(|| no_portal(&name))?;
+            return self.describe_rows(&columns.clone(), &codecs.clone());
+        }
+        let prepared = self.statement(&name)?;
+        let columns = prepared.columns.clone()?;
+        self.wire.send(&ParameterDescription::new(
+            prepared.parameters.iter().map(|(_, id)| *id).collect(),
+        ))?;
+        self.describe_rows(&columns, &[])
+    }
+
+    pub(super) async fn execute(
+        &mut self,
+        Execute { name, max_rows, .. }: Execute,
+    ) -> Result<(), Failure> {
+        let name = name.unwrap_or_default();
+        let mut portal = self.portals.remove(&name).ok_or_else(|| no_portal(&name))?;
+        let [statement] = portal.script.statements() else {
+            return self.wire.send(&EmptyQueryResponse::new());
+        };
+        let mut rows = match portal.rows.take().filter(|_| !self.session.has_failed()) {
+            Some(rows) => rows,
+            None => {
+                // The client waits for no answer before its next message. If that is Sync, the statement commits by itself.
+                let may_join = statement.is_change()
+                    && !stands_alone(statement)
+                    && !self.session.is_in_transaction();
+                if may_join
+                    && (matches!(statement, Statement::CopyIn(..))
+                        || self.wire.peek(MESSAGE_TIME).await?.0 != b'S')
+                {
+                    self.begin_implicit().await?;
+                }
+                self.session.bind(std::mem::take(&mut portal.parameters));
+                let Some(rows) = self.run(&portal.script, 0).await? else { return Ok(()) };
+                check_columns(&portal.columns, &rows.columns)?;
+                rows.into_reader()?
+            }
+        };
+        self.send_rows(
+            statement,
+            &mut rows,
+            &portal.codecs,
+            if max_rows > 0 { max_rows as u64 } else { u64::MAX },
+        )
+        .await?;
+        self.portals.insert(name, Portal { rows: Some(rows), ..portal });
+        Ok(())
+    }
+
+    pub(super) fn forget(&mut self, Close { target_type, name, .. }: Close) -> Result<(), Failure> {
+        match target_type {
+            TARGET_TYPE_BYTE_STATEMENT => _ = self.prepared.remove(&name.unwrap_or_default()),
+            _ => _ = self.portals.remove(&name.unwrap_or_default()),
+        }
+        self.wire.send(&CloseComplete::new())
+    }
+}

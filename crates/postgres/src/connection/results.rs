@@ -1,0 +1,63 @@
+//! Sends columns and rows.
+
+use cortado_engine::Type;
+use cortado_engine::sql::Statement;
+use cortado_session::RowsReader;
+use pgwire::messages::data::{DataRow, FieldDescription, NoData, RowDescription};
+use pgwire::messages::extendedquery::PortalSuspended;
+use pgwire::messages::response::CommandComplete;
+
+use super::{Connection, tags};
+use crate::failure::{Failure, terminable};
+use crate::values::{Codec, carrier};
+use crate::wire::PIECE_BYTES;
+
+impl Connection {
+    /// Columns without a codec are announced as texts.
+    pub(super) fn describe_rows(
+        &mut self,
+        columns: &[(String, Type)],
+        codecs: &[Codec],
+    ) -> Result<(), Failure> {
+        if columns.is_empty() {
+            return self.wire.send(&NoData::new());
+        }
+        let field = |(at, (name, ty)): (usize, &(String, Type))| {
+            let ((_, size, id), is_binary) =
+                (carrier(*ty), codecs.get(at).is_some_and(|of| of.is_binary));
+            FieldDescription::new(terminable(name), 0, 0, id, size, -1, is_binary.into())
+        };
+        self.wire.send(&RowDescription::new(columns.iter().enumerate().map(field).collect()))
+    }
+
+    /// Sends at most so many rows, and says whether they were the last ones.
+    pub(super) async fn send_rows(
+        &mut self,
+        statement: &Statement,
+        rows: &mut RowsReader,
+        codecs: &[Codec],
+        most: u64,
+    ) -> Result<(), Failure> {
+        let (zone, mut bytes) = (self.session.variables().zone(), Vec::new());
+        for sent in 0..most {
+            let Some(row) = rows.read()? else {
+                return self.wire.send(&CommandComplete::new(tags::of(statement, sent)));
+            };
+            bytes.clear();
+            row.fields()
+                .zip(codecs)
+                .try_for_each(|(value, codec)| codec.write_field(value, &zone, &mut bytes))?;
+            self.wire.send(&DataRow::new(bytes[..].into(), codecs.len() as i16))?;
+            self.flush_if_full().await?;
+        }
+        self.wire.send(&PortalSuspended::new())
+    }
+
+    pub(super) async fn flush_if_full(&mut self) -> Result<(), Failure> {
+        if self.wire.is_full() {
+            self.host.make_room(PIECE_BYTES).await?;
+            self.wire.flush().await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,60 @@
+//! The words that end the answer to a statement. Drivers read their counts of rows from them.
+
+use cortado_engine::sql::{Discarded, Statement, ViewChange};
+use cortado_protocol::catalog::ObjectKind;
+use cortado_session::Answer;
+
+pub(super) fn of_answer(statement: &Statement, answer: &Answer) -> String {
+    match answer {
+        Answer::RolledBack => "ROLLBACK".to_owned(),
+        Answer::Rows(rows) => of(statement, rows.count),
+        Answer::Created { rows, .. }
+        | Answer::Inserted { rows, .. }
+        | Answer::Updated { rows, .. }
+        | Answer::Deleted { rows, .. } => of(statement, *rows),
+        _ => of(statement, 0),
+    }
+}
+
+pub(super) fn of(statement: &Statement, rows: u64) -> String {
+    let words = match statement {
+        Statement::Insert(_) => return format!("INSERT 0 {rows}"),
+        Statement::Change(change) if change.assignments.is_empty() => {
+            return format!("DELETE {rows}");
+        }
+        Statement::Change(_) => return format!("UPDATE {rows}"),
+        Statement::CopyIn(..) | Statement::CopyOut(..) => return format!("COPY {rows}"),
+        Statement::CreateTable(new) if !new.constraints.is_empty() => "CREATE TABLE",
+        Statement::Truncate(_) => "TRUNCATE TABLE",
+        Statement::AlterTable { .. } => "ALTER TABLE",
+        Statement::CreateQuery { .. } => "CREATE VIEW",
+        Statement::Drop { kind: ObjectKind::Table, .. } => "DROP TABLE",
+        Statement::Drop { .. } => "DROP VIEW",
+        Statement::CreateStream(_) => "CREATE STREAM",
+        Statement::AlterStream { .. } => "ALTER STREAM",
+        Statement::DropStream { .. } => "DROP STREAM",
+        Statement::CreateView(_) => "CREATE MATERIALIZED VIEW",
+        Statement::AlterView { change: ViewChange::Refresh, .. } => "REFRESH MATERIALIZED VIEW",
+        Statement::AlterView { .. } => "ALTER MATERIALIZED VIEW",
+        Statement::DropView { .. } => "DROP MATERIALIZED VIEW",
+        Statement::CreateSnapshot { .. } => "CREATE SNAPSHOT",
+        Statement::DropSnapshot { .. } => "DROP SNAPSHOT",
+        Statement::Vacuum(_) => "VACUUM",
+        Statement::Begin { .. } => "BEGIN",
+        Statement::Commit => "COMMIT",
+        Statement::Rollback | Statement::RollbackTo(_) => "ROLLBACK",
+        Statement::Savepoint(_) => "SAVEPOINT",
+        Statement::Release(_) => "RELEASE",
+        Statement::Set(..) => "SET",
+        Statement::Show(_) => "SHOW",
+        Statement::Explain { .. } => "EXPLAIN",
+        Statement::Discard(Discarded::Variables) => "RESET",
+        Statement::Discard(Discarded::Portals) => "CLOSE CURSOR ALL",
+        Statement::Discard(Discarded::Channels) => "UNLISTEN",
+        Statement::Discard(Discarded::Prepared(None)) => "DEALLOCATE ALL",
+        Statement::Discard(Discarded::Prepared(_)) => "DEALLOCATE",
+        Statement::Discard(Discarded::All) => "DISCARD ALL",
+        _ => return format!("SELECT {rows}"),
+    };
+    words.to_owned()
+}

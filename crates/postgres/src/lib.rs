@@ -1,0 +1,18 @@
+//! The PostgreSQL port: version 3.0 of the protocol over a [`Session`](cortado_session::Session).
+//!
+//! [`greet`] reads a [`Login`]. The node checks it, and only then makes a [`Connection`]. So nothing can run before that.
+//! A connection waits without a thread. [`Connection::work`] plans statements, so it needs a thread that may block.
+
+mod cancel;
+mod connection;
+mod copy;
+mod failure;
+mod login;
+mod numeric;
+mod values;
+mod wire;
+
+pub use self::cancel::Cancellers;
+pub use self::connection::{Connection, Host};
+pub use self::failure::Failure;
+pub use self::login::{Login, greet};

@@ -1,0 +1,191 @@
+//! What the PostgreSQL port needs beside running statements: their types beforehand, and a way in for values and rows.
+
+use std::sync::Arc;
+
+use cortado_engine::Type;
+use cortado_engine::sql::{
+    self, Change, Constraints, Description, Insert, Parameter, Query, SqlState, Statement,
+    StoredColumn, Target, Work, quoted,
+};
+
+use super::{Lookup, Session, Turn, not_planned, work_of};
+use crate::answer::Answer;
+use crate::error::Error;
+use crate::rows::{Rows, RowsWriter};
+use crate::script::Script;
+
+impl Session {
+    /// The same for a caller that carries the rows of `COPY`. Its queries keep no results.
+    #[must_use]
+    pub fn served(self) -> Self {
+        Self { is_served: true, keeps: false, ..self }
+    }
+
+    /// Sets the values of `$1`, `$2` and so on.
+    pub fn bind(&mut self, parameters: Vec<Parameter>) {
+        self.options.parameters = parameters;
+    }
+
+    /// A writer for rows of so many texts.
+    ///
+    /// # Errors
+    /// If no temporary file can be made.
+    pub fn new_input(&self, width: usize) -> Result<RowsWriter, Error> {
+        RowsWriter::new(&self.options.temporary, width, self.backend.port())
+    }
+
+    /// Takes the rows for the next statement, a `COPY … FROM STDIN`.
+    pub fn feed(&mut self, rows: Rows) {
+        self.input = Some(Arc::new(rows));
+    }
+
+    /// Describes a statement, and changes nothing. The columns of `COPY` are those that it carries.
+    ///
+    /// # Errors
+    /// Like [`Session::execute`].
+    pub async fn description(&mut self, script: &Script, at: usize) -> Result<Description, Error> {
+        self.end_unless_in_block();
+        self.begin_statement();
+        let described = self.describe_statement(Turn::new(script, at, &())).await;
+        self.end_unless_in_block();
+        described
+    }
+
+    async fn describe_statement(&mut self, turn: Turn<'_>) -> Result<Description, Error> {
+        let (mut works, mut all) = (Vec::new(), Description::default());
+        let is_open = self.options.parameters.contains(&Parameter::Open);
+        match turn.statement() {
+            Some(Statement::Query(query)) => {
+                return self.describe_work(turn, &work_of(query)).await;
+            }
+            Some(Statement::Explain { query, .. }) => {
+                works.push(work_of(query));
+                all.columns.push(("QUERY PLAN".to_owned(), Type::Text));
+            }
+            Some(Statement::CopyIn(insert, _)) => {
+                all.columns = self.copied_columns(turn, insert).await?
+            }
+            Some(Statement::CreateTable(new)) if is_open => works.push(work_of(&new.query)),
+            Some(Statement::Insert(insert)) if is_open => {
+                works = self.works_of_insert(turn, insert).await?
+            }
+            Some(Statement::Change(change)) if is_open => {
+                works.push(work_of_change(self.any_target(turn, &change.name).await?, change))
+            }
+            Some(shown) if shown.has_rows() => {
+                if let Answer::Rows(rows) = self.attempt(turn).await? {
+                    all.columns = rows.columns;
+                }
+            }
+            _ => {}
+        }
+        for work in works.iter().rev() {
+            all.parameters.extend(self.describe_work(turn, work).await?.parameters);
+        }
+        Ok(all)
+    }
+
+    async fn describe_work(&mut self, turn: Turn<'_>, work: &Work) -> Result<Description, Error> {
+        Ok(self
+            .plan(turn, Lookup::Fresh, &[], |catalog| sql::describe(work, catalog))
+            .await?
+            .ok_or_else(not_planned)?
+            .0)
+    }
+
+    /// A table or a stream as a target of which any column may be left out.
+    async fn any_target(&mut self, turn: Turn<'_>, name: &str) -> Result<Target, Error> {
+        let all = self
+            .describe_work(turn, &work_of(&Query::generated(format!("FROM {}", quoted(name)))))
+            .await?;
+        let constraints =
+            Constraints { default: Some("NULL".to_owned()), ..Constraints::default() };
+        let column = |(name, ty)| StoredColumn {
+            constraints: constraints.clone(),
+            declared: Some(sql::Declared::Type),
+            ..StoredColumn::new(name, ty)
+        };
+        Ok(Target {
+            name: name.to_owned(),
+            columns: all.columns.into_iter().map(column).collect(),
+            ..Target::default()
+        })
+    }
+
+    async fn copied_columns(
+        &mut self,
+        turn: Turn<'_>,
+        insert: &Insert,
+    ) -> Result<Vec<(String, Type)>, Error> {
+        let all = Vec::from_iter(
+            self.any_target(turn, &insert.name)
+                .await?
+                .columns
+                .into_iter()
+                .map(|of| (of.name, of.ty)),
+        );
+        let find = |name: &String| {
+            let found = all
+                .iter()
+                .filter(|(of, _)| of.to_lowercase() == name.to_lowercase())
+                .max_by_key(|(of, _)| of == name);
+            found.cloned().ok_or_else(|| {
+                Error::coded(
+                    SqlState::UNDEFINED_COLUMN,
+                    format!("'{}' has no column '{name}'", insert.name),
+                )
+            })
+        };
+        if insert.columns.is_empty() { Ok(all) } else { insert.columns.iter().map(find).collect() }
+    }
+
+    async fn works_of_insert(
+        &mut self,
+        turn: Turn<'_>,
+        insert: &Insert,
+    ) -> Result<Vec<Work>, Error> {
+        let target =
+            Target { given: insert.columns.clone(), ..self.any_target(turn, &insert.name).await? };
+        let queries =
+            if insert.pieces.is_empty() { insert.query.as_slice() } else { &insert.pieces };
+        let work = |query: &Query| {
+            if insert.by_name { work_of(query) } else { Work::Load(target.clone(), query.clone()) }
+        };
+        let update = insert.on_conflict.clone().map(|conflict| Change {
+            name: insert.name.clone(),
+            alias: insert.alias.clone(),
+            assignments: conflict.assignments,
+            others: Some(format!("{} AS excluded", quoted(&insert.name))),
+            condition: conflict.condition,
+        });
+        Ok(queries
+            .iter()
+            .map(work)
+            .chain(update.map(|change| work_of_change(target.clone(), &change)))
+            .collect())
+    }
+}
+
+/// A query with all expressions of an `UPDATE` or a `DELETE`.
+fn work_of_change(
+    target: Target,
+    Change { name, alias, assignments, others, condition }: &Change,
+) -> Work {
+    let (given, values): (_, Vec<_>) = assignments
+        .iter()
+        .map(|of| (of.column.clone(), of.value.as_deref().unwrap_or("NULL")))
+        .unzip();
+    let others = others.as_ref().map(|others| format!(", {others}")).unwrap_or_default();
+    let (values, condition) = (
+        if values.is_empty() { "NULL".to_owned() } else { values.join(", ") },
+        condition.as_deref().unwrap_or("true"),
+    );
+    Work::Load(
+        Target { given, ..target },
+        Query::generated(format!(
+            "SELECT {values} FROM {} AS {}{others} WHERE {condition}",
+            quoted(name),
+            quoted(alias)
+        )),
+    )
+}

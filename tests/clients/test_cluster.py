@@ -1,0 +1,132 @@
+"""What only Cortado has behind the port: streams, tokens, and several nodes."""
+
+import select
+import subprocess
+from concurrent.futures import ThreadPoolExecutor, wait
+from datetime import date, datetime
+
+import psycopg
+import pytest
+from psycopg import errors
+
+STREAM = "CREATE STREAM usage (id text, time timestamp, n bigint, PRIMARY KEY (id)) WITH (time = 'time')"
+DAILY = "SELECT time::date AS day, sum(n / 2) AS n FROM usage GROUP BY 1"
+INSERT = "INSERT INTO usage VALUES (%s, '2025-10-01 00:30', 3)"
+
+
+@pytest.fixture
+def meter(url):
+    with psycopg.connect(url, autocommit=True, options="-c TimeZone=Europe/Berlin") as connection:
+        for statement in [STREAM, f"CREATE MATERIALIZED VIEW daily AS {DAILY}", f"CREATE VIEW plain AS {DAILY}"]:
+            connection.execute(statement)
+        yield connection
+
+
+def test_events_commit_with_their_transaction_and_views_keep_their_settings(meter):
+    with meter.transaction(force_rollback=True):
+        meter.execute(INSERT, ["lost"])
+    with meter.transaction(), meter.cursor() as cursor:
+        cursor.executemany(INSERT, [["a"], ["b"], ["a"]])
+        with meter.transaction(force_rollback=True):
+            cursor.execute(INSERT, ["a longer one that is lost"])
+        with cursor.copy("COPY usage FROM STDIN") as copy:
+            copy.write_row(["c", datetime(2025, 10, 1, 23, 30), 21])
+    meter.execute("SET dialect = 'cortado'; SET TIME ZONE 'UTC'")
+    meter.execute("REFRESH MATERIALIZED VIEW daily")
+    for view in ["daily", "plain"]:
+        assert meter.execute(f"FROM {view}").fetchall() == [(date(2025, 10, 1), 12)]
+    assert meter.execute(DAILY).fetchall() == [(date(2025, 9, 30), 3), (date(2025, 10, 1), 10.5)]
+    with pytest.raises(errors.FeatureNotSupported, match="'now' is not supported"):
+        meter.execute("CREATE MATERIALIZED VIEW v AS SELECT count(*) FROM usage WHERE time > now()")
+
+
+@pytest.mark.parametrize("statement", ["CREATE TABLE t (n bigint)", "FROM daily", "FROM plain", "DELETE FROM usage"])
+def test_what_would_not_be_atomic_is_refused(meter, statement):
+    with pytest.raises(psycopg.Error, match="transaction"):
+        meter.execute(f"INSERT INTO usage VALUES ('a', now(), 1); {statement}")
+    assert meter.execute("SELECT count(*) FROM usage").fetchall() == [(0,)]
+
+
+def test_a_transaction_runs_again_with_its_own_values_and_time(url):
+    with psycopg.connect(url, autocommit=True) as other, psycopg.connect(url) as connection:
+        other.execute("CREATE TABLE t (n bigint, at timestamptz DEFAULT now()); INSERT INTO t VALUES (0)")
+        [now] = connection.execute("SELECT now()").fetchone()
+        for amount in [1, 20, 300]:
+            with connection.transaction(force_rollback=amount == 20):
+                connection.execute("UPDATE t SET n = n + %s, at = now()", [amount])
+        with connection.cursor().copy("COPY t (n) FROM STDIN") as copy:
+            copy.write_row([7])
+        other.execute("UPDATE t SET n = 4000")
+        connection.commit()
+        assert other.execute("FROM t").fetchall() == [(7, now), (4301, now)]
+
+
+def test_each_value_of_a_list_has_its_own_zone(meter):
+    meter.execute("INSERT INTO usage VALUES ('a', timestamp '2025-01-01 01:00', 1), ('b', '2025-01-01 05:00+05', 1)")
+    meter.execute("INSERT INTO usage SELECT max(time), min(time), 2 FROM usage")
+    rows = meter.execute("SELECT min(id), count(DISTINCT time) FROM usage").fetchall()
+    assert rows == [("2025-01-01 01:00:00+01", 1)]
+
+
+def test_a_large_transaction_is_not_kept_to_run_again(url):
+    with psycopg.connect(url, autocommit=True) as other, psycopg.connect(url) as connection:
+        other.execute("CREATE TABLE t AS SELECT 0 AS n")
+        for _ in range(20):
+            connection.execute("UPDATE t SET n = length(%s)", ["x" * 900_000])
+        other.execute("UPDATE t SET n = 1")
+        with pytest.raises(errors.SerializationFailure):
+            connection.commit()
+
+
+def test_a_query_is_cancelled_and_warnings_are_notices(url):
+    with psycopg.connect(url, autocommit=True) as connection, ThreadPoolExecutor() as pool:
+        notices = []
+        connection.add_notice_handler(lambda notice: notices.append(notice.severity))
+        connection.execute(f"CREATE TABLE t AS VALUES {', '.join(f'({n})' for n in range(1000))}")
+        query = "SELECT max(a.column1 * b.column1 * c.column1 * d.column1) FROM t a, t b, t c, t d"
+        running = pool.submit(connection.execute, query)
+        # A request before the query has no effect.
+        while wait([running], timeout=0.2).not_done:
+            connection.cancel()
+        assert isinstance(running.exception(), errors.QueryCanceled)
+        connection.execute("COMMIT")
+        assert notices == ["WARNING"]
+
+
+def test_roles_owners_and_revocation(cluster, url):
+    for wrong in [{"password": "x"}, {"user": "other"}, {"dbname": "other"}, {"options": "-c TimeZone=Mars"}]:
+        with pytest.raises(psycopg.OperationalError, match="FATAL"):
+            psycopg.connect(url, **wrong)
+    with psycopg.connect(url, autocommit=True) as owner:
+        owner.execute("CREATE TABLE secret AS SELECT 1 AS n")
+        for statement in ["FROM '/etc/passwd'", "COPY secret TO 'x.csv'", "COPY secret FROM '/etc/passwd'"]:
+            with pytest.raises(psycopg.DatabaseError):
+                owner.execute(statement)
+    with psycopg.connect(cluster.login()[0]) as stranger, pytest.raises(errors.UndefinedTable):
+        stranger.execute("SELECT * FROM secret WHERE n = %s", [1])
+    address, token = cluster.login("reader")
+    with psycopg.connect(address, autocommit=True) as reader:
+        assert reader.execute("FROM secret").fetchall() == [(1,)]
+        with pytest.raises(errors.InsufficientPrivilege):
+            reader.execute("DELETE FROM secret")
+        cluster.run("revoke", token)
+        assert select.select([reader], [], [], 60)[0]
+        with pytest.raises(psycopg.OperationalError, match="revoked"):
+            reader.execute("SELECT 1")
+
+
+def test_a_url_with_several_hosts_survives_a_killed_node_and_tls_works(own_cluster):
+    url, folder = own_cluster.login()[0], own_cluster.folder / "node-1"
+    with psycopg.connect(url) as connection:
+        connection.execute("CREATE TABLE t AS SELECT 1 AS n")
+    own_cluster.run("local", "kill", "node-1")
+    with psycopg.connect(url) as connection:
+        assert connection.execute("FROM t").fetchall() == [(1,)]
+
+    request = "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=127.0.0.1 -keyout web.key -out web.pem"
+    subprocess.run(request.split(), cwd=folder, check=True, capture_output=True)
+    settings = folder / "node.toml"
+    settings.write_text("http_cert = 'web.pem'\nhttp_key = 'web.key'\n" + settings.read_text())
+    own_cluster.run("local", "start", "node-1")
+    with psycopg.connect(url, sslmode="verify-full", sslrootcert=folder / "web.pem") as connection:
+        assert connection.execute("FROM t").fetchall() == [(1,)]
