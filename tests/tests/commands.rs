@@ -146,7 +146,10 @@ fn a_detached_job_finishes_by_itself() {
 fn a_copied_folder_neither_ends_nor_hides_the_cluster_it_was_copied_from() {
     let cluster = Cluster::up(1);
     let copy = cluster.path("copy");
+    // A running node renames files while they are copied.
+    cluster.pause("node-1");
     let copied = Command::new("cp").arg("-r").args([cluster.dir(), copy.clone()]).status();
+    cluster.resume("node-1");
     assert!(copied.unwrap().success());
     let local = |verb: &str| Cortado::new(&["local", verb, "--dir", &path_text(&copy)]).run();
     let _ = local("up").exits(2, &["node-1 is in use", "copied"]);
