@@ -518,6 +518,11 @@ fn reads_and_writes_go_on_while_members_stay_away() {
 }
 
 #[test]
+fn a_transaction_begins_again_if_its_list_had_no_leader() {
+    run(7_832_406, Scenario::drawn(7_832_406));
+}
+
+#[test]
 fn a_member_stays_out_while_the_catalog_has_no_leader() {
     run(7_819_520, Scenario::drawn(7_819_520));
 }

@@ -15,7 +15,7 @@ pub struct Commit {
     pub id: u64,
     /// A random number that the commits of one session share.
     pub session: u64,
-    /// The version that the transaction has listed.
+    /// The version that the transaction has listed, or [`Commit::PROVISIONAL`].
     pub snapshot: u64,
     /// The latest version that the session knew before it first sent this commit.
     pub sent_after: u64,
@@ -31,6 +31,12 @@ pub struct Commit {
     pub reserves: Vec<JobId>,
     /// The resumable statement that it ends. Only one commit can do so.
     pub closes: Option<JobId>,
+}
+
+impl Commit {
+    /// The snapshot of a transaction whose list had no leader. Such a commit is stale: the listed changes may be lost, and
+    /// other changes may have their versions.
+    pub const PROVISIONAL: u64 = u64::MAX;
 }
 
 /// The changes of one object.

@@ -23,12 +23,14 @@ pub struct Listed {
     pub objects: Arc<BTreeMap<JobId, Object>>,
     /// Its streams and their views.
     pub names: Arc<[Name]>,
+    /// See [`Objects::is_provisional`].
+    pub is_provisional: bool,
 }
 
 impl From<Objects> for Listed {
-    fn from(Objects { version, objects, names, .. }: Objects) -> Self {
+    fn from(Objects { version, objects, names, is_provisional }: Objects) -> Self {
         let objects = Arc::new(objects.into_iter().map(|of| (of.id, of)).collect());
-        Self { version, objects, names: names.into() }
+        Self { version, objects, names: names.into(), is_provisional }
     }
 }
 
@@ -109,8 +111,8 @@ impl Listing {
             ClientResponse::Accepted if last.is_some() => Ok(last),
             ClientResponse::Objects(None) => Ok(None),
             ClientResponse::Objects(Some(objects)) => {
-                let (is_provisional, listed) = (objects.is_provisional, Listed::from(objects));
-                *lock(&self.last) = (!is_provisional).then(|| (listed.clone(), wanted));
+                let listed = Listed::from(objects);
+                *lock(&self.last) = (!listed.is_provisional).then(|| (listed.clone(), wanted));
                 Ok(Some(listed))
             }
             _ => Err(Error::unexpected().into()),

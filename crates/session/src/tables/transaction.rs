@@ -14,6 +14,7 @@ use crate::shared::Listed;
 #[derive(Clone, Debug, Default)]
 pub struct Transaction {
     version: u64,
+    is_provisional: bool,
     /// Other transactions share them until it changes one.
     objects: Arc<BTreeMap<JobId, Object>>,
     /// The changed objects as they were listed; `None` for a new one.
@@ -28,8 +29,8 @@ pub struct Transaction {
 impl Transaction {
     /// A transaction that has done nothing yet.
     #[must_use]
-    pub fn new(Listed { version, objects, .. }: Listed) -> Self {
-        Self { version, objects, ..Self::default() }
+    pub fn new(Listed { version, objects, is_provisional, .. }: Listed) -> Self {
+        Self { version, is_provisional, objects, ..Self::default() }
     }
 
     /// The version that it has listed.
@@ -137,7 +138,7 @@ impl Transaction {
     pub fn commit(&self) -> Option<Commit> {
         let reads = Vec::from_iter(self.reads.clone());
         let mut commit = Commit {
-            snapshot: self.version,
+            snapshot: if self.is_provisional { Commit::PROVISIONAL } else { self.version },
             reads,
             reads_names: self.reads_names,
             closes: self.closes,

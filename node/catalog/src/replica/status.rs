@@ -23,7 +23,7 @@ impl Replica {
     }
 
     /// A state with every change that has taken effect, if no majority can do without this node, as of two voters. No
-    /// leader can be elected that lacks an entry of this log, so all of them will take effect.
+    /// leader can be elected that lacks an entry of this log, so all of them will take effect unless this disk is lost.
     #[must_use]
     pub fn state_without_leader(&self, view: &View) -> Option<State> {
         let group = self

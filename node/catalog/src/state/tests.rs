@@ -113,6 +113,13 @@ fn a_late_copy_of_a_commit_has_no_effect_even_when_its_verdict_is_forgotten() {
 }
 
 #[test]
+fn a_commit_on_a_provisional_list_is_stale() {
+    let mut state = State::default();
+    let commit = Commit { snapshot: Commit::PROVISIONAL, ..commit_of_a_part(&state, 0) };
+    assert_eq!((send(&mut state, &commit), state.parts().count()), (Some(Verdict::Stale), 0));
+}
+
+#[test]
 fn an_old_part_is_committed_only_under_a_lease_that_came_in_time() {
     for (lease_after, verdict) in [(1, Verdict::Committed), (2, Verdict::Stale)] {
         let mut state = State::default();

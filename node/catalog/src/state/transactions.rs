@@ -27,6 +27,9 @@ impl State {
     /// What has become of a commit; `None` if it has not arrived.
     #[must_use]
     pub fn verdict(&self, commit: &Commit) -> Option<Verdict> {
+        if commit.snapshot == Commit::PROVISIONAL {
+            return Some(Verdict::Stale);
+        }
         let mut later = self.decided.iter().rev().take_while(|of| of.version > commit.sent_after);
         let known = later.find(|of| of.commit == commit.id).map(|of| of.verdict);
         known.or((!(self.forgotten..=self.version).contains(&commit.sent_after))
