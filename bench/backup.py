@@ -1,12 +1,9 @@
 """What backups and snapshots cost, with a meter and the tables of TPC-H. results/backup.md has the method."""
 
-import argparse
 import json
 import os
 import shutil
-import signal
 import subprocess
-import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -21,6 +18,7 @@ from uuid import uuid4
 
 from cluster import Cluster
 from figure import Figure
+from launch import parser_of, unwind_on_sigterm
 from meter.nodes import MEMORY_MIB, NODES, Meter, start_meter
 from meter.usage import OCTOBER, Rows, Usage, check, event
 from queries import dataset
@@ -133,17 +131,13 @@ class Bench:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="scripts/bench.sh --backup")
-    for hidden in ["--bin", "--work"]:
-        parser.add_argument(hidden, required=True, type=lambda path: Path(path).resolve(), help=argparse.SUPPRESS)
-    parser.add_argument("--backup", action="store_true", help=argparse.SUPPRESS)
+    parser = parser_of("--backup")
     parser.add_argument("--scale", type=float, default=1, help="multiplies the numbers of events and rows")
     parser.add_argument("--runs", type=int, default=3, help="alternating runs of which the median counts")
     arguments = parser.parse_args()
     if min(arguments.scale, arguments.runs) <= 0:
         parser.error("--scale and --runs must be above 0")
-    # Unwinds, so that the clusters stop.
-    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+    unwind_on_sigterm()
     print("| what | measured | compared with | ratio |\n|---|---|---|---|")
     for figure in Bench(arguments.bin / "cortado", arguments.work, arguments.runs, arguments.scale).run():
         print(figure, flush=True)

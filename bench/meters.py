@@ -1,9 +1,6 @@
 """What the views of plans/meter.sql cost, beside ClickHouse and an older release. results/meters.md has the method."""
 
-import argparse
 import os
-import signal
-import sys
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -18,6 +15,7 @@ from statistics import linear_regression, mean, median
 from cluster import Cluster
 from events import Events, percentile
 from figure import Figure
+from launch import parser_of, unwind_on_sigterm
 from meter.age import (
     CUSTOMER,
     GROUPING,
@@ -270,10 +268,7 @@ def peak_memory(meter: Meter) -> Figure:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="scripts/bench.sh --meters")
-    for hidden in ["--bin", "--work"]:
-        parser.add_argument(hidden, required=True, type=lambda path: Path(path).resolve(), help=argparse.SUPPRESS)
-    parser.add_argument("--meters", action="store_true", help=argparse.SUPPRESS)
+    parser = parser_of("--meters")
     parser.add_argument("--scale", type=float, default=1, help="multiplies the numbers of events")
     parser.add_argument("--runs", type=int, default=3, help="alternating runs of which the median counts")
     parser.add_argument("--minutes", type=int, default=60, help="length of the measure `soak`")
@@ -284,8 +279,7 @@ def main() -> None:
     chosen = os.environ.get("BENCH_MEASURES", "").split() or known
     if unknown := set(chosen) - {*known, "soak"}:
         parser.error(f"BENCH_MEASURES has {', '.join(sorted(unknown))}; choose from {', '.join(known)} and soak")
-    # Unwinds, so that the clusters stop.
-    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+    unwind_on_sigterm()
     bench = Bench(arguments.bin / "cortado", arguments.work, arguments.runs, arguments.scale)
     if measures := [measure for measure in chosen if measure != "soak"]:
         print("| what | measured | compared with | ratio |\n|---|---|---|---|")

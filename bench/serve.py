@@ -1,11 +1,8 @@
 """What an application gets that asks on every request, beside PostgreSQL. results/serve.md has the method."""
 
-import argparse
 import itertools
 import json
 import os
-import signal
-import sys
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
@@ -13,6 +10,7 @@ from pathlib import Path
 from statistics import median
 from threading import Event
 
+from launch import parser_of, unwind_on_sigterm
 from meter.nodes import Meter, start_meter
 from meter.usage import OCTOBER, Usage, check, event
 from queries import PLANS, TABLES, dataset
@@ -144,10 +142,7 @@ class Bench:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="scripts/bench.sh --serve")
-    for hidden in ["--bin", "--work"]:
-        parser.add_argument(hidden, required=True, type=lambda path: Path(path).resolve(), help=argparse.SUPPRESS)
-    parser.add_argument("--serve", action="store_true", help=argparse.SUPPRESS)
+    parser = parser_of("--serve")
     parser.add_argument("--scale", type=float, default=1, help="multiplies the large data and the million queries")
     parser.add_argument("--runs", type=int, default=3, help="turns of each kind of request")
     parser.add_argument("--seconds", type=int, default=5, help="length of a turn")
@@ -157,8 +152,7 @@ def main() -> None:
     chosen = os.environ.get("BENCH_MEASURES", "").split() or MEASURES
     if unknown := set(chosen) - set(MEASURES):
         parser.error(f"BENCH_MEASURES has {', '.join(sorted(unknown))}; choose from {', '.join(MEASURES)}")
-    # Unwinds, so that the servers stop.
-    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+    unwind_on_sigterm()
     for measure in chosen:
         print(f"\n## {measure}")
         with start_meter(arguments.bin / "cortado", arguments.work / "cluster-serve") as meter:

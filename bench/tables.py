@@ -1,6 +1,5 @@
 """What changes of tables cost on three nodes, over HTTP. results/tables.md has the method."""
 
-import argparse
 import http.client
 import json
 import os
@@ -19,6 +18,7 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from events import percentile
+from launch import parser_of, unwind_on_sigterm
 from meter.nodes import NODES, PATIENCE_SECONDS, Meter, start_meter
 from meter.usage import OCTOBER, Rows, check, event
 
@@ -220,10 +220,7 @@ class Bench:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="scripts/bench.sh --tables")
-    for hidden in ["--bin", "--work"]:
-        parser.add_argument(hidden, required=True, type=lambda path: Path(path).resolve(), help=argparse.SUPPRESS)
-    parser.add_argument("--tables", action="store_true", help=argparse.SUPPRESS)
+    parser = parser_of("--tables")
     parser.add_argument("--scale", type=float, default=1, help="multiplies the numbers of inserts, rows and kills")
     parser.add_argument("--writers", type=int, default=12, help="connections of the measure `growth`")
     parser.add_argument("--key", action="store_true", help="gives the table of `growth` a primary key")
@@ -233,8 +230,7 @@ def main() -> None:
     chosen = os.environ.get("BENCH_MEASURES", "").split() or MEASURES
     if unknown := set(chosen) - set(MEASURES):
         parser.error(f"BENCH_MEASURES has {', '.join(sorted(unknown))}; choose from {', '.join(MEASURES)}")
-    # Unwinds, so that the cluster stops.
-    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+    unwind_on_sigterm()
     for measure in chosen:
         with start_meter(arguments.bin / "cortado", arguments.work / "cluster-tables", PLAN) as meter:
             getattr(Bench(meter, arguments.scale, arguments.writers, arguments.key), measure)()
