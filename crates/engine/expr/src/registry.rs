@@ -1,6 +1,7 @@
 //! The functions of one row. The compiler, its suggestions and the completion of the prompt read this table, and a
 //! test compares it with `docs/reference/functions.md`.
 
+mod compound;
 mod entry;
 
 use cortado_types::Type::{Bool, Date, Float, Int, LocalTimestamp, Text, Time, Timestamp};
@@ -124,14 +125,18 @@ static ENTRIES: &[Entry] = &[
 const PARTS: &str = "year isoyear half quarter month week day dayofweek isodow dayofyear hour minute second \
                      millisecond microsecond epoch";
 
+fn entries() -> impl Iterator<Item = &'static Entry> {
+    ENTRIES.iter().chain(compound::entries())
+}
+
 /// The names of all functions of one row.
 pub fn function_names() -> impl Iterator<Item = &'static str> {
-    ENTRIES.iter().flat_map(Entry::names)
+    entries().flat_map(Entry::names)
 }
 
 impl Scalar {
     pub(crate) fn named(name: &str) -> Option<Self> {
-        ENTRIES.iter().position(|entry| entry.names().any(|known| known == name)).map(Self)
+        entries().position(|entry| entry.names().any(|known| known == name)).map(Self)
     }
 
     pub(crate) fn name(self) -> &'static str {
@@ -139,7 +144,7 @@ impl Scalar {
     }
 
     pub(crate) fn entry(self) -> &'static Entry {
-        &ENTRIES[self.0]
+        entries().nth(self.0).expect("it was found there")
     }
 
     pub(crate) fn compute(self) -> Compute {
