@@ -4,13 +4,14 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use cortado_protocol::access::{Access, AccessRequest, Scopes, Token};
+use cortado_protocol::access::{Access, AccessRequest, Scopes, ScramKeys, Token};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::frame;
 use cortado_protocol::rights::Role;
+use cortado_protocol::{Rules, frame};
 use cortado_transport::{Profile, checked_name};
 use ring::digest::{SHA256, digest};
 use ring::rand::{SecureRandom, SystemRandom};
+use ring::{hmac, pbkdf2};
 
 use crate::authorities::{Authorities, fingerprint_of, internal};
 use crate::cluster::unexpected;
@@ -57,7 +58,7 @@ pub struct NewToken {
     pub text: String,
 }
 
-/// Makes a token for HTTP and sends its hash to the cluster.
+/// Makes a token and sends its hashes to the cluster. It can log in by SCRAM, unless some nodes are too old for that.
 ///
 /// # Errors
 /// [`Error::BadInput`] if the name can't be one, or the role is that of a publisher; otherwise like
@@ -67,8 +68,31 @@ pub async fn make_token(cluster: &Cluster, name: &str, role: Role) -> Result<New
         return make_publisher_token(cluster, name, &[]).await;
     }
     let (token, made) = new_token(name, role)?;
-    accepted(cluster, AccessRequest::Add(token)).await?;
+    // These rules come into force together with SCRAM.
+    let request = if crate::rules::for_new_work(cluster).await?.1 >= Rules::V3 {
+        AccessRequest::AddWithScram(token, scram_keys(name, &made.text))
+    } else {
+        AccessRequest::Add(token)
+    };
+    accepted(cluster, request).await?;
     Ok(made)
+}
+
+/// The keys by RFC 5802, section 3.
+fn scram_keys(name: &str, password: &str) -> ScramKeys {
+    let (salt, mut salted) = (ScramKeys::salt(name), [0; 32]);
+    pbkdf2::derive(
+        pbkdf2::PBKDF2_HMAC_SHA256,
+        ScramKeys::ITERATIONS,
+        &salt,
+        password.as_bytes(),
+        &mut salted,
+    );
+    let key = hmac::Key::new(hmac::HMAC_SHA256, &salted);
+    let mut keys = ScramKeys { stored: [0; 32], server: [0; 32] };
+    keys.stored.copy_from_slice(digest(&SHA256, hmac::sign(&key, b"Client Key").as_ref()).as_ref());
+    keys.server.copy_from_slice(hmac::sign(&key, b"Server Key").as_ref());
+    keys
 }
 
 /// Makes a token that can post events to the streams with these names, and can do nothing else.

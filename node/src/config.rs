@@ -51,6 +51,12 @@ pub struct Flags {
     /// Host names that HTTP requests may use besides those in the file, separated by commas.
     #[arg(long, env = "CORTADO_HTTP_HOSTS", value_name = "NAMES", value_delimiter = ',')]
     pub http_hosts: Vec<String>,
+    /// TCP port for PostgreSQL clients.
+    #[arg(long, env = "CORTADO_PG_PORT", value_name = "PORT")]
+    pub pg_port: Option<u16>,
+    /// Address at which PostgreSQL clients reach this node, if a port is forwarded to it.
+    #[arg(long, env = "CORTADO_PG_ADVERTISE", value_name = "IP:PORT")]
+    pub pg_advertise: Option<SocketAddr>,
     /// On SIGTERM, stop at once and keep the data, as on SIGINT.
     #[arg(long, env = "CORTADO_NO_DRAIN")]
     pub no_drain: bool,
@@ -136,6 +142,8 @@ pub struct Settings {
     pub http_advertise: Option<SocketAddr>,
     /// TCP port for PostgreSQL clients, at `http_bind`.
     pub pg_port: Option<u16>,
+    /// Where they reach this node, if not at the host of HTTP and `pg_port`.
+    pub pg_advertise: Option<SocketAddr>,
     /// The readers over HTTP: `local` (programs on this machine), `everyone`, or `tokens`.
     #[serde(default = "local")]
     pub http_readers: Readers,
@@ -356,6 +364,8 @@ impl Settings {
         settings
             .http_hosts
             .extend(flags.http_hosts.iter().filter(|name| !name.is_empty()).cloned());
+        settings.pg_port = flags.pg_port.or(settings.pg_port);
+        settings.pg_advertise = flags.pg_advertise.or(settings.pg_advertise);
         settings.allow_chaos |= flags.allow_chaos;
         settings.restored = flags.restored;
         settings.max_protocol = flags.max_protocol.or(settings.max_protocol);
@@ -406,8 +416,8 @@ impl Settings {
         if let Some(mib) = self.memory_mib.filter(|mib| !MEMORY_MIB.contains(mib)) {
             bail!("memory_mib = {mib}: expected {} or more", MEMORY_MIB.start());
         }
-        if self.pg_port.is_some_and(|port| port == 0 || self.http_port.is_none()) {
-            bail!("pg_port: expected 1 to 65535, and an http_port beside it");
+        if self.pg_port == Some(0) {
+            bail!("pg_port: expected 1 to 65535");
         }
         if self.http_cert.is_some() != self.http_key.is_some() {
             bail!("http_cert and http_key: expected both or none");
@@ -486,6 +496,13 @@ impl Settings {
         let reachable = !self.http_bind.is_loopback() || self.advertised().is_loopback();
         let own = || reachable.then(|| SocketAddr::new(self.advertised(), port));
         self.http_advertise.or_else(own)
+    }
+
+    /// Where PostgreSQL clients reach this node; `None` without the port, or if that is not known.
+    #[must_use]
+    pub fn pg_addr(&self) -> Option<SocketAddr> {
+        let port = self.pg_port?;
+        self.pg_advertise.or_else(|| Some(SocketAddr::new(self.http_addr(port)?.ip(), port)))
     }
 
     /// The files of the certificate for HTTP, and of its key.

@@ -58,7 +58,7 @@ pub use tls::Certificate;
 /// ends the thread.
 pub struct Http {
     site: Arc<Site>,
-    addr: SocketAddr,
+    addr: Option<SocketAddr>,
     stopping: watch::Sender<bool>,
     runtime: tokio::runtime::Handle,
     thread: Option<JoinHandle<()>>,
@@ -72,17 +72,21 @@ impl Http {
     pub fn open(config: HttpConfig, known: Known) -> io::Result<Self> {
         let runtime = Builder::new_current_thread().enable_all().build()?;
         let (handle, most_files) = (runtime.handle().clone(), crate::system::machine::most_files());
-        let bind = |port| {
-            let listener = std::net::TcpListener::bind((config.bind.ip(), port))?;
+        let bind = |port: Option<u16>, purpose: &str| {
+            let Some(addr) = port.map(|port| SocketAddr::new(config.bind, port)) else {
+                return Ok(None);
+            };
             let _entered = handle.enter();
-            listener.set_nonblocking(true).and_then(|()| TcpListener::from_std(listener))
+            listen(addr).map(Some).map_err(|error| {
+                io::Error::new(
+                    error.kind(),
+                    format!("can't listen on {addr} for {purpose}: {error}"),
+                )
+            })
         };
-        let of_postgres = |port| {
-            bind(port)
-                .map_err(|error| io::Error::new(error.kind(), format!("pg_port {port}: {error}")))
-        };
-        let bound = bind(config.bind.port()).and_then(|http| {
-            Ok((http.local_addr()?, http, config.pg_port.map(of_postgres).transpose()?))
+        let bound = bind(config.http_port, "HTTP").and_then(|http| {
+            let addr = http.as_ref().map(TcpListener::local_addr).transpose()?;
+            Ok((addr, http, bind(config.pg_port, "PostgreSQL clients")?))
         });
         let (addr, http, postgres) = match bound {
             Ok(bound) => bound,
@@ -91,7 +95,7 @@ impl Http {
                 return Err(error);
             }
         };
-        let (site, (stopping, stop)) =
+        let (site, (stopping, mut stop)) =
             (Arc::new(Site::new(config, known, Places::within(most_files))), watch::channel(false));
         if let Some(listener) = postgres {
             let places = site.places.beside(most_files);
@@ -113,8 +117,13 @@ impl Http {
         let (router, certificate) = (routes::router(Arc::clone(&site)), site.certificate.clone());
         let serve =
             move |socket, from| serve::http(socket, from, router.clone(), certificate.clone());
-        let served =
-            serve::run(http, site.places.clone(), serve, serve::refusal(site.places.limit), stop);
+        let (places, refusal) = (site.places.clone(), serve::refusal(site.places.limit));
+        let served = async move {
+            match http {
+                Some(listener) => serve::run(listener, places, serve, refusal, stop).await,
+                None => _ = stop.changed().await,
+            }
+        };
         let thread = std::thread::Builder::new().name("http".to_owned()).spawn(move || {
             runtime.block_on(served);
             // Does not wait for a check of a disk that hangs.
@@ -123,16 +132,16 @@ impl Http {
         Ok(Self { site, addr, stopping, runtime: handle, thread: Some(thread) })
     }
 
-    /// The address it listens on, with the real port.
+    /// The address of HTTP, with the real port; `None` if there is only the PostgreSQL port.
     #[must_use]
-    pub fn local_addr(&self) -> SocketAddr {
+    pub fn local_addr(&self) -> Option<SocketAddr> {
         self.addr
     }
 
     /// The URL of the page.
     #[must_use]
-    pub fn page(&self) -> String {
-        format!("{}://{}/", self.site.scheme(), self.addr)
+    pub fn page(&self) -> Option<String> {
+        self.addr.map(|addr| format!("{}://{addr}/", self.site.scheme()))
     }
 
     /// From now on, all requests are answered.
@@ -144,6 +153,11 @@ impl Http {
             self.runtime.spawn(clean_up(datasets, inside, abandoned));
         }
     }
+}
+
+fn listen(addr: SocketAddr) -> io::Result<TcpListener> {
+    let listener = std::net::TcpListener::bind(addr)?;
+    listener.set_nonblocking(true).and_then(|()| TcpListener::from_std(listener))
 }
 
 impl Drop for Http {

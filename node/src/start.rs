@@ -113,11 +113,9 @@ pub async fn run(
     let http = match config {
         None => None,
         Some(config) => {
-            let bind = config.bind;
             let (doctor, history, meters) = (health.doctor(), history.clone(), Arc::clone(&meters));
             let known = Known { doctor, history, meters, tls: tls.clone(), http_expiry };
-            let open = Http::open(config, known);
-            Some(open.with_context(|| format!("can't listen on {bind} for HTTP"))?)
+            Some(Http::open(config, known)?)
         }
     };
     let config = core_config(&settings, generation);
@@ -225,7 +223,9 @@ pub async fn run(
             data: settings.data.clone(),
             reserve: settings.disk_reserve_mib << 20,
         });
-        tracing::info!(page = %http.page(), "answers over HTTP");
+        if let Some(page) = http.page() {
+            tracing::info!(%page, "answers over HTTP");
+        }
     }
     let _compactor = compactor::start(settings.node, &clients.inside(), &settings.data)
         .context("can't start the compactor")?;
@@ -325,7 +325,7 @@ fn starting_identity(settings: &Settings, generation: u64, http: Option<&Http>) 
         gossip_port: settings.gossip_port,
         peer_port: settings.peer_port,
         client_port: settings.client_port,
-        http_addr: http.and_then(|http| settings.http_addr(http.local_addr().port())),
+        http_addr: http.and_then(|http| settings.http_addr(http.local_addr()?.port())),
     }
 }
 
@@ -409,9 +409,7 @@ fn core_config(settings: &Settings, generation: u64) -> Config {
         max_running_jobs: settings.max_running_jobs,
         upload_idle: settings.upload_idle(),
         zone: settings.zone.clone(),
-        pg_addr: settings
-            .pg_port
-            .and_then(|port| Some(SocketAddr::new(settings.http_addr(port)?.ip(), port))),
+        pg_addr: settings.pg_addr(),
         rereplicate_after: settings.rereplicate_after(),
         memory: Budget::of(settings.memory(), long_tasks(settings.threads())),
         job_ttl: settings.job_ttl(),

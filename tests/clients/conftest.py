@@ -2,14 +2,23 @@
 
 import contextlib
 import json
+import re
 import shutil
 import subprocess
 import uuid
+from collections.abc import Callable, Iterable
 from pathlib import Path
 
 import engines
 import psycopg
 import pytest
+
+Alike = Callable[[Callable[[str], Iterable[object]]], None]
+
+
+def first_host(url: str) -> str:
+    """For the clients whose URLs take one host."""
+    return re.sub(",[^/]*", "", url)
 
 
 class Cluster:
@@ -73,3 +82,12 @@ def alike(url, postgres):
         assert list(use(url)) == expected
 
     return check
+
+
+@pytest.fixture
+def shop(alike: Alike, url: str, postgres: str) -> Alike:
+    """The same, with the tables of shop.sql."""
+    for address in [postgres, url]:
+        with psycopg.connect(address) as connection:
+            connection.execute(Path(__file__).with_name("shop.sql").read_text())
+    return alike

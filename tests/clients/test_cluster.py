@@ -123,10 +123,11 @@ def test_a_url_with_several_hosts_survives_a_killed_node_and_tls_works(own_clust
     with psycopg.connect(url) as connection:
         assert connection.execute("FROM t").fetchall() == [(1,)]
 
-    request = "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=127.0.0.1 -keyout web.key -out web.pem"
+    request = "openssl req -x509 -newkey rsa:2048 -sha384 -nodes -subj /CN=127.0.0.1 -keyout web.key -out web.pem"
     subprocess.run(request.split(), cwd=folder, check=True, capture_output=True)
     settings = folder / "node.toml"
     settings.write_text("http_cert = 'web.pem'\nhttp_key = 'web.key'\n" + settings.read_text())
     own_cluster.run("local", "start", "node-1")
-    with psycopg.connect(url, sslmode="verify-full", sslrootcert=folder / "web.pem") as connection:
+    tls = {"sslmode": "verify-full", "sslrootcert": folder / "web.pem", "channel_binding": "require"}
+    with psycopg.connect(url, **tls) as connection:
         assert connection.execute("FROM t").fetchall() == [(1,)]

@@ -26,6 +26,16 @@ impl Failure {
         Self { is_fatal: true, ..Self::new(code, message) }
     }
 
+    /// The one answer to an unknown user and to a wrong token.
+    #[must_use]
+    pub fn wrong_password() -> Self {
+        Self::fatal(
+            SqlState::PASSWORD,
+            "the password is no token with the user's name, or it is revoked, a publisher's, or too old for a login \
+             without TLS; `cortado init token NAME --role ROLE` makes one",
+        )
+    }
+
     /// The bytes of its message.
     #[must_use]
     pub fn encoded(&self) -> Vec<u8> {

@@ -9,6 +9,9 @@ mod copy;
 mod failure;
 mod login;
 mod numeric;
+mod password;
+mod scram;
+mod tls;
 mod values;
 mod wire;
 
@@ -16,3 +19,5 @@ pub use self::cancel::Cancellers;
 pub use self::connection::{Connection, Host};
 pub use self::failure::Failure;
 pub use self::login::{Login, greet};
+pub use self::password::{Credential, Tokens};
+pub use self::tls::Tls;

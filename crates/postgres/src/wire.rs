@@ -19,6 +19,8 @@ pub(crate) const IDLE_TIME: Duration = Duration::from_secs(600);
 pub(crate) const PIECE_BYTES: usize = 64 << 10;
 /// The buffers of an idle connection.
 const IDLE_BYTES: usize = 4 << 10;
+/// Most bytes of a message before the login.
+pub(crate) const LOGIN_BYTES: usize = 4 << 10;
 /// The kind of a message, and its length.
 pub(crate) const HEAD_BYTES: usize = 5;
 

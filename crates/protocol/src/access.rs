@@ -3,6 +3,7 @@
 //! in which nodes receive changes does not matter.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU32;
 
 use serde::{Deserialize, Serialize};
 
@@ -32,6 +33,27 @@ pub struct Token {
     pub made_ms: u64,
 }
 
+/// What a node needs to check a token by SCRAM-SHA-256 (RFC 5802). The password is the token's whole text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ScramKeys {
+    /// `StoredKey`, which checks the client's proof.
+    pub stored: [u8; 32],
+    /// `ServerKey`, which makes the node's proof.
+    pub server: [u8; 32],
+}
+
+impl ScramKeys {
+    /// The rounds of PBKDF2: the least that RFC 7677 asks for, since nobody can guess a token.
+    pub const ITERATIONS: NonZeroU32 = NonZeroU32::new(4_096).expect("it is not zero");
+
+    /// The salt of all tokens with this name. A node sends it before it knows which token the client has, and it
+    /// does not tell whether there is one.
+    #[must_use]
+    pub fn salt(name: &str) -> Vec<u8> {
+        format!("cortado token of {name}").into_bytes()
+    }
+}
+
 /// An admin's request about this list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AccessRequest {
@@ -48,6 +70,8 @@ pub enum AccessRequest {
     RevokeToken(u64),
     /// Like [`AccessRequest::Add`], for a token with the role publisher and the names of its streams.
     AddPublisher(Token, Vec<String>),
+    /// Like [`AccessRequest::Add`], for a token that can also log in by SCRAM.
+    AddWithScram(Token, ScramKeys),
 }
 
 /// The names of the streams to which publishers may post, by the ids of their tokens.
@@ -59,6 +83,7 @@ pub type Scopes = BTreeMap<u64, Vec<String>>;
 pub struct Access {
     tokens: BTreeMap<u64, Token>,
     scopes: Scopes,
+    scram: BTreeMap<u64, ScramKeys>,
     revoked: BTreeSet<u64>,
 }
 
@@ -88,7 +113,11 @@ impl Access {
     /// The first version of the protocol that can carry this list.
     #[must_use]
     pub fn since(&self) -> u32 {
-        if self.scopes.is_empty() { 22 } else { 23 }
+        match (self.scram.is_empty(), self.scopes.is_empty()) {
+            (false, _) => 24,
+            (true, false) => 23,
+            (true, true) => 22,
+        }
     }
 
     /// The streams of all valid tokens with the role publisher.
@@ -108,6 +137,25 @@ impl Access {
             self.scopes.insert(id, streams);
         }
         Ok(is_new)
+    }
+
+    /// Adds a token that can also log in by SCRAM; returns whether that is new.
+    ///
+    /// # Errors
+    /// If there are too many.
+    pub fn add_with_scram(&mut self, token: Token, keys: ScramKeys) -> Result<bool, Full> {
+        let id = token.id;
+        let is_new = self.add(token)?;
+        if is_new {
+            self.scram.insert(id, keys);
+        }
+        Ok(is_new)
+    }
+
+    /// The keys of the valid token with this id, if it has some.
+    #[must_use]
+    pub fn scram_keys(&self, id: u64) -> Option<ScramKeys> {
+        self.scram.get(&id).copied()
     }
 
     /// The valid tokens, ordered by id.
@@ -166,6 +214,7 @@ impl Access {
         }
         self.tokens.remove(&id);
         self.scopes.remove(&id);
+        self.scram.remove(&id);
         self.revoked.insert(id);
         Ok(true)
     }
@@ -180,6 +229,7 @@ impl Access {
         let gone = self.tokens.extract_if(.., |id, _| other.revoked.contains(id));
         self.revoked.extend(gone.map(|(id, _)| id));
         self.scopes.retain(|id, _| self.tokens.contains_key(id));
+        self.scram.retain(|id, _| self.tokens.contains_key(id));
 
         let mut room =
             LIST_BYTES.saturating_sub(self.tokens.values().map(|token| self.bytes_of(token)).sum());
@@ -197,6 +247,7 @@ impl Access {
                 room = left;
                 self.tokens.insert(*id, token.clone());
                 self.scopes.extend(other.scopes.get(id).map(|streams| (*id, streams.clone())));
+                self.scram.extend(other.scram_keys(*id).map(|keys| (*id, keys)));
             }
         }
         before != (self.tokens.len(), self.revoked.len())
@@ -210,7 +261,8 @@ impl Access {
 
     /// At least the bytes that one of its tokens takes in a message.
     fn bytes_of(&self, token: &Token) -> usize {
-        ID_BYTES + to_postcard(&(token, self.scopes.get(&token.id))).len()
+        ID_BYTES
+            + to_postcard(&(token, self.scopes.get(&token.id), self.scram_keys(token.id))).len()
     }
 }
 
@@ -236,6 +288,18 @@ mod tests {
         assert_eq!(left, right);
         assert_eq!(left.tokens().map(|token| token.id).collect::<Vec<_>>(), [2]);
         assert_eq!(left.revoked().collect::<Vec<_>>(), [1]);
+    }
+
+    #[test]
+    fn the_keys_of_scram_come_and_go_with_their_token() {
+        let (mut a, mut b) = (Access::default(), Access::default());
+        let keys = ScramKeys { stored: [1; 32], server: [2; 32] };
+        a.add_with_scram(token(1), keys).unwrap();
+        assert!(b.join(&crate::frame::from_postcard(&to_postcard(&a)).unwrap()));
+        assert_eq!((b.token(1), b.scram_keys(1), b.since()), (Some(&token(1)), Some(keys), 24));
+        b.revoke(1).unwrap();
+        assert!(a.join(&b));
+        assert_eq!((a.scram_keys(1), a.since(), &a), (None, 22, &b));
     }
 
     /// A list with so many tokens and revocations, whose ids no other side has.

@@ -179,6 +179,7 @@ impl ClientRequest {
             | Self::Discard(_)
             | Self::Entries(_)
             | Self::Restore(..)
+            | Self::Access(AccessRequest::AddWithScram(..))
             | Self::Stream(
                 _,
                 StreamRequest::View(

@@ -1,6 +1,6 @@
 //! The state that all handlers share.
 
-use std::net::SocketAddr;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -49,8 +49,10 @@ pub struct HttpConfig {
     /// This node.
     pub node: NodeId,
     /// The address to listen on.
-    pub bind: SocketAddr,
-    /// The PostgreSQL port, at the same address.
+    pub bind: IpAddr,
+    /// The port of HTTP.
+    pub http_port: Option<u16>,
+    /// The PostgreSQL port.
     pub pg_port: Option<u16>,
     /// The readers.
     pub readers: Readers,
@@ -67,19 +69,22 @@ pub struct HttpConfig {
 }
 
 impl HttpConfig {
-    /// The settings, if HTTP is wanted.
+    /// The settings, if HTTP or the PostgreSQL port is wanted.
     ///
     /// # Errors
     /// If the certificate for HTTP can't be read.
     pub fn of(settings: &Settings) -> anyhow::Result<Option<Self>> {
-        let Some(port) = settings.http_port else { return Ok(None) };
+        if settings.http_port.or(settings.pg_port).is_none() {
+            return Ok(None);
+        }
         let mut hosts = settings.http_hosts.clone();
         hosts.extend(["localhost".to_owned(), settings.node.to_string()]);
         let files = settings.http_certificate();
         let certificate = files.map(|(chain, key)| Certificate::load(chain, key)).transpose()?;
         Ok(Some(Self {
             node: settings.node,
-            bind: SocketAddr::new(settings.http_bind, port),
+            bind: settings.http_bind,
+            http_port: settings.http_port,
             pg_port: settings.pg_port,
             readers: settings.http_readers,
             hosts,
@@ -256,9 +261,14 @@ impl Site {
         }
     }
 
+    /// The tokens. No new list arrives while this is held.
+    pub(super) fn access(&self) -> Result<watch::Ref<'_, Access>, Refused> {
+        Ok(self.start()?.parts.access.borrow())
+    }
+
     /// The caller with this token, and the token's id; `None` if the token is not valid.
     pub(super) fn holder(&self, token: &str) -> Result<Option<(u64, Caller)>, Refused> {
-        let access = self.start()?.parts.access.borrow();
+        let access = self.access()?;
         let holder = || {
             let (id, secret) = token.strip_prefix("cortado_")?.split_once('_')?;
             let id = u64::from_str_radix(id, 16).ok()?;

@@ -5,13 +5,14 @@ use std::path::Path;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use anyhow::Context;
+use cortado_postgres::Tls;
 use rustls::ServerConfig;
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
 /// The configuration of new connections. Its files can be read again.
 #[derive(Debug)]
-pub struct Certificate(RwLock<Arc<ServerConfig>>);
+pub struct Certificate(RwLock<(Arc<ServerConfig>, Tls)>);
 
 impl Certificate {
     /// Reads a certificate with its chain, and its key (PEM).
@@ -33,16 +34,22 @@ impl Certificate {
 
     /// The configuration of the next connection.
     pub(super) fn config(&self) -> Arc<ServerConfig> {
-        Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner).0)
+    }
+
+    /// The same for the PostgreSQL port.
+    pub(super) fn for_postgres(&self) -> Tls {
+        self.0.read().unwrap_or_else(PoisonError::into_inner).1.clone()
     }
 }
 
-fn read(chain: &Path, key: &Path) -> anyhow::Result<Arc<ServerConfig>> {
+fn read(chain: &Path, key: &Path) -> anyhow::Result<(Arc<ServerConfig>, Tls)> {
     let of = |path: &Path| format!("the certificate for HTTP in {}", path.display());
     let certificates = CertificateDer::pem_file_iter(chain).with_context(|| of(chain))?;
     let certificates: Vec<_> = certificates.collect::<Result<_, _>>().with_context(|| of(chain))?;
     let secret = PrivateKeyDer::from_pem_file(key)
         .with_context(|| format!("the key for HTTP in {}", key.display()))?;
+    let own = certificates.first().cloned().with_context(|| format!("{} is missing", of(chain)))?;
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13])?
@@ -50,5 +57,5 @@ fn read(chain: &Path, key: &Path) -> anyhow::Result<Arc<ServerConfig>> {
         .with_single_cert(certificates, secret)
         .with_context(|| of(chain))?;
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
-    Ok(Arc::new(config))
+    Ok((Arc::new(config.clone()), Tls::new(config, &own)))
 }

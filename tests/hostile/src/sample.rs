@@ -11,7 +11,7 @@ use std::sync::LazyLock;
 
 use bytes::Bytes;
 use cortado_engine::{COFFEE, Plan, map_batch};
-use cortado_protocol::access::{Access, AccessRequest, Token};
+use cortado_protocol::access::{Access, AccessRequest, ScramKeys, Token};
 use cortado_protocol::chaos::Order;
 use cortado_protocol::client::{
     BatchOutcome, BatchReply, ClientError, ClientRequest, ClientResponse, ClusterView, ErrorKind,
@@ -424,6 +424,7 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
             to_postcard(&(spec(), vec![(3_u32, schemas())])),
         ),
         empty(PeerMessage::Access(access())),
+        empty(PeerMessage::Access(access_with_scram())),
         (work(Work::Views), to_postcard(&crate::views::request())),
         empty(PeerMessage::LogInDoubt),
         empty(PeerMessage::Standing(Standing {
@@ -476,6 +477,14 @@ fn token() -> Token {
     Token { id: 7, hash: [1; 32], name: "ci".to_owned(), role: Role::Reader, made_ms: 8 }
 }
 
+const SCRAM_KEYS: ScramKeys = ScramKeys { stored: [2; 32], server: [3; 32] };
+
+fn access_with_scram() -> Access {
+    let mut access = Access::default();
+    access.add_with_scram(token(), SCRAM_KEYS).expect("there is room");
+    access
+}
+
 fn access() -> Access {
     let mut access = Access::default();
     access.add(token()).expect("there is room");
@@ -519,6 +528,7 @@ pub fn requests() -> Vec<ClientRequest> {
         )),
         ClientRequest::Access(AccessRequest::Revoke(3)),
         ClientRequest::Access(AccessRequest::RevokeToken(3)),
+        ClientRequest::Access(AccessRequest::AddWithScram(token(), SCRAM_KEYS)),
     ]
     .into_iter()
     .chain(stream_requests())

@@ -1,11 +1,11 @@
-//! The list as nodes store and send it. The streams of a publisher are a part of its role here, so a list without
-//! publishers has the bytes that every release reads.
+//! The list as nodes store and send it. The streams of a publisher and the keys of SCRAM are a part of the role here,
+//! so a list without them has the bytes that every release reads.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::Scopes;
+use super::{Scopes, ScramKeys};
 use crate::role;
 
 #[derive(Serialize, Deserialize)]
@@ -30,16 +30,20 @@ enum Role {
     Reader,
     Admin,
     Publisher(Vec<String>),
+    WithScram(role::Role, ScramKeys),
 }
 
 impl From<super::Access> for Access {
-    fn from(super::Access { tokens, mut scopes, revoked }: super::Access) -> Self {
+    fn from(super::Access { tokens, mut scopes, scram, revoked }: super::Access) -> Self {
         let stored = |(key, super::Token { id, hash, name, role, made_ms })| {
-            let role = match role {
-                role::Role::Client => Role::Client,
-                role::Role::Reader => Role::Reader,
-                role::Role::Admin => Role::Admin,
-                role::Role::Publisher => Role::Publisher(scopes.remove(&key).unwrap_or_default()),
+            let role = match (role, scram.get(&key)) {
+                (role, Some(keys)) => Role::WithScram(role, *keys),
+                (role::Role::Client, None) => Role::Client,
+                (role::Role::Reader, None) => Role::Reader,
+                (role::Role::Admin, None) => Role::Admin,
+                (role::Role::Publisher, None) => {
+                    Role::Publisher(scopes.remove(&key).unwrap_or_default())
+                }
             };
             (key, Token { id, hash, name, role, made_ms })
         };
@@ -49,12 +53,16 @@ impl From<super::Access> for Access {
 
 impl From<Access> for super::Access {
     fn from(Access { tokens, revoked }: Access) -> Self {
-        let mut scopes = Scopes::new();
+        let (mut scopes, mut scram) = (Scopes::new(), BTreeMap::new());
         let token = |(key, Token { id, hash, name, role, made_ms })| {
             let role = match role {
                 Role::Client => role::Role::Client,
                 Role::Reader => role::Role::Reader,
                 Role::Admin => role::Role::Admin,
+                Role::WithScram(role, keys) => {
+                    scram.insert(key, keys);
+                    role
+                }
                 Role::Publisher(streams) => {
                     scopes.insert(key, streams);
                     role::Role::Publisher
@@ -63,6 +71,6 @@ impl From<Access> for super::Access {
             (key, super::Token { id, hash, name, role, made_ms })
         };
         let tokens = tokens.into_iter().map(token).collect();
-        Self { tokens, scopes, revoked }
+        Self { tokens, scopes, scram, revoked }
     }
 }

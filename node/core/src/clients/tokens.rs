@@ -34,11 +34,16 @@ pub(crate) fn apply(access: &mut Access, request: AccessRequest, protocol: u32) 
             let message = "the role publisher needs protocol 23 on all nodes: see `cortado nodes`";
             return refuse(ErrorKind::Unavailable, message.to_owned());
         }
+        AccessRequest::AddWithScram(..) if protocol < 24 => {
+            let message = "SCRAM needs protocol 24 on all nodes: see `cortado nodes`";
+            return refuse(ErrorKind::Unavailable, message.to_owned());
+        }
         AccessRequest::AddPublisher(token, streams) if are_streams(&streams) => {
             access.add_publisher(token, streams)
         }
         AccessRequest::AddPublisher(..)
-        | AccessRequest::Add(Token { role: Role::Publisher, .. }) => {
+        | AccessRequest::Add(Token { role: Role::Publisher, .. })
+        | AccessRequest::AddWithScram(Token { role: Role::Publisher, .. }, _) => {
             let most = Access::STREAMS;
             let message = format!(
                 "a publisher's token names 1 to {most} streams of up to {NAME_BYTES} bytes"
@@ -46,6 +51,7 @@ pub(crate) fn apply(access: &mut Access, request: AccessRequest, protocol: u32) 
             return refuse(ErrorKind::BadInput, message);
         }
         AccessRequest::Add(token) => access.add(token),
+        AccessRequest::AddWithScram(token, keys) => access.add_with_scram(token, keys),
         AccessRequest::RevokeToken(id) if !access.knows(id) => {
             let message = format!("there is no token {id:016x}; see `cortado tokens`");
             return refuse(ErrorKind::NotFound, message);

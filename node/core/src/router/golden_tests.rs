@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_protocol::access::{Access, Token};
+use cortado_protocol::access::{Access, ScramKeys, Token};
 use cortado_protocol::crash::{Cause, Crash};
 use cortado_protocol::expiry::{Forgotten, Reason};
 use cortado_protocol::frame::to_postcard;
@@ -51,10 +51,14 @@ fn state_files_have_their_released_bytes() {
     let mut scoped = Access::default();
     let token =
         Token { id: 3, hash: [7; 32], name: "app".to_owned(), role: Role::Publisher, made_ms: 8 };
-    scoped.add_publisher(token, vec!["usage".to_owned()]).unwrap();
-    let bytes = encode(&mut golden, &scoped);
-    golden.bytes("access with a publisher", &bytes);
-    assert_eq!(saved(restored(StateFile::Access, &bytes), StateFile::Access), Some(bytes));
+    scoped.add_publisher(token.clone(), vec!["usage".to_owned()]).unwrap();
+    let (mut keyed, keys) = (Access::default(), ScramKeys { stored: [1; 32], server: [2; 32] });
+    keyed.add_with_scram(Token { role: Role::Reader, ..token }, keys).unwrap();
+    for (name, access) in [("access with a publisher", scoped), ("access with SCRAM", keyed)] {
+        let bytes = encode(&mut golden, &access);
+        golden.bytes(name, &bytes);
+        assert_eq!(saved(restored(StateFile::Access, &bytes), StateFile::Access), Some(bytes));
+    }
     // A core writes the idle time only of jobs that its log holds.
     let idle = IdleJob { job: JOB, idle_ms: 5, newest: (6, 7) };
     let bytes = encode(&mut golden, &expiry(vec![idle]));

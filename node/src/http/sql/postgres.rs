@@ -4,10 +4,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use cortado_engine::sql::{SqlState, Statement, bytes_beside_rows};
-use cortado_postgres::{Connection, Failure, Host, Login, greet};
-use cortado_protocol::rights::{Caller, Right};
+use cortado_postgres::{Connection, Credential, Failure, Host, Login, Tokens, greet};
+use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_session::{Error, Options, Reply, Script, Session};
-use rustls::ServerConfig;
 use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
@@ -33,12 +32,9 @@ struct Client {
 
 /// Serves a connection to its end.
 pub(in super::super) async fn serve(site: Arc<Site>, socket: TcpStream) {
-    let tls = site.certificate.as_ref().map(|certificate| {
-        let mut config = ServerConfig::clone(&certificate.config());
-        config.alpn_protocols = vec![b"postgresql".to_vec()];
-        Arc::new(config).into()
-    });
-    let Some(login) = Box::pin(greet(socket, tls, &site.cancellers)).await else { return };
+    let tls = site.certificate.as_ref().map(|certificate| certificate.for_postgres());
+    let greeted = greet(socket, tls, |user| tokens_of(&site, user), &site.cancellers);
+    let Some(login) = Box::pin(greeted).await else { return };
     let (client, session) = match admit(&site, &login) {
         Ok(admitted) => admitted,
         Err(why) => return login.refuse(why).await,
@@ -62,13 +58,28 @@ pub(in super::super) async fn serve(site: Arc<Site>, socket: TcpStream) {
     }
 }
 
+fn starting(refused: Refused) -> Failure {
+    Failure::fatal(SqlState::STARTING, refused.into_message())
+}
+
+/// The tokens with which a user may log in.
+fn tokens_of(site: &Site, user: &str) -> Result<Tokens, Failure> {
+    let access = site.access().map_err(starting)?;
+    let own = access.tokens().filter(|token| token.name == user && token.role != Role::Publisher);
+    Ok(own.map(|token| (token.id, access.scram_keys(token.id))).collect())
+}
+
 fn admit(site: &Arc<Site>, login: &Login) -> Result<(Arc<Client>, Session), Failure> {
-    let starting = |refused: Refused| Failure::fatal(SqlState::STARTING, refused.into_message());
-    let holder = site
-        .holder(&login.password)
+    let holder = match &login.credential {
+        Credential::Password(token) => site.holder(token),
+        Credential::Proved(id) => site.access().map(|access| {
+            access.token(*id).map(|token| (*id, Caller::new(&*token.name, token.role)))
+        }),
+    };
+    let (id, caller) = holder
         .map_err(starting)?
-        .filter(|(_, caller)| caller.name == login.user);
-    let (id, caller) = holder.ok_or_else(|| Failure::fatal(SqlState::PASSWORD, "the password is no token with the user's name, or it was revoked; `cortado init token NAME` makes one"))?;
+        .filter(|(_, caller)| caller.name == login.user)
+        .ok_or_else(Failure::wrong_password)?;
     caller.may(Right::Any).map_err(|refusal| Failure::fatal(SqlState::LOGIN, refusal.message))?;
     let turn = Arc::new(site.turns.of(&caller.name));
     let session = session_of(site, &caller, None, &turn, Options::default())
