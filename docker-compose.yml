@@ -3,8 +3,9 @@
 #
 #   docker compose up     or docker-compose up, from 1.29
 #
-# The live page of node-N is at the port HTTP_PORT_N of this host, by default from 5000 on. If a
-# port is taken, set its variable in the environment or in the file .env.
+# The live page of node-N is at the port HTTP_PORT_N of this host, by default from 5000 on, and its
+# PostgreSQL port at PG_PORT_N, from 15432 on. If a port is taken, set its variable in the environment
+# or in the file .env.
 #
 # The service init makes certificates, configurations and the profile for clients in ./compose,
 # unless they exist, prints what it did, and ends. The nodes bring each other back through the
@@ -46,7 +47,8 @@ services:
     <<: *node
     hostname: node-1
     labels: {cortado.cluster: 'cortado', cortado.node: node-1}
-    ports: ['127.0.0.1:17402:7402/udp', '127.0.0.1:${HTTP_PORT_1:-5000}:7403']
+    ports: ['127.0.0.1:17402:7402/udp', '127.0.0.1:${HTTP_PORT_1:-5000}:7403', '127.0.0.1:${PG_PORT_1:-15432}:5432']
+    environment: {CORTADO_PG_PORT: '5432', CORTADO_PG_ADVERTISE: '127.0.0.1:${PG_PORT_1:-15432}'}
     volumes:
       - './compose/node-1:/etc/cortado:ro'
       - 'data-1:/data'
@@ -56,7 +58,8 @@ services:
     <<: *node
     hostname: node-2
     labels: {cortado.cluster: 'cortado', cortado.node: node-2}
-    ports: ['127.0.0.1:17412:7402/udp', '127.0.0.1:${HTTP_PORT_2:-5001}:7403']
+    ports: ['127.0.0.1:17412:7402/udp', '127.0.0.1:${HTTP_PORT_2:-5001}:7403', '127.0.0.1:${PG_PORT_2:-15433}:5432']
+    environment: {CORTADO_PG_PORT: '5432', CORTADO_PG_ADVERTISE: '127.0.0.1:${PG_PORT_2:-15433}'}
     volumes:
       - './compose/node-2:/etc/cortado:ro'
       - 'data-2:/data'
@@ -66,7 +69,8 @@ services:
     <<: *node
     hostname: node-3
     labels: {cortado.cluster: 'cortado', cortado.node: node-3}
-    ports: ['127.0.0.1:17422:7402/udp', '127.0.0.1:${HTTP_PORT_3:-5002}:7403']
+    ports: ['127.0.0.1:17422:7402/udp', '127.0.0.1:${HTTP_PORT_3:-5002}:7403', '127.0.0.1:${PG_PORT_3:-15434}:5432']
+    environment: {CORTADO_PG_PORT: '5432', CORTADO_PG_ADVERTISE: '127.0.0.1:${PG_PORT_3:-15434}'}
     volumes:
       - './compose/node-3:/etc/cortado:ro'
       - 'data-3:/data'
@@ -76,7 +80,8 @@ services:
     <<: *node
     hostname: node-4
     labels: {cortado.cluster: 'cortado', cortado.node: node-4}
-    ports: ['127.0.0.1:17432:7402/udp', '127.0.0.1:${HTTP_PORT_4:-5003}:7403']
+    ports: ['127.0.0.1:17432:7402/udp', '127.0.0.1:${HTTP_PORT_4:-5003}:7403', '127.0.0.1:${PG_PORT_4:-15435}:5432']
+    environment: {CORTADO_PG_PORT: '5432', CORTADO_PG_ADVERTISE: '127.0.0.1:${PG_PORT_4:-15435}'}
     volumes:
       - './compose/node-4:/etc/cortado:ro'
       - 'data-4:/data'
@@ -86,7 +91,8 @@ services:
     <<: *node
     hostname: node-5
     labels: {cortado.cluster: 'cortado', cortado.node: node-5}
-    ports: ['127.0.0.1:17442:7402/udp', '127.0.0.1:${HTTP_PORT_5:-5004}:7403']
+    ports: ['127.0.0.1:17442:7402/udp', '127.0.0.1:${HTTP_PORT_5:-5004}:7403', '127.0.0.1:${PG_PORT_5:-15436}:5432']
+    environment: {CORTADO_PG_PORT: '5432', CORTADO_PG_ADVERTISE: '127.0.0.1:${PG_PORT_5:-15436}'}
     volumes:
       - './compose/node-5:/etc/cortado:ro'
       - 'data-5:/data'

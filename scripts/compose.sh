@@ -8,7 +8,7 @@
 #   REVIVER=none scripts/compose.sh              without the engine's socket in the containers
 #   IMAGE=registry/cortado scripts/compose.sh    this image, instead of one that is built here
 #   COMPOSE_FILE=/elsewhere/c.yml scripts/compose.sh   path of the compose file; - is stdout
-#   CLUSTER_NAME, FIRST_PORT, HTTP_PORT, DOCKER_SOCKET, CORTADO_ALLOW_CHAOS=true: see below
+#   CLUSTER_NAME, FIRST_PORT, HTTP_PORT, PG_PORT, DOCKER_SOCKET, CORTADO_ALLOW_CHAOS=true: see below
 #
 # The nodes bring each other back through the engine's socket, which gives the rights of root on
 # this host; see docs/reference/security.md. Works with `docker compose` and with docker-compose 1.29.
@@ -22,6 +22,8 @@ name=${CLUSTER_NAME:-cortado}
 first_port=${FIRST_PORT:-17402}
 # The live page of node-1 is at this port of this host, that of node-2 at the next one, and so on.
 http_port=${HTTP_PORT:-5000}
+# The same for PostgreSQL clients. A PostgreSQL on this host may have 5432.
+pg_port=${PG_PORT:-15432}
 socket=${DOCKER_SOCKET:-/var/run/docker.sock}
 file=${COMPOSE_FILE:-docker-compose.yml}
 # User and group that the image runs as.
@@ -34,6 +36,7 @@ node_id=65532
 port() { echo "127.0.0.1:$((first_port + 10 * ($1 - 1)))"; }
 # Compose can't add numbers, so each node has a variable of its own.
 http() { echo "127.0.0.1:\${HTTP_PORT_$1:-$((http_port + $1 - 1))}"; }
+postgres() { echo "127.0.0.1:\${PG_PORT_$1:-$((pg_port + $1 - 1))}"; }
 
 image() {
     echo "  image: ${IMAGE:-cortado}"
@@ -59,8 +62,9 @@ write() {
 #
 #   docker compose up     or docker-compose up, from 1.29
 #
-# The live page of node-N is at the port HTTP_PORT_N of this host, by default from $http_port on. If a
-# port is taken, set its variable in the environment or in the file .env.
+# The live page of node-N is at the port HTTP_PORT_N of this host, by default from $http_port on, and its
+# PostgreSQL port at PG_PORT_N, from $pg_port on. If a port is taken, set its variable in the environment
+# or in the file .env.
 #
 # The service init makes certificates, configurations and the profile for clients in $dir,
 # unless they exist, prints what it did, and ends. The nodes bring each other back through the
@@ -111,7 +115,8 @@ YAML
     <<: *node
     hostname: node-$k
     labels: {cortado.cluster: '$name', cortado.node: node-$k}
-    ports: ['$(port "$k"):7402/udp', '$(http "$k"):7403']
+    ports: ['$(port "$k"):7402/udp', '$(http "$k"):7403', '$(postgres "$k"):5432']
+    environment: {CORTADO_PG_PORT: '5432', CORTADO_PG_ADVERTISE: '$(postgres "$k")'}
     volumes:
       - '$dir/node-$k:/etc/cortado:ro'
       - 'data-$k:/data'

@@ -123,6 +123,7 @@ check_pods() {
         .spec.containers[0].env[] | select(.name == "CORTADO_ZONE").valueFrom.fieldRef.fieldPath | split("\u0027")[1]])
         and all(any(.spec.containers[0].env[]; .name == "CORTADO_ZONE"))'
     await 'the disruption budget covers all pods' holds pdb '.[0].status | .expectedPods == 5 and .desiredHealthy == 4'
+    await 'a service has the PostgreSQL port' holds services 'any(.[].spec.ports[]; .targetPort == 5432 and .protocol == "TCP")'
     await 'a service has the HTTP port' holds services 'any(.[].spec.ports[]; .targetPort == 7403 and .protocol == "TCP")'
     await 'pods are set to serve HTTP and to stop without a drain' holds pods \
         'all(.spec.containers[0].env | from_entries | .CORTADO_HTTP_BIND == "0.0.0.0" and .CORTADO_NO_DRAIN == "true")'

@@ -71,6 +71,8 @@ spec:
               value: 0.0.0.0
             - name: CORTADO_HTTP_HOSTS
               value: cortado,cortado.cortado,cortado.cortado.svc,cortado.cortado.svc.cluster.local,$(POD_NAME).nodes.cortado.svc
+            - name: CORTADO_PG_PORT
+              value: '5432'
           ports:
             - name: gossip
               protocol: UDP
@@ -84,6 +86,9 @@ spec:
             - name: http
               protocol: TCP
               containerPort: 7403
+            - name: postgres
+              protocol: TCP
+              containerPort: 5432
           # `health` asks no other node, so that a cut network restarts no node.
           startupProbe:
             exec:

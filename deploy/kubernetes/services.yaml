@@ -18,13 +18,13 @@ spec:
       port: 7401
 ---
 # The address cortado.cortado.svc:7402 for clients inside of Kubernetes: any ready node returns the
-# addresses of all nodes. HTTP is at port 7403.
+# addresses of all nodes. HTTP is at port 7403, and the PostgreSQL port at 5432.
 apiVersion: v1
 kind: Service
 metadata:
   name: cortado
 spec:
-  # A dataset that is uploaded over HTTP is on one node only.
+  # A dataset that is uploaded over HTTP is on one node only, and a request to cancel must reach the node of its query.
   sessionAffinity: ClientIP
   selector:
     app.kubernetes.io/name: cortado
@@ -35,3 +35,6 @@ spec:
     - name: http
       protocol: TCP
       port: 7403
+    - name: postgres
+      protocol: TCP
+      port: 5432

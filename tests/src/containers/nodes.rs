@@ -58,6 +58,8 @@ const LOG_LINES: &str = "40";
 const PORTS: Range<u16> = 7_500..10_000;
 /// Distance between the published ports of two nodes in the compose file.
 const PORT_STEP: u16 = 10;
+/// The PostgreSQL ports follow those of HTTP, with room for a cluster to grow.
+const PG_OFFSET: u16 = 20;
 /// Seconds until a cluster is whole, at its start or after a fault.
 pub(super) const WHOLE: u64 = 60;
 
@@ -167,6 +169,7 @@ impl Containers {
             .env("CLUSTER_NAME", &self.name)
             .env("FIRST_PORT", self.first_port.to_string())
             .env("HTTP_PORT", (self.first_port + 1).to_string())
+            .env("PG_PORT", (self.first_port + PG_OFFSET).to_string())
             .env("DOCKER_SOCKET", socket)
             .env("IMAGE", image);
         run(&mut script).unwrap_or_else(|why| panic!("{why}"));
@@ -395,7 +398,9 @@ fn free_ports(nodes: usize) -> u16 {
     let is_free = |first: &u16| {
         (0..nodes).all(|node| {
             UdpSocket::bind((Ipv4Addr::LOCALHOST, first + node * PORT_STEP)).is_ok()
-                && TcpListener::bind((Ipv4Addr::LOCALHOST, first + 1 + node)).is_ok()
+                && [1, PG_OFFSET].iter().all(|offset| {
+                    TcpListener::bind((Ipv4Addr::LOCALHOST, first + offset + node)).is_ok()
+                })
         })
     };
     let mut rng = StdRng::seed_from_u64(std::process::id().into());
