@@ -3,17 +3,34 @@
 #
 #   scripts/clients.sh -k copy
 #   CLIENTS_BIN=DIR scripts/clients.sh            with programs that were built before
+#   JDBC_JAR=FILE scripts/clients.sh              with another driver than Debian's
+#
+# As root, it installs PostgreSQL, Java and its driver with apt-get if they are missing.
 set -euo pipefail
 if [[ ${1:-} == --help || ${1:-} == -h ]]; then
-    sed -n '2,5s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"
+    sed -n '2,8s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"
     exit 0
 fi
 bin=${CLIENTS_BIN:+$(realpath "$CLIENTS_BIN")}
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
+. scripts/toolchain.sh
+export JDBC_JAR=${JDBC_JAR:-/usr/share/java/postgresql.jar}
+missing=()
+command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || missing+=(postgresql)
+python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
+command -v javac >/dev/null || missing+=(default-jdk-headless)
+[[ -f $JDBC_JAR ]] || missing+=(libpostgresql-jdbc-java)
+[[ ${#missing[@]} -eq 0 ]] || install_packages "${missing[@]}" || true
+if ! command -v javac >/dev/null || [[ ! -f $JDBC_JAR ]]; then
+    echo "skipped: JDBC and the guide to the drivers, which need a JDK and $JDBC_JAR"
+    set -- --ignore=tests/clients/test_{jdbc,guide}.py "$@"
+fi
+
 # Debian keeps the server's programs out of the PATH.
 PATH=$PATH$(printf ':%s' /usr/lib/postgresql/*/bin)
-packages=(duckdb==2.0.1 'psycopg[binary]==3.3.11' 'psycopg2-binary==2.9.*' 'asyncpg==0.32.*' 'pytest==9.*')
+packages=(duckdb==2.0.1 'psycopg[binary]==3.3.11' 'psycopg2-binary==2.9.*' 'asyncpg==0.32.*' 'pytest==9.*'
+    'sqlalchemy==2.1.*' 'pandas==3.1.*' 'polars==2.2.*' 'pyarrow==27.*' 'adbc-driver-postgresql==1.13.*' 'connectorx==0.4.*')
 if ! command -v initdb >/dev/null || ! venv=$(scripts/python.sh "${packages[@]}"); then
     echo "skipped: PostgreSQL and its drivers can't be had here (initdb, Python with venv, and PyPI)"
     exit 0
