@@ -11,6 +11,7 @@
 #   scripts/bench.sh --meters [--scale 0.1] [--runs 3] [--minutes 60]    views of streams; see results/meters.md
 #   scripts/bench.sh --tables [--scale 0.1] [--writers 12] [--key]    inserts and updates; see results/tables.md
 #   scripts/bench.sh --serve [--scale 0.1]    look-ups and posts; needs wrk and PostgreSQL; see results/serve.md
+#   scripts/bench.sh --port [--scale 0.1]    the PostgreSQL port; needs the same; see results/port.md
 #   scripts/bench.sh --backup [--scale 0.1] [--runs 3]    backups and snapshots; see results/backup.md
 #   BENCH_DIR=/elsewhere scripts/bench.sh          BENCH_BIN=DIR: programs built before
 #   BENCH_MEASURES='jobs start' scripts/bench.sh --storage    only these methods of bench/storage.py
@@ -57,6 +58,9 @@ script=bench/bench.py
 if [[ " $* " == *" --meters "* ]]; then
     script=bench/meters.py
     "$python" -c 'import chdb, duckdb' 2>/dev/null || "$python" -m pip install -q chdb==4.6.0 duckdb==2.0.1
+elif [[ " $* " == *" --port "* ]]; then
+    script=bench/port.py
+    "$python" -c 'import psycopg' 2>/dev/null || "$python" -m pip install -q 'psycopg[binary]==3.3.11'
 elif [[ " $* " != *" --events "* ]] && ! "$python" -c 'import duckdb, polars' 2>/dev/null; then
     "$python" -m pip install -q duckdb==2.0.1 polars==2.2.0
 fi

@@ -34,24 +34,24 @@ def free_port() -> int:
 
 @dataclass
 class Postgres:
-    port: int
+    """A server that speaks PostgreSQL's protocol."""
 
-    def address(self) -> list[object]:
-        return ["-h", "127.0.0.1", "-p", self.port, "-U", "bench"]
+    url: str
 
     def sql(self, text: str) -> str:
-        return run("psql", *self.address(), "-XAtq", "-v", "ON_ERROR_STOP=1", "postgres", text=text).strip()
+        return run("psql", "-XAtq", "-v", "ON_ERROR_STOP=1", self.url, text=text).strip()
 
     def per_second(self, script: str, clients: int, seconds: int) -> float:
         options = ["-n", "-M", "prepared", "-c", clients, "-T", seconds, "-f", "-"]
-        report = run("pgbench", *self.address(), *options, "postgres", text=script)
+        report = run("pgbench", *options, self.url, text=script)
         return float(re.findall(r"tps = ([\d.]+)", report)[0])
 
 
 @contextmanager
 def start_postgres() -> Iterator[Postgres]:
     with TemporaryDirectory() as name, ExitStack() as running:
-        folder, primary = Path(name), Postgres(free_port())
+        folder, first_port = Path(name), free_port()
+        primary = Postgres(f"postgresql://bench@127.0.0.1:{first_port}/postgres")
         if USER:
             shutil.chown(folder, USER)
 
@@ -61,9 +61,9 @@ def start_postgres() -> Iterator[Postgres]:
             running.callback(run, "pg_ctl", "-D", data, "-m", "immediate", "stop")
 
         run("initdb", "-D", folder / "primary", "-U", "bench", "-A", "trust")
-        start(folder / "primary", primary.port)
+        start(folder / "primary", first_port)
         for standby in ["a", "b"]:
-            run("pg_basebackup", *primary.address(), "-D", folder / standby, "-R", "-c", "fast")
+            run("pg_basebackup", "-d", primary.url, "-D", folder / standby, "-R", "-c", "fast")
             start(folder / standby, free_port())
         primary.sql("ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'; SELECT pg_reload_conf();")
         yield primary

@@ -1,0 +1,117 @@
+"""The PostgreSQL port beside HTTP and beside PostgreSQL. results/port.md has the method."""
+
+import os
+import re
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack
+from pathlib import Path
+from statistics import median
+from tempfile import NamedTemporaryFile
+
+import psycopg
+from figure import Figure
+from launch import parser_of, unwind_on_sigterm
+from meter.nodes import Meter, start_meter
+from meter.usage import check
+from serving.postgres import Postgres, start_postgres
+from serving.wrk import Request, send
+
+PAGE = Path(__file__).parents[1] / "results/port.md"
+HEAD = "| measure | the port | against | ratio |\n|---|---|---|---|"
+CLIENTS = 32
+CONNECTIONS = 500
+IDLE_TARGET_MB = 50
+LOOK_UP = "SELECT name, budget FROM accounts WHERE id = "
+CALLS = "CREATE TABLE calls (id bigint, time timestamptz, customer text, tokens bigint, price numeric(12, 4))"
+
+
+def port_of(meter: Meter) -> Postgres:
+    """That of the node which also gets the requests over HTTP."""
+    [address] = (of["pg_addr"] for of in meter.cluster.json("nodes")["members"] if of["http_addr"] == meter.address)
+    return Postgres(f"postgresql://bench:{meter.headers['Authorization'].split()[1]}@{address}/cortado")
+
+
+def idle(meter: Meter, ours: Postgres) -> Iterator[Figure]:
+    query = "SELECT sum(tokens) FROM hourly WHERE subject = %s"
+    ours.sql(query % "''")
+    before = meter.footprints()
+    with ExitStack() as connections:
+        for _ in range(CONNECTIONS):
+            connections.enter_context(psycopg.connect(ours.url, autocommit=True)).execute(query, [""], prepare=True)
+        grown = max(now.resident - then.resident for now, then in zip(meter.footprints(), before, strict=True))
+    yield Figure(f"MB for {CONNECTIONS} idle connections, against the target", grown / 1e6, IDLE_TARGET_MB)
+
+
+def look_ups(meter: Meter, ours: Postgres, rows: int, runs: int, seconds: int) -> Iterator[Figure]:
+    ours.sql("CREATE TABLE accounts (id bigint PRIMARY KEY, name text, budget bigint)")
+    ours.sql("COPY accounts FROM STDIN CSV;\n" + "".join(f"{n},customer-{n},{n % 1000}\n" for n in range(rows)))
+    check("a row", ours.sql(f"{LOOK_UP}7"), "customer-7|7")
+    script = f"\\set key random(0, {rows - 1})\n{LOOK_UP}:key;"
+    request = Request("sql?keep=false", f'{{"sql": "{LOOK_UP}$1", "parameters": [{{key}}]}}', rows)
+    load = (CLIENTS, seconds)
+    turns = [(ours.per_second(script, *load), send(meter, request, *load).per_second) for _ in range(runs)]
+    yield Figure("look-ups a second, against HTTP", *map(median, zip(*turns, strict=True)))
+
+
+def call(n: int) -> str:
+    """A line of CSV, as PostgreSQL writes it."""
+    at = time.strftime("%F %T+00", time.gmtime(1_759_276_800 + 2 * n))
+    return f"{n},{at},customer-{n * 7919 % 1000},{n * 31 % 5000},{n % 97}.{n % 10_000:04}\n"
+
+
+def milliseconds(server: Postgres, statement: str) -> float:
+    began = time.perf_counter()
+    server.sql(f"SET TIME ZONE 'UTC';\n{statement}")
+    return 1000 * (time.perf_counter() - began)
+
+
+def copies(ours: Postgres, rows: int, runs: int) -> Iterator[Figure]:
+    lines = [call(n) for n in range(rows)]
+    with start_postgres() as theirs, NamedTemporaryFile("w") as file:
+        file.writelines(lines)
+        file.flush()
+        # psql may run as another user.
+        os.chmod(file.name, 0o644)
+
+        def in_and_out(server: Postgres) -> list[float]:
+            server.sql(f"DROP TABLE IF EXISTS calls; {CALLS}")
+            return [milliseconds(server, f"\\copy calls {way} CSV") for way in [f"FROM {file.name}", "TO /dev/null"]]
+
+        turns = [in_and_out(ours) + in_and_out(theirs) for _ in range(runs)]
+    copied = ours.sql("COPY calls TO STDOUT CSV") + "\n"
+    check("the copied rows", sorted(copied.splitlines(keepends=True)) == sorted(lines), True)
+    our_in, our_out, their_in, their_out = map(median, zip(*turns, strict=True))
+    yield Figure(f"ms to copy {rows:,} rows in, against PostgreSQL", our_in, their_in)
+    yield Figure("ms to copy them out, against PostgreSQL", our_out, their_out)
+
+
+def main() -> None:
+    parser = parser_of("--port")
+    parser.add_argument("--scale", type=float, default=1, help="multiplies the rows; only 1 writes results/port.md")
+    parser.add_argument("--runs", type=int, default=5, help="turns of each side")
+    parser.add_argument("--seconds", type=int, default=4, help="length of a turn of look-ups")
+    arguments = parser.parse_args()
+    rows, runs = round(1_000_000 * arguments.scale), arguments.runs
+    if rows < 100 or min(runs, arguments.seconds) <= 0:
+        parser.error("--scale must be 0.0001 or more, and --runs and --seconds above 0")
+    unwind_on_sigterm()
+    table = [HEAD]
+    print(HEAD)
+    with start_meter(arguments.bin / "cortado", arguments.work / "cluster-port") as meter:
+        ours = port_of(meter)
+        # Idle connections come first: later, they would reuse memory that other work has freed.
+        for measure in [
+            idle(meter, ours),
+            look_ups(meter, ours, rows // 10, runs, arguments.seconds),
+            copies(ours, rows, runs),
+        ]:
+            for figure in measure:
+                print(figure, flush=True)
+                table.append(str(figure))
+    if arguments.scale == 1:
+        PAGE.write_text(re.sub(r"(?m)(^\|.*\n)+", "\n".join([*table, ""]), PAGE.read_text(), count=1))
+
+
+if __name__ == "__main__":
+    main()
