@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use cortado_logical::{Load, Side, Top, Window};
+use cortado_logical::{Expansion, Load, Side, Top, Window};
 use cortado_protocol::part::Span;
 use cortado_types::{ColumnType, Field};
 
 use crate::fold::Grouping;
 use crate::operators::expressions::Expressions;
 use crate::operators::join::HashJoin;
+use crate::operators::recursion::Rounds;
 use crate::operators::sort::Lines;
 
 /// See the module's description.
@@ -171,6 +172,23 @@ pub enum Does {
     Window(Box<Operator>, Window),
     Top(Box<Operator>, Top),
     Union(Vec<Operator>),
+    /// Some columns, and then those of an expansion whose arguments are columns.
+    Expand(Box<Operator>, Vec<usize>, Expansion),
+    /// The start and the step of a recursion. They run in the task of the first partition, and only they have the
+    /// operators that follow here.
+    Recursive(Box<[Operator; 2]>, Rounds),
+    /// The last round of the recursion with this number.
+    Previous(usize),
+    /// The rows of this exchange, which stay for the next round.
+    Kept(usize),
+    /// A join without an exchange: the side that is built, and the other one.
+    LocalJoin {
+        join: Box<HashJoin>,
+        built: Side,
+        inputs: Box<[Operator; 2]>,
+    },
+    /// Groups without an exchange: the keys, and all aggregates.
+    LocalGroups(Box<Operator>, Arc<Grouping>, Expressions),
 }
 
 impl Operator {
@@ -181,16 +199,25 @@ impl Operator {
             | Does::Bloom(input, ..)
             | Does::Project(input, ..)
             | Does::BroadcastJoin { probing: input, .. }
+            | Does::Expand(input, ..)
+            | Does::LocalGroups(input, ..)
             | Does::Window(input, _)
             | Does::Top(input, _) => std::slice::from_ref(input),
             Does::Union(inputs) => inputs,
+            Does::Recursive(inputs, _) | Does::LocalJoin { inputs, .. } => &inputs[..],
             _ => &[],
         }
     }
 
-    /// Most joins that have a table in memory at one time.
+    /// Most joins and recursions that have a table in memory at one time.
     pub fn joins(&self) -> usize {
-        let own = matches!(self.does, Does::BroadcastJoin { .. } | Does::PartitionedJoin { .. });
+        let own = matches!(
+            self.does,
+            Does::BroadcastJoin { .. }
+                | Does::PartitionedJoin { .. }
+                | Does::LocalJoin { .. }
+                | Does::Recursive(..)
+        );
         usize::from(own) + self.inputs().iter().map(Self::joins).max().unwrap_or(0)
     }
 }

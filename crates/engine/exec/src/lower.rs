@@ -4,12 +4,15 @@ mod flow;
 mod joins;
 mod leaves;
 mod lowering;
+mod recursion;
 mod text_memory;
 
 use std::sync::Arc;
 
 use cortado_expr::{Aggregate, NodeId, fuel};
-use cortado_logical::{ColumnId, Logical, Output, Relation, Scalars, SortKey, Table, Top, Window};
+use cortado_logical::{
+    ColumnId, Expansion, Logical, Output, Relation, Scalars, SortKey, Table, Top, Window,
+};
 use cortado_types::{ColumnType, Field, Type};
 
 pub use self::flow::lost_column;
@@ -28,8 +31,8 @@ pub fn lower(
     marks_empty: bool,
 ) -> Result<Dataflow, String> {
     let Logical { scalars, tables, outputs, .. } = plan;
-    let (dataflow, blooms) = Default::default();
-    let mut lowering = Lowering { scalars, tables, uploads, dataflow, blooms };
+    let (dataflow, blooms, recursions) = Default::default();
+    let mut lowering = Lowering { scalars, tables, uploads, dataflow, blooms, recursions };
     let lines = outputs.iter().map(|output| lowering.output(output, marks_empty));
     let lines = lines.collect::<Result<Vec<_>, _>>()?;
     lowering.dataflow.add_merge(lines.into_iter());
@@ -44,9 +47,9 @@ pub fn lower_fragment(
     scalars: &mut Scalars,
     tables: &[Table],
 ) -> Result<(Operator, Dataflow), String> {
-    let (dataflow, blooms) = Default::default();
+    let (dataflow, blooms, recursions) = Default::default();
     let uploads = &|_| (Vec::new(), Mapped::Rows(Vec::new()));
-    let mut lowering = Lowering { scalars, tables, uploads, dataflow, blooms };
+    let mut lowering = Lowering { scalars, tables, uploads, dataflow, blooms, recursions };
     let flow = lowering
         .lower(relation, &columns.iter().copied().collect())?
         .pick(lowering.scalars, columns)?;
@@ -96,6 +99,9 @@ impl Lowering<'_> {
 
     fn lower(&mut self, relation: &Relation, needed: &Needed) -> Result<Flow, String> {
         fuel::check()?;
+        if self.is_local() && relation.open_recursions().is_empty() {
+            return self.kept(relation, needed);
+        }
         match relation {
             Relation::Values { columns, rows } => {
                 let row = |row: &Vec<NodeId>| self.expressions(row, &[]);
@@ -135,6 +141,9 @@ impl Lowering<'_> {
             Relation::Bloom { input, number, keys } => self.bloom(input, (*number, keys), needed),
             Relation::Window { input, window } => self.window(input, window),
             Relation::Top { input, top } => self.top(input, top),
+            Relation::Expand { input, expansion } => self.expand(input, expansion.clone(), needed),
+            Relation::Recursive(recursion) => self.recursion(recursion),
+            Relation::Previous { number, columns } => self.previous(*number, columns),
             Relation::Union { columns, inputs } => {
                 let of = |all: &[ColumnId]| -> Vec<_> {
                     columns
@@ -176,10 +185,37 @@ impl Lowering<'_> {
                 .collect(),
             aggregates: aggregates.iter().map(|(_, aggregate)| aggregate.over(root)).collect(),
         });
+        let columns = keys.iter().map(|(id, _)| *id).chain(aggregates.iter().map(|(id, _)| *id));
+        if self.is_local() {
+            let does = |input| Does::LocalGroups(input, grouping, expressions);
+            return Ok(flow.then(self.scalars, columns.collect(), does));
+        }
         let sends = Sends::Groups(flow.operator, Arc::clone(&grouping), expressions);
         let exchange = self.dataflow.add_fragment(sends, flow.reads)?;
-        let columns = keys.iter().map(|(id, _)| *id).chain(aggregates.iter().map(|(id, _)| *id));
         Ok(self.complete((exchange, grouping), (0..aggregates.len()).collect(), columns.collect()))
+    }
+
+    fn expand(
+        &mut self,
+        input: &Relation,
+        mut expansion: Expansion,
+        needed: &Needed,
+    ) -> Result<Flow, String> {
+        let mut columns = Vec::from_iter(needed - &expansion.columns().collect());
+        let mut projected = self.scalars.passed(columns.iter().copied());
+        for argument in expansion.arguments() {
+            let column = self.scalars.declare("argument", self.scalars.ty(*argument));
+            projected.push((column, std::mem::replace(argument, column)));
+        }
+        let read = self.scalars.columns_of(projected.iter().map(|(_, node)| *node));
+        let flow = self.lower(input, &read)?;
+        let flow = self.project(flow, &projected)?;
+        for argument in expansion.arguments() {
+            *argument = flow.place(*argument)?;
+        }
+        let kept = flow.places(&columns)?;
+        columns.extend(expansion.columns());
+        Ok(flow.then(self.scalars, columns, |input| Does::Expand(input, kept, expansion)))
     }
 
     /// All columns take part, since they break ties.

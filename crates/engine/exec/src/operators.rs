@@ -4,11 +4,13 @@
 
 pub mod aggregate;
 pub mod bloom;
+pub mod expand;
 pub mod expressions;
 pub mod filter;
 pub mod join;
 pub mod pack;
 pub mod project;
+pub mod recursion;
 pub mod sort;
 pub mod top;
 pub mod window;

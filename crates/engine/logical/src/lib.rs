@@ -6,6 +6,7 @@
 
 #![expect(missing_docs, reason = "inside the engine, an item whose name says it all has none")]
 
+mod expansion;
 mod order;
 mod packing;
 mod relation;
@@ -16,9 +17,10 @@ mod streams;
 mod table;
 mod window;
 
+pub use self::expansion::{Expansion, Set};
 pub use self::order::SortKey;
 pub use self::packing::{Duplicates, Packing};
-pub use self::relation::{Join, JoinKey, JoinKind, Relation, Side, Top, Upload};
+pub use self::relation::{Join, JoinKey, JoinKind, Recursion, Relation, Side, Top, Upload};
 pub use self::scalars::{ColumnId, Scalars};
 pub use self::spans::bound_of;
 pub use self::stored::{

@@ -3,6 +3,7 @@
 use cortado_expr::{Aggregate, NodeId, fuel};
 use serde::{Deserialize, Serialize};
 
+use crate::expansion::{Expansion, Set};
 use crate::order::SortKey;
 use crate::scalars::ColumnId;
 use crate::window::Window;
@@ -45,7 +46,8 @@ pub enum Relation {
         columns: Vec<(ColumnId, NodeId)>,
     },
     /// A row for each value of the keys, or exactly one row if there are no keys. A key that is a column may keep its
-    /// id. The types of an [`Aggregate`]'s input and output are those of its node and its column.
+    /// id, also where a grouping set makes it null. The types of an [`Aggregate`]'s input and output are those
+    /// of its node and its column.
     Aggregate {
         input: Box<Self>,
         keys: Vec<(ColumnId, NodeId)>,
@@ -72,6 +74,33 @@ pub enum Relation {
         columns: Vec<ColumnId>,
         inputs: Vec<(Self, Vec<ColumnId>)>,
     },
+    /// The input's columns, and those of the expansion.
+    Expand {
+        input: Box<Self>,
+        expansion: Expansion,
+    },
+    Recursive(Box<Recursion>),
+    /// The rows of the last round of the [`Recursion`] with this number, which is further up. Each column has its
+    /// place among those of the recursion.
+    Previous {
+        number: usize,
+        columns: Vec<(ColumnId, usize)>,
+    },
+}
+
+/// The rows of a start, and those of a step that is repeated until it adds none.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Recursion {
+    pub number: usize,
+    /// For messages.
+    pub name: String,
+    pub columns: Vec<ColumnId>,
+    /// A further column: how many steps have led to the row.
+    pub round: ColumnId,
+    /// The start and the step, like the inputs of a union.
+    pub inputs: [(Relation, Vec<ColumnId>); 2],
+    /// Whether the rows of earlier rounds are left out. Then neither input has a row twice.
+    pub is_distinct: bool,
 }
 
 /// A part of what batches are mapped to.
@@ -215,6 +244,23 @@ impl Relation {
         Self::Join(Box::new(Join::new(kind, self, right, conditions)))
     }
 
+    /// Its rows, once for each value of the sets.
+    pub fn expand(self, sets: Vec<(ColumnId, Set)>, ordinality: ColumnId) -> Self {
+        let expansion = Expansion { sets, ordinality, keeps_empty: false };
+        Self::Expand { input: Box::new(self), expansion }
+    }
+
+    /// For each time that it reads the last round of a recursion further up, the number of that recursion.
+    pub fn open_recursions(&self) -> Vec<usize> {
+        let mut open: Vec<_> = self.inputs().into_iter().flat_map(Self::open_recursions).collect();
+        match self {
+            Self::Previous { number, .. } => open.push(*number),
+            Self::Recursive(recursion) => open.retain(|number| *number != recursion.number),
+            _ => {}
+        }
+        open
+    }
+
     /// Its columns.
     pub fn columns(&self) -> Vec<ColumnId> {
         fn ids<T>(columns: &[(ColumnId, T)]) -> Vec<ColumnId> {
@@ -224,7 +270,12 @@ impl Relation {
             Self::Values { columns, .. } | Self::Union { columns, .. } => columns.clone(),
             Self::Files { columns, .. }
             | Self::Stored { columns, .. }
+            | Self::Previous { columns, .. }
             | Self::Upload { columns, .. } => ids(columns),
+            Self::Expand { input, expansion } => {
+                input.columns().into_iter().chain(expansion.columns()).collect()
+            }
+            Self::Recursive(recursion) => [&recursion.columns[..], &[recursion.round]].concat(),
             Self::Filter { input, .. } | Self::Bloom { input, .. } | Self::Top { input, .. } => {
                 input.columns()
             }
@@ -252,14 +303,17 @@ impl Relation {
             Self::Values { .. }
             | Self::Files { .. }
             | Self::Stored { .. }
+            | Self::Previous { .. }
             | Self::Upload { .. } => Vec::new(),
             Self::Filter { input, .. }
             | Self::Bloom { input, .. }
             | Self::Project { input, .. }
             | Self::Aggregate { input, .. }
             | Self::Window { input, .. }
+            | Self::Expand { input, .. }
             | Self::Top { input, .. } => vec![input],
             Self::Join(join) => vec![&join.left, &join.right],
+            Self::Recursive(of) => of.inputs.iter().map(|(input, _)| input).collect(),
             Self::Union { inputs, .. } => inputs.iter().map(|(input, _)| input).collect(),
         }
     }
@@ -269,14 +323,17 @@ impl Relation {
             Self::Values { .. }
             | Self::Files { .. }
             | Self::Stored { .. }
+            | Self::Previous { .. }
             | Self::Upload { .. } => Vec::new(),
             Self::Filter { input, .. }
             | Self::Bloom { input, .. }
             | Self::Project { input, .. }
             | Self::Aggregate { input, .. }
             | Self::Window { input, .. }
+            | Self::Expand { input, .. }
             | Self::Top { input, .. } => vec![input],
             Self::Join(join) => vec![&mut join.left, &mut join.right],
+            Self::Recursive(of) => of.inputs.iter_mut().map(|(input, _)| input).collect(),
             Self::Union { inputs, .. } => inputs.iter_mut().map(|(input, _)| input).collect(),
         }
     }

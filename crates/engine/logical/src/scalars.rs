@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cortado_expr::{Comparison, Function, NodeId, Op, Program, fuel};
+use cortado_expr::{Aggregate, Comparison, Function, NodeId, Op, Outcome, Program, fuel};
 use cortado_types::{ColumnType, Type};
 use serde::{Deserialize, Serialize};
 
@@ -81,6 +81,24 @@ impl Scalars {
         let ty = self.ty(value);
         let null = self.program.apply(Op::Null, ty);
         self.program.apply(Op::Call(Function::If, [condition, value, null].into()), ty)
+    }
+
+    /// The columns of aggregates above an outer join: the count of a missing group is 0, not null. Counts get new ids
+    /// below.
+    pub fn zero_counts(
+        &mut self,
+        aggregates: &mut [(ColumnId, Aggregate)],
+    ) -> Vec<(ColumnId, NodeId)> {
+        let above = |(column, aggregate): &mut (ColumnId, Aggregate)| {
+            let id = *column;
+            if aggregate.kind.rule().outcome != Outcome::Count {
+                return (id, self.read(id));
+            }
+            *column = self.declare(self.name(id).to_owned(), self.column_type(id));
+            let (count, zero) = (self.read(*column), self.program.apply(Op::Number(0), Type::Int));
+            (id, self.program.apply(Op::Coalesce(count, zero), Type::Int))
+        };
+        aggregates.iter_mut().map(above).collect()
     }
 
     /// A range with all numbers of a column for which a condition holds, cut to 64 bits.

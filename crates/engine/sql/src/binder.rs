@@ -7,11 +7,14 @@ mod aggregate;
 mod assignment;
 mod call;
 mod error;
+mod expanding;
 mod expression;
 mod findings;
 mod frame;
 mod from;
+mod group_by;
 mod grouping;
+mod grouping_sets;
 mod hop;
 mod items;
 mod load;
@@ -21,11 +24,14 @@ mod origins;
 mod parameters;
 mod percentile;
 mod query;
+mod recursion;
 mod scope;
 mod select;
+mod set_function;
 mod sets;
 mod stored;
 mod subquery;
+mod table_function;
 pub(crate) mod window;
 mod windowing;
 mod write;
@@ -38,9 +44,9 @@ use cortado_types::{Choice, Language, Settings, SqlState};
 use sqlparser::ast;
 use sqlparser::tokenizer::Span;
 
-use self::error::{Binding, coded, wrong};
+use self::error::{Binding, coded, refuse, wrong};
 pub use self::findings::{Findings, Loss, Retyped};
-use self::scope::{Env, Read, Rows};
+use self::scope::{Env, OpenQuery, Read, Rows};
 use crate::catalog::{NamedQuery, RESULT_FILE, TABLE_FILE};
 use crate::{Catalog, Query, Unprepared, Work, syntax};
 
@@ -105,6 +111,8 @@ struct Binder<'c> {
     /// The view whose query is being bound.
     inside: Option<&'c NamedQuery>,
     found: Findings,
+    /// The queries of `WITH RECURSIVE` that are being bound.
+    open: Vec<OpenQuery>,
 }
 
 /// How much of each limit is used.
@@ -127,6 +135,7 @@ impl<'c> Binder<'c> {
             catalog,
             is_view: false,
             inside: None,
+            open: Vec::new(),
             plan,
             reads,
             parameters,
@@ -180,6 +189,18 @@ impl<'c> Binder<'c> {
 
     fn is_corrected(&self) -> bool {
         self.plan.scalars.program.is_corrected()
+    }
+
+    /// Fails for a construct that neither [`Language::V1`] nor a materialized view has.
+    fn only_in_queries(&self, construct: &str, at: Span) -> Binding<()> {
+        refuse(&[(!self.is_corrected(), construct)], || at)?;
+        if self.is_view {
+            let message = format!(
+                "a materialized view can't have {construct}; write it in the query that reads the view"
+            );
+            return Err(coded(SqlState::UNSUPPORTED, message, at));
+        }
+        Ok(())
     }
 
     fn output(

@@ -8,6 +8,7 @@ mod broadcast;
 mod decorrelate;
 mod domain;
 mod estimate;
+mod expand_in_place;
 mod factor_disjunctions;
 mod guard_subqueries;
 mod join_keys;

@@ -51,8 +51,15 @@ pub fn compute(
     if stage == stages.last() {
         return merge(stages, input, space).map(Computed::Merged);
     }
-    let task =
-        Task { stages, partitions, input: input.into(), batches, space, join_memory: 0.into() };
+    let task = Task {
+        stages,
+        partitions,
+        input: input.into(),
+        batches,
+        space,
+        join_memory: 0.into(),
+        recursions: Default::default(),
+    };
     let (mut sink, fragments) = (Sink::default(), stages.dataflow().fragments.iter().enumerate());
     for (exchange, _) in fragments.filter(|(_, fragment)| fragment.stage == stage) {
         task.send(exchange, &mut sink)?;

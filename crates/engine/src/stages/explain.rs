@@ -71,7 +71,9 @@ fn describe(plan: &Plan, operator: &Operator, depth: usize, lines: &mut Vec<Stri
             list(fields.iter().map(|field| field.name.clone()))
         )),
         Does::Mapped { scan, .. } | Does::Loaded { scan } => Some(mapped(plan, *scan)),
-        Does::Receive(exchange) => Some(format!("rows of #{}", exchange + 1)),
+        Does::Receive(exchange) | Does::Kept(exchange) => {
+            Some(format!("rows of #{}", exchange + 1))
+        }
         Does::Complete { exchange, .. } => Some(format!("groups of #{}", exchange + 1)),
         Does::Filter(_, _, conditions) => Some(format!("filter {}", shown(conditions))),
         Does::Bloom(_, keys, exchange) => {
@@ -83,6 +85,16 @@ fn describe(plan: &Plan, operator: &Operator, depth: usize, lines: &mut Vec<Stri
         }
         Does::PartitionedJoin { join, left, right } => {
             Some(joined(join, format!("of #{} and #{}", left + 1, right + 1)))
+        }
+        Does::Expand(_, kept, _) => Some(format!(
+            "expand to {}",
+            list(fields[kept.len()..].iter().map(|of| of.name.clone()))
+        )),
+        Does::Recursive(_, rounds) => Some(format!("recursion {}", rounds.name)),
+        Does::Previous(_) => Some("rows of the last round".to_owned()),
+        Does::LocalJoin { join, .. } => Some(joined(join, "in this task".to_owned())),
+        Does::LocalGroups(_, grouping, expressions) => {
+            Some(groups(grouping, &expressions.roots, &|node| expressions.shown(node)))
         }
         Does::Window(_, window) => Some(format!(
             "window per ({}) by ({})",

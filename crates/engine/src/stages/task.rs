@@ -1,21 +1,24 @@
 //! Runs the operators of a task. Each pushes its chunks into the next one.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 
 use cortado_exec::chunk::{Chunk, Emit, Spooled};
 use cortado_exec::dataflow::{Does, Fragment, Operator, Sends};
 use cortado_exec::error::FinalError;
-use cortado_exec::operators::aggregate::{Combiner, complete, of_nothing};
+use cortado_exec::operators::aggregate::{Combiner, complete, in_one_task, of_nothing};
 use cortado_exec::operators::bloom::Bloom;
+use cortado_exec::operators::expand::expand;
 use cortado_exec::operators::filter::passing;
 use cortado_exec::operators::project::{project, values};
+use cortado_exec::operators::recursion::Rounds;
 use cortado_exec::operators::top::top;
 use cortado_exec::operators::window::window;
 use cortado_exec::sections::slot_of;
 use cortado_exec::spill::{Space, put_record};
 use cortado_logical::Side;
 use cortado_protocol::{META_SLOT, Slot, SlotSet};
-use cortado_types::Tally;
+use cortado_types::{Field, Tally};
 
 use super::batches::Batches;
 use super::graph::Stages;
@@ -32,6 +35,16 @@ pub(super) struct Task<'t> {
     pub(super) space: &'t Space<'t>,
     /// Bytes for the table of each join in the fragment that runs.
     pub(super) join_memory: Cell<usize>,
+    pub(super) recursions: RefCell<Recursions>,
+}
+
+/// What the steps of recursions read.
+#[derive(Default)]
+pub(super) struct Recursions {
+    /// By the number of the recursion, its last round.
+    previous: BTreeMap<usize, Spooled>,
+    /// By exchange, the rows that are the same in each round.
+    kept: BTreeMap<usize, Spooled>,
 }
 
 impl Task<'_> {
@@ -205,6 +218,47 @@ impl Task<'_> {
                 top(best, fields, &mut |emit| self.run(input, emit), space, emit)
             }
             Does::Union(inputs) => inputs.iter().try_for_each(|input| self.run(input, emit)),
+            Does::Expand(input, kept, expansion) => {
+                self.run(input, &mut |chunk| expand((kept, expansion), fields, &chunk, space, emit))
+            }
+            Does::Recursive(inputs, rounds) => self.recurse(inputs, rounds, fields, emit),
+            Does::Previous(number) => {
+                let rows = self.recursions.borrow().previous.get(number).cloned();
+                rows.unwrap_or_default().emit(fields, space, emit)
+            }
+            Does::Kept(exchange) => self.kept(*exchange).emit(fields, space, emit),
+            Does::LocalJoin { join, built, inputs } => {
+                let mut rows = Spooled::default();
+                self.run(&inputs[0], &mut |chunk| rows.push(&chunk, space))?;
+                join.run((*built, &rows), &mut |emit| self.run(&inputs[1], emit), memory, emit)
+            }
+            Does::LocalGroups(input, grouping, expressions) => {
+                in_one_task((grouping, expressions), &mut |emit| self.run(input, emit), space, emit)
+            }
         }
+    }
+
+    fn recurse(
+        &self,
+        [start, step]: &[Operator; 2],
+        rounds: &Rounds,
+        fields: &[Field],
+        emit: Emit<'_>,
+    ) -> Result<(), FinalError> {
+        // An exchange without keys sends all rows there.
+        if !self.partitions.contains(Slot(0)) {
+            return Ok(());
+        }
+        let round = |previous: Option<Spooled>, emit: Emit<'_>| {
+            let Some(previous) = previous else { return self.run(start, emit) };
+            self.recursions.borrow_mut().previous.insert(rounds.number, previous);
+            self.run(step, emit)
+        };
+        rounds.run(fields, &round, (self.join_memory.get(), self.space), emit)
+    }
+
+    fn kept(&self, exchange: usize) -> Spooled {
+        let kept = &mut self.recursions.borrow_mut().kept;
+        kept.entry(exchange).or_insert_with(|| self.take(exchange, Slot(0))).clone()
     }
 }

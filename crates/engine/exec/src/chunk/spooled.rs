@@ -15,7 +15,7 @@ pub struct Spooled {
 
 impl Spooled {
     /// Appends the rows, as several chunks if they are very large.
-    pub(crate) fn push(&mut self, chunk: &Chunk, space: &Space<'_>) -> Result<(), FinalError> {
+    pub fn push(&mut self, chunk: &Chunk, space: &Space<'_>) -> Result<(), FinalError> {
         chunk.clone().emit_by(chunk.rows_within(COPY_BYTES), &mut |chunk| {
             let mut bytes = Vec::new();
             chunk.encode(&mut bytes);

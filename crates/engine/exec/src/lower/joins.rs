@@ -45,6 +45,8 @@ impl Lowering<'_> {
         let (kind, conditions) = (join.kind, Some(conditions).filter(|of| !of.roots.is_empty()));
         let nulls_match = join.keys.iter().map(|key| key.nulls_match).collect();
         let [(from_left, _, left), (from_right, _, right)] = sides;
+        // The last round of a recursion is likely to be the smaller side.
+        let builds_right = self.is_local() && join.left.open_recursions().is_empty();
         let join = Box::new(HashJoin { kind, left, right, nulls_match, conditions });
         let read = |exchange| Reads::exchange(exchange, Kind::Join);
         let (built, probing) = match (from_left, from_right) {
@@ -54,7 +56,14 @@ impl Lowering<'_> {
             }
             (Arrival::Exchange(built), Arrival::Stay(probing)) => ((Side::Left, built), probing),
             (Arrival::Stay(probing), Arrival::Exchange(built)) => ((Side::Right, built), probing),
-            (Arrival::Stay(_), Arrival::Stay(_)) => return Err(lost_column()),
+            (Arrival::Stay(left), Arrival::Stay(right)) => {
+                let (built, inputs) = match builds_right {
+                    true => (Side::Right, [right.operator, left.operator]),
+                    false => (Side::Left, [left.operator, right.operator]),
+                };
+                let does = Does::LocalJoin { join, built, inputs: Box::new(inputs) };
+                return Ok(Flow::new(self.scalars, columns, does, left.reads.and(right.reads)));
+            }
         };
         let does = Does::BroadcastJoin { join, built, probing: Box::new(probing.operator) };
         Ok(Flow::new(self.scalars, columns, does, probing.reads.and(read(built.1))))
@@ -68,6 +77,9 @@ impl Lowering<'_> {
         flow: Flow,
         keys: &[usize],
     ) -> Result<Arrival, String> {
+        if self.is_local() {
+            return Ok(Arrival::Stay(Box::new(flow)));
+        }
         // Without keys, all rows would go to one partition.
         let mut broadcast =
             join.broadcast.into_iter().chain(keys.is_empty().then_some(Side::Right));

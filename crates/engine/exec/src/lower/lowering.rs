@@ -32,9 +32,17 @@ pub(super) struct Lowering<'l> {
     pub(super) dataflow: Dataflow,
     /// The exchange of each Bloom filter.
     pub(super) blooms: BTreeMap<usize, usize>,
+    /// The recursions around the operator that is being lowered, with their numbers and columns. Inside of one, all
+    /// rows are in one task.
+    pub(super) recursions: Vec<(usize, Vec<ColumnId>)>,
 }
 
 impl Lowering<'_> {
+    /// Whether the operator that is being lowered needs no exchange.
+    pub(super) fn is_local(&self) -> bool {
+        !self.recursions.is_empty()
+    }
+
     pub(super) fn expressions(
         &self,
         nodes: &[NodeId],
@@ -82,6 +90,9 @@ impl Lowering<'_> {
         by: &[ColumnId],
         kind: Kind,
     ) -> Result<Flow, String> {
+        if self.is_local() {
+            return Ok(flow);
+        }
         let columns = flow.columns.clone();
         let exchange = self.hashed(flow, by)?;
         Ok(Flow::new(

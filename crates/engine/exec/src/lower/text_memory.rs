@@ -32,9 +32,14 @@ pub(super) fn divide(dataflow: &mut Dataflow) {
             | Does::Filter(input, ..)
             | Does::Bloom(input, ..)
             | Does::BroadcastJoin { probing: input, .. }
+            | Does::Expand(input, ..)
+            | Does::LocalGroups(input, ..)
             | Does::Window(input, _)
             | Does::Top(input, _) => open.push(input),
             Does::Union(inputs) => open.extend(inputs),
+            Does::Recursive(inputs, _) | Does::LocalJoin { inputs, .. } => {
+                open.extend(inputs.iter_mut())
+            }
             _ => {}
         }
     }

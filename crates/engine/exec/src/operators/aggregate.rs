@@ -7,7 +7,7 @@ use cortado_protocol::Slot;
 use cortado_types::wire::{Cell, DeltaError, Reader};
 
 use super::expressions::Expressions;
-use crate::chunk::{Builder, Chunk, Emit};
+use crate::chunk::{Builder, Chunk, Emit, Feed};
 use crate::error::FinalError;
 use crate::fold::{Fold, Grouping};
 use crate::sections::{Sections, put_groups};
@@ -148,4 +148,26 @@ pub fn of_nothing(grouping: &Grouping, aggregates: &[usize]) -> Chunk {
         aggregates.map(|of| (of.kind.rule().outcome == Outcome::Count).then_some(Cell::Number(0))),
     );
     row.take()
+}
+
+/// Emits the keys and all aggregates of rows that are all in this task.
+pub fn in_one_task(
+    (grouping, expressions): (&Grouping, &Expressions),
+    input: Feed<'_>,
+    space: &Space<'_>,
+    emit: Emit<'_>,
+) -> Result<(), FinalError> {
+    let mut lists = Vec::new();
+    let mut keep = |_, entries, list: &[u8]| {
+        lists.push((entries, Run::from_iter([space.keep(list)?])));
+        Ok(())
+    };
+    let mut combiner = Combiner::new(grouping, 1, space, &mut keep);
+    input(&mut |chunk| combiner.add_rows(expressions, &chunk))?;
+    combiner.finish()?;
+    let aggregates = Vec::from_iter(0..grouping.aggregates.len());
+    if lists.is_empty() && grouping.keys.is_empty() {
+        return emit(of_nothing(grouping, &aggregates));
+    }
+    complete((grouping, &aggregates), std::iter::once(lists), space, emit)
 }

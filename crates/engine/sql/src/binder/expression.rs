@@ -5,12 +5,13 @@ use std::collections::BTreeSet;
 use std::mem;
 
 use cortado_expr::{Compiler, Correction, Names, NodeId, Op, Program, fuel};
-use cortado_logical::ColumnId;
+use cortado_logical::{ColumnId, SortKey};
 use cortado_types::{SqlState, Type};
 use sqlparser::ast::{Expr, Ident, NamedWindowDefinition, Spanned};
 
 use super::Binder;
 use super::error::{Binding, code_of, mismatch, unsupported, wrong};
+use super::expanding::Sets;
 use super::grouping::{Grouping, Joined};
 use super::scope::{Env, Read, Scope, matching};
 use super::windowing::Windows;
@@ -22,22 +23,28 @@ pub(super) struct Clause {
     pub(super) name: &'static str,
     pub(super) has_aggregates: bool,
     pub(super) has_windows: bool,
+    pub(super) has_sets: bool,
 }
 
 impl Clause {
     /// One over single rows.
     pub(super) const fn rows(name: &'static str) -> Self {
-        Self { name, has_aggregates: false, has_windows: false }
+        Self { name, has_aggregates: false, has_windows: false, has_sets: false }
     }
 
     /// One over groups.
     pub(super) const fn groups(name: &'static str) -> Self {
-        Self { name, has_aggregates: true, has_windows: false }
+        Self { has_aggregates: true, ..Self::rows(name) }
     }
 
     /// One over the rows of the result.
     pub(super) const fn results(name: &'static str) -> Self {
-        Self { name, has_aggregates: true, has_windows: true }
+        Self { has_windows: true, ..Self::groups(name) }
+    }
+
+    /// The same with set-returning functions.
+    pub(super) const fn with_sets(self) -> Self {
+        Self { has_sets: true, ..self }
     }
 }
 
@@ -46,6 +53,8 @@ pub(super) struct Block<'b, 'c> {
     pub(super) binder: &'b mut Binder<'c>,
     pub(super) scope: &'b Scope,
     pub(super) outer: &'b Env<'b>,
+    /// The order of its rows, if they are those of a sorted subquery or of a function.
+    pub(super) source_order: Vec<SortKey>,
     pub(super) clause: Clause,
     /// The selected expressions with names that the current expression can use.
     pub(super) aliases: &'b [(&'b Ident, &'b Expr)],
@@ -56,6 +65,7 @@ pub(super) struct Block<'b, 'c> {
     pub(super) joins: Vec<Joined>,
     pub(super) grouping: Grouping,
     pub(super) windows: Windows,
+    pub(super) sets: Sets,
     /// For the subqueries in window functions.
     pub(super) window_joins: Vec<Joined>,
     /// The number of calls of aggregates and window functions.
@@ -80,12 +90,14 @@ impl<'b, 'c> Block<'b, 'c> {
             scope,
             outer,
             clause: Clause::rows(clause),
+            source_order: Vec::new(),
             aliases: &[],
             named_windows: &[],
             grouped: None,
             joins: Vec::new(),
             grouping: Grouping::default(),
             windows: Windows::default(),
+            sets: Sets::default(),
             window_joins: Vec::new(),
             calls: 0,
             bare: Vec::new(),
@@ -96,10 +108,17 @@ impl<'b, 'c> Block<'b, 'c> {
     }
 
     pub(super) fn value(&mut self, expr: &Expr) -> Binding<NodeId> {
+        self.compile(|compiler| compiler.expression(expr))
+    }
+
+    /// Runs a compiler that knows the names of this block.
+    pub(super) fn compile<T>(
+        &mut self,
+        run: impl FnOnce(&mut Compiler<'_>) -> Result<T, String>,
+    ) -> Binding<T> {
         let mut program = mem::take(&mut self.binder.plan.scalars.program);
         let names: Option<&mut dyn Names> = Some(self);
-        let node =
-            Compiler { table: "", columns: &[], program: &mut program, names }.expression(expr);
+        let node = run(&mut Compiler { table: "", columns: &[], program: &mut program, names });
         self.binder.plan.scalars.program = program;
         if self.binder.plan.scalars.program.remarks.needs_context && !self.binder.is_view {
             return Err(Unprepared::NeedsContext);
@@ -211,7 +230,7 @@ impl<'b, 'c> Block<'b, 'c> {
     }
 
     /// `table.column`, or else a column with dots in its name, as the members of nested objects have.
-    fn path(&mut self, parts: &[Ident]) -> Binding<NodeId> {
+    pub(super) fn path(&mut self, parts: &[Ident]) -> Binding<NodeId> {
         let joined = |parts: &[Ident]| {
             let names: Vec<_> = parts.iter().map(|part| part.value.as_str()).collect();
             Ident { value: names.join("."), ..parts[0].clone() }
@@ -220,8 +239,10 @@ impl<'b, 'c> Block<'b, 'c> {
         match of_table {
             Err(_)
                 if parts.len() == 3
-                    && parts[0].value.eq_ignore_ascii_case("public")
-                    && !self.scope.of(Some(&parts[1])).is_empty() =>
+                    && self.binder.schema(&parts[0]).is_some()
+                    && Env::Tables(self.scope, self.outer)
+                        .scopes()
+                        .any(|scope| !scope.of(Some(&parts[1])).is_empty()) =>
             {
                 self.path(&parts[1..])
             }
@@ -236,6 +257,13 @@ impl<'b, 'c> Block<'b, 'c> {
     fn own(&mut self, expr: &Expr) -> Binding<Option<NodeId>> {
         self.binder.used.terms += 1;
         self.binder.check_limits(sqlparser::tokenizer::Span::empty())?;
+        if self.binder.is_corrected() {
+            for bind in [Self::set_value, Self::grouping_bits] {
+                if let Some(node) = bind(self, expr)? {
+                    return Ok(Some(node));
+                }
+            }
+        }
         let construct = match expr {
             Expr::Identifier(name) => return self.column(None, name).map(Some),
             Expr::CompoundIdentifier(parts) => return self.path(parts).map(Some),

@@ -4,13 +4,13 @@ use cortado_expr::{Comparison, NodeId, Op, fuel};
 use cortado_logical::{ColumnId, Files, JoinKind, Relation, SortKey, Table, ViewTable};
 use cortado_types::{ColumnType, Settings, Type};
 use sqlparser::ast::{
-    Expr, Ident, Join, JoinConstraint, JoinOperator, Query, Spanned, TableAlias, TableFactor,
-    TableVersion, TableWithJoins,
+    Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, Query, Spanned, TableAlias,
+    TableFactor, TableVersion, TableWithJoins,
 };
 use sqlparser::tokenizer::Span;
 
 use super::Binder;
-use super::call::{name_in, simple_name};
+use super::call::simple_name;
 use super::error::{Binding, mismatch, refuse, unknown, unsupported, wrong};
 use super::expression::Block;
 use super::grouping::Joined;
@@ -19,6 +19,9 @@ use super::scope::{Entry, Env, Read, Rows, Scope, depends, matching};
 use crate::catalog::AtSnapshot;
 use crate::syntax::{catalog_key, snapshot_of};
 use crate::{Catalog, Unprepared};
+
+/// The keys of their tables in a [`Catalog`] begin with the schema.
+const SYSTEM_SCHEMAS: [&str; 2] = ["pg_catalog", "information_schema"];
 
 /// A `FROM` clause, or a part of one.
 pub(super) struct Source {
@@ -38,16 +41,19 @@ impl Source {
         Self { relation, scope: Scope::of_columns(&columns), order }
     }
 
-    fn named(mut self, table: &str) -> Self {
+    pub(super) fn named(mut self, table: &str) -> Self {
         self.scope.0.retain(|entry| !entry.is_merged);
         fuel::spend(self.scope.0.len() * (1 + table.len() / 4));
         if !fuel::is_spent() {
-            self.scope.0.iter_mut().for_each(|entry| table.clone_into(&mut entry.table));
+            self.scope.0.iter_mut().for_each(|entry| {
+                table.clone_into(&mut entry.table);
+                entry.is_whole = false;
+            });
         }
         self
     }
 
-    fn aliased(self, alias: Option<&TableAlias>) -> Binding<Self> {
+    pub(super) fn aliased(self, alias: Option<&TableAlias>) -> Binding<Self> {
         let Some(TableAlias { explicit: _, name, columns, at }) = alias else { return Ok(self) };
         let typed = columns.iter().any(|column| column.data_type.is_some());
         refuse(&[(at.is_some(), "AT"), (typed, "a type in an alias")], || name.span)?;
@@ -101,6 +107,9 @@ impl Binder<'_> {
 
     fn factor(&mut self, factor: &TableFactor, env: &Env<'_>, beside: &Env<'_>) -> Binding<Source> {
         self.check_limits(sqlparser::tokenizer::Span::empty())?;
+        if let Some(source) = self.table_function(factor, beside)? {
+            return Ok(source);
+        }
         let construct = match factor {
             TableFactor::Table {
                 name,
@@ -123,14 +132,18 @@ impl Binder<'_> {
                     (sample.is_some(), "TABLESAMPLE"),
                 ];
                 refuse(&extras, || name.span())?;
-                let Some(name) = name_in("public", name) else {
+                let Some((system, name)) = self.table_name(name) else {
                     let message = format!("{name} is no table; write files in quotes: '{name}'");
                     return Err(wrong(message, name.span()));
                 };
                 let Some(args) = args else {
-                    let source = match version {
-                        Some(version) => self.at_snapshot(name, version, env),
-                        None => self.table(name, env),
+                    let source = match (system, version) {
+                        (None, Some(version)) => self.at_snapshot(name, version, env),
+                        (None, None) => self.table(name, env),
+                        (Some(schema), None) => self.system_table(schema, name, env),
+                        (Some(schema), Some(_)) => {
+                            Err(unsupported(format!("a snapshot of {schema}"), name.span))
+                        }
                     };
                     return source?.aliased(alias.as_ref());
                 };
@@ -186,7 +199,11 @@ impl Binder<'_> {
         let key = name.value.to_lowercase();
         let named = env.queries().find(|(query, _)| query.alias.name.value.to_lowercase() == key);
         if let Some((query, env)) = named.filter(|_| !is_pattern) {
-            return self.derived(&query.query, &env)?.aliased(Some(&query.alias));
+            let source = match env {
+                Env::Recursive(..) => Source::of(self.recursive(name, query, &env)?),
+                _ => self.derived(&query.query, &env)?,
+            };
+            return source.aliased(Some(&query.alias));
         }
         self.used.scans += 1;
         self.check_limits(name.span)?;
@@ -194,6 +211,27 @@ impl Binder<'_> {
             return self.files(name);
         }
         self.listed(name, catalog_key(&name.value), env)
+    }
+
+    /// The last part of a table's name, behind its schema if that is one of the system.
+    pub(super) fn table_name<'n>(
+        &self,
+        name: &'n ObjectName,
+    ) -> Option<(Option<&'static str>, &'n Ident)> {
+        let [schema, own] = &name.0[..] else { return Some((None, simple_name(name)?)) };
+        let schema = self.schema(schema.as_ident()?)?;
+        Some((SYSTEM_SCHEMAS.contains(&schema).then_some(schema), own.as_ident()?))
+    }
+
+    /// The schema of this name, if there is one.
+    pub(super) fn schema(&self, name: &Ident) -> Option<&'static str> {
+        let newer = SYSTEM_SCHEMAS.into_iter().chain(["pg_temp"]).filter(|_| self.is_corrected());
+        newer.chain(["public"]).find(|schema| name.value.eq_ignore_ascii_case(schema))
+    }
+
+    fn system_table(&mut self, schema: &str, name: &Ident, env: &Env<'_>) -> Binding<Source> {
+        self.used.scans += 1;
+        self.listed(name, format!("{schema}.{}", name.value.to_lowercase()), env)
     }
 
     fn at_snapshot(

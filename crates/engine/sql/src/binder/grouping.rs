@@ -8,6 +8,7 @@ use cortado_types::{ColumnType, SqlState, Type};
 use sqlparser::tokenizer::Span;
 
 use super::error::{Binding, coded, wrong};
+use super::grouping_sets::GroupingSets;
 use super::scope::{Read, depends};
 use super::windowing::{Windows, result_type};
 
@@ -76,6 +77,7 @@ pub(super) struct Grouping {
     /// Functions over the rows of each group, which aggregates read.
     pub(super) windows: Windows,
     pub(super) aggregates: Vec<(ColumnId, Aggregate)>,
+    pub(super) sets: GroupingSets,
 }
 
 impl Grouping {
@@ -130,19 +132,28 @@ impl Grouping {
         keys: &[NodeId],
         reads: &'g [Read],
     ) -> (Relation, Groups<'g>) {
-        let input = with_joins(input, std::mem::take(&mut self.joins));
-        let input = std::mem::take(&mut self.windows).apply(scalars, input, keys);
+        let mut input = with_joins(input, std::mem::take(&mut self.joins));
+        let mut sets = std::mem::take(&mut self.sets);
+        let number = sets.repeat(scalars, &mut input);
+        let masked = keys.iter().map(|key| sets.masked(scalars, *key));
+        let masked: Vec<_> = masked.chain(number.map(|(_, node)| node)).collect();
+        let input = std::mem::take(&mut self.windows).apply(scalars, input, &masked);
         let mut lost = BTreeSet::from_iter(input.columns());
-        let mut named = Vec::new();
-        for &key in keys {
+        let (mut named, mut varying, mut constants) = (Vec::new(), Vec::new(), Vec::new());
+        for (&key, masked) in keys.iter().zip(masked) {
             let kept = scalars.as_column(key).filter(|column| lost.remove(column));
-            named.push((kept.unwrap_or_else(|| scalars.declare("key", scalars.ty(key))), key));
+            let column = kept.unwrap_or_else(|| scalars.declare("key", scalars.ty(key)));
+            named.push((column, masked));
+            // A constant stays one, since some functions need that.
+            if !scalars.columns_of([key]).is_empty() {
+                varying.push((key, scalars.read(column)));
+            } else if masked != key {
+                constants.push((key, scalars.read(column)));
+            }
         }
-        // A constant stays one, since some functions need that.
-        let mut keys = named.clone();
-        keys.retain(|(_, key)| !scalars.columns_of([*key]).is_empty());
-        let keys = keys.into_iter().map(|(column, key)| (key, scalars.read(column))).collect();
-        (self.over(input, named), Groups { scalars, keys, lost, reads })
+        named.extend(number);
+        let groups = sets.finish(scalars, self.over(input, named));
+        (groups, Groups { scalars, keys: varying, constants, lost, reads })
     }
 }
 
@@ -151,12 +162,22 @@ pub(super) struct Groups<'g> {
     scalars: &'g mut Scalars,
     /// Each key, and the node that reads it from the groups.
     keys: Vec<(NodeId, NodeId)>,
+    /// The same for the constant keys that a grouping set lacks.
+    constants: Vec<(NodeId, NodeId)>,
     /// The columns that the groups lack.
     lost: BTreeSet<ColumnId>,
     reads: &'g [Read],
 }
 
 impl Groups<'_> {
+    /// A selected expression.
+    pub(super) fn item(&mut self, node: &mut NodeId) -> Binding<()> {
+        if let Some((_, read)) = self.constants.iter().find(|(key, _)| key == node) {
+            *node = *read;
+        }
+        self.nodes([node])
+    }
+
     pub(super) fn nodes<'n>(
         &mut self,
         nodes: impl IntoIterator<Item = &'n mut NodeId>,

@@ -8,7 +8,6 @@ use sqlparser::ast::{
 };
 use sqlparser::tokenizer::Span;
 
-use super::call::simple_name;
 use super::error::{Binding, refuse, unsupported, wrong};
 use super::expression::{Block, Clause};
 use super::grouping::Joined;
@@ -32,7 +31,8 @@ pub(super) struct Item<'q> {
 impl<'b> Block<'b, '_> {
     pub(super) fn item(&mut self, expr: &'b Expr, alias: Option<&Ident>) -> Binding<Item<'b>> {
         let (calls, reads) = (self.calls, self.binder.reads.len());
-        let (node, joins) = self.within(Clause::results("SELECT"), |block| block.value(expr))?;
+        let (node, joins) =
+            self.within(Clause::results("SELECT").with_sets(), |block| block.value(expr))?;
         let name = match (alias, expr) {
             (Some(alias), _) if self.binder.has(Choice::ShortNames) => naming::folded(alias),
             (Some(alias), _) => alias.value.clone(),
@@ -68,13 +68,18 @@ impl<'b> Block<'b, '_> {
             match item {
                 SelectItem::UnnamedExpr(expr) => items.push(self.item(expr, None)?),
                 SelectItem::ExprWithAlias { expr, alias } => {
-                    items.push(self.item(expr, Some(alias))?);
+                    match self.record(expr, alias)? {
+                        Some(fields) => items.extend(fields),
+                        None => items.push(self.item(expr, Some(alias))?),
+                    }
                     self.aliases = &aliases[..=self.aliases.len()];
                 }
                 SelectItem::Wildcard(options) => items.extend(self.wildcard(None, options)?),
                 SelectItem::QualifiedWildcard(kind, options) => {
                     let table = match kind {
-                        SelectItemQualifiedWildcardKind::ObjectName(name) => simple_name(name),
+                        SelectItemQualifiedWildcardKind::ObjectName(name) => {
+                            self.binder.table_name(name).map(|(_, own)| own)
+                        }
                         SelectItemQualifiedWildcardKind::Expr(_) => None,
                     };
                     let table = table.ok_or_else(|| unsupported(kind, item.span()))?;

@@ -97,12 +97,31 @@ fn direction(
 impl Binder<'_> {
     pub(super) fn query(&mut self, query: &Query, env: &Env<'_>) -> Binding<Rows> {
         self.check_limits(Span::empty())?;
+        let Query { body, order_by, limit_clause, fetch, .. } = query;
+        let env = &self.env_of(query, env)?;
+        let order = Order::of(order_by.as_ref(), self.has(Choice::GreatNulls))?;
+        self.used.depth += 1;
+        let rows = match &**body {
+            SetExpr::Select(select) => self.select(select, &order, env)?,
+            body if order_by.is_none() => self.body(body, env)?,
+            body => {
+                let rows = self.body(body, env)?.cut();
+                let order = order.keys(rows.ids().into_iter(), |expr| self.result(&rows, expr))?;
+                Rows { order, ..rows }
+            }
+        };
+        self.used.depth -= 1;
+        self.limited(rows, limit_clause.as_ref(), fetch.as_ref())
+    }
+
+    /// What the body of a query can name. It refuses the clauses that no query may have.
+    pub(super) fn env_of<'e>(&self, query: &'e Query, outer: &'e Env<'e>) -> Binding<Env<'e>> {
         let Query {
             with,
-            body,
-            order_by,
-            limit_clause,
-            fetch,
+            body: _,
+            order_by: _,
+            limit_clause: _,
+            fetch: _,
             locks,
             for_clause,
             settings,
@@ -117,20 +136,16 @@ impl Binder<'_> {
             (!pipe_operators.is_empty(), "the operator |>"),
         ];
         refuse(&extras, || query.span())?;
-        let env = &Env::With(with.as_ref().map_or(Ok(&[][..]), named_queries)?, env);
-        let order = Order::of(order_by.as_ref(), self.has(Choice::GreatNulls))?;
-        self.used.depth += 1;
-        let rows = match &**body {
-            SetExpr::Select(select) => self.select(select, &order, env)?,
-            body if order_by.is_none() => self.body(body, env)?,
-            body => {
-                let rows = self.body(body, env)?.cut();
-                let order = order.keys(rows.ids().into_iter(), |expr| self.result(&rows, expr))?;
-                Rows { order, ..rows }
-            }
-        };
-        self.used.depth -= 1;
-        self.limited(rows, limit_clause.as_ref(), fetch.as_ref())
+        let Some(With { with_token, recursive, cte_tables }) = with else { return Ok(*outer) };
+        if *recursive {
+            self.only_in_queries("WITH RECURSIVE", with_token.0.span)?;
+        }
+        check_names(cte_tables)?;
+        Ok(if *recursive {
+            Env::Recursive(cte_tables, outer)
+        } else {
+            Env::With(cte_tables, outer)
+        })
     }
 
     /// The column of a set operation that `ORDER BY` names.
@@ -204,9 +219,7 @@ impl Binder<'_> {
     }
 }
 
-fn named_queries(with: &With) -> Binding<&[Cte]> {
-    let With { with_token, recursive, cte_tables } = with;
-    refuse(&[(*recursive, "WITH RECURSIVE")], || with_token.0.span)?;
+fn check_names(cte_tables: &[Cte]) -> Binding<()> {
     for (at, query) in cte_tables.iter().enumerate() {
         // MATERIALIZED is a hint that can't change a result.
         let Cte { alias, query: _, from, materialized: _, closing_paren_token: _ } = query;
@@ -216,5 +229,5 @@ fn named_queries(with: &With) -> Binding<&[Cte]> {
             return Err(wrong(format!("two WITH queries are named '{}'", name.value), name.span));
         }
     }
-    Ok(cte_tables)
+    Ok(())
 }

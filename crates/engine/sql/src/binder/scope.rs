@@ -2,7 +2,7 @@
 
 use cortado_expr::{NodeId, fuel};
 use cortado_logical::{ColumnId, Relation, SortKey, Top};
-use cortado_types::SqlState;
+use cortado_types::{SqlState, Type};
 use sqlparser::ast::{Cte, Ident};
 use sqlparser::tokenizer::Span;
 
@@ -116,11 +116,13 @@ pub(super) struct Entry {
     pub(super) id: ColumnId,
     /// Whether `USING` has replaced it, so that it needs the name of its table.
     pub(super) is_merged: bool,
+    /// Whether it is the only value of a function, so that the name of its table stands for it.
+    pub(super) is_whole: bool,
 }
 
 impl Entry {
     pub(super) fn new(name: &str, id: ColumnId) -> Self {
-        Self { table: String::new(), name: name.to_owned(), id, is_merged: false }
+        Self { table: String::new(), name: name.to_owned(), id, is_merged: false, is_whole: false }
     }
 }
 
@@ -140,7 +142,11 @@ impl Scope {
 
     pub(super) fn find(&self, table: Option<&Ident>, name: &Ident) -> Binding<Option<ColumnId>> {
         fuel::check().map_err(|message| wrong(message, name.span))?;
-        match matching(name, self.of(table), |entry| &entry.name)[..] {
+        let mut found = matching(name, self.of(table), |entry| &entry.name);
+        if found.is_empty() && table.is_none() {
+            found = matching(name, self.0.iter().filter(|of| of.is_whole), |entry| &entry.table);
+        }
+        match found[..] {
             [] => Ok(None),
             [entry] => Ok(Some(entry.id)),
             [first, second, ..] => {
@@ -163,37 +169,52 @@ impl Scope {
     }
 }
 
+/// A query of `WITH RECURSIVE` that is being bound.
+pub(super) struct OpenQuery {
+    /// The address of its syntax, which tells it from others of its name.
+    pub(super) address: usize,
+    /// Where it may read itself: its number and its columns.
+    pub(super) previous: Option<(usize, Vec<(String, Type)>)>,
+}
+
 /// What a part of a query can name, from the inside out.
 #[derive(Clone, Copy)]
 pub(super) enum Env<'e> {
     Root,
     Tables(&'e Scope, &'e Env<'e>),
     With(&'e [Cte], &'e Env<'e>),
+    /// Queries that can name themselves and each other.
+    Recursive(&'e [Cte], &'e Env<'e>),
 }
 
 impl<'e> Env<'e> {
     fn levels(self) -> impl Iterator<Item = Self> {
         std::iter::successors(Some(self), |env| match *env {
             Self::Root => None,
-            Self::Tables(_, outer) | Self::With(_, outer) => Some(*outer),
+            Self::Tables(_, outer) | Self::With(_, outer) | Self::Recursive(_, outer) => {
+                Some(*outer)
+            }
         })
     }
 
     pub(super) fn scopes(self) -> impl Iterator<Item = &'e Scope> {
         self.levels().filter_map(|env| match env {
             Self::Tables(scope, _) => Some(scope),
-            Self::Root | Self::With(..) => None,
+            Self::Root | Self::With(..) | Self::Recursive(..) => None,
         })
     }
 
     /// The `WITH` queries from the inside out, each with what it can name itself.
     pub(super) fn queries(self) -> impl Iterator<Item = (&'e Cte, Self)> {
         let lists = self.levels().filter_map(|env| match env {
-            Self::With(list, outer) => Some((list, outer)),
+            Self::With(list, _) | Self::Recursive(list, _) => Some((list, env)),
             Self::Root | Self::Tables(..) => None,
         });
-        lists.flat_map(|(list, outer)| {
-            list.iter().enumerate().map(move |(at, query)| (query, Self::With(&list[..at], outer)))
+        lists.flat_map(|(list, env)| {
+            list.iter().enumerate().map(move |(at, query)| match env {
+                Self::With(_, outer) => (query, Self::With(&list[..at], outer)),
+                _ => (query, env),
+            })
         })
     }
 

@@ -1,16 +1,13 @@
-//! Binds a `SELECT`, and stacks its operators: `FROM`, `WHERE`, groups, `HAVING`, windows, `QUALIFY`, the list,
-//! `DISTINCT`.
-
-use std::mem;
+//! Binds a `SELECT`, and stacks its operators: `FROM`, `WHERE`, groups, `HAVING`, windows, `QUALIFY`,
+//! set-returning functions, the list, `DISTINCT`.
 
 use cortado_expr::{Correction, NodeId};
 use cortado_logical::{Relation, SortKey, Top};
 use sqlparser::ast::{
-    Distinct, Expr, GroupByExpr, Select, SelectFlavor, SelectItem, Spanned,
-    WildcardAdditionalOptions,
+    Distinct, Expr, Select, SelectFlavor, SelectItem, Spanned, WildcardAdditionalOptions,
 };
 
-use super::error::{Binding, refuse, unsupported, wrong};
+use super::error::{Binding, refuse, wrong};
 use super::expression::{Block, Clause};
 use super::from::Source;
 use super::grouping::{Conditions, distinct, with_joins};
@@ -45,6 +42,7 @@ impl Binder<'_> {
         });
         let aliases: Vec<_> = aliases.collect();
         let mut block = Block::new(self, &scope, env, "WHERE");
+        block.source_order.clone_from(&inner);
         block.named_windows = &select.named_window;
         let mut items = match select.flavor {
             SelectFlavor::FromFirstNoSelect => {
@@ -54,12 +52,18 @@ impl Binder<'_> {
         };
         let width = items.len();
         check_width(width, at)?;
-        let relation = block.conditions(select.selection.as_ref())?.apply(relation);
+        let mut relation = block.conditions(select.selection.as_ref())?.apply(relation);
         let mut keys = block.keys(&select.group_by, &mut items)?;
         if select.having.is_some() || !block.grouping.aggregates.is_empty() {
             keys.get_or_insert_default();
         }
         block.grouped = keys.clone().map(|keys| block.binder.plan.scalars.columns_of(keys));
+        if let Some(mut read) = block.grouped.clone() {
+            let scalars = &mut block.binder.plan.scalars;
+            let compared = block.grouping.joins.iter().flat_map(|joined| &joined.conditions);
+            read.extend(scalars.columns_of(compared.copied()));
+            relation = block.sets.take(scalars, read).apply(relation);
+        }
         block.clause = Clause::groups("HAVING");
         let having = block.conditions(select.having.as_ref())?;
         block.clause = Clause::results("QUALIFY");
@@ -83,6 +87,10 @@ impl Binder<'_> {
         };
         let per = per.iter().map(|expr| block.place(&mut items, width, expr));
         let per = per.collect::<Binding<Vec<_>>>()?;
+        if matches!(select.distinct, None | Some(Distinct::All)) {
+            block.order_sets(&mut items, &mut order);
+        }
+        block.grouping.sets.check(keys.as_deref().unwrap_or_default())?;
         let mut rows = block.stack(relation, keys, Results { items, having, qualify })?;
         let ids = rows.ids();
         rows.columns.truncate(width);
@@ -119,47 +127,25 @@ impl<'b> Block<'b, '_> {
         }
     }
 
-    /// The keys of `GROUP BY`, if there is one.
-    fn keys(
-        &mut self,
-        clause: &GroupByExpr,
-        items: &mut [Item<'_>],
-    ) -> Binding<Option<Vec<NodeId>>> {
-        let (GroupByExpr::All(modifiers) | GroupByExpr::Expressions(_, modifiers)) = clause;
-        if let Some(modifier) = modifiers.first() {
-            return Err(unsupported(modifier, clause.span()));
+    /// Breaks the ties of an order so that the values of set-returning functions come as they are made.
+    fn order_sets(&mut self, items: &mut Vec<Item<'b>>, order: &mut Vec<SortKey>) {
+        let (ordinalities, scalars) = (self.sets.order(), &mut self.binder.plan.scalars);
+        if ordinalities.is_empty() {
+            return;
         }
-        let mut keys = Vec::new();
-        let GroupByExpr::Expressions(list, _) = clause else {
-            for item in items.iter_mut().filter(|item| !item.has_calls) {
-                if item.has_nulls || !self.binder.plan.scalars.columns_of([item.node]).is_empty() {
-                    self.grouping.joins.append(&mut item.joins);
-                    keys.push(item.node);
-                }
+        for (at, item) in items.iter().enumerate() {
+            if !self.sets.vary(scalars, item.node) && order.iter().all(|key| key.column != at) {
+                order.push(SortKey::ascending(at));
             }
-            return Ok(Some(unique(keys)));
-        };
-        let flat = list.iter().flat_map(|expr| match expr {
-            Expr::Tuple(parts) => &parts[..],
-            one => std::slice::from_ref(one),
-        });
-        for expr in flat {
-            let at = match self.binder.bare_key(expr) {
-                Expr::Identifier(name) if self.scope.find(None, name)?.is_some() => None,
-                _ => self.selected(items, expr)?,
-            };
-            let (key, joins) = match at.map(|at| &mut items[at]) {
-                Some(item) if item.has_calls => {
-                    let message = "an aggregate or a window function can't stand in GROUP BY";
-                    return Err(wrong(message, expr.span()));
-                }
-                Some(item) => (item.node, mem::take(&mut item.joins)),
-                None => self.within(Clause::rows("GROUP BY"), |block| block.value(expr))?,
-            };
-            self.grouping.joins.extend(joins);
-            keys.push(key);
         }
-        Ok((!list.is_empty()).then(|| unique(keys)))
+        for (_, column) in ordinalities {
+            order.push(SortKey::ascending(items.len()));
+            items.push(Item {
+                name: "order".to_owned(),
+                node: scalars.read(column),
+                ..Item::default()
+            });
+        }
     }
 
     /// The place of a key of `ORDER BY` or `DISTINCT ON` among the items. It is added if it is new.
@@ -181,23 +167,24 @@ impl<'b> Block<'b, '_> {
         keys: Option<Vec<NodeId>>,
         Results { mut items, mut having, mut qualify }: Results<'_>,
     ) -> Binding<Rows> {
-        let Self { binder, grouping, mut windows, mut window_joins, bare, .. } = self;
+        let Self { binder, grouping, mut windows, mut window_joins, mut sets, bare, .. } = self;
         let scalars = &mut binder.plan.scalars;
         if keys.is_some() || !grouping.aggregates.is_empty() {
             let mut groups;
             (relation, groups) =
                 grouping.apply(scalars, relation, &keys.unwrap_or_default(), &bare);
             for item in &mut items {
-                groups.nodes([&mut item.node])?;
+                groups.item(&mut item.node)?;
                 groups.joins(&mut item.joins)?;
             }
             groups.conditions(&mut having)?;
             groups.conditions(&mut qualify)?;
             groups.nodes(windows.nodes())?;
             groups.joins(&mut window_joins)?;
+            sets.over(&mut groups)?;
         }
         relation = with_joins(having.apply(relation), window_joins);
-        relation = qualify.apply(windows.apply(scalars, relation, &[]));
+        relation = sets.apply(qualify.apply(windows.apply(scalars, relation, &[])));
         let mut values = Vec::new();
         for item in items {
             relation = with_joins(relation, item.joins);
@@ -205,12 +192,6 @@ impl<'b> Block<'b, '_> {
         }
         Ok(binder.projected(Rows::new(relation, Vec::new()), values))
     }
-}
-
-fn unique(mut keys: Vec<NodeId>) -> Vec<NodeId> {
-    let mut seen = std::collections::BTreeSet::new();
-    keys.retain(|key| seen.insert(*key));
-    keys
 }
 
 fn refuse_extras(select: &Select) -> Binding<()> {

@@ -9,12 +9,13 @@ use super::error::{Binding, mismatch, unsupported, wrong};
 use super::expression::Block;
 use super::grouping::{Conditions, Grouping, Joined};
 use super::scope::{Column, Env};
+use super::set_function::plain_call;
 
 /// Whether a subquery has a row, or one that compares so with some values. `x > ALL …` is `NOT x <= ANY …`.
 struct Test<'q> {
     query: &'q Query,
     /// Empty for `EXISTS`.
-    values: &'q [Expr],
+    values: Vec<&'q Expr>,
     op: Comparison,
     negated: bool,
 }
@@ -22,22 +23,28 @@ struct Test<'q> {
 impl<'q> Test<'q> {
     fn of(expr: &'q Expr) -> Binding<Option<Self>> {
         let values = |expr: &'q Expr| match expr {
-            Expr::Tuple(values) => &values[..],
-            one => std::slice::from_ref(one),
+            Expr::Tuple(values) => Ok(values.iter().collect()),
+            Expr::Function(row) if row.name.to_string().eq_ignore_ascii_case("row") => {
+                plain_call("row", row).map(|call| call.args)
+            }
+            one => Ok(vec![one]),
         };
         let (query, values, op, negated) = match expr {
-            Expr::Exists { subquery, negated } => (subquery, &[][..], Comparison::Equal, *negated),
+            Expr::Exists { subquery, negated } => {
+                (subquery, Vec::new(), Comparison::Equal, *negated)
+            }
             Expr::InSubquery { expr, subquery, negated } => {
-                (subquery, values(expr), Comparison::Equal, *negated)
+                (subquery, values(expr)?, Comparison::Equal, *negated)
             }
             Expr::AnyOp { left, compare_op, right, is_some: _ }
             | Expr::AllOp { left, compare_op, right } => {
-                let (Expr::Subquery(query), Some(ops)) = (&**right, comparisons(compare_op)) else {
-                    let construct = "ANY or ALL without a comparison and a subquery";
+                let Expr::Subquery(query) = &**right else { return Ok(None) };
+                let Some(ops) = comparisons(compare_op) else {
+                    let construct = "ANY or ALL of a subquery without a comparison";
                     return Err(unsupported(construct, expr.span()));
                 };
                 let is_all = matches!(expr, Expr::AllOp { .. });
-                (query, values(left), ops[usize::from(is_all)], is_all)
+                (query, values(left)?, ops[usize::from(is_all)], is_all)
             }
             _ => return Ok(None),
         };

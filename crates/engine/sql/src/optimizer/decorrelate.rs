@@ -4,7 +4,7 @@
 use cortado_logical::{JoinKind, Relation, Scalars};
 
 use super::tree::{check_fuel, columns, correlated, has_one_row};
-use super::{domain, pull_conditions};
+use super::{domain, expand_in_place, pull_conditions};
 use crate::SqlError;
 
 /// `room` is the number of operators that may still be copied.
@@ -52,6 +52,8 @@ fn remove(
     }
     if is_scalar && let Some(grouped) = pull_conditions::scalar_aggregate(join, &outer, scalars) {
         *relation = grouped;
+    } else if let Some(expanded) = expand_in_place::apply(join, &outer) {
+        *relation = expanded;
     } else if let Some((right, conditions)) =
         pull_conditions::pull(join.right.clone(), &outer, scalars)
     {

@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use cortado_expr::Op;
 use cortado_logical::{ColumnId, Join, JoinKey, JoinKind, Relation, Scalars};
 
-use super::pull_conditions::zero_counts;
 use super::tree::{
     Columns, bottom_up, check_fuel, columns, correlated, definitions, redirect, twin,
 };
@@ -25,6 +24,8 @@ struct Domain<'a> {
     outer: &'a Columns,
     scalars: &'a mut Scalars,
     room: &'a mut usize,
+    /// By number, the recursions whose rows carry the outer values, and the place of the first one.
+    recursions: BTreeMap<usize, usize>,
 }
 
 /// Makes the right side independent of the `outer` columns of the left one.
@@ -35,7 +36,7 @@ pub(super) fn unnest(
     room: &mut usize,
 ) -> Result<(), SqlError> {
     let source = &source_of(&join.left, outer, scalars);
-    let mut domain = Domain { source, outer, scalars, room };
+    let mut domain = Domain { source, outer, scalars, room, recursions: BTreeMap::new() };
     let (right, carried) = domain.push(join.right.take())?;
     let keys = domain.keys(&Vec::from_iter(outer.iter().copied()), &carried);
     join.right = right;
@@ -109,6 +110,7 @@ impl Domain<'_> {
 
     fn is_correlated(&self, relation: &mut Relation) -> bool {
         !correlated(relation, self.outer, self.scalars).is_empty()
+            || relation.open_recursions().iter().any(|of| self.recursions.contains_key(of))
     }
 
     /// The rows of the relation for each row of the domain.
@@ -128,21 +130,41 @@ impl Domain<'_> {
                 self.push(Relation::Union { columns, inputs })
             }
             Relation::Union { mut columns, mut inputs } => {
-                for (input, named) in &mut inputs {
-                    let (pushed, carried) = self.push(input.take())?;
-                    for (outer, inner) in self.outer.iter().zip(&carried) {
-                        named.iter_mut().filter(|id| *id == outer).for_each(|id| *id = *inner);
-                    }
-                    *input = pushed;
-                    named.extend(carried);
-                }
-                let carried = self.new_columns();
-                columns.extend(&carried);
+                let carried = self.push_all(&mut columns, &mut inputs)?;
                 Ok((Relation::Union { columns, inputs }, carried))
+            }
+            Relation::Recursive(mut recursion) => {
+                self.recursions.insert(recursion.number, recursion.columns.len());
+                let carried = self.push_all(&mut recursion.columns, &mut recursion.inputs)?;
+                Ok((Relation::Recursive(recursion), carried))
+            }
+            Relation::Previous { number, mut columns } => {
+                let carried = self.new_columns();
+                columns.extend(carried.iter().copied().zip(self.recursions[&number]..));
+                Ok((Relation::Previous { number, columns }, carried))
             }
             Relation::Join(join) => self.push_join(join),
             _ => self.push_unary(relation),
         }
+    }
+
+    /// Pushes into the inputs of a union, and returns the columns that it gains.
+    fn push_all(
+        &mut self,
+        columns: &mut Vec<ColumnId>,
+        inputs: &mut [(Relation, Vec<ColumnId>)],
+    ) -> Result<Vec<ColumnId>, SqlError> {
+        for (input, named) in inputs {
+            let (pushed, carried) = self.push(input.take())?;
+            for (outer, inner) in self.outer.iter().zip(&carried) {
+                named.iter_mut().filter(|id| *id == outer).for_each(|id| *id = *inner);
+            }
+            *input = pushed;
+            named.extend(carried);
+        }
+        let carried = self.new_columns();
+        columns.extend(&carried);
+        Ok(carried)
     }
 
     fn push_unary(&mut self, mut relation: Relation) -> Result<Carrying, SqlError> {
@@ -159,7 +181,7 @@ impl Domain<'_> {
             Relation::Aggregate { keys, aggregates, .. } if keys.is_empty() => {
                 // It has a row also for the values that no input row has.
                 keys.extend(passed);
-                let mut projected = zero_counts(aggregates, self.scalars);
+                let mut projected = self.scalars.zero_counts(aggregates);
                 let (domain, all) = self.copy()?;
                 projected.extend(self.scalars.passed(all.iter().copied()));
                 let mut joined = domain.join(JoinKind::Left, relation, Vec::new());

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use cortado_expr::{Comparison, Function, NodeId, Op, fuel};
-use cortado_logical::{ColumnId, Files, JoinKey, JoinKind, Relation, Scalars, Table};
+use cortado_logical::{ColumnId, Files, JoinKey, JoinKind, Relation, Scalars, Set, Table};
 
 use super::tree::as_key;
 
@@ -12,6 +12,8 @@ use super::tree::as_key;
 const EQUAL: f64 = 0.05;
 /// The share of rows that pass any other condition of which nothing is known.
 const OTHER: f64 = 0.4;
+/// The size of a set of which nothing is known, and the rounds of a recursion.
+const SEVERAL: f64 = 10.0;
 /// No estimate is greater, so that products stay finite.
 const MOST_ROWS: f64 = 1e30;
 
@@ -85,6 +87,12 @@ impl Statistics<'_> {
                 estimate.rows = estimate.rows.min(top.n as f64);
             }
             Relation::Top { .. } => estimate.rows *= OTHER,
+            Relation::Expand { expansion, .. } => {
+                let sizes = expansion.sets.iter().map(|(_, set)| size_of_set(*set, scalars));
+                estimate.rows *= sizes.fold(1.0, f64::max);
+            }
+            Relation::Previous { .. } => estimate.rows = SEVERAL,
+            Relation::Recursive(_) => estimate.rows = SEVERAL * (inputs[0].rows + inputs[1].rows),
             Relation::Union { .. } => {
                 let rows = inputs.iter().map(|input| input.rows).sum();
                 estimate = Estimate { rows, origins: BTreeMap::new() };
@@ -116,6 +124,16 @@ impl Statistics<'_> {
         let origin = |id| (id, estimate.origins.get(&id).copied().unwrap_or(unknown));
         estimate.origins = relation.columns().into_iter().map(origin).collect();
         estimate
+    }
+}
+
+fn size_of_set(set: Set, scalars: &Scalars) -> f64 {
+    let Set::Series(arguments) = set else { return SEVERAL };
+    match arguments.map(|node| scalars.op(node)) {
+        [Op::Number(start), Op::Number(end), Op::Number(step)] if *step != 0 => {
+            (*end as f64 - *start as f64) / *step as f64 + 1.0
+        }
+        _ => SEVERAL,
     }
 }
 

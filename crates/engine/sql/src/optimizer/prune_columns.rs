@@ -42,7 +42,8 @@ pub(super) fn apply(relation: &mut Relation, needed: &Columns, pass: Pass, scala
     let mut below = reads(relation, scalars);
     let has_ties = matches!(relation, Relation::Top { .. } | Relation::Window { .. });
     let is_join = matches!(relation, Relation::Join(_));
-    if has_ties || is_join || matches!(relation, Relation::Filter { .. }) {
+    if has_ties || is_join || matches!(relation, Relation::Filter { .. } | Relation::Expand { .. })
+    {
         below.extend(needed);
     }
     // The right side of a join comes first, since it may read the left one.
@@ -84,6 +85,7 @@ fn drop_unread(relation: &mut Relation, needed: &Columns) {
         }
         Relation::Files { columns, .. }
         | Relation::Stored { columns, .. }
+        | Relation::Previous { columns, .. }
         | Relation::Upload { columns, .. }
         | Relation::Project { columns, .. } => retain(columns, &kept),
         Relation::Aggregate { keys, aggregates, .. } => {
@@ -101,7 +103,11 @@ fn drop_unread(relation: &mut Relation, needed: &Columns) {
                 drop_unread(relation, needed);
             }
         }
-        Relation::Filter { .. } | Relation::Bloom { .. } | Relation::Top { .. } => {}
+        Relation::Filter { .. }
+        | Relation::Bloom { .. }
+        | Relation::Top { .. }
+        | Relation::Expand { .. }
+        | Relation::Recursive(_) => {}
     }
 }
 

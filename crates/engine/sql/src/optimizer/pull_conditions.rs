@@ -2,11 +2,11 @@
 //!
 //! The operators that a condition passes see more rows than before, so none of their expressions may be able to fail.
 
-use cortado_expr::{Aggregate, Comparison, Function, NodeId, Op, Outcome, fuel};
+use cortado_expr::{Comparison, Function, NodeId, Op, fuel};
 use cortado_logical::{ColumnId, Join, JoinKind, Relation, Scalars};
 use cortado_types::Type;
 
-use super::tree::{Columns, as_key, can_fail, columns, correlated, expressions, reads, twin};
+use super::tree::{Columns, as_key, can_fail, columns, correlated, expressions, reads};
 
 /// The relation without the conditions that read `outer` columns, and those conditions. It may have more columns.
 pub(super) fn pull(
@@ -73,27 +73,9 @@ pub(super) fn scalar_aggregate(
     };
     let (input, conditions) = pull_as_keys(*input, &mut keys, outer, scalars)?;
     let mut projected = scalars.passed(join.left.columns());
-    projected.extend(zero_counts(&mut aggregates, scalars));
+    projected.extend(scalars.zero_counts(&mut aggregates));
     let grouped = Relation::Aggregate { input: Box::new(input), keys, aggregates };
     Some(join.left.take().join(JoinKind::Left, grouped, conditions).project(projected))
-}
-
-/// The columns of aggregates above a left join: the count of a missing group is 0, not null. Counts get new ids below.
-pub(super) fn zero_counts(
-    aggregates: &mut [(ColumnId, Aggregate)],
-    scalars: &mut Scalars,
-) -> Vec<(ColumnId, NodeId)> {
-    let above = |(column, aggregate): &mut (ColumnId, Aggregate)| {
-        let id = *column;
-        if aggregate.kind.rule().outcome != Outcome::Count {
-            return (id, scalars.read(id));
-        }
-        *column = twin(id, scalars);
-        let (count, zero) =
-            (scalars.read(*column), scalars.program.apply(Op::Number(0), Type::Int));
-        (id, scalars.program.apply(Op::Coalesce(count, zero), Type::Int))
-    };
-    aggregates.iter_mut().map(above).collect()
 }
 
 /// Whether the topmost operator neither reads outer columns nor can fail.

@@ -120,6 +120,11 @@ fn push(mut relation: Relation, above: Vec<NodeId>, scalars: &mut Scalars) -> Re
         Relation::Top { ref top, .. } => {
             take_over(&mut conditions, &top.per.iter().copied().collect(), scalars)
         }
+        Relation::Expand { ref input, .. } => for_side(&mut conditions, &columns(input), scalars),
+        Relation::Recursive(ref mut recursion) => {
+            recursion.inputs.iter_mut().for_each(|(input, _)| apply(input, scalars));
+            return relation.filter(conditions);
+        }
         _ => Vec::new(),
     };
     if let Some(input) = relation.inputs_mut().pop() {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cortado_expr::{Comparison, Function, NodeId, Op, fuel};
-use cortado_logical::{ColumnId, Join, JoinKey, JoinKind, Relation, Scalars};
+use cortado_logical::{ColumnId, Join, JoinKey, JoinKind, Relation, Scalars, Set};
 
 use crate::SqlError;
 
@@ -24,6 +24,7 @@ pub(super) fn columns(relation: &Relation) -> Columns {
 pub(super) fn expressions(relation: &mut Relation) -> Vec<&mut NodeId> {
     match relation {
         Relation::Values { rows, .. } => rows.iter_mut().flatten().collect(),
+        Relation::Expand { expansion, .. } => expansion.arguments().collect(),
         Relation::Filter { conditions, .. } => conditions.iter_mut().collect(),
         Relation::Project { columns, .. } => columns.iter_mut().map(|(_, node)| node).collect(),
         Relation::Aggregate { keys, aggregates, .. } => {
@@ -46,6 +47,7 @@ pub(super) fn references(relation: &mut Relation) -> Vec<&mut ColumnId> {
         Relation::Top { top, .. } => {
             top.per.iter_mut().chain(top.by.iter_mut().map(|key| &mut key.column)).collect()
         }
+        Relation::Recursive(of) => of.inputs.iter_mut().flat_map(|(_, named)| named).collect(),
         Relation::Bloom { keys, .. } => keys.iter_mut().collect(),
         Relation::Union { inputs, .. } => inputs.iter_mut().flat_map(|(_, named)| named).collect(),
         Relation::Window { window, .. } => {
@@ -71,7 +73,12 @@ pub(super) fn definitions(relation: &mut Relation) -> Vec<&mut ColumnId> {
         }
         Relation::Files { columns, .. }
         | Relation::Stored { columns, .. }
+        | Relation::Previous { columns, .. }
         | Relation::Upload { columns, .. } => ids(columns).collect(),
+        Relation::Expand { expansion, .. } => {
+            ids(&mut expansion.sets).chain([&mut expansion.ordinality]).collect()
+        }
+        Relation::Recursive(of) => of.columns.iter_mut().chain([&mut of.round]).collect(),
         Relation::Project { columns, .. } => ids(columns).collect(),
         Relation::Aggregate { keys, aggregates, .. } => ids(keys).chain(ids(aggregates)).collect(),
         Relation::Window { window, .. } => {
@@ -165,7 +172,12 @@ pub(super) fn can_fail(join: &Join, scalars: &Scalars) -> bool {
 
 /// Whether the topmost operator can fail for some rows.
 pub(super) fn is_fallible(relation: &mut Relation, scalars: &Scalars) -> bool {
-    matches!(relation, Relation::Join(join) if join.kind == JoinKind::Single && may_have_several_rows(&join.right))
+    let may_stand_still = |(_, set): &(_, Set)| match set {
+        Set::Series([.., step]) => !matches!(scalars.op(*step), Op::Number(..0 | 1..)),
+        Set::Items(_) => false,
+    };
+    matches!(relation, Relation::Expand { expansion, .. } if expansion.sets.iter().any(may_stand_still))
+        || matches!(relation, Relation::Join(join) if join.kind == JoinKind::Single && may_have_several_rows(&join.right))
         || expressions(relation).iter().any(|node| scalars.is_fallible(**node))
 }
 

@@ -1,0 +1,149 @@
+//! Binds calls of set-returning functions.
+
+use cortado_expr::NodeId;
+use cortado_logical::Set;
+use cortado_types::{SqlState, Type};
+use sqlparser::ast::{AccessExpr, Expr, Function, Ident, Spanned};
+
+use super::call::{Call, name_in};
+use super::error::{Binding, coded, refuse, unknown, unsupported};
+use super::expanding::SetColumn;
+use super::expression::{Block, Clause};
+use super::items::Item;
+use super::scope::matching;
+
+const SERIES: &str = "generate_series";
+/// The function of `information_schema` that gives the items `x` of an array, and their places `n`.
+const EXPAND_ARRAY: &str = "_pg_expandarray";
+
+/// The name of the function in lower case, if it returns a set.
+pub(super) fn set_name(function: &Function) -> Option<String> {
+    let name = name_in("pg_catalog", &function.name)?.value.to_lowercase();
+    (name == SERIES).then_some(name)
+}
+
+impl<'b> Block<'b, '_> {
+    /// The value of `function(…)` or `(function(…)).field` if that returns a set, or the field of a [`Self::record`].
+    pub(super) fn set_value(&mut self, expr: &Expr) -> Binding<Option<NodeId>> {
+        let Expr::CompoundFieldAccess { root, access_chain } = expr else {
+            return match self.selected_set(expr)?.as_deref() {
+                None => Ok(None),
+                Some([(_, only)]) => Ok(Some(*only)),
+                Some(_) => {
+                    let message = format!("{expr} has several columns; write it in FROM");
+                    Err(coded(SqlState::UNSUPPORTED, message, expr.span()))
+                }
+            };
+        };
+        let (Expr::Nested(record), [AccessExpr::Dot(Expr::Identifier(field))]) =
+            (&**root, &access_chain[..])
+        else {
+            return Ok(None);
+        };
+        let path = match &**record {
+            Expr::Identifier(name) => std::slice::from_ref(name),
+            Expr::CompoundIdentifier(parts) => parts,
+            call => {
+                let Some(fields) = self.selected_set(call)? else { return Ok(None) };
+                let known: Vec<_> = fields.iter().map(|(name, _)| name.as_str()).collect();
+                return match matching(field, &fields, |(name, _)| name)[..] {
+                    [(_, node)] => Ok(Some(*node)),
+                    _ => Err(unknown("column", &field.value, &known, field.span)),
+                };
+            }
+        };
+        self.path(&[path, std::slice::from_ref(field)].concat()).map(Some)
+    }
+
+    /// The items `alias.field`, if a subquery selects [`EXPAND_ARRAY`]. No type holds its records.
+    pub(super) fn record(&mut self, expr: &Expr, alias: &Ident) -> Binding<Option<Vec<Item<'b>>>> {
+        let is_expansion =
+            matches!(expr, Expr::Function(of) if set_name(of).as_deref() == Some(EXPAND_ARRAY));
+        if !is_expansion || self.binder.used.depth < 2 {
+            return Ok(None);
+        }
+        let (clause, calls) = (Clause::results("SELECT").with_sets(), self.calls);
+        let (fields, _) = self.within(clause, |block| block.selected_set(expr))?;
+        let item = |(field, node)| Item {
+            name: format!("{}.{field}", alias.value),
+            node,
+            has_calls: self.calls > calls,
+            ..Item::default()
+        };
+        Ok(fields.map(|all| all.into_iter().map(item).collect()))
+    }
+
+    /// The names and values of the columns, if the expression is the call of a set-returning function.
+    fn selected_set(&mut self, expr: &Expr) -> Binding<Option<Vec<(String, NodeId)>>> {
+        let Expr::Function(function) = expr else { return Ok(None) };
+        let Some(name) = set_name(function) else { return Ok(None) };
+        if !self.clause.has_sets {
+            let construct = format!("the set-returning function '{name}' in {}", self.clause.name);
+            return Err(unsupported(construct, function.name.span()));
+        }
+        let (columns, mut joins) =
+            self.within(self.clause, |block| block.set_columns(&name, function))?;
+        let scalars = &mut self.binder.plan.scalars;
+        let add = |column: SetColumn| {
+            (column.name.clone(), self.sets.add(scalars, column, std::mem::take(&mut joins)))
+        };
+        Ok(Some(columns.into_iter().map(add).collect()))
+    }
+
+    pub(super) fn set_columns(
+        &mut self,
+        name: &str,
+        function: &Function,
+    ) -> Binding<Vec<SetColumn>> {
+        let call = plain_call(name, function)?;
+        self.binder.only_in_queries(&format!("the set-returning function '{name}'"), call.at)?;
+        if name == SERIES
+            && let Some(series) = self.series(&call)?
+        {
+            return Ok(vec![series]);
+        }
+        Err(unsupported(format!("'{name}' of these arguments"), call.at))
+    }
+
+    /// `None` unless it is a series of numbers.
+    fn series(&mut self, call: &Call<'_>) -> Binding<Option<SetColumn>> {
+        let bind = |block: &mut Self| call.args.iter().map(|arg| block.value(arg)).collect();
+        let (nodes, joins): (Vec<_>, _) = self.within(self.clause, bind)?;
+        let binder = &mut *self.binder;
+        if !nodes.iter().all(|node| binder.ty(*node).is_number() || binder.is_literal(*node)) {
+            return Ok(None);
+        }
+        self.joins.extend(joins);
+        let fail = |why| coded(SqlState::UNDEFINED_FUNCTION, format!("'{SERIES}': {why}"), call.at);
+        let one = binder.constant(1, Type::Int);
+        let mut arguments = match nodes[..] {
+            [start, end] => [start, end, one],
+            [start, end, step] => [start, end, step],
+            _ => return Err(fail("expected a start, an end, and perhaps a step".to_owned())),
+        };
+        let ty = match binder.common_type(&[&nodes[..], &[one]].concat()).map_err(fail)? {
+            Type::Float => {
+                return Err(fail("floats are not exact; cast them to numeric".to_owned()));
+            }
+            ty => ty,
+        };
+        for node in &mut arguments {
+            let typed = binder.typed(*node, ty);
+            *node = binder.converted(typed, ty).map_err(fail)?;
+        }
+        Ok(Some(SetColumn { name: SERIES.to_owned(), ty, set: Set::Series(arguments) }))
+    }
+}
+
+/// A call that has nothing but arguments.
+pub(super) fn plain_call<'q>(name: &'q str, function: &'q Function) -> Binding<Call<'q>> {
+    let call = Call::of(name, function)?;
+    let has_extras = call.is_distinct
+        || call.filter.is_some()
+        || !call.order.is_empty()
+        || function.over.is_some();
+    refuse(&[(has_extras, &format!("DISTINCT, FILTER, ORDER BY or OVER in '{name}'"))], || {
+        call.at
+    })?;
+    Ok(call)
+}
