@@ -173,7 +173,7 @@ pub(super) fn can_fail(join: &Join, scalars: &Scalars) -> bool {
 /// Whether the topmost operator can fail for some rows.
 pub(super) fn is_fallible(relation: &mut Relation, scalars: &Scalars) -> bool {
     let may_stand_still = |(_, set): &(_, Set)| match set {
-        Set::Series([.., step]) => !matches!(scalars.op(*step), Op::Number(..0 | 1..)),
+        Set::Series([.., step]) => !matches!(scalars.op(*step), Op::Number(..=-1 | 1..)),
         Set::Items(_) => false,
     };
     matches!(relation, Relation::Expand { expansion, .. } if expansion.sets.iter().any(may_stand_still))
