@@ -17,10 +17,10 @@ pub use cortado_logical::{
 pub use cortado_sql::{
     Assigned, Assignment, AtSnapshot, Catalog, Change, CopyFormat, CopyOptions, Description,
     Discarded, INPUT, Insert, Lifetime, NamedQuery, NewStream, NewTable, NewView, OUTLINE_BYTES,
-    OnConflict, Origin, Parameter, Place, Query, RESULT_FILE, Setting, Shown, SqlError, Statement,
-    StreamChange, StreamColumn, TABLE_FILE, TableChange, Target, Unprepared, Variables, ViewChange,
-    Work, Write, bytes_beside_rows, describe, function_names, outline, parameters_in, parse,
-    quoted,
+    OnCommit, OnConflict, Origin, PUBLIC, Parameter, Place, Query, RESULT_FILE, Returning, Setting,
+    Shown, SqlError, Statement, StreamChange, StreamColumn, TABLE_FILE, TEMPORARY, TableChange,
+    Target, Unprepared, Variables, ViewChange, Work, Write, bytes_beside_rows, describe,
+    function_names, outline, parameters_in, parse, quoted,
 };
 pub use cortado_types::{Choice, Context, Language, Settings, SqlState};
 

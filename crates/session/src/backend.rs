@@ -2,9 +2,11 @@
 
 mod committing;
 mod names;
+mod private;
 mod snapshots;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use cortado_engine::blocks::Blocks;
 use cortado_engine::sql::{NamedQuery, SqlState};
@@ -18,9 +20,12 @@ use crate::job::{Done, Job, Purpose};
 use crate::listener::{Event, Listener};
 use crate::port::Port;
 use crate::remote::Remote;
-use crate::tables::{Table, Transaction, definition_of};
+use crate::tables::{Table, TemporaryTables, Transaction, definition_of};
 use crate::views::directory::Directory;
 use crate::{local, rejects, terms};
+
+/// The time before a statement looks again whether the catalog has a leader.
+const LEADER_PAUSE: Duration = Duration::from_millis(100);
 
 #[derive(Default)]
 pub(crate) struct Backend {
@@ -29,13 +34,17 @@ pub(crate) struct Backend {
     kept: Vec<Object>,
     /// The blocks that no cluster has.
     blocks: Blocks,
+    /// The temporary tables after the last commit.
+    temporary: TemporaryTables,
+    /// The blocks of temporary tables and of system relations. Only copies of them leave this process.
+    private: Blocks,
     /// It begins when a statement first needs a name.
     transaction: Option<Transaction>,
 }
 
 /// A transaction with its blocks, as it was at a savepoint.
 #[derive(Clone)]
-pub(crate) struct Saved(Transaction, Blocks);
+pub(crate) struct Saved(Transaction, [Blocks; 2]);
 
 impl Backend {
     pub(crate) fn on(remote: Remote) -> Self {
@@ -84,23 +93,23 @@ impl Backend {
     }
 
     pub(crate) async fn transaction(&mut self) -> Result<&mut Transaction, Error> {
-        let transaction = match (self.transaction.take(), &mut self.remote) {
-            (Some(transaction), _) => transaction,
-            (None, Some(remote)) => Transaction::new(remote.begin().await?),
-            (None, None) => Transaction::new(
-                Objects { objects: self.kept.clone(), ..Objects::default() }.into(),
-            ),
+        let listed = match (self.transaction.take(), &mut self.remote) {
+            (Some(transaction), _) => return Ok(self.transaction.insert(transaction)),
+            (None, Some(remote)) => remote.begin().await?,
+            (None, None) => Objects { objects: self.kept.clone(), ..Objects::default() }.into(),
         };
+        let mut transaction = Transaction::new(listed);
+        transaction.temporary = self.temporary.clone();
         Ok(self.transaction.insert(transaction))
     }
 
     pub(crate) async fn save(&mut self) -> Result<Saved, Error> {
-        Ok(Saved(self.transaction().await?.clone(), self.blocks.clone()))
+        Ok(Saved(self.transaction().await?.clone(), [self.blocks.clone(), self.private.clone()]))
     }
 
     pub(crate) fn rewind(&mut self, Saved(earlier, blocks): Saved) {
         self.transaction = Some(self.transaction.take().unwrap_or_default().rewound(earlier));
-        self.blocks = blocks;
+        [self.blocks, self.private] = blocks;
     }
 
     pub(crate) async fn has_catalog(&mut self) -> Result<bool, Error> {
@@ -115,6 +124,18 @@ impl Backend {
             .await?
             .then_some(())
             .ok_or_else(|| Error::coded(SqlState::UNSUPPORTED, message))
+    }
+
+    /// The version of the transaction, for a job that commits without it. The catalog takes that version for the state
+    /// that the job has seen, so the statement begins again if its list had no leader.
+    pub(crate) async fn confirmed_version(&mut self) -> Result<u64, Error> {
+        let transaction = self.transaction().await?;
+        if !transaction.is_provisional() {
+            return Ok(transaction.version());
+        }
+        tokio::time::sleep(LEADER_PAUSE).await;
+        let message = "the catalog has no leader, so nothing was stored; see `cortado nodes`. It is safe to try again";
+        Err(Error::Unreachable(SqlState::SERIALIZATION.tag(message)))
     }
 
     /// An id for a new object, or for new parts.
@@ -138,13 +159,20 @@ impl Backend {
     /// The same as a table.
     pub(crate) async fn table(&mut self, id: JobId, rows: Stripes) -> Result<Table, Error> {
         let object = self.object(id, rows).await?;
-        match self.cluster() {
-            Some(remote) => Table::of(&object, &remote.describe(&object).await?),
-            None => Table::of(&object, &[]),
-        }
+        self.table_of(&object).await
     }
 
-    /// The same as a view.
+    /// Reads an object that has its content.
+    pub(crate) async fn table_of(&mut self, object: &Object) -> Result<Table, Error> {
+        let loads = match self.cluster() {
+            Some(remote) => remote.describe(object).await?,
+            None => Vec::new(),
+        };
+        let temporary = self.temporary().get(object.id).map(|(_, on_commit)| on_commit);
+        Ok(Table { temporary, ..Table::of(object, &loads)? })
+    }
+
+    /// The plain view with an id.
     pub(crate) async fn query(&mut self, id: JobId) -> Result<NamedQuery, Error> {
         definition_of(&self.object(id, Stripes::NONE).await?)
     }
@@ -169,7 +197,10 @@ impl Backend {
         let read = job.prepared.plan.wanted_blocks();
         self.send(read.iter().map(|(wanted, _)| wanted.part).collect()).await?;
         let done = match self.cluster() {
-            None => local::run(job, self.blocks.clone(), options, listener).await?,
+            None => {
+                let blocks = self.own_blocks(&job.prepared.plan);
+                local::run(job, blocks, options, listener).await?
+            }
             Some(remote) => remote.run(&job, purpose, listener).await?,
         };
         if !matches!(purpose, Purpose::Transient { keeps: false, .. }) {

@@ -22,11 +22,13 @@ mod names;
 mod planning;
 mod queries;
 mod resuming;
+mod returning;
 mod savepoints;
 mod serving;
 mod showing;
 mod snapshots;
 mod streams;
+mod temporary;
 mod timeout;
 mod transactions;
 mod vacuuming;
@@ -217,6 +219,8 @@ struct Turn<'a> {
     rest: Option<&'a Rest>,
     /// Whether the user has not asked for this step.
     is_aside: bool,
+    /// Whether this step writes a temporary table.
+    writes_temporary: bool,
     /// A name in the query, and the name of the stream that it stands for.
     alias: Option<(&'a str, &'a str)>,
     /// Those of its text, if they are not the session's.
@@ -233,6 +237,7 @@ impl<'a> Turn<'a> {
             sources: None,
             rest: None,
             is_aside: false,
+            writes_temporary: false,
             alias: None,
             settings: None,
         }
@@ -420,8 +425,15 @@ impl Session {
             }
             Some(Statement::Show(name)) => self.show_variables(*name),
             Some(Statement::Set(assigned, lifetime)) => Ok(self.set(turn, assigned, *lifetime)),
-            Some(Statement::Discard(Discarded::Variables | Discarded::All)) => {
+            Some(Statement::Discard(what @ (Discarded::Variables | Discarded::All))) => {
                 self.variables.end(Lifetime::Session);
+                if *what == Discarded::All {
+                    self.backend.discard_temporary();
+                }
+                Ok(Answer::Set)
+            }
+            Some(Statement::DiscardTemporary) => {
+                self.backend.discard_temporary();
                 Ok(Answer::Set)
             }
             Some(Statement::Discard(_)) => Ok(Answer::Set),
@@ -547,6 +559,7 @@ impl Session {
             listener.tell(Event::Note(BEGINS_AGAIN));
         }
         let ready = self.ready(turn, name, Work::Reports(reports)).await?;
+        ready.check_public()?;
         if !self.pipes.is_empty() {
             return Err(refused(
                 "only `cortado sql` reads pipes and S3; write the input into a file".to_owned(),

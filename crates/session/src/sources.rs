@@ -40,6 +40,8 @@ pub(crate) struct Sources {
     pub(crate) full_names: BTreeMap<String, String>,
     /// Whether a view was taken from the cache.
     pub(crate) is_cached: bool,
+    /// Whether there is a table whose rows only this session has.
+    pub(crate) has_private: bool,
 }
 
 /// A stream whose events a statement reads.

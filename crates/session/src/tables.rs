@@ -6,9 +6,11 @@
 pub mod compaction;
 mod steps;
 mod table;
+mod temporary;
 mod transaction;
 
 pub use self::steps::Step;
 pub use self::table::Table;
 pub(crate) use self::table::definition_of;
+pub(crate) use self::temporary::TemporaryTables;
 pub use self::transaction::Transaction;

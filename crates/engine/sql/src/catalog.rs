@@ -12,6 +12,10 @@ use serde::{Deserialize, Serialize};
 pub const TABLE_FILE: &str = "table.json";
 /// The name of the rows that a client has sent with `COPY`.
 pub const INPUT: &str = "#input";
+/// How the key of a temporary table begins.
+pub const TEMPORARY: &str = "pg_temp.";
+/// A name of a statement that begins like this means no temporary table.
+pub const PUBLIC: &str = "public.";
 /// The result file of a single query.
 pub const RESULT_FILE: &str = "result.csv";
 
@@ -31,6 +35,9 @@ pub struct Catalog {
     /// The views that are not materialized, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub queries: BTreeMap<String, NamedQuery>,
+    /// The names of the session's temporary tables, which hide all others.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub temporary: BTreeSet<String>,
     /// The values of `$1`, `$2` and so on.
     pub parameters: Vec<Parameter>,
     /// The dialect and the zone.
@@ -45,6 +52,14 @@ pub struct Catalog {
     /// What the texts of queries mean.
     #[serde(skip)]
     pub language: Language,
+}
+
+impl Catalog {
+    /// The key of a name that has no schema.
+    #[must_use]
+    pub fn key_of_bare(&self, name: String) -> String {
+        if self.temporary.contains(&name) { format!("{TEMPORARY}{name}") } else { name }
+    }
 }
 
 /// A view that is computed whenever it is read.

@@ -18,6 +18,44 @@ pub struct NewTable {
     pub query: Query,
     /// Those of each column in such a list.
     pub constraints: Vec<Constraints>,
+    /// `None` unless the table is temporary.
+    pub temporary: Option<OnCommit>,
+}
+
+/// What each commit does to a temporary table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OnCommit {
+    /// Nothing.
+    PreserveRows,
+    /// It empties the table.
+    DeleteRows,
+    /// It drops the table.
+    Drop,
+}
+
+/// `RETURNING`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Returning {
+    /// Its list, which is like that of `SELECT`.
+    pub(crate) items: String,
+    /// The expressions in that list that may call a function.
+    pub(crate) calls: Vec<String>,
+}
+
+impl Returning {
+    /// Its query over the changed rows, which are a table or a subquery.
+    #[must_use]
+    pub fn query(&self, rows: &str, alias: &str) -> Query {
+        Query::generated(format!("SELECT {} FROM {rows} AS {}", self.items, quoted(alias)))
+    }
+
+    /// A query with its calls in `WHERE`, which takes no aggregate and no window function either.
+    #[must_use]
+    pub fn probe(&self, rows: &str, alias: &str) -> Option<Query> {
+        let tests = self.calls.iter().map(|call| format!("({call}) IS NULL"));
+        let all = tests.reduce(|all, test| format!("{all} OR {test}"))?;
+        Some(Query::generated(format!("SELECT 1 FROM {rows} AS {} WHERE {all}", quoted(alias))))
+    }
 }
 
 /// `INSERT`.
@@ -39,6 +77,16 @@ pub struct Insert {
     pub whole_rows: Option<WholeRows>,
     /// What becomes of rows whose keys the table has.
     pub on_conflict: Option<OnConflict>,
+    /// What it shows of the inserted and the updated rows.
+    pub returning: Option<Returning>,
+}
+
+impl Insert {
+    /// The queries that together give its rows; none for `DEFAULT VALUES`.
+    #[must_use]
+    pub fn queries(&self) -> &[Query] {
+        if self.pieces.is_empty() { self.query.as_slice() } else { &self.pieces }
+    }
 }
 
 /// A query that selects all columns of one table, and may filter, order and limit its rows.
@@ -91,6 +139,8 @@ pub struct Change {
     pub others: Option<String>,
     /// Its `WHERE`.
     pub condition: Option<String>,
+    /// What it shows of the changed rows.
+    pub returning: Option<Returning>,
 }
 
 /// An action of `ALTER TABLE`.

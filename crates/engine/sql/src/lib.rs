@@ -21,11 +21,11 @@ mod variables;
 
 pub use self::binder::window::function_names;
 pub use self::catalog::{
-    AtSnapshot, Catalog, INPUT, NamedQuery, Parameter, RESULT_FILE, TABLE_FILE,
+    AtSnapshot, Catalog, INPUT, NamedQuery, PUBLIC, Parameter, RESULT_FILE, TABLE_FILE, TEMPORARY,
 };
 pub use self::changes::{
-    Assignment, Change, CopyFormat, CopyOptions, Discarded, Insert, NewTable, OnConflict,
-    TableChange, WholeRows,
+    Assignment, Change, CopyFormat, CopyOptions, Discarded, Insert, NewTable, OnCommit, OnConflict,
+    Returning, TableChange, WholeRows,
 };
 pub use self::definitions::{
     NewStream, NewView, Setting, Shown, StreamChange, StreamColumn, ViewChange,

@@ -17,7 +17,8 @@ use sqlparser::parser::{IsOptional, Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan};
 use std::ops::Range;
 
-use crate::changes::{Change, CopyOptions, Discarded, Insert, NewTable, TableChange};
+use crate::catalog::{PUBLIC, TEMPORARY};
+use crate::changes::{Change, CopyOptions, Discarded, Insert, NewTable, Returning, TableChange};
 use crate::definitions::{NewStream, NewView, Shown, StreamChange, ViewChange};
 use crate::error::{Place, SqlError};
 use crate::query::Query;
@@ -153,6 +154,8 @@ pub enum Statement {
     Show(Option<&'static str>),
     /// `RESET ALL` and the like.
     Discard(Discarded),
+    /// `DISCARD TEMP`.
+    DiscardTemporary,
     /// `SAVEPOINT name`.
     Savepoint(String),
     /// `RELEASE name`.
@@ -184,6 +187,20 @@ pub enum Statement {
 impl Statement {
     /// Whether its answer has rows to show.
     pub const fn has_rows(&self) -> bool {
+        self.only_shows() || self.returning().is_some()
+    }
+
+    /// Its `RETURNING`.
+    pub const fn returning(&self) -> Option<&Returning> {
+        match self {
+            Self::Insert(Insert { returning, .. }) | Self::Change(Change { returning, .. }) => {
+                returning.as_ref()
+            }
+            _ => None,
+        }
+    }
+
+    const fn only_shows(&self) -> bool {
         matches!(
             self,
             Self::Query(_)
@@ -202,7 +219,7 @@ impl Statement {
 
     /// Whether it changes a table, a stream or a view.
     pub const fn is_change(&self) -> bool {
-        !self.has_rows()
+        !self.only_shows()
             && !matches!(
                 self,
                 Self::Copy { .. }
@@ -211,6 +228,7 @@ impl Statement {
                     | Self::Rollback
                     | Self::Set(..)
                     | Self::Discard(_)
+                    | Self::DiscardTemporary
                     | Self::Savepoint(_)
                     | Self::Release(_)
                     | Self::RollbackTo(_)
@@ -515,13 +533,37 @@ impl<'s> Reader<'s> {
         if self.is_at_query() {
             return self.query();
         }
-        let Query { text, place } = self.text_of(Parser::parse_identifier)?;
+        let Query { text, place } = self.text_of(|parser| parser.parse_object_name(false))?;
         let place =
             place.map(|at| Place { column: at.column.saturating_sub(BEFORE.len()).max(1), ..at });
         Ok(Query { text: format!("{BEFORE}{text}"), place })
     }
 
-    /// Skips `public.`, the one schema of all tables.
+    /// The schema of the table that follows, with its period; empty if there is none.
+    fn peek_schema(&self) -> &'static str {
+        let all = [("public", PUBLIC), ("pg_temp", TEMPORARY), ("pg_temp_1", TEMPORARY)];
+        let has_period = self.parser.peek_nth_token_ref(1).token == Token::Period;
+        all.into_iter()
+            .find(|(word, _)| has_period && self.has_word(0, word))
+            .map_or("", |(_, schema)| schema)
+    }
+
+    /// Reads that schema.
+    fn schema(&mut self) -> &'static str {
+        let schema = self.peek_schema();
+        if !schema.is_empty() {
+            self.parser.advance_token();
+            self.parser.advance_token();
+        }
+        schema
+    }
+
+    /// The name of a table that exists, with the schema if that is written.
+    fn table_name(&mut self) -> Result<String, Problem> {
+        Ok(format!("{}{}", self.schema(), self.known_name("table")?))
+    }
+
+    /// Skips `public.`, the schema of all that is not temporary.
     fn skip_schema(&mut self) {
         if self.parser.peek_nth_token_ref(1).token == Token::Period && self.takes_word("public") {
             self.parser.advance_token();

@@ -24,8 +24,9 @@ const fn free(name: &'static str, default: &'static str, check: fn(&str) -> Chec
     Variable { name, default, check: Some(check) }
 }
 
-static VARIABLES: [Variable; 20] = [
+static VARIABLES: &[Variable] = &[
     free("application_name", "", |name| Ok(name.chars().take(63).collect())),
+    fixed("bytea_output", "hex"),
     free("client_encoding", "UTF8", |name| {
         one_of(&name.replace(['-', '\''], ""), "utf8, unicode, sql_ascii").map(|_| "UTF8".into())
     }),
@@ -40,8 +41,13 @@ static VARIABLES: [Variable; 20] = [
     fixed("in_hot_standby", "off"),
     fixed("integer_datetimes", "on"),
     fixed("IntervalStyle", "postgres"),
+    // Drivers switch it off around their queries of the catalog.
+    fixed("jit", "off"),
+    fixed("lc_collate", "C"),
+    fixed("lc_ctype", "C.UTF-8"),
     fixed("max_identifier_length", "100"),
-    fixed("search_path", "public"),
+    fixed("max_index_keys", "1024"),
+    free("search_path", "public", search_path),
     fixed("server_encoding", "UTF8"),
     fixed("server_version", concat!("14.0 (Cortado ", env!("CARGO_PKG_VERSION"), ")")),
     fixed("server_version_num", "140000"),
@@ -63,6 +69,14 @@ fn one_of(value: &str, all: &'static str) -> Checked {
 fn isolation(level: &str) -> Checked {
     one_of(level, "serializable, repeatable read, read committed, read uncommitted")
         .map(|_| "serializable".into())
+}
+
+/// A name means the same under every path that is taken.
+fn search_path(path: &str) -> Checked {
+    let schemas = path
+        .split(',')
+        .map(|schema| one_of(schema.trim().trim_matches('"'), "public, pg_catalog, $user"));
+    Ok(schemas.collect::<Result<Vec<_>, _>>()?.join(", ").replace("$user", "\"$user\""))
 }
 
 fn zone(name: &str) -> Checked {

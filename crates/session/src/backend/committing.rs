@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use cortado_engine::Block;
 use cortado_engine::blocks::Blocks;
+use cortado_engine::{Block, Plan};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Object, ObjectKind};
 use cortado_protocol::client::ClientRequest;
@@ -19,9 +19,13 @@ use crate::tables::{Transaction, compaction};
 const UNSENT_BYTES: usize = 16 << 20;
 
 impl Backend {
-    /// The blocks that no cluster has.
-    pub(crate) const fn blocks(&self) -> &Blocks {
-        &self.blocks
+    /// The blocks that a plan reads, and that no cluster has.
+    pub(crate) fn own_blocks(&self, plan: &Plan) -> Blocks {
+        if self.blocks.is_empty() && self.private.is_empty() {
+            return Blocks::new();
+        }
+        let own = |part| Some((part, self.blocks.get(&part).or(self.private.get(&part))?.clone()));
+        plan.wanted_blocks().iter().filter_map(|(wanted, _)| own(wanted.part)).collect()
     }
 
     /// Takes the blocks that a job in this process has made.
@@ -50,6 +54,7 @@ impl Backend {
 
     /// Drops the blocks that no table has.
     pub(crate) fn drop_unlisted(&mut self) {
+        self.drop_unlisted_private();
         if !self.blocks.is_empty() {
             let objects =
                 self.kept.iter().chain(self.transaction.iter().flat_map(Transaction::objects));
@@ -70,6 +75,12 @@ impl Backend {
         &mut self,
         result: Option<KeptResult>,
     ) -> Result<Vec<JobId>, Error> {
+        let crowded = self.commit_to_catalog(result).await?;
+        self.temporary = self.temporary().clone().committed();
+        Ok(crowded)
+    }
+
+    async fn commit_to_catalog(&mut self, result: Option<KeptResult>) -> Result<Vec<JobId>, Error> {
         let Some((transaction, commit)) =
             self.transaction.as_ref().and_then(|of| Some((of, of.commit()?)))
         else {

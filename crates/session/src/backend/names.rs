@@ -1,6 +1,6 @@
 //! What a name stands for. Each owner has names of its own, and `OWNER:NAME` reaches those of another one.
 
-use cortado_engine::sql::HIDDEN;
+use cortado_engine::sql::{HIDDEN, PUBLIC};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Object, ObjectKind};
 
@@ -16,8 +16,9 @@ impl Backend {
         Ok(self.transaction().await?.objects().filter(|of| !of.name.starts_with(HIDDEN)))
     }
 
-    /// The object with a name, or the beginning of one, without its content. The caller's own comes first.
+    /// The object of the catalog with a name, or the beginning of one, without its content. The caller's own comes first.
     pub(crate) async fn named(&mut self, name: &str) -> Result<Option<Object>, Error> {
+        let name = name.strip_prefix(PUBLIC).unwrap_or(name);
         let (me, is_qualified) =
             (self.me(), |of: &Object| name.split_once(':') == Some((&of.owner, &of.name)));
         let named = self.listed().await?.filter(|of| of.name == name || is_qualified(of));
@@ -31,16 +32,25 @@ impl Backend {
         }))
     }
 
-    /// The same, unless a stream or a materialized view hides it.
+    /// What a statement means by a name: a temporary table, or else like [`Backend::resolve_public`].
+    pub(crate) async fn resolve(&mut self, name: &str) -> Result<Option<Object>, Error> {
+        match self.temporary().named(name) {
+            Some(table) => Ok(Some(table.clone())),
+            None => self.resolve_public(name).await,
+        }
+    }
+
+    /// Like [`Backend::named`], unless a stream or a materialized view hides it.
     ///
     /// # Errors
     /// If several owners have given that name, and the caller is none of them.
-    pub(crate) async fn resolve(&mut self, name: &str) -> Result<Option<Object>, Error> {
+    pub(crate) async fn resolve_public(&mut self, name: &str) -> Result<Option<Object>, Error> {
+        let name = name.strip_prefix(PUBLIC).unwrap_or(name);
         let found = self.named(name).await?;
         if found.as_ref().is_none_or(|of| of.owner == self.me()) {
             return Ok(found);
         }
-        if matches!(self.kind_of(name).await?, Some(Kind::Stream | Kind::View)) {
+        if matches!(self.public_kind_of(name).await?, Some(Kind::Stream | Kind::View)) {
             return Ok(None);
         }
         let named = self.listed().await?.filter(|of| of.name == name && of.exists);
@@ -55,9 +65,17 @@ impl Backend {
         }
     }
 
+    /// What kind of thing a statement means by a name.
+    pub(crate) async fn kind_of(&mut self, name: &str) -> Result<Option<Kind>, Error> {
+        match self.temporary().named(name) {
+            Some(_) => Ok(Some(Kind::Table)),
+            None => self.public_kind_of(name).await,
+        }
+    }
+
     /// A client can give its table the name of a stream or a view that it does not see. So a table comes first only for
     /// its owner, and last for all others.
-    pub(crate) async fn kind_of(&mut self, name: &str) -> Result<Option<Kind>, Error> {
+    pub(crate) async fn public_kind_of(&mut self, name: &str) -> Result<Option<Kind>, Error> {
         let found = self.named(name).await?.filter(|of| of.exists);
         let kind = found.as_ref().map(|of| of.kind.into());
         if self.remote.is_none() || found.is_some_and(|of| of.owner == self.me()) {
@@ -94,6 +112,7 @@ impl Backend {
     pub(crate) async fn names(&mut self) -> Result<Vec<String>, Error> {
         let all = [self.all(ObjectKind::Table).await?, self.all(ObjectKind::View).await?];
         let mut names = Vec::from_iter(all.into_iter().flatten().map(|(name, _)| name));
+        names.extend(self.temporary().objects().map(|of| of.name.clone()));
         if self.remote.is_some() {
             let (_, directory) = self.streams().await?;
             names.extend(directory.streams().into_iter().map(|stream| stream.name));

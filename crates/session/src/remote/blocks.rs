@@ -51,6 +51,28 @@ pub(crate) async fn fetch(
     folder: &Path,
 ) -> Result<Option<Blocks>, Error> {
     let Some((mut blocks, wanted)) = split(plan, own, most) else { return Ok(None) };
+    Ok(spool(port, wanted, most, folder, &mut blocks).await?.then_some(blocks))
+}
+
+/// All blocks of some parts.
+pub(crate) async fn fetch_parts(
+    port: &Arc<dyn Port>,
+    parts: &[Part],
+    folder: &Path,
+) -> Result<Blocks, Error> {
+    let (wanted, mut blocks) =
+        (parts.iter().map(|of| first(of.blocks, of)).collect(), Blocks::new());
+    spool(port, wanted, u64::MAX, folder, &mut blocks).await.map(|_| blocks)
+}
+
+/// Like [`read_all`], into `blocks`.
+async fn spool(
+    port: &Arc<dyn Port>,
+    wanted: Vec<Wanted>,
+    most: u64,
+    folder: &Path,
+    blocks: &mut Blocks,
+) -> Result<bool, Error> {
     let (scratch, spool) = (TemporaryFiles::new(folder, Some(Arc::clone(port))), Spool::default());
     let mut fetched = 0;
     let keep = |(part, number), bytes: Bytes| {
@@ -62,20 +84,24 @@ pub(crate) async fn fetch(
         blocks.entry(part).or_default().insert(number, block);
         Ok(())
     };
-    Ok(read_all(&**port, wanted, most, keep).await?.then_some(blocks))
+    read_all(&**port, wanted, most, keep).await
+}
+
+/// So many whole blocks of a part.
+fn first(blocks: u64, part: &Part) -> Wanted {
+    Wanted {
+        part: part.id,
+        slots: part.slots,
+        numbers: Coverage::range(0, blocks),
+        offset: 0,
+        scans: vec![Vec::new()],
+    }
 }
 
 /// The first block of a part.
 pub(crate) async fn first_of(port: &dyn Port, part: &Part) -> Result<Bytes, Error> {
-    let wanted = Wanted {
-        part: part.id,
-        slots: part.slots,
-        numbers: Coverage::range(0, 1),
-        offset: 0,
-        scans: vec![Vec::new()],
-    };
     let mut block = Bytes::new();
-    read_all(port, vec![wanted], u64::MAX, |_, bytes| {
+    read_all(port, vec![first(1, part)], u64::MAX, |_, bytes| {
         block = bytes;
         Ok(())
     })

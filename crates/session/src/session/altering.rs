@@ -28,7 +28,7 @@ impl Session {
             return self.nothing_to_drop(turn, Kind::Table, name, true).await;
         }
         let mut table = self.target(turn, name, Stripes::NONE).await?;
-        let old_name = format!("{}:{}", table.owner, table.name);
+        let old_name = table.full_name();
         let before = table.columns.clone();
         for change in changes {
             self.alter(turn, &mut table, change).await?;
@@ -87,6 +87,10 @@ impl Session {
                 let at = table.place(column)?;
                 check_name(table, to, at)?;
                 table.columns[at].name.clone_from(to);
+            }
+            TableChange::Rename(to) if table.temporary.is_some() => {
+                self.check_free_temporary(to)?;
+                table.name.clone_from(to);
             }
             TableChange::Rename(to) => {
                 let name = if table.owner == self.backend.me() {
@@ -152,6 +156,7 @@ impl Session {
             columns: table.columns.clone(),
             name: table.name.clone(),
             owner: table.owner.clone(),
+            temporary: table.temporary,
             ..Table::default()
         };
         probe.columns.retain(|column| column.constraints.default.is_some());

@@ -125,7 +125,8 @@ impl Session {
         old: Changed,
         change: &Change,
     ) -> Result<Answer, Error> {
-        let (Change { name, alias, assignments, others, condition }, view) = (change, &old.1.view);
+        let (Change { name, alias, assignments, others, condition, .. }, view) =
+            (change, &old.1.view);
         if !assignments.is_empty() {
             let message = format!(
                 "'{name}' is a view; UPDATE the events of the stream '{}'",

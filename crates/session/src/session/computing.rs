@@ -13,7 +13,7 @@ use cortado_engine::sql::{Prepared, Statement};
 use cortado_protocol::Rules;
 use cortado_protocol::rights::Role;
 
-use super::queries::Ready;
+use super::queries::{Ready, prepare_again};
 use super::{Session, Turn};
 use crate::job::{Done, Job, Purpose};
 use crate::listener::Event;
@@ -23,7 +23,7 @@ use crate::{Error, local, terms};
 
 /// Most bytes of tables that a plan reads in this process, unless no node can take it.
 const TABLE_BYTES: u64 = 4 << 20;
-/// The same of views: on this thread, and on another one. Sending rows to the nodes costs more than most queries.
+/// The same of views and temporary tables: on this thread, and on another one. Sending rows to the nodes costs more than most queries.
 const VIEW_BYTES: (u64, u64) = (256 << 10, 512 << 20);
 /// How long that other thread computes.
 const TIME: Duration = Duration::from_secs(5);
@@ -33,12 +33,22 @@ impl Session {
     pub(super) async fn compute(
         &mut self,
         turn: Turn<'_>,
-        ready: Ready,
+        mut ready: Ready,
     ) -> Result<(Prepared, Done), Error> {
         let keeps = self.keeps_result(turn, &ready);
         if let Some(mut done) = self.in_place(turn, &ready, keeps).await? {
             ready.name_cuts(&mut done.receipt);
             return Ok((ready.prepared, done));
+        }
+        if self.backend.port().is_some()
+            && self.backend.copy_private(&mut ready.sources.catalog).await?
+        {
+            ready.prepared = prepare_again(
+                turn,
+                ready.prepared.plan.name(),
+                &ready.work,
+                &ready.sources.catalog,
+            )?;
         }
         let purpose = self.purpose_of(&ready.prepared.plan, keeps, is_explain(turn)).await?;
         let plan = &ready.prepared.plan;
@@ -88,6 +98,7 @@ impl Session {
             && !turn.is_aside
             && self.block.is_none()
             && ready.pages.is_empty()
+            && !ready.sources.has_private
     }
 
     /// Computes a plan in this process, unless the nodes are to.
@@ -119,13 +130,17 @@ impl Session {
             return Ok(Some(done));
         }
         port.lengthen().await?;
-        if pages.is_empty() && !writes && self.backend.blocks().is_empty() {
+        if pages.is_empty()
+            && !writes
+            && !sources.has_private
+            && self.backend.own_blocks(&prepared.plan).is_empty()
+        {
             return Ok(None);
         }
         // A reader can't send rows to the nodes, and nodes of an earlier release know another language.
-        let must = !pages.is_empty() && port.caller().role == Role::Reader
+        let must = (!pages.is_empty() || sources.has_private) && port.caller().role == Role::Reader
             || has_only_views && self.backend.rules().await? < Rules::NEWEST;
-        if !must && of_views > VIEW_BYTES.1 {
+        if !must && of_views + self.backend.private_bytes(&prepared.plan) > VIEW_BYTES.1 {
             return Ok(None);
         }
         self.on_another_thread(port, ready, must).await
@@ -139,13 +154,8 @@ impl Session {
         keeps: bool,
     ) -> Result<Option<Done>, Error> {
         let plan = &ready.prepared.plan;
-        let fetched = blocks::fetch_cached(
-            port,
-            plan,
-            self.backend.blocks(),
-            TABLE_BYTES,
-            &self.shared.blocks,
-        );
+        let own = self.backend.own_blocks(plan);
+        let fetched = blocks::fetch_cached(port, plan, &own, TABLE_BYTES, &self.shared.blocks);
         let Some(blocks) = fetched.await? else { return Ok(None) };
         let (slots, durability) = match keeps {
             true => {
@@ -171,15 +181,11 @@ impl Session {
         ready: &Ready,
         must: bool,
     ) -> Result<Option<Done>, Error> {
-        let (Ready { prepared, pages, .. }, most) =
-            (ready, if must { u64::MAX } else { TABLE_BYTES });
-        let fetched = blocks::fetch(
-            &port,
-            &prepared.plan,
-            self.backend.blocks(),
-            most,
-            &self.options.temporary,
-        );
+        let Ready { prepared, pages, .. } = ready;
+        let most =
+            if must { u64::MAX } else { TABLE_BYTES + self.backend.private_bytes(&prepared.plan) };
+        let own = self.backend.own_blocks(&prepared.plan);
+        let fetched = blocks::fetch(&port, &prepared.plan, &own, most, &self.options.temporary);
         let Some(blocks) = fetched.await? else { return Ok(None) };
         let computing =
             local::in_place(port, prepared.clone(), pages.clone(), blocks, &self.options);

@@ -13,6 +13,7 @@ use cortado_publisher::{Lane, newest_rules, now_ms};
 use cortado_stream::statement::Record;
 use cortado_stream::{hidden_columns, time_text};
 
+use super::returning::refuse_returning;
 use super::{NewEvents, PLAN, Session, Turn, unrounded};
 use crate::answer::Answer;
 use crate::blocking::blocking;
@@ -79,22 +80,19 @@ impl Session {
         changed: Changed,
         insert: &Insert,
     ) -> Result<Answer, Error> {
+        refuse_returning(turn, "for a stream")?;
         if insert.on_conflict.as_ref().is_some_and(|conflict| !conflict.assignments.is_empty()) {
             return Err(Error::coded(
                 SqlState::UNSUPPORTED,
                 "a stream keeps the first event with a key; change that one with UPDATE",
             ));
         }
-        let query = insert.query.as_ref().ok_or_else(|| {
-            Error::coded(SqlState::UNSUPPORTED, "an event needs VALUES or a query")
-        })?;
+        if insert.query.is_none() {
+            return Err(Error::coded(SqlState::UNSUPPORTED, "an event needs VALUES or a query"));
+        }
         let copy = self.as_copy(insert, &changed.schema).await?;
         let mut results = Vec::from_iter(self.input.clone());
-        let queries = if insert.pieces.is_empty() {
-            std::slice::from_ref(copy.as_ref().unwrap_or(query))
-        } else {
-            &insert.pieces
-        };
+        let queries = copy.as_ref().map_or(insert.queries(), std::slice::from_ref);
         for query in if results.is_empty() { queries } else { &[] } {
             let work = if query.is_list() && !insert.by_name {
                 Work::Rows(target_of(insert, &changed.schema), query.clone())
@@ -336,7 +334,7 @@ fn named(insert: &Insert, given: Vec<String>, schema: &StreamSchema) -> Result<V
 
 /// The query for the events that a statement corrects. See [`Form::Corrections`].
 fn correction(
-    Change { name, alias, assignments, others, condition }: &Change,
+    Change { name, alias, assignments, others, condition, .. }: &Change,
     schema: &StreamSchema,
 ) -> Result<Query, Error> {
     let mut values = Vec::new();

@@ -7,6 +7,7 @@ use cortado_engine::sql::{
 };
 use cortado_protocol::catalog::{Content, Object, ObjectKind, Stripes};
 
+use super::temporary::check_lasting;
 use super::{Lookup, PLAN, Session, Turn, columns_of, not_planned, work_of};
 use crate::answer::Answer;
 use crate::error::Error;
@@ -38,6 +39,7 @@ impl Session {
         };
         let (prepared, sources) =
             self.plan(turn, Lookup::Fresh, &[], prepare).await?.ok_or_else(not_planned)?;
+        check_lasting(&sources)?;
         turn.warn(prepared.plan.warnings());
         let own = columns_of(&prepared).into_iter().map(|(name, _)| name).enumerate();
         let columns = Vec::from_iter(
@@ -92,6 +94,10 @@ impl Session {
     ) -> Result<Answer, Error> {
         let (mut dropped, mut gone) = (Vec::new(), Vec::new());
         for name in names {
+            if kind == ObjectKind::Table && self.drop_temporary(name).await? {
+                dropped.push(name.as_str());
+                continue;
+            }
             let found = self.backend.resolve(name).await?.filter(|of| of.kind == kind);
             match &found {
                 Some(object) if object.exists || self.backend.unfinished(name).await?.is_some() => {
@@ -118,7 +124,7 @@ impl Session {
     }
 
     async fn check_readable(&mut self, turn: Turn<'_>, view: &str) -> Result<(), Error> {
-        self.plan_query(turn.aside(), &Query::generated(format!("FROM {}", quoted(view))))
+        self.plan_query(turn.aside(), &Query::generated(format!("FROM public.{}", quoted(view))))
             .await
             .map(drop)
     }

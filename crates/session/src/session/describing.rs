@@ -1,7 +1,9 @@
 //! `DESCRIBE`, `SHOW TABLES` and `EXPLAIN`.
 
+use std::collections::BTreeSet;
+
 use cortado_engine::Type;
-use cortado_engine::sql::{self, Prepared, Query};
+use cortado_engine::sql::{self, Prepared, Query, TEMPORARY};
 use cortado_protocol::catalog::{ObjectKind, Stripes};
 
 use super::{Lookup, PLAN, Session, Turn, columns_of, not_planned, work_of};
@@ -29,7 +31,12 @@ impl Session {
     pub(super) async fn show_tables(&mut self, turn: Turn<'_>) -> Result<Answer, Error> {
         let mut rows = Vec::new();
         self.backend.transaction().await?.read_names();
-        for (name, id) in self.backend.all(ObjectKind::Table).await? {
+        let mut all = self.backend.all(ObjectKind::Table).await?;
+        let temporary = self.backend.temporary().objects();
+        all.extend(BTreeSet::from_iter(
+            temporary.map(|of| (format!("{TEMPORARY}{}", of.name), of.id)),
+        ));
+        for (name, id) in all {
             let table = match self.backend.table(id, Stripes::ALL).await {
                 Err(Error::Incomplete(why)) => {
                     turn.listener.tell(Event::Warning(&why));
@@ -41,7 +48,8 @@ impl Session {
             let (parts, loads) = (&table.content.parts, table.content.counters.loads);
             let bytes = parts.iter().map(|part| part.bytes).fold(0, u64::saturating_add);
             let counts = [table.stored().rows(), table.names().count() as u64, bytes, loads];
-            let row = [table.name, table.owner].into_iter().chain(counts.map(|of| of.to_string()));
+            let name = if table.temporary.is_some() { name } else { table.name };
+            let row = [name, table.owner].into_iter().chain(counts.map(|of| of.to_string()));
             rows.push(row.map(Some).collect());
         }
         let texts = ["name", "owner"].map(|name| (name, Type::Text));

@@ -52,6 +52,14 @@ impl Session {
             let message = "an idempotency key covers tables and plain views; send statements about streams without one";
             return Err(Error::coded(SqlState::UNSUPPORTED, message));
         }
+        let is_forgotten = |of: &Statement| {
+            of.returning().is_some()
+                || matches!(of, Statement::CreateTable(new) if new.temporary.is_some())
+        };
+        if turn.script.statements().iter().any(is_forgotten) {
+            let message = "an idempotency key keeps no rows of RETURNING and no temporary table; send these statements without one";
+            return Err(Error::coded(SqlState::UNSUPPORTED, message));
+        }
         Ok(())
     }
 

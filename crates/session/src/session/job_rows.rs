@@ -130,7 +130,8 @@ impl Session {
         for (_, id) in self.backend.all(ObjectKind::Table).await? {
             let Some(some) = self.parts_since(id, load).await? else { continue };
             let mut table = self.backend.table(id, Stripes::NONE).await?;
-            if self.replace_rows(turn, &mut table, some.change(&delete)?, &[]).await? > 0 {
+            if self.replace_rows(turn, &mut table, some.change(&delete)?, &[]).await?.mask.rows > 0
+            {
                 table.content.counters.loads = table.content.counters.loads.saturating_sub(1);
                 self.backend.transaction().await?.read(id, Stripes::ALL);
                 self.store(turn, &mut table, Stripes::ALL).await?;

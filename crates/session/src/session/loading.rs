@@ -9,6 +9,7 @@ use cortado_engine::sql::{
     Query, SqlState, StoredColumn, Work,
 };
 use cortado_protocol::catalog::{Content, ObjectKind, Stripes};
+use cortado_protocol::part::Part;
 
 use super::Rest;
 use super::writing::warn;
@@ -21,8 +22,14 @@ use crate::tables::Table;
 
 impl Session {
     pub(super) async fn create(&mut self, turn: Turn<'_>, new: &NewTable) -> Result<Answer, Error> {
-        let NewTable { name, if_not_exists, replaces, query, constraints } = new;
-        if !self.make_room(turn, ObjectKind::Table, name, *if_not_exists, *replaces).await? {
+        let NewTable { name, if_not_exists, replaces, query, constraints, temporary } = new;
+        let has_room = match temporary {
+            Some(_) => self.make_temporary_room(turn, name, *if_not_exists, *replaces)?,
+            None => {
+                self.make_room(turn, ObjectKind::Table, name, *if_not_exists, *replaces).await?
+            }
+        };
+        if !has_room {
             return Ok(Answer::Unchanged);
         }
         let load = self.load_id().await?;
@@ -30,6 +37,7 @@ impl Session {
             id: load.job(),
             name: name.clone(),
             owner: self.backend.me(),
+            temporary: *temporary,
             ..Table::default()
         };
         if !replaces
@@ -60,7 +68,10 @@ impl Session {
         self.check_defaults(turn, &table).await?;
         self.describe_own_load(&table, new);
         table.append_load(new);
-        let replaced = self.take_name(&table.name).await?;
+        let replaced = match table.temporary {
+            Some(_) => self.drop_temporary(&table.name).await.map(|_| Vec::new())?,
+            None => self.take_name(&table.name).await?,
+        };
         self.backend.transaction().await?.write(&table, Stripes::ALL);
         self.check_views(turn, replaced, false).await?;
         Ok(self.detached_or(Answer::Created { table: table.name, rows: new.rows.rows }))
@@ -85,7 +96,8 @@ impl Session {
             }
             Some(query) => (insert.columns.clone(), query),
         };
-        if !(query.is_list() && self.backend.has_catalog().await?)
+        if insert.returning.is_none()
+            && !(query.is_list() && self.backend.has_catalog().await?)
             && let Some(answer) = self.load(turn, &mut table, &given, query).await?
         {
             return Ok(answer);
@@ -96,7 +108,7 @@ impl Session {
             Some(_) => Duplicates::Ambiguous,
         };
         let queries =
-            if insert.pieces.is_empty() { std::slice::from_ref(query) } else { &insert.pieces };
+            if insert.query.is_some() { insert.queries() } else { std::slice::from_ref(query) };
         let rest = Rest::Insert {
             table: table.id,
             alias: insert.alias.clone(),
@@ -105,8 +117,8 @@ impl Session {
         let staging = Turn { rest: Some(&rest), ..turn };
         let new = self.stage(staging, &mut table, given, queries, duplicates).await?;
         self.describe_own_load(&table, &new);
-        let rows = self.add(turn, &mut table, &new, &insert.alias, conflict).await?;
-        Ok(self.detached_or(Answer::Inserted { table: table.name, rows }))
+        let answer = self.add(turn, &mut table, &new, &insert.alias, conflict).await?;
+        Ok(self.detached_or(answer))
     }
 
     fn detached_or(&self, answer: Answer) -> Answer {
@@ -146,7 +158,7 @@ impl Session {
         Ok(Written { misfits, ..all })
     }
 
-    /// Puts staged rows into their table. Returns the number of rows that are inserted or updated.
+    /// Puts staged rows into their table. The answer counts or shows the rows that are inserted or updated.
     pub(super) async fn add(
         &mut self,
         turn: Turn<'_>,
@@ -154,22 +166,22 @@ impl Session {
         new: &Written,
         alias: &str,
         conflict: Option<&OnConflict>,
-    ) -> Result<u64, Error> {
+    ) -> Result<Answer, Error> {
         let mut written = if table.has_stripes() { new.stripes } else { Stripes::ALL };
-        let (mut inserted, mut updated, mut is_checked) = (new.clone(), 0, false);
+        let (mut inserted, mut updated, mut is_checked) = (new.clone(), Part::default(), false);
         if let Some(conflict) = conflict {
             (inserted, is_checked) =
                 (self.write(turn.aside(), table, table.unmatched(new)).await?, true);
             if !conflict.assignments.is_empty() {
                 let step = table.upsert(new, alias, conflict)?;
-                updated = self.replace_rows(turn, table, step, &conflict.assignments).await?;
+                updated = self.replace_rows(turn, table, step, &conflict.assignments).await?.rows;
                 is_checked = !table.is_key_among(&conflict.assignments);
             }
         }
         if !is_checked {
             self.check_keys(turn, table, &inserted).await?;
         }
-        if updated > 0 {
+        if updated.rows > 0 {
             written = Stripes::ALL;
         }
         table.append_load(&inserted);
@@ -177,7 +189,10 @@ impl Session {
             .transaction()
             .await?
             .read(table.id, if table.key().is_empty() { Stripes::NONE } else { written });
-        self.store(turn, table, written).await.map(|()| inserted.rows.rows + updated)
+        let returned = self.returned(turn, table, &[updated, inserted.rows]).await?;
+        self.store(turn, table, written).await?;
+        let (table, rows) = (table.name.clone(), inserted.rows.rows + updated.rows);
+        Ok(returned.unwrap_or(Answer::Inserted { table, rows }))
     }
 
     /// Runs a statement as a load, if it is one.
@@ -193,7 +208,11 @@ impl Session {
         let is_checked = |of: &StoredColumn| {
             of.constraints.not_null || is_strict && matches!(of.declared, Some(Declared::Length(_)))
         };
-        if !is_alone || self.input.is_some() || table.columns.iter().any(is_checked) {
+        if !is_alone
+            || table.temporary.is_some()
+            || self.input.is_some()
+            || table.columns.iter().any(is_checked)
+        {
             return Ok(None);
         }
         let (target, has_catalog) =
@@ -213,7 +232,7 @@ impl Session {
             job.owner.clone_from(&table.owner);
             purpose = Purpose::Insert {
                 table: table.id,
-                version: self.backend.transaction().await?.version(),
+                version: self.backend.confirmed_version().await?,
             };
         }
         turn.warn(job.prepared.plan.warnings());

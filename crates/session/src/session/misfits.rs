@@ -110,8 +110,11 @@ fn counting(table: &StreamTable, columns: &[EventColumn], times: Range<i64>) -> 
     };
     let bounds: String =
         [(">=", times.start), ("<", times.end)].into_iter().filter_map(bound).collect();
-    let text =
-        format!("SELECT {} FROM {} WHERE true{bounds}", counts.join(", "), quoted(&table.name));
+    let text = format!(
+        "SELECT {} FROM public.{} WHERE true{bounds}",
+        counts.join(", "),
+        quoted(&table.name)
+    );
     Query { text, place: None }
 }
 

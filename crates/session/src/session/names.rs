@@ -19,7 +19,7 @@ impl Session {
         name: &str,
         if_not_exists: bool,
     ) -> Result<bool, Error> {
-        let Some(found) = self.backend.kind_of(name).await? else { return Ok(true) };
+        let Some(found) = self.backend.public_kind_of(name).await? else { return Ok(true) };
         if let Some(object) = self.backend.named(name).await?.filter(|of| found == of.kind.into()) {
             self.backend.transaction().await?.read(object.id, Stripes::NONE);
             if object.name == name && object.owner != self.backend.me() {
@@ -83,7 +83,7 @@ impl Session {
         id: NameId,
     ) -> Result<(), Error> {
         let (_, directory) = self.backend.streams().await?;
-        let found = match self.backend.kind_of(name).await? {
+        let found = match self.backend.public_kind_of(name).await? {
             Some(Kind::Stream) => directory.stream(name).map(|of| of.listed.id),
             Some(Kind::View) => {
                 directory.view(name).map(|of| NameId { stream: of.stream.job(), view: Some(of.id) })
@@ -165,7 +165,7 @@ impl Session {
     ) -> Result<(), Error> {
         if let Some(found) = self
             .backend
-            .kind_of(name)
+            .public_kind_of(name)
             .await?
             .filter(|found| matches!(found, Kind::Stream | Kind::View))
         {
@@ -185,10 +185,13 @@ impl Session {
         name: &str,
         object: &Object,
     ) -> Result<(), Error> {
+        if self.backend.temporary().get(object.id).is_some() {
+            return Ok(());
+        }
         self.backend
             .port()
             .map_or(Ok(()), |port| port.caller().may_with(Right::Change, &object.owner))?;
-        if object.name == name && object.owner != self.backend.me() {
+        if !name.contains(':') && object.owner != self.backend.me() {
             turn.listener.tell(Event::Note(&format!(
                 "the {} '{name}' belongs to '{}'",
                 Kind::from(object.kind),

@@ -1,11 +1,12 @@
 //! Plans a statement, and looks up the files, tables, streams and views that the planner asks for.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cortado_dataset::{Depth, Survey};
 use cortado_engine::sql::{
     AtSnapshot, Catalog, INPUT, Language, SqlError, SqlState, Statement, StreamCut, StreamTable,
-    Unprepared,
+    TEMPORARY, Unprepared,
 };
 use cortado_protocol::catalog::{ObjectKind, Stripes};
 use cortado_stream::{hidden_columns, implied_columns};
@@ -16,6 +17,7 @@ use crate::files::Files;
 use crate::kind::Kind;
 use crate::listener::Event;
 use crate::sources::{EVENTS_OF, Sources, StreamSource, view_name};
+use crate::tables::Table;
 use crate::views::named::OpenView;
 
 /// How often a name is looked up while its view is replaced.
@@ -36,9 +38,11 @@ impl Session {
             parameters: options.parameters.clone(),
             settings: turn.settings.cloned().unwrap_or_else(|| self.variables.settings()),
             stored: turn.sources.cloned().unwrap_or_default(),
+            temporary: self.hiding_names(turn),
             ..Catalog::default()
         };
-        let mut sources = Sources { catalog, ..Sources::default() };
+        let mut sources =
+            Sources { catalog, has_private: turn.writes_temporary, ..Sources::default() };
         let mut files = Files::new(&options, &*finder);
         let is_query = !options.detach && matches!(turn.statement(), Some(Statement::Query(_)));
         if !sources.catalog.settings.is_default()
@@ -110,6 +114,21 @@ impl Session {
         Ok(Some((planned, Sources { root: files.root, ..sources })))
     }
 
+    /// The names that mean temporary tables. These hide nothing from the queries that the session makes for itself.
+    fn hiding_names(&self, turn: Turn<'_>) -> BTreeSet<String> {
+        let is_given = |name: &String| {
+            turn.settings.is_some()
+                || turn.sources.is_some_and(|all| all.contains_key(name))
+                || turn.alias.is_some_and(|(alias, _)| alias == name)
+        };
+        self.backend
+            .temporary()
+            .objects()
+            .map(|of| of.name.clone())
+            .filter(|name| !is_given(name))
+            .collect()
+    }
+
     /// Adds the table, stream or view with a name to the sources. Returns whether there is one.
     async fn look_up(
         &mut self,
@@ -128,6 +147,13 @@ impl Session {
                 .insert(name.to_owned(), Box::pin(self.pack_rows(name, rows)).await?.stored());
             return Ok(true);
         }
+        if name.starts_with(TEMPORARY)
+            && let Some(table) = self.backend.temporary().named(name)
+        {
+            sources.catalog.stored.insert(name.to_owned(), Table::of(table, &[])?.stored());
+            sources.has_private = true;
+            return Ok(true);
+        }
         let alias = turn.alias.filter(|(alias, _)| *alias == name).map(|(_, stream)| stream);
         if let Some(stream) = alias.or_else(|| name.strip_prefix(EVENTS_OF)) {
             return self.add_stream(name, stream, sources).await;
@@ -142,7 +168,7 @@ impl Session {
                 _ => self.shared.views.forget(port.caller(), name),
             }
         }
-        if let Some(object) = self.backend.resolve(name).await?.filter(|of| of.exists) {
+        if let Some(object) = self.backend.resolve_public(name).await?.filter(|of| of.exists) {
             let Catalog { stored, queries, .. } = &mut sources.catalog;
             match object.kind {
                 ObjectKind::Table => drop(stored.insert(

@@ -41,6 +41,16 @@ impl Ready {
         }
     }
 
+    /// Checks that its job can outlast the session.
+    pub(super) fn check_public(&self) -> Result<(), Error> {
+        let message = "a detached query or a report can't read a temporary table or a system relation; run it with `cortado sql`, without --detach";
+        if self.sources.has_private {
+            Err(Error::coded(SqlState::UNSUPPORTED, message))
+        } else {
+            Ok(())
+        }
+    }
+
     /// Adds to a plan that writes what is left of its statement.
     pub(super) fn note_rest(&mut self, turn: Turn<'_>, rest: String) -> Result<(), Error> {
         if let Work::Write(write) = &mut self.work {
@@ -61,6 +71,7 @@ impl Session {
     ) -> Result<Answer, Error> {
         let ready = self.ready(turn, PLAN, work_of(query)).await?;
         if self.options.detach {
+            ready.check_public()?;
             let job = self.job_of(turn, ready).await?;
             return self
                 .backend
@@ -80,7 +91,8 @@ impl Session {
     ) -> Result<Ready, Error> {
         let (shared, is_shared) =
             (Arc::clone(&self.shared), turn.sources.is_none() && self.backend.port().is_some());
-        let mut outline = Plans::outline_of(&work).filter(|_| is_shared);
+        let hides_none = self.backend.temporary().objects().len() == 0;
+        let mut outline = Plans::outline_of(&work).filter(|_| is_shared && hides_none);
         let expected = outline.as_ref().and_then(|outline| shared.plans.names(outline));
         let prepare = |catalog: &Catalog| match is_shared {
             true => shared.plans.prepare(name, &work, catalog),

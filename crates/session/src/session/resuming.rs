@@ -31,15 +31,18 @@ impl Session {
         ready: &mut Ready,
     ) -> Result<bool, Error> {
         let plan = &ready.prepared.plan;
-        // Another session would finish the statement in its own settings.
+        // Another session would finish the statement in its own settings, and without this one's tables.
         let is_alone = self.block.is_none()
             && self.idempotency_key.is_none()
+            && table.temporary.is_none()
+            && !ready.sources.has_private
             && self.variables.settings().is_default();
         let has_user = self.backend.port().is_some_and(|port| port.can_resume());
         let Some(rest) = turn.rest.filter(|_| is_alone && has_user && !plan.tables().is_empty())
         else {
             return Ok(false);
         };
+        self.backend.confirmed_version().await?;
         let reads_own =
             plan.stored().iter().any(|of| (&of.name, &of.owner) == (&table.name, &table.owner));
         let touched = self.backend.transaction().await?.touched();
@@ -157,8 +160,7 @@ impl Session {
                 }
                 table.widen(&new.columns)?;
                 warn(turn, &table, &new.misfits);
-                let rows = self.add(turn, &mut table, new, &alias, conflict.as_ref()).await?;
-                Answer::Inserted { table: table.name, rows }
+                self.add(turn, &mut table, new, &alias, conflict.as_ref()).await?
             }
         };
         self.backend.commit().await.map(|_| Some(answer))

@@ -72,12 +72,20 @@ impl Session {
             Some(Statement::Change(change)) if is_open => {
                 works.push(work_of_change(self.any_target(turn, &change.name).await?, change))
             }
-            Some(shown) if shown.has_rows() => {
+            Some(shown) if shown.has_rows() && !shown.is_change() => {
                 if let Answer::Rows(rows) = self.attempt(turn).await? {
                     all.columns = rows.columns;
                 }
             }
             _ => {}
+        }
+        if let Some(
+            Statement::Insert(Insert { returning: Some(returning), name, alias, .. })
+            | Statement::Change(Change { returning: Some(returning), name, alias, .. }),
+        ) = turn.statement()
+        {
+            all =
+                self.describe_work(turn, &work_of(&returning.query(&quoted(name), alias))).await?;
         }
         for work in works.iter().rev() {
             all.parameters.extend(self.describe_work(turn, work).await?.parameters);
@@ -146,8 +154,6 @@ impl Session {
     ) -> Result<Vec<Work>, Error> {
         let target =
             Target { given: insert.columns.clone(), ..self.any_target(turn, &insert.name).await? };
-        let queries =
-            if insert.pieces.is_empty() { insert.query.as_slice() } else { &insert.pieces };
         let work = |query: &Query| {
             if insert.by_name { work_of(query) } else { Work::Load(target.clone(), query.clone()) }
         };
@@ -157,8 +163,10 @@ impl Session {
             assignments: conflict.assignments,
             others: Some(format!("{} AS excluded", quoted(&insert.name))),
             condition: conflict.condition,
+            returning: None,
         });
-        Ok(queries
+        Ok(insert
+            .queries()
             .iter()
             .map(work)
             .chain(update.map(|change| work_of_change(target.clone(), &change)))
@@ -169,7 +177,7 @@ impl Session {
 /// A query with all expressions of an `UPDATE` or a `DELETE`.
 fn work_of_change(
     target: Target,
-    Change { name, alias, assignments, others, condition }: &Change,
+    Change { name, alias, assignments, others, condition, .. }: &Change,
 ) -> Work {
     let (given, values): (_, Vec<_>) = assignments
         .iter()

@@ -2,7 +2,7 @@
 
 use cortado_engine::Type;
 use cortado_engine::sql::{
-    Choice, NamedQuery, Query, Settings, Shown, SqlState, StoredColumn, quoted,
+    Choice, NamedQuery, OnCommit, Query, Settings, Shown, SqlState, StoredColumn, quoted,
 };
 use cortado_protocol::catalog::{Object, ObjectKind, Stripes};
 use cortado_stream::{SchemaSet, statement_of, with_options};
@@ -147,7 +147,13 @@ fn of_table(table: &Table, settings: &Settings) -> String {
     };
     let mut items = Vec::from_iter(table.stored().visible().map(column));
     items.extend((!table.key().is_empty()).then(|| format!("PRIMARY KEY ({})", list(table.key()))));
-    format!("CREATE TABLE {} ({})", quoted(&table.name), items.join(", "))
+    let (kind, on_commit) = match table.temporary {
+        None => ("", ""),
+        Some(OnCommit::PreserveRows) => ("TEMPORARY ", ""),
+        Some(OnCommit::DeleteRows) => ("TEMPORARY ", " ON COMMIT DELETE ROWS"),
+        Some(OnCommit::Drop) => ("TEMPORARY ", " ON COMMIT DROP"),
+    };
+    format!("CREATE {kind}TABLE {} ({}){on_commit}", quoted(&table.name), items.join(", "))
 }
 
 fn list<'n>(names: impl IntoIterator<Item = &'n str>) -> String {

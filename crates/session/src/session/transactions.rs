@@ -12,6 +12,7 @@ use cortado_protocol::{ContentHasher, JobId};
 use serde_json::{Value, json};
 
 use super::correcting::not_atomic;
+use super::returning::refuse_returning;
 use super::{Block, Intake, Ran, Session, Turn};
 use crate::answer::Answer;
 use crate::error::Error;
@@ -68,6 +69,9 @@ impl Session {
         };
         self.end_unless_in_block();
         self.check_repeatable(turn)?;
+        if self.options.detach {
+            refuse_returning(turn, "with --detach")?;
+        }
         if statement.is_change() || matches!(statement, Statement::Vacuum(_)) {
             self.backend.lengthen().await?;
         }
@@ -224,7 +228,11 @@ impl Session {
             self.block.replace(Block { has_failed: true, ..Block::default() }).unwrap_or_default();
         let variables = self.variables.clone();
         let crowded = match block.events.clone() {
-            Some(events) => self.store_events(turn, events).await.map(|()| Vec::new()),
+            Some(events) => match self.store_events(turn, events).await {
+                // Beside events, a transaction can have changed only temporary tables.
+                Ok(()) => self.backend.commit().await,
+                Err(error) => Err(error),
+            },
             None => self.commit_block(turn, &block).await,
         };
         (self.variables, self.block) =

@@ -9,6 +9,7 @@ use cortado_protocol::rights::Right;
 use cortado_protocol::view::{ViewRequest, ViewSpec, ViewStatus};
 use cortado_stream::time_text;
 
+use super::temporary::check_lasting;
 use super::{Lookup, PLAN, Session, Turn, not_planned, unrounded};
 use crate::Error;
 use crate::answer::Answer;
@@ -89,6 +90,7 @@ impl Session {
     ) -> Result<(Draft, StreamSource), Error> {
         let planned = self.plan(turn, Lookup::Fresh, &[], |catalog| Draft::new(query, catalog));
         let (draft, mut sources) = planned.await?.ok_or_else(not_planned)?;
+        check_lasting(&sources)?;
         let source = sources.streams.remove(draft.stream()).ok_or_else(not_planned)?;
         if sources.catalog.streams.values().any(|table| table.has_windows) {
             return Err(source.stream.lacks_columns());

@@ -70,7 +70,8 @@ impl Session {
         };
         write.writer = first.unwrap_or(self.backend.new_id().await?);
         write.slots = self.backend.terms().await?.0;
-        let turn = Turn { sources: Some(&sources), ..turn };
+        let turn =
+            Turn { sources: Some(&sources), writes_temporary: table.temporary.is_some(), ..turn };
         let name = match write.origin {
             Origin::New(_) => &table.name,
             Origin::Changed(_) => PLAN,
@@ -108,6 +109,7 @@ impl Session {
         }
         if let Some(load) = first.filter(|_| {
             self.keeps
+                && table.temporary.is_none()
                 && done.job.is_none()
                 && self.block.is_none()
                 && self.backend.port().is_some()
@@ -116,7 +118,12 @@ impl Session {
             let spec = job.spec(load.job(), written.rows.slots);
             self.own_load = Some(OwnLoad { spec, receipt: done.receipt, result: Vec::new() });
         }
-        self.backend.keep(done.blocks).await?;
+        match table.temporary {
+            Some(_) => {
+                self.backend.keep_temporary(&written, done.blocks, &self.options.temporary).await?
+            }
+            None => self.backend.keep(done.blocks).await?,
+        }
         table.widen(&written.columns).map(|()| written)
     }
 }

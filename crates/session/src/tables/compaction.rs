@@ -52,6 +52,11 @@ pub(crate) fn crowd(parts: &[Part]) -> Vec<Part> {
     Some(tier(&small)).filter(|tier| tier.len() >= CROWD).unwrap_or_default()
 }
 
+/// What a session merges of a temporary table, which nobody else compacts.
+pub(crate) fn of_temporary(parts: &[Part]) -> Vec<Part> {
+    if is_sparse(parts) { purge(parts, |_| true) } else { tier(parts) }
+}
+
 /// Whether many rows are deleted.
 pub(crate) fn is_sparse(parts: &[Part]) -> bool {
     let rows = |masks| {

@@ -7,6 +7,7 @@ use cortado_engine::sql::{
     Assignment, Change, Duplicates, LOAD_COLUMN, OnConflict, Origin, Query, ROW_COLUMN, SqlState,
     StoredTable, Write, quoted,
 };
+use cortado_protocol::catalog::Content;
 use cortado_protocol::part::{Part, PartId};
 
 use super::table::Table;
@@ -130,16 +131,19 @@ impl Table {
             quoted(alias),
             quoted(NEW)
         );
-        Ok(self.beside(new, self.update([alias, "excluded"], &conflict.assignments, &from, false)?))
+        Ok(self.beside(
+            new,
+            self.update([alias, "excluded"], &conflict.assignments, &from, false, true)?,
+        ))
     }
 
-    /// The mask of `UPDATE` or `DELETE`, and the new rows of `UPDATE`.
+    /// The mask of `UPDATE` or `DELETE`, and the new rows of `UPDATE` or those that `DELETE` returns.
     ///
     /// # Errors
     /// If an assignment names no column, or that of another one.
     pub fn change(
         &self,
-        Change { alias, assignments, others, condition, .. }: &Change,
+        Change { alias, assignments, others, condition, returning, .. }: &Change,
     ) -> Result<Step, Error> {
         let joined = others.as_ref().map(|others| format!(", {others}")).unwrap_or_default();
         let from = format!(
@@ -149,7 +153,13 @@ impl Table {
             condition.as_deref().unwrap_or("true")
         );
         Ok(self
-            .update([alias, alias], assignments, &from, others.is_some())?
+            .update(
+                [alias, alias],
+                assignments,
+                &from,
+                others.is_some(),
+                !assignments.is_empty() || returning.is_some(),
+            )?
             .reading(OLD, self.stored()))
     }
 
@@ -160,6 +170,7 @@ impl Table {
         assignments: &[Assignment],
         from: &str,
         may_repeat: bool,
+        has_rows: bool,
     ) -> Result<Step, Error> {
         let (mut kept, mut given, mut values) =
             (Vec::from_iter(self.names()), Vec::new(), Vec::new());
@@ -185,7 +196,7 @@ impl Table {
         let id = column(alias, ROW_COLUMN);
         let (mut rows, mut mask) =
             (format!("SELECT {} {from}", values.join(", ")), format!("SELECT {id} {from}"));
-        if may_repeat && !assignments.is_empty() {
+        if may_repeat && has_rows {
             let names = Vec::from_iter((0..values.len()).map(|at| format!("value{at}"))).join(", ");
             let from = format!(
                 "FROM (SELECT DISTINCT {id}, {} {from}) AS changed (id, {names})",
@@ -193,10 +204,20 @@ impl Table {
             );
             (rows, mask) = (format!("SELECT {names} {from}"), format!("SELECT id {from}"));
         }
-        let rows = (!assignments.is_empty()).then(|| Query::generated(rows));
+        let rows = has_rows.then(|| Query::generated(rows));
         let mut step = self.step(Origin::Changed(assignments.len()), given, rows);
         step.write.mask = Some(Query::generated(mask));
         Ok(step)
+    }
+
+    /// A subquery for the rows of some parts in their order, and the table that it reads.
+    pub(crate) fn rows_in(&self, parts: &[Part]) -> (String, BTreeMap<String, StoredTable>) {
+        let mut rows = Self { content: Content::default(), ..self.clone() };
+        parts.iter().for_each(|part| rows.append(*part));
+        let columns = Vec::from_iter(self.names().map(|name| column(NEW, name))).join(", ");
+        let text =
+            format!("(SELECT {columns} FROM {} ORDER BY {})", quoted(NEW), column(NEW, ROW_COLUMN));
+        (text, [(NEW.to_owned(), StoredTable { shows_ids: true, ..rows.stored() })].into())
     }
 
     /// Merges some parts and masks. The rows that these masks name go, and so do those that fail a condition. What the

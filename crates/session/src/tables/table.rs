@@ -2,7 +2,8 @@
 
 use cortado_engine::blocks::Written;
 use cortado_engine::sql::{
-    Assignment, Declared, Load, SqlState, StoredColumn, StoredTable, Target, key_of, nearest,
+    Assignment, Declared, Load, OnCommit, SqlState, StoredColumn, StoredTable, TEMPORARY, Target,
+    key_of, nearest,
 };
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Content, Object};
@@ -33,6 +34,8 @@ pub struct Table {
     pub began_empty: bool,
     /// Its parts.
     pub content: Content,
+    /// `None` unless only its session has it.
+    pub temporary: Option<OnCommit>,
 }
 
 impl Table {
@@ -66,9 +69,17 @@ impl Table {
         Ok(())
     }
 
-    /// The same for the catalog.
+    /// The name that no other table of a session has.
+    pub(crate) fn full_name(&self) -> String {
+        match self.temporary {
+            Some(_) => format!("{TEMPORARY}{}", self.name),
+            None => format!("{}:{}", self.owner, self.name),
+        }
+    }
+
+    /// What the catalog keeps of it.
     pub(crate) fn object(&self) -> Object {
-        let Self { id, name, owner, columns, began_empty, content } = self.clone();
+        let Self { id, name, owner, columns, began_empty, content, .. } = self.clone();
         let definition = serde_json::json!(Definition { columns, began_empty }).to_string();
         Object {
             id,

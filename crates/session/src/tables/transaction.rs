@@ -8,6 +8,7 @@ use cortado_protocol::catalog::{Commit, Content, Edit, Heading, Object, Stripes}
 use cortado_protocol::part::Part;
 
 use super::table::Table;
+use super::temporary::TemporaryTables;
 use crate::shared::Listed;
 
 /// Nobody else sees its changes before the commit.
@@ -24,6 +25,8 @@ pub struct Transaction {
     reads: BTreeMap<JobId, Stripes>,
     reads_names: bool,
     closes: Option<JobId>,
+    /// The catalog learns nothing of these.
+    pub(crate) temporary: TemporaryTables,
 }
 
 impl Transaction {
@@ -39,7 +42,12 @@ impl Transaction {
         self.version
     }
 
-    /// All objects.
+    /// Whether its list had no leader, so that other changes may get its version.
+    pub(crate) const fn is_provisional(&self) -> bool {
+        self.is_provisional
+    }
+
+    /// All objects of the catalog.
     pub fn objects(&self) -> impl Iterator<Item = &Object> {
         self.objects.values()
     }
@@ -47,7 +55,7 @@ impl Transaction {
     /// The object with an id.
     #[must_use]
     pub fn object(&self, id: JobId) -> Option<&Object> {
-        self.objects.get(&id)
+        self.objects.get(&id).or_else(|| Some(self.temporary.get(id)?.0))
     }
 
     /// Takes the contents that it lacks from a later list, as far as they are unchanged.
@@ -64,7 +72,7 @@ impl Transaction {
 
     /// It depends on the definition of an object, and on these of its rows.
     pub fn read(&mut self, id: JobId, rows: Stripes) {
-        if !matches!(self.listed.get(&id), Some(None)) {
+        if !matches!(self.listed.get(&id), Some(None)) && self.temporary.get(id).is_none() {
             *self.reads.entry(id).or_default() |= rows;
         }
     }
@@ -86,6 +94,10 @@ impl Transaction {
 
     /// Takes a new state of a table, in which these rows have changed.
     pub fn write(&mut self, table: &Table, rows: Stripes) -> &mut Edit {
+        if let Some(on_commit) = table.temporary {
+            self.temporary.put(table.object(), on_commit);
+            return self.edits.entry(table.id).or_default();
+        }
         let edit = self.put(table.object());
         edit.written |= rows;
         edit
@@ -110,6 +122,9 @@ impl Transaction {
 
     /// Drops an object.
     pub fn remove(&mut self, id: JobId) {
+        if self.temporary.remove(id) {
+            return;
+        }
         self.listed.entry(id).or_insert(Arc::make_mut(&mut self.objects).remove(&id));
         self.read(id, Stripes::NONE);
     }

@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use cortado_engine::sql::PUBLIC;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Name, NameId, NameState};
 use cortado_protocol::rights::{Caller, Role};
@@ -50,6 +51,7 @@ impl Directory {
     }
 
     pub(crate) fn stream(&self, name: &str) -> Option<NamedStream> {
+        let name = name.strip_prefix(PUBLIC).unwrap_or(name);
         self.named(self.current(name).or_else(|| self.of_job(name.parse().ok()?))?)
     }
 
@@ -103,6 +105,7 @@ impl Directory {
 
     /// The view with a name. Of several, the caller's own has it, or else that of the oldest stream with its name.
     pub(crate) fn view(&self, name: &str) -> Option<NamedView> {
+        let name = name.strip_prefix(PUBLIC).unwrap_or(name);
         let (prefix, bare) = name.split_at(Name::prefix(name).len());
         let job = prefix.trim_end_matches(':').parse().ok();
         let views = self.views_where(|of| of.bare() == bare).into_iter();

@@ -16,16 +16,30 @@ impl Reader<'_> {
             self.parser.expect_token(&Token::RParen)?;
             query
         } else {
-            self.skip_schema();
-            let (first, all) = (self.parser.peek_token().token, self.query_or_table()?);
+            let schema = self.peek_schema();
+            let first = self.parser.peek_nth_token(if schema.is_empty() { 0 } else { 2 }).token;
+            let is_plain =
+                !schema.is_empty() || self.parser.peek_nth_token_ref(1).token != Token::Period;
+            let all = self.query_or_table()?;
             let (at, columns) = (self.here(), self.column_names()?);
             if self.takes(&[FROM]) {
+                if !is_plain {
+                    return Err(Problem::Unsupported(
+                        "COPY FROM takes a table of the schema public or pg_temp".to_owned(),
+                        at,
+                    ));
+                }
                 let (Token::Word(name), true) = (first, self.takes_word("stdin")) else {
                     return Err(Problem::Unsupported("COPY FROM is not supported for files; write INSERT INTO name SELECT * FROM 'file'".to_owned(), at));
                 };
                 let query = Some(Query::generated(format!("FROM {}", quoted(INPUT))));
                 return Ok(Statement::CopyIn(
-                    Insert { name: catalog_key(&name.value), columns, query, ..Insert::default() },
+                    Insert {
+                        name: format!("{schema}{}", catalog_key(&name.value)),
+                        columns,
+                        query,
+                        ..Insert::default()
+                    },
                     self.copy_options()?,
                 ));
             }

@@ -12,7 +12,7 @@ use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 
 use super::{Problem, Reader, Statement};
-use crate::changes::{Assignment, Change, Insert, OnConflict, WholeRows};
+use crate::changes::{Assignment, Change, Insert, OnConflict, Returning, WholeRows};
 use crate::syntax::catalog_key;
 
 impl Reader<'_> {
@@ -26,12 +26,33 @@ impl Reader<'_> {
             Statement::Change(self.update_or_delete(false)?)
         } else if self.takes(&[TRUNCATE]) {
             self.takes(&[TABLE]);
-            Statement::Truncate(self.several(|reader| reader.known_name("table"))?)
+            Statement::Truncate(self.several(|reader| reader.table_name())?)
         } else {
             return self.about_transactions();
         };
-        self.refuse(&[RETURNING], "write a SELECT in the same transaction")
-            .map(|()| Some(statement))
+        Ok(Some(statement))
+    }
+
+    /// `RETURNING`, if that follows. It sees only the changed table, even if the statement `has_others`.
+    fn returning(&mut self, has_others: bool) -> Result<Option<Returning>, Problem> {
+        if !self.takes(&[RETURNING]) {
+            return Ok(None);
+        }
+        let (at, mut list) = (self.here(), Vec::new());
+        let items = self.fragment(|parser| {
+            parser.parse_comma_separated(Parser::parse_select_item).map(|all| list = all)
+        })?;
+        if has_others && list.iter().any(|item| matches!(item, SelectItem::Wildcard(_))) {
+            let message = "RETURNING shows no columns of FROM or USING; write the changed table's name before the star, as in t.*";
+            return Err(Problem::Unsupported(message.to_owned(), at));
+        }
+        let values = list.iter().filter_map(|item| match item {
+            SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. } => {
+                Some(expr.to_string())
+            }
+            _ => None,
+        });
+        Ok(Some(Returning { items, calls: values.filter(|text| text.contains('(')).collect() }))
     }
 
     /// Every level of isolation is serializable.
@@ -69,14 +90,14 @@ impl Reader<'_> {
 
     /// The name of a table, and that by which the expressions know it.
     fn target(&mut self) -> Result<(String, String), Problem> {
-        let name = self.known_name("table")?;
+        let (schema, name) = (self.schema(), self.known_name("table")?);
         let is_bare = matches!(&self.parser.peek_token_ref().token, Token::Word(word) if word.keyword == NoKeyword);
         let alias = if is_bare || self.takes(&[AS]) {
             self.parser.parse_identifier()?.value
         } else {
             name.clone()
         };
-        Ok((name, alias))
+        Ok((format!("{schema}{name}"), alias))
     }
 
     fn insert(&mut self) -> Result<Insert, Problem> {
@@ -109,6 +130,7 @@ impl Reader<'_> {
             pieces: self.pieces.to_vec(),
             whole_rows,
             on_conflict,
+            returning: self.returning(false)?,
         })
     }
 
@@ -132,7 +154,8 @@ impl Reader<'_> {
             .takes(&[if is_update { FROM } else { USING }])
             .then(|| self.fragment(tables))
             .transpose()?;
-        Ok(Change { name, alias, assignments, others, condition: self.condition()? })
+        let (condition, returning) = (self.condition()?, self.returning(others.is_some())?);
+        Ok(Change { name, alias, assignments, others, condition, returning })
     }
 
     fn assignments(&mut self) -> Result<Vec<Assignment>, Problem> {

@@ -3,7 +3,7 @@
 use sqlparser::ast::{TransactionAccessMode, TransactionMode};
 use sqlparser::keywords::Keyword::{
     ALL, AS, CLOSE, DEALLOCATE, DEFAULT, DISCARD, ISOLATION, LEVEL, LOCAL, PREPARE, RESET, SESSION,
-    SET, SHOW, TIME, TO, TRANSACTION, UNLISTEN, ZONE,
+    SET, SHOW, TEMP, TEMPORARY, TIME, TO, TRANSACTION, UNLISTEN, ZONE,
 };
 use sqlparser::tokenizer::Token;
 
@@ -26,6 +26,8 @@ impl Reader<'_> {
             Statement::Set(self.assigned()?, Lifetime::Session)
         } else if self.takes(&[DISCARD, ALL]) {
             Statement::Discard(Discarded::All)
+        } else if self.takes(&[DISCARD, TEMP]) || self.takes(&[DISCARD, TEMPORARY]) {
+            Statement::DiscardTemporary
         } else if self.takes(&[CLOSE, ALL]) {
             Statement::Discard(Discarded::Portals)
         } else if self.takes(&[UNLISTEN]) {

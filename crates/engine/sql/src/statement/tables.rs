@@ -3,18 +3,22 @@
 use cortado_logical::Constraints;
 use cortado_protocol::catalog::ObjectKind;
 use sqlparser::keywords::Keyword::{
-    ADD, ALTER, AS, CASCADE, CHECK, COLLATE, COLUMN, CONSTRAINT, CREATE, DEFAULT, DROP, EXISTS,
-    FOREIGN, FULL, GENERATED, IF, KEY, MATERIALIZED, NOT, NULL, OR, PRIMARY, REFERENCES, RENAME,
-    REPLACE, RESTRICT, SET, SHOW, STREAM, TABLE, TABLES, TO, TYPE, UNIQUE, VACUUM, VIEW,
+    self, ADD, ALTER, AS, CASCADE, CHECK, COLLATE, COLUMN, COMMIT, CONSTRAINT, CREATE, DEFAULT,
+    DELETE, DROP, EXISTS, FOREIGN, FULL, GENERATED, IF, KEY, LOCAL, MATERIALIZED, NOT, NULL, ON,
+    OR, PRESERVE, PRIMARY, REFERENCES, RENAME, REPLACE, RESTRICT, ROWS, SET, SHOW, STREAM, TABLE,
+    TABLES, TEMP, TEMPORARY, TO, TYPE, UNIQUE, VACUUM, VIEW,
 };
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 
 use super::{Problem, Reader, Statement};
-use crate::changes::{Assignment, NewTable, TableChange};
+use crate::catalog;
+use crate::changes::{Assignment, NewTable, OnCommit, TableChange};
 use crate::definitions::Shown;
 use crate::query::{Query, quoted};
 
+const TEMPORARY_TABLE: [&[Keyword]; 4] =
+    [&[TEMP, TABLE], &[TEMPORARY, TABLE], &[LOCAL, TEMP, TABLE], &[LOCAL, TEMPORARY, TABLE]];
 const CONSTRAINTS: &str = "a table can have PRIMARY KEY, NOT NULL and DEFAULT";
 
 /// A column in a list.
@@ -28,19 +32,21 @@ struct Listed {
 impl Reader<'_> {
     /// `None` if the statement is about something else.
     pub(super) fn about_tables(&mut self) -> Result<Option<Statement>, Problem> {
-        let mut creates = |what| {
-            let replaces = self.takes(&[CREATE, OR, REPLACE, what]);
-            (replaces || self.takes(&[CREATE, what])).then_some(replaces)
+        let mut creates = |what: &[Keyword]| {
+            let replaces = self.takes(&[&[CREATE, OR, REPLACE], what].concat());
+            (replaces || self.takes(&[&[CREATE], what].concat())).then_some(replaces)
         };
-        Ok(Some(if let Some(replaces) = creates(TABLE) {
-            Statement::CreateTable(self.new_table(replaces)?)
-        } else if let Some(replaces) = creates(VIEW) {
+        Ok(Some(if let Some(replaces) = creates(&[TABLE]) {
+            Statement::CreateTable(self.new_table(replaces, false)?)
+        } else if let Some(replaces) = TEMPORARY_TABLE.into_iter().find_map(&mut creates) {
+            Statement::CreateTable(self.new_table(replaces, true)?)
+        } else if let Some(replaces) = creates(&[VIEW]) {
             let if_not_exists = !replaces && self.takes(&[IF, NOT, EXISTS]);
             let (name, columns) = (self.name("view")?, self.column_names()?);
             self.parser.expect_keyword_is(AS)?;
             Statement::CreateQuery { name, if_not_exists, replaces, columns, query: self.query()? }
         } else if self.takes(&[ALTER, TABLE]) {
-            let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.known_name("table")?);
+            let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.table_name()?);
             Statement::AlterTable { name, if_exists, changes: self.several(Self::table_change)? }
         } else if self.takes(&[DROP, TABLE]) {
             self.drop(ObjectKind::Table, "table")?
@@ -56,19 +62,21 @@ impl Reader<'_> {
                 _ if is_materialized => (Shown::MaterializedView, "view"),
                 _ => (Shown::View, "view"),
             };
-            Statement::ShowCreate(shown, self.known_name(what)?)
+            Statement::ShowCreate(shown, format!("{}{}", self.schema(), self.known_name(what)?))
         } else if self.takes(&[VACUUM]) {
             self.takes(&[FULL]);
             let has_name = self.parser.peek_token_ref().token != Token::EOF;
-            Statement::Vacuum(has_name.then(|| self.known_name("table")).transpose()?)
+            Statement::Vacuum(has_name.then(|| self.table_name()).transpose()?)
         } else {
             return Ok(None);
         }))
     }
 
     fn drop(&mut self, kind: ObjectKind, word: &str) -> Result<Statement, Problem> {
-        let (if_exists, names) =
-            (self.takes(&[IF, EXISTS]), self.several(|reader| reader.known_name(word))?);
+        let (if_exists, names) = (
+            self.takes(&[IF, EXISTS]),
+            self.several(|reader| Ok(format!("{}{}", reader.schema(), reader.known_name(word)?)))?,
+        );
         Ok(Statement::Drop {
             kind,
             names,
@@ -77,21 +85,39 @@ impl Reader<'_> {
         })
     }
 
-    fn new_table(&mut self, replaces: bool) -> Result<NewTable, Problem> {
-        let (if_not_exists, name) =
-            (!replaces && self.takes(&[IF, NOT, EXISTS]), self.name("table")?);
-        if self.takes(&[AS]) {
-            return Ok(NewTable {
-                name,
-                if_not_exists,
-                replaces,
-                query: self.query()?,
-                constraints: Vec::new(),
-            });
+    fn new_table(&mut self, replaces: bool, is_temporary: bool) -> Result<NewTable, Problem> {
+        let if_not_exists = !replaces && self.takes(&[IF, NOT, EXISTS]);
+        let (at, schema, name) = (self.here(), self.schema(), self.name("table")?);
+        if is_temporary && schema == catalog::PUBLIC {
+            return Err(Problem::Other(
+                "a temporary table can't be in the schema public".to_owned(),
+                at,
+            ));
         }
-        if self.parser.peek_token_ref().token != Token::LParen {
-            return self.expected("AS or a list of columns");
+        let has_list = self.parser.peek_token_ref().token == Token::LParen;
+        let listed = has_list.then(|| self.table_columns()).transpose()?;
+        let temporary = (is_temporary || schema == catalog::TEMPORARY).then(|| self.on_commit());
+        let (query, constraints) = match listed {
+            Some(listed) => listed,
+            None if self.takes(&[AS]) => (self.query()?, Vec::new()),
+            None => return self.expected("AS or a list of columns"),
+        };
+        Ok(NewTable { name, if_not_exists, replaces, query, constraints, temporary })
+    }
+
+    fn on_commit(&mut self) -> OnCommit {
+        if self.takes(&[ON, COMMIT, DROP]) {
+            OnCommit::Drop
+        } else if self.takes(&[ON, COMMIT, DELETE, ROWS]) {
+            OnCommit::DeleteRows
+        } else {
+            self.takes(&[ON, COMMIT, PRESERVE, ROWS]);
+            OnCommit::PreserveRows
         }
+    }
+
+    /// A list of columns as a query without rows, and the constraints of each.
+    fn table_columns(&mut self) -> Result<(Query, Vec<Constraints>), Problem> {
         let (at, mut columns, mut keys) = (self.here(), Vec::new(), Vec::new());
         self.list(|reader| {
             match reader.table_key()? {
@@ -122,13 +148,7 @@ impl Reader<'_> {
         }
         let (items, constraints): (Vec<_>, _) =
             columns.into_iter().map(|of| (of.item, of.constraints)).unzip();
-        Ok(NewTable {
-            name,
-            if_not_exists,
-            replaces,
-            query: without_rows(&items.join(", ")),
-            constraints,
-        })
+        Ok((without_rows(&items.join(", ")), constraints))
     }
 
     /// The columns of `PRIMARY KEY (…)`, if that follows.
