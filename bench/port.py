@@ -96,6 +96,7 @@ def main() -> None:
     if rows < 100 or min(runs, arguments.seconds) <= 0:
         parser.error("--scale must be 0.0001 or more, and --runs and --seconds above 0")
     unwind_on_sigterm()
+    arguments.work.mkdir(parents=True, exist_ok=True)
     table = [HEAD]
     print(HEAD)
     with start_meter(arguments.bin / "cortado", arguments.work / "cluster-port") as meter:
