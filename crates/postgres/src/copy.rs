@@ -14,6 +14,9 @@ pub(crate) fn write_value(options: &CopyOptions, value: Option<&[u8]>, out: &mut
     let &CopyOptions { format, delimiter, quote, escape, ref null, .. } = options;
     let Some(value) = value else { return out.extend_from_slice(null.as_bytes()) };
     if format == CopyFormat::Text {
+        if value.iter().all(|&byte| byte >= b' ' && byte != b'\\' && byte != delimiter) {
+            return out.extend_from_slice(value);
+        }
         for &byte in value {
             match ESCAPES.iter().find(|(_, of)| *of == byte) {
                 Some((letter, _)) => out.extend([b'\\', *letter]),
@@ -23,7 +26,9 @@ pub(crate) fn write_value(options: &CopyOptions, value: Option<&[u8]>, out: &mut
         }
     } else if value == null.as_bytes()
         || value == END
-        || value.iter().any(|byte| [delimiter, quote, b'\n', b'\r'].contains(byte))
+        || value
+            .iter()
+            .any(|&byte| byte == delimiter || byte == quote || matches!(byte, b'\n' | b'\r'))
     {
         out.push(quote);
         for &byte in value {
@@ -42,19 +47,20 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::decoders::copied_rows as read;
     use crate::wire::tests::{noise, seeded};
 
-    type Rows = Vec<Vec<Option<Vec<u8>>>>;
-
-    fn read(options: &CopyOptions, bytes: &[u8], piece: usize) -> Option<Rows> {
-        let (mut reader, mut rows) = (Reader::new(options), Vec::new());
-        for piece in bytes.chunks(piece).chain([&[][..]]) {
-            reader.push(piece);
-            while let Some(row) = reader.next(piece.is_empty()).ok()? {
-                rows.push(row);
+    #[test]
+    fn all_lines_or_none_end_in_a_bare_carriage_return() {
+        for options in [CopyFormat::Text, CopyFormat::Csv].map(CopyOptions::of) {
+            let rows = [b"a", b"b"].map(|value| vec![Some(value.to_vec())]);
+            for text in ["a\rb", "a\rb\r", "a\rb\r\\.\r", "a\r\nb\n"] {
+                assert_eq!(read(&options, text.as_bytes(), 1).unwrap(), rows, "{text:?}");
+            }
+            for text in ["a\rb\n", "a\rb\r\n", "a\nb\rc\n"] {
+                assert_eq!(read(&options, text.as_bytes(), 1), None, "{text:?}");
             }
         }
-        Some(rows)
     }
 
     proptest! {

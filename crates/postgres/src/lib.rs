@@ -6,6 +6,7 @@
 mod cancel;
 mod connection;
 mod copy;
+pub mod decoders;
 mod failure;
 mod login;
 mod numeric;

@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use bytes::BytesMut;
+use bytes::{BufMut, BytesMut};
 use cortado_engine::sql::SqlState;
 use pgwire::messages::response::ErrorResponse;
 use pgwire::messages::{DecodeContext, Message, PgWireFrontendMessage, ProtocolVersion};
@@ -54,6 +54,10 @@ impl Wire {
 
     /// Waits until the input has so many bytes.
     pub(crate) async fn fill(&mut self, bytes: usize, limit: Duration) -> Result<(), Failure> {
+        // Most calls need no timer.
+        if self.input.len() >= bytes {
+            return Ok(());
+        }
         within(limit, async {
             while self.input.len() < bytes {
                 self.input.reserve((bytes - self.input.len()).clamp(IDLE_BYTES / 2, PIECE_BYTES));
@@ -117,6 +121,16 @@ impl Wire {
             self.output.truncate(start);
             Failure::new(SqlState::LIMIT, error.to_string())
         })
+    }
+
+    /// Sends a row. The library's messages would own a copy of it.
+    pub(crate) fn send_row(&mut self, kind: u8, body: &[u8]) -> Result<(), Failure> {
+        let length = i32::try_from(body.len() + 4)
+            .map_err(|_| Failure::new(SqlState::LIMIT, "a row has more than 2 GiB"))?;
+        self.output.put_u8(kind);
+        self.output.put_i32(length);
+        self.output.extend_from_slice(body);
+        Ok(())
     }
 
     pub(crate) fn fail(&mut self, failure: &Failure) -> Result<(), Failure> {

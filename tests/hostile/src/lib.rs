@@ -17,6 +17,7 @@
 //! | [`events::check`] | publishers, users, nodes | events, schemas and plans of streams, deltas, summaries, outputs |
 //! | [`views::check`] | publishers, clients, nodes, a disk | events with columns, definitions of views, partial states, segments, manifests |
 //! | [`ledger::check`] | a node, a disk | deltas, whole batches, summaries, pieces of stages, receipts |
+//! | [`postgres::check`] | a client of the PostgreSQL port | logins, SCRAM, messages, values, the rows of `COPY` |
 //! | [`certificate::check`] | any program | the name in a certificate |
 #![expect(clippy::unwrap_used, reason = "a check fails by panicking")]
 
@@ -30,6 +31,7 @@ pub mod ledger;
 pub mod log;
 mod pieces;
 pub mod plan;
+pub mod postgres;
 mod sample;
 pub mod sql;
 pub mod views;
@@ -61,6 +63,7 @@ pub const CHECKS: &[Check] = &[
     Check { name: "log", run: log::check, samples: log::samples },
     Check { name: "peer_frames", run: frames::peer, samples: frames::peer_samples },
     Check { name: "plan", run: plan::check, samples: plan::samples },
+    Check { name: "postgres", run: postgres::check, samples: postgres::samples },
     Check { name: "sql", run: sql::check, samples: sql::samples },
     Check { name: "views", run: views::check, samples: views::samples },
 ];

@@ -2,6 +2,7 @@
 
 use hostile::CHECKS;
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 
 /// One change to a sample.
 #[derive(Clone, Debug)]
@@ -71,6 +72,19 @@ proptest! {
             let mut bytes = samples[which.index(samples.len())].clone();
             damage.iter().for_each(|damage| apply(&mut bytes, damage));
             (check.run)(&bytes);
+        }
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 300, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    /// These checks are cheap, so each sample gets each damage.
+    #[test]
+    fn the_postgres_port_takes_any_damage(damage in prop::collection::vec(damage(), 1..4)) {
+        for mut bytes in hostile::postgres::samples() {
+            damage.iter().for_each(|damage| apply(&mut bytes, damage));
+            hostile::postgres::check(&bytes);
         }
     }
 }

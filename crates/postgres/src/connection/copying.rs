@@ -3,7 +3,9 @@
 use cortado_engine::sql::{CopyFormat, CopyOptions, SqlState};
 use cortado_session::{Rows, RowsWriter, Script};
 use pgwire::messages::PgWireFrontendMessage as Frontend;
-use pgwire::messages::copy::{CopyData, CopyDone, CopyInResponse, CopyOutResponse};
+use pgwire::messages::copy::{
+    CopyDone, CopyInResponse, CopyOutResponse, MESSAGE_TYPE_BYTE_COPY_DATA,
+};
 
 use super::{Columns, Connection};
 use crate::copy::{BINARY_END, BINARY_HEAD, Reader, write_value};
@@ -34,21 +36,21 @@ impl Received<'_> {
             let Some(row) = self.reader.next(bytes.is_empty()).map_err(malformed)? else {
                 return Ok(());
             };
-            if row.len() != self.columns.len() {
+            if row.values().len() != self.columns.len() {
                 return Err(malformed(&format!(
                     "expected {} values, found {}",
                     self.columns.len(),
-                    row.len()
+                    row.values().len()
                 )));
             }
-            let values = row.iter().zip(&self.columns).map(|(value, (name, codec))| {
-                value
-                    .as_deref()
-                    .map(|value| codec.read(value))
-                    .transpose()
-                    .map_err(|why| why.at(format_args!("row {number}, column '{name}'")))
-            });
-            self.rows.push(&values.collect::<Result<Vec<_>, _>>()?)?;
+            let mut values = Vec::with_capacity(self.columns.len());
+            for (value, (name, codec)) in row.values().zip(&self.columns) {
+                let read = value.map(|value| codec.read(value)).transpose();
+                values.push(
+                    read.map_err(|why| why.at(format_args!("row {number}, column '{name}'")))?,
+                );
+            }
+            self.rows.push(&values)?;
             self.count = number;
         }
     }
@@ -164,7 +166,8 @@ impl Connection {
     }
 
     async fn send_data(&mut self, bytes: &mut Vec<u8>) -> Result<(), Failure> {
-        self.wire.send(&CopyData::new(bytes.drain(..).collect()))?;
+        self.wire.send_row(MESSAGE_TYPE_BYTE_COPY_DATA, bytes)?;
+        bytes.clear();
         self.flush_if_full().await
     }
 }

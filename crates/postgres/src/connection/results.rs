@@ -3,7 +3,9 @@
 use cortado_engine::Type;
 use cortado_engine::sql::Statement;
 use cortado_session::RowsReader;
-use pgwire::messages::data::{DataRow, FieldDescription, NoData, RowDescription};
+use pgwire::messages::data::{
+    FieldDescription, MESSAGE_TYPE_BYTE_DATA_ROW, NoData, RowDescription,
+};
 use pgwire::messages::extendedquery::PortalSuspended;
 use pgwire::messages::response::CommandComplete;
 
@@ -44,10 +46,11 @@ impl Connection {
                 return self.wire.send(&CommandComplete::new(tags::of(statement, sent)));
             };
             bytes.clear();
+            bytes.extend((codecs.len() as i16).to_be_bytes());
             row.fields()
                 .zip(codecs)
                 .try_for_each(|(value, codec)| codec.write_field(value, &zone, &mut bytes))?;
-            self.wire.send(&DataRow::new(bytes[..].into(), codecs.len() as i16))?;
+            self.wire.send_row(MESSAGE_TYPE_BYTE_DATA_ROW, &bytes)?;
             self.flush_if_full().await?;
         }
         self.wire.send(&PortalSuspended::new())

@@ -1,20 +1,42 @@
 //! Cuts the bytes of `COPY … FROM STDIN` into rows.
 
+use std::ops::Range;
+
 use bytes::{Buf, BytesMut};
 use cortado_engine::sql::{CopyFormat, CopyOptions};
 use cortado_protocol::limits::RECORD_BYTES;
 
 use super::marks::{BINARY_END, BINARY_HEAD, END, ESCAPES};
 
-type Row = Vec<Option<Vec<u8>>>;
-/// A row and the number of its bytes; `None` if it needs more.
-type Cut = Result<Option<(Row, usize)>, &'static str>;
+/// The values of a row, in buffers that the next row uses again.
+#[derive(Default)]
+pub(crate) struct Row {
+    bytes: Vec<u8>,
+    values: Vec<Option<Range<usize>>>,
+}
+
+impl Row {
+    pub(crate) fn values(&self) -> impl ExactSizeIterator<Item = Option<&[u8]>> {
+        self.values.iter().map(|place| place.clone().map(|place| &self.bytes[place]))
+    }
+
+    /// Ends the value that began at `start` of its bytes.
+    fn end_value(&mut self, start: usize, is_null: bool) {
+        self.values.push((!is_null).then_some(start..self.bytes.len()));
+    }
+}
+
+/// The number of a row's bytes, and the line break behind them; `None` if the row needs more.
+type Cut = Option<(usize, &'static str)>;
 
 pub(crate) struct Reader<'o> {
     options: &'o CopyOptions,
     unread: BytesMut,
     /// A row that was incomplete is tried again with so many bytes, so that small pieces cost no more than large ones.
     wanted: usize,
+    row: Row,
+    /// Whether lines end in a bare carriage return. The first line decides, so that a stray one splits no row.
+    has_bare_returns: Option<bool>,
     has_head: bool,
     has_ended: bool,
 }
@@ -25,6 +47,8 @@ impl<'o> Reader<'o> {
             options,
             unread: BytesMut::new(),
             wanted: 0,
+            row: Row::default(),
+            has_bare_returns: None,
             has_head: options.has_header || options.format == CopyFormat::Binary,
             has_ended: false,
         }
@@ -35,16 +59,18 @@ impl<'o> Reader<'o> {
     }
 
     /// The next whole row. `is_last` says that no more bytes come.
-    pub(crate) fn next(&mut self, is_last: bool) -> Result<Option<Row>, &'static str> {
+    pub(crate) fn next(&mut self, is_last: bool) -> Result<Option<&Row>, &'static str> {
         let is_binary = self.options.format == CopyFormat::Binary;
         while !self.unread.is_empty() && (is_last || self.unread.len() >= self.wanted) {
+            self.row.bytes.clear();
+            self.row.values.clear();
             let cut = match is_binary {
-                _ if self.has_ended => Err("more data follows the mark of the end"),
-                true if self.has_head => head(&self.unread),
-                true => Ok(tuple(&self.unread)),
-                false => line(self.options, &self.unread, is_last),
+                _ if self.has_ended => return Err("more data follows the mark of the end"),
+                true if self.has_head => head(&self.unread)?,
+                true => tuple(&self.unread, &mut self.row),
+                false => line(self.options, &self.unread, is_last, &mut self.row),
             };
-            let Some((row, bytes)) = cut? else {
+            let Some((bytes, ending)) = cut else {
                 self.wanted = 2 * self.unread.len();
                 return match is_last {
                     true => Err("the data ends within a row, or a quote is not closed"),
@@ -54,55 +80,62 @@ impl<'o> Reader<'o> {
                     false => Ok(None),
                 };
             };
-            let raw = &self.unread[..bytes];
-            self.has_ended = if is_binary {
-                raw == BINARY_END
-            } else {
-                matches!(raw.strip_prefix(END), Some(b"" | b"\n" | b"\r\n"))
-            };
-            self.unread.advance(bytes);
+            self.has_ended = &self.unread[..bytes] == if is_binary { BINARY_END } else { END };
+            let is_bare = ending == "\r";
+            if !ending.is_empty() && *self.has_bare_returns.get_or_insert(is_bare) != is_bare {
+                return Err(
+                    "the lines end in different ways; within a value, a line break needs quotes, or \\r and \\n in the text format",
+                );
+            }
+            self.unread.advance(bytes + ending.len());
             self.wanted = 0;
             if !(std::mem::take(&mut self.has_head) || self.has_ended) {
-                return Ok(Some(row));
+                return Ok(Some(&self.row));
             }
         }
         Ok(None)
     }
 }
 
-fn head(bytes: &[u8]) -> Cut {
-    let found = bytes.get(..BINARY_HEAD.len());
-    found
-        .map(|head| {
-            if head == BINARY_HEAD {
-                Ok((Vec::new(), head.len()))
-            } else {
-                Err("this is not the binary format")
-            }
-        })
-        .transpose()
-}
-
-fn tuple(bytes: &[u8]) -> Option<(Row, usize)> {
-    let (mut rest, mut row) = (bytes, Vec::new());
-    for _ in 0..rest.try_get_i16().ok()? {
-        row.push(match rest.try_get_u32().ok()? {
-            u32::MAX => None,
-            length => Some(rest.split_off(..length as usize)?.to_vec()),
-        });
+fn head(bytes: &[u8]) -> Result<Cut, &'static str> {
+    match bytes.get(..BINARY_HEAD.len()) {
+        None => Ok(None),
+        Some(BINARY_HEAD) => Ok(Some((BINARY_HEAD.len(), ""))),
+        Some(_) => Err("this is not the binary format"),
     }
-    Some((row, bytes.len() - rest.len()))
 }
 
-fn line(options: &CopyOptions, bytes: &[u8], is_last: bool) -> Cut {
+fn tuple(bytes: &[u8], row: &mut Row) -> Cut {
+    let mut rest = bytes;
+    for _ in 0..rest.try_get_i16().ok()? {
+        let (start, length) = (row.bytes.len(), rest.try_get_u32().ok()?);
+        let is_null = length == u32::MAX;
+        if !is_null {
+            row.bytes.extend_from_slice(rest.split_off(..length as usize)?);
+        }
+        row.end_value(start, is_null);
+    }
+    Some((bytes.len() - rest.len(), ""))
+}
+
+fn line(options: &CopyOptions, bytes: &[u8], is_last: bool, row: &mut Row) -> Cut {
     let (&CopyOptions { delimiter, quote, escape, .. }, is_csv) =
         (options, options.format == CopyFormat::Csv);
-    let (mut row, mut value, mut start, mut at, mut is_quoted) =
-        (Vec::new(), Vec::new(), 0, 0, false);
-    let field = |raw: &[u8], value| (raw != options.null.as_bytes()).then_some(value);
+    // Where the present value begins, in the line and in the row.
+    let (mut start, mut row_start) = (0, 0);
+    let (mut at, mut is_quoted, null) = (0, false, options.null.as_bytes());
+    let is_plain = |byte: u8| {
+        byte != delimiter
+            && byte != quote
+            && byte != escape
+            && !matches!(byte, b'\n' | b'\r' | b'\\')
+    };
     let ending = loop {
+        let plain = bytes[at..].iter().take_while(|byte| is_plain(**byte)).count();
+        row.bytes.extend_from_slice(&bytes[at..at + plain]);
+        at += plain;
         let (byte, length) = match bytes[at..] {
-            [] | [b'\r'] if is_quoted || !is_last => return Ok(None),
+            [] | [b'\r'] if is_quoted || !is_last => return None,
             [first, next, ..]
                 if is_quoted && first == escape && [quote, escape].contains(&next) =>
             {
@@ -113,26 +146,26 @@ fn line(options: &CopyOptions, bytes: &[u8], is_last: bool) -> Cut {
                 (None, 1)
             }
             [first, ..] if is_quoted => (Some(first), 1),
-            [] => break 0,
-            [b'\n', ..] => break 1,
-            [b'\r', b'\n', ..] => break 2,
-            [b'\r', ..] => return Err("a carriage return needs quotes, or \\r in the text format"),
+            [] => break "",
+            [b'\n', ..] => break "\n",
+            [b'\r', b'\n', ..] => break "\r\n",
+            [b'\r', ..] => break "\r",
             [b'\\', next, ..] if !is_csv => {
                 let (byte, length) = unescaped(next, &bytes[at + 1..]);
                 (Some(byte), 1 + length)
             }
             [first, ..] if first == delimiter => {
-                row.push(field(&bytes[start..at], std::mem::take(&mut value)));
-                start = at + 1;
+                row.end_value(row_start, &bytes[start..at] == null);
+                (start, row_start) = (at + 1, row.bytes.len());
                 (None, 1)
             }
             [first, ..] => (Some(first), 1),
         };
-        value.extend(byte);
+        row.bytes.extend(byte);
         at += length;
     };
-    row.push(field(&bytes[start..at], value));
-    Ok(Some((row, at + ending)))
+    row.end_value(row_start, &bytes[start..at] == null);
+    Some((at, ending))
 }
 
 /// What the bytes behind a backslash stand for, and how many of them do.
