@@ -20,6 +20,7 @@ mod hostile;
 mod planner;
 mod plans;
 mod receipt;
+mod relations;
 mod stages;
 mod support;
 mod tpch;
