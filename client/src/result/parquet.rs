@@ -120,7 +120,14 @@ fn stores(report: &Report<'_>) -> Result<Vec<Store>, Error> {
         Type::Date => Store::Date,
         Type::Time => Store::Time { nanos: false },
         Type::Timestamp | Type::LocalTimestamp => Store::Timestamp { nanos: false },
-        Type::Text | Type::YearMonth | Type::YearHalf => Store::Text,
+        Type::Text
+        | Type::YearMonth
+        | Type::YearHalf
+        | Type::Interval
+        | Type::Json
+        | Type::Array(_)
+        | Type::NamedOid
+        | Type::PlacedItem => Store::Text,
     };
     let mut stores: Vec<_> = report.columns.iter().map(|(_, column)| store(column.ty)).collect();
     let (mut rows, mut wholes) = (report.rows()?, vec![0; stores.len()]);

@@ -44,10 +44,13 @@ pub use cortado_formats::schema::{
 pub use cortado_types::budget::{MAP_BYTES, MapError, mebi};
 use cortado_types::calendar;
 pub use cortado_types::calendar::{parse_date, parse_time, write_date, write_time};
+pub use cortado_types::interval::Interval;
+pub use cortado_types::json::Json;
 pub use cortado_types::number::write_decimal;
 pub use cortado_types::wire::{Cell, DeltaError};
 pub use cortado_types::{
-    ColumnType, Field, Numeric, Tally, TimeReader, Type, instant, unit, zoned,
+    CatalogObject, ColumnType, Field, Numeric, ObjectKind, Tally, TimeReader, Type, array, instant,
+    postgres, unit, zoned,
 };
 
 pub use self::map::{Mapped, map_batch, map_within};

@@ -1,8 +1,12 @@
 //! PostgreSQL's types, and their text and binary forms. The engine's side of each value is its text.
 
+mod arrays;
+
 use cortado_engine::sql::{Parameter, SqlState};
 use cortado_engine::zoned::{self, TimeZone};
-use cortado_engine::{Numeric, Type, instant, parse_date, parse_time, write_date};
+use cortado_engine::{
+    Interval, Numeric, Type, array, instant, parse_date, parse_time, postgres, write_date,
+};
 use uuid::Uuid;
 
 use crate::failure::Failure;
@@ -12,37 +16,30 @@ use crate::numeric;
 const EPOCH_DAY: i64 = 10_957;
 const MICROS_PER_DAY: i64 = 86_400_000_000;
 
-/// Each type with its size, and its ids. Results have the first id.
-const TYPES: [(Type, i16, &[u32]); 10] = [
-    (Type::Text, -1, &[25, 19, 1042, 1043]),
-    (Type::Bool, 1, &[16]),
-    (Type::Int, 8, &[20, 21, 23]),
-    (Type::Float, 8, &[701, 700]),
-    (Type::Numeric(0), -1, &[1700]),
-    (Type::Date, 4, &[1082]),
-    (Type::Time, 8, &[1083]),
-    (Type::LocalTimestamp, 8, &[1114]),
-    (Type::Timestamp, 8, &[1184]),
-    (Type::Uuid, 16, &[2950]),
-];
+/// The version of the binary form of `jsonb`.
+const JSONB: u8 = 1;
 
 /// The type in which values travel, its size and its id.
 pub(crate) fn carrier(ty: Type) -> (Type, i16, u32) {
-    let ty = if ty != Type::Int && ty.shown_scale().is_some() { Type::Numeric(0) } else { ty };
-    let (ty, size, ids) = TYPES.into_iter().find(|(of, ..)| *of == ty).unwrap_or(TYPES[0]);
-    (ty, size, ids[0])
+    let row = postgres::row_of(ty);
+    match ty.element().and(Type::array_of(row.ty)) {
+        Some(array) => (array, -1, row.array_oid),
+        None => (row.ty, row.len, row.oid),
+    }
 }
 
 /// The type that a client gives a parameter; `None` if the client leaves it open.
 pub(crate) fn declared(id: u32) -> Result<Option<Type>, Failure> {
-    match TYPES.iter().find(|(.., ids)| ids.contains(&id)) {
+    match postgres::find(id) {
         None if ![0, 705].contains(&id) => Err(Failure::new(
             SqlState::UNSUPPORTED,
             format!(
                 "a parameter has the type with the OID {id}, which is not supported; pass a text"
             ),
         )),
-        found => Ok(found.map(|(ty, ..)| *ty)),
+        found => Ok(found.and_then(
+            |(row, is_array)| if is_array { Type::array_of(row.ty) } else { Some(row.ty) },
+        )),
     }
 }
 
@@ -105,7 +102,7 @@ impl Codec {
             .ok()
             .filter(|text| !text.contains('\0'))
             .ok_or_else(Failure::not_utf8)?;
-        let code = if ty.is_timestamp() || matches!(ty, Type::Date | Type::Time) {
+        let code = if ty.is_timestamp() || matches!(ty, Type::Date | Type::Time | Type::Interval) {
             SqlState::INVALID_TIME
         } else {
             SqlState::INVALID_TEXT
@@ -131,8 +128,19 @@ fn parsed<T: std::str::FromStr>(value: &[u8]) -> Option<T> {
 fn write_text(ty: Type, value: &[u8], zone: &TimeZone, out: &mut Vec<u8>) -> Option<()> {
     let coarse = |nanos: i64| nanos - nanos % 1_000;
     match ty {
+        Type::Array(item) => {
+            let mut items = array::split(value)?;
+            for text in items.iter_mut().flatten() {
+                write_text(item.into(), &std::mem::take(text), zone, text)?;
+            }
+            array::join(items, out);
+        }
+        Type::Interval => {
+            let of = Interval::parse(str::from_utf8(value).ok()?)?;
+            Interval { nanos: of.nanos / 1_000 * 1_000, ..of }.write(out);
+        }
         Type::Bool => out.extend(value.first()),
-        Type::Float => out.extend(float_text(parsed(value)?)?.bytes()),
+        Type::Float => out.extend(postgres::float_text(parsed(value)?).bytes()),
         Type::Time => zoned::write_clock(coarse(parse_time(value)?), out),
         Type::Timestamp => {
             let (day, nanos) = instant::parts(instant::parse(value)?);
@@ -149,18 +157,16 @@ fn write_text(ty: Type, value: &[u8], zone: &TimeZone, out: &mut Vec<u8>) -> Opt
     Some(())
 }
 
-fn float_text(value: f64) -> Option<String> {
-    let scientific = format!("{value:e}");
-    let (digits, exponent) = scientific.split_once('e')?;
-    Some(match exponent.parse::<i32>().ok()? {
-        -4..15 => value.to_string(),
-        exponent => format!("{digits}e{exponent:+03}"),
-    })
-}
-
 fn write_binary(ty: Type, value: &[u8], out: &mut Vec<u8>) -> Option<()> {
     match ty {
-        Type::Bool => out.push(u8::from(value == b"true")),
+        Type::Array(item) => arrays::write(item.into(), value, out)?,
+        Type::Json => out.extend([JSONB].iter().chain(value)),
+        Type::Interval => {
+            let Interval { months, days, nanos } = Interval::parse(str::from_utf8(value).ok()?)?;
+            out.extend(((nanos / 1_000) as i64).to_be_bytes());
+            out.extend([days, months].into_iter().flat_map(|count| (count as i32).to_be_bytes()));
+        }
+        Type::Bool => out.push(u8::from(value.starts_with(b"t"))),
         Type::Int => out.extend(parsed::<i64>(value)?.to_be_bytes()),
         Type::Float => out.extend(parsed::<f64>(value)?.to_be_bytes()),
         Type::Numeric(_) => numeric::write(str::from_utf8(value).ok()?, out)?,
@@ -193,6 +199,7 @@ fn read_text(ty: Type, text: &str) -> Option<&str> {
         Type::Int => own.parse::<i64>().is_ok(),
         Type::Float => own.parse().is_ok_and(f64::is_finite),
         Type::Numeric(_) => Numeric::parse(own.as_bytes()).is_ok(),
+        _ if ty.is_compound() => ty.read(own.as_bytes(), &TimeZone::UTC).is_some(),
         _ => ty.literal(own.as_bytes())?.0.is_some(),
     };
     is_valid.then_some(own)
@@ -202,6 +209,19 @@ fn read_binary(ty: Type, bytes: &[u8]) -> Option<String> {
     let whole =
         || bytes.iter().fold(-i64::from(bytes[0] >> 7), |high, byte| high << 8 | i64::from(*byte));
     let number = match (ty, bytes.len()) {
+        (Type::Array(item), _) => return arrays::read(item.into(), bytes),
+        (Type::Json, _) => {
+            return Codec::new(ty, false)
+                .read(bytes.strip_prefix(&[JSONB]).unwrap_or(bytes))
+                .ok()
+                .map(Into::into);
+        }
+        (Type::Interval, 16) => {
+            let (all, mut text) = (i128::from_be_bytes(bytes.try_into().ok()?), Vec::new());
+            Interval::new((all as i32).into(), ((all >> 32) as i32).into(), (all >> 64) * 1_000)?
+                .write(&mut text);
+            return String::from_utf8(text).ok();
+        }
         (Type::Numeric(_), _) => return numeric::read(bytes),
         (Type::Uuid, _) => return Uuid::from_slice(bytes).ok().map(|of| of.to_string()),
         (Type::Float, 4) => {
@@ -240,7 +260,7 @@ mod tests {
 
         #[test]
         fn a_binary_value_that_is_read_is_written_as_the_same_value(bytes in noise()) {
-            for codec in TYPES.map(|(ty, ..)| Codec::new(ty, true)) {
+            for codec in postgres::TYPES.iter().flat_map(|row| [Some(row.ty), Type::array_of(row.ty)]).flatten().map(|ty| Codec::new(ty, true)) {
                 let (Ok(text), mut again) = (codec.read(&bytes), Vec::new()) else { continue };
                 codec.write(text.as_bytes(), &TimeZone::UTC, &mut again).unwrap();
                 prop_assert_eq!(codec.read(&again), Ok(text));

@@ -154,7 +154,7 @@ impl Rows {
     }
 }
 
-fn write_row(row: &[Option<String>], out: &mut Vec<u8>) {
+pub(crate) fn write_row(row: &[Option<String>], out: &mut Vec<u8>) {
     for (at, value) in row.iter().enumerate() {
         out.extend((at > 0).then_some(b','));
         match value.as_deref() {

@@ -77,6 +77,7 @@ pub(crate) fn table(name: &str, columns: &[(String, Type)]) -> FileTable {
         let read_as = match ty {
             Type::Time | Type::YearMonth | Type::YearHalf => Type::Text,
             Type::LocalTimestamp => Type::Timestamp,
+            _ if ty.is_compound() => Type::Text,
             _ => *ty,
         };
         file.columns.push((key(at), format!("{read_as}?").into()));

@@ -11,18 +11,21 @@ use crate::kernels::{
 };
 
 impl<'a> Arguments<'a> {
-    /// A column of values of type `ty`.
     pub(super) fn apply(
         &self,
         function: Function,
-        ty: Type,
         arena: &mut StringArena<'a>,
     ) -> Result<Column, Full> {
-        let (rows, texts) = (self.rows, self.texts);
-
-        let has_numerics = ty.is_numeric() || self.types[0].is_numeric();
+        let (rows, texts, ty) = (self.rows, self.texts, self.gives);
+        let is_compound = ty.is_compound() || self.types.first().is_some_and(|of| of.is_compound());
+        let has_numerics = ty.is_numeric() || self.types.first().is_some_and(|of| of.is_numeric());
         Ok(match function {
-            Function::Scalar(scalar) => scalar.compute()(self, arena)?,
+            Function::Scalar(scalar) | Function::Regex(RegexUse::By(scalar)) => {
+                match &scalar.entry().signature {
+                    Some(of) => self.rowwise(of.strict, arena, of.compute)?,
+                    None => scalar.compute()(self, arena)?,
+                }
+            }
             Function::Relabel => self.one().to_column(rows),
             Function::Sign if has_numerics => numerics::sign(self),
             Function::Absolute if has_numerics => numerics::absolute(self, arena)?,
@@ -79,6 +82,9 @@ impl<'a> Arguments<'a> {
             }
             Function::Cast { digits, lenient } => {
                 let column = match ty.is_numeric() {
+                    _ if is_compound => {
+                        self.rowwise(1, arena, |row| casts::compound(row, ty, digits))?
+                    }
                     _ if self.operands.len() == 2 => times::cast_in(self.take(), rows, arena)?,
                     true => numerics::convert(self, arena)?,
                     false => casts::convert(self.one(), (self.types[0], ty), digits, rows, texts),

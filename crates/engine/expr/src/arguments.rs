@@ -11,6 +11,8 @@ use crate::matcher::Matcher;
 pub(super) struct Arguments<'a> {
     pub(super) operands: Vec<Operand<'a>>,
     pub(super) types: Vec<Type>,
+    /// The type of the result.
+    pub(super) gives: Type,
     pub(super) rows: usize,
     pub(super) texts: Texts<'a>,
     pub(super) matcher: Option<&'a Matcher>,

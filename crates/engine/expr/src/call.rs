@@ -29,7 +29,7 @@ pub(crate) fn plain_arguments(function: &Function) -> Result<Vec<&Expr>, String>
 }
 
 /// Checks the number of arguments.
-pub(super) fn counted(name: &str, args: &[&Expr], least: usize, most: usize) -> Result<(), String> {
+pub(super) fn counted<T>(name: &str, args: &[T], least: usize, most: usize) -> Result<(), String> {
     let expected = match most - least {
         _ if (least..=most).contains(&args.len()) => return Ok(()),
         0 => format!("{least} argument{}", if least == 1 { "" } else { "s" }),

@@ -1,17 +1,25 @@
 //! Compiles SQL expressions into typed nodes. The plan's parser calls it.
 
 mod arithmetic;
+mod arrays;
 mod calls;
 mod casts;
 mod choices;
 mod conditions;
 mod constants;
 mod context;
+mod interval_literals;
+mod intervals;
 mod literals;
 mod numbers;
+mod oids;
+mod operators;
 mod parameters;
 mod patterns;
+pub(super) mod rows;
 mod session_zone;
+pub(super) mod sets;
+mod signatures;
 mod syntax;
 mod texts;
 pub(super) mod times;
@@ -25,7 +33,7 @@ use crate::constant::Constant;
 use crate::fuel;
 use crate::function::Function;
 use crate::parse::parse_sql;
-use crate::program::{Arithmetic, Comparison, Node, NodeId, Op, Program};
+use crate::program::{Arithmetic, Node, NodeId, Op, Program};
 
 /// Compiles expressions over one table's columns.
 pub struct Compiler<'a> {
@@ -93,13 +101,17 @@ impl Compiler<'_> {
         }
         let nullable = operands.iter().any(|id| self.program.ty(*id).nullable);
         let fallible = fails || operands.iter().any(|id| self.program.nodes[*id].fallible);
-        let node = Node { op, ty: ColumnType { ty, nullable }, fallible };
+        self.folded(Node { op, ty: ColumnType { ty, nullable }, fallible }, operands)
+    }
+
+    fn folded(&mut self, node: Node, operands: &[NodeId]) -> NodeId {
+        let ty = node.ty.ty;
         let is_known = |id: &NodeId| match self.program.nodes[*id].op {
             Op::Number(_) => self.is_query() || !ty.is_bytes(),
             Op::Text(..) | Op::Null => self.is_query(),
             _ => false,
         };
-        let known = !operands.is_empty() && operands.iter().all(is_known);
+        let known = (!operands.is_empty() || ty.is_compound()) && operands.iter().all(is_known);
         match known.then(|| self.program.constant(&node)).flatten() {
             Some(Constant::Number(value)) => self.program.apply(Op::Number(value), ty),
             Some(Constant::Text(text)) => self.program.bytes(text.as_bytes(), ty),
@@ -136,8 +148,16 @@ impl Compiler<'_> {
             Expr::Nested(inner) => self.expression(inner),
             Expr::Value(value) => self.literal(&value.value),
             Expr::UnaryOp { op, expr: inner } => self.unary(*op, inner),
+            Expr::BinaryOp { op: BinaryOperator::StringConcat, .. }
+                if self.program.is_corrected() =>
+            {
+                self.concatenation(expr)
+            }
             Expr::BinaryOp { op: BinaryOperator::StringConcat, .. } => self.joined(expr),
             Expr::BinaryOp { left, op, right } => self.binary(left, op, right),
+            Expr::Function(call) if call.name.to_string().eq_ignore_ascii_case("make_interval") => {
+                self.make_interval(call)
+            }
             Expr::Function(function) => self.function(function),
             other => self.special(other),
         }
@@ -193,6 +213,9 @@ impl Compiler<'_> {
         }
         let node = self.any_number(inner)?;
         match op {
+            UnaryOperator::Minus if self.ty(node) == Type::Interval => {
+                self.invoke("interval_negated", &[node])
+            }
             UnaryOperator::Plus if self.ty(node).is_number() => Ok(node),
             UnaryOperator::Minus if self.ty(node).is_number() => {
                 let ty = self.ty(node);
@@ -219,46 +242,67 @@ impl Compiler<'_> {
             return Ok(shifted);
         }
         use BinaryOperator as Sign;
-        let comparison = match op {
+        match op {
             Sign::And | Sign::Or => {
                 let (l, r) = (self.truth(left)?, self.truth(right)?);
                 let op = if *op == Sign::And { Op::And(l, r) } else { Op::Or(l, r) };
-                return Ok(self.node(op, Type::Bool, &[l, r], false));
+                Ok(self.node(op, Type::Bool, &[l, r], false))
             }
-            Sign::Plus => return self.calculation(Arithmetic::Add, left, right),
-            Sign::Minus => return self.calculation(Arithmetic::Subtract, left, right),
-            Sign::Multiply => return self.calculation(Arithmetic::Multiply, left, right),
-            Sign::Divide => return self.calculation(Arithmetic::Divide, left, right),
-            Sign::Modulo => return self.calculation(Arithmetic::Remainder, left, right),
-            Sign::DuckIntegerDivide => return self.quotient("//", [left, right]),
-            Sign::Lt => Comparison::Less,
-            Sign::LtEq => Comparison::LessEqual,
-            Sign::Eq => Comparison::Equal,
-            Sign::NotEq => Comparison::NotEqual,
-            Sign::GtEq => Comparison::GreaterEqual,
-            Sign::Gt => Comparison::Greater,
+            Sign::Plus => self.calculation(Arithmetic::Add, left, right),
+            Sign::Minus => self.calculation(Arithmetic::Subtract, left, right),
+            Sign::Multiply => self.calculation(Arithmetic::Multiply, left, right),
+            Sign::Divide => self.calculation(Arithmetic::Divide, left, right),
+            Sign::Modulo => self.calculation(Arithmetic::Remainder, left, right),
+            Sign::DuckIntegerDivide => self.quotient("//", [left, right]),
             Sign::PGRegexMatch
             | Sign::PGRegexIMatch
             | Sign::PGRegexNotMatch
-            | Sign::PGRegexNotIMatch => {
-                return self.regex_operator(left, op, right);
+            | Sign::PGRegexNotIMatch => self.regex_operator(left, op, right),
+            Sign::PGLikeMatch
+            | Sign::PGILikeMatch
+            | Sign::PGNotLikeMatch
+            | Sign::PGNotILikeMatch
+                if self.program.is_corrected() =>
+            {
+                let is_like = self.like(
+                    left,
+                    right,
+                    None,
+                    matches!(op, Sign::PGILikeMatch | Sign::PGNotILikeMatch),
+                )?;
+                Ok(self
+                    .negate_if(matches!(op, Sign::PGNotLikeMatch | Sign::PGNotILikeMatch), is_like))
             }
+            Sign::Overlaps => self.overlaps([left, right]),
             // The parser would let it bind less tightly than `+`.
-            Sign::BitwiseXor => {
-                return Err("operator '^' is not supported; write power(x, y)".to_owned());
+            Sign::BitwiseXor => Err("operator '^' is not supported; write power(x, y)".to_owned()),
+            _ => {
+                let comparison = conditions::comparison_of(op);
+                if let Some(comparison) = comparison.filter(|_| rows::row_fields(left).is_some()) {
+                    return self.compare_rows(comparison, left, right);
+                }
+                let (l, r) = (self.expression(left)?, self.expression(right)?);
+                match comparison {
+                    Some(comparison) => self.compare(comparison, l, r),
+                    None => self.operator(&op.to_string(), l, r),
+                }
             }
-            other => {
-                return Err(format!(
-                    "operator '{other}' is not supported; expected and, or, = <> < <= > >= + - * / // % || ~ ~* !~ !~*"
-                ));
-            }
-        };
-        let (l, r) = (self.expression(left)?, self.expression(right)?);
-        self.compare(comparison, l, r)
+        }
     }
 
     pub(super) fn calculation(&mut self, op: Arithmetic, left: &Expr, right: &Expr) -> Compiled {
         let (l, r) = (self.expression(left)?, self.expression(right)?);
+        if (op, self.ty(l)) == (Arithmetic::Subtract, Type::Json) {
+            return self.operator("-", l, r);
+        }
+        if [l, r].iter().any(|node| {
+            matches!(
+                self.ty(*node),
+                Type::Timestamp | Type::LocalTimestamp | Type::Time | Type::Interval
+            )
+        }) {
+            return self.arithmetic(op, l, r);
+        }
         let (l, r) = (self.infer_number(l, r), self.infer_number(r, l));
         let both = [self.adapt(l, Type::Int), self.adapt(r, Type::Int)];
         if op == Arithmetic::Divide

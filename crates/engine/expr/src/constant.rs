@@ -31,9 +31,15 @@ impl Program {
         }
         let root = alone.add(op, node.ty, node.fallible);
         alone.root(root);
+        // An array of literals is a literal, however long.
+        let more = if node.ty.ty.is_compound() {
+            4 * alone.literals.len() + 20 * node.op.arity()
+        } else {
+            0
+        };
         let side = alone.literals.clone();
         let batch = Batch { payload: &[], side, rows: 1, columns: Vec::new() };
-        let evaluation = Evaluation::new(&alone, batch, TEXT_BYTES).ok()?;
+        let evaluation = Evaluation::new(&alone, batch, TEXT_BYTES + more).ok()?;
         let column = evaluation.column(root);
         match (column.state(0), column.cell(0, evaluation.texts())) {
             (VALUE, Cell::Number(value)) => Some(Constant::Number(value)),

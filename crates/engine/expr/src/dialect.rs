@@ -66,6 +66,13 @@ impl Metered {
         match token {
             _ if !self.is_postgres => None,
             Token::StringConcat
+            | Token::Ampersand
+            | Token::ShiftLeft
+            | Token::ShiftRight
+            | Token::DoubleTilde
+            | Token::DoubleTildeAsterisk
+            | Token::ExclamationMarkDoubleTilde
+            | Token::ExclamationMarkDoubleTildeAsterisk
             | Token::Tilde
             | Token::TildeAsterisk
             | Token::ExclamationMarkTilde

@@ -69,6 +69,7 @@ impl<'a> Evaluation<'a> {
         Arguments {
             operands: operands.iter().map(|node| self.operand(*node)).collect(),
             types: operands.iter().map(|node| self.program.ty(*node).ty).collect(),
+            gives: self.program.ty(node).ty,
             rows: self.batch.rows,
             texts: self.texts(),
             matcher: self.program.matcher(node),
@@ -95,9 +96,7 @@ impl<'a> Evaluation<'a> {
     fn evaluate(&mut self, id: NodeId, room: &mut usize) -> Result<Column, Full> {
         let (node, rows) = (&self.program.nodes[id], self.batch.rows);
         Ok(match node.op {
-            Op::Call(function, _) => {
-                self.call(id, room, |of, arena| of.apply(function, node.ty.ty, arena))?
-            }
+            Op::Call(function, _) => self.call(id, room, |of, arena| of.apply(function, arena))?,
             Op::Arithmetic(op, ..) if node.ty.ty.is_numeric() => {
                 self.call(id, room, |of, arena| numerics::calculate(op, node.ty.ty, of, arena))?
             }

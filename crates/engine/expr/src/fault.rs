@@ -15,7 +15,7 @@ impl Evaluation<'_> {
             node = operand;
         }
         let (of, ty) = (self.arguments(node), self.program.ty(node).ty);
-        let is_time = ty.is_timestamp() || matches!(ty, Type::Date | Type::Time);
+        let is_time = ty.is_timestamp() || matches!(ty, Type::Date | Type::Time | Type::Interval);
         let has_zero = || numerics::value(&of, 1, row).is_some_and(|divisor| divisor.sign() == 0);
         let is_number = || ty.is_number() && numerics::value(&of, 0, row).is_some();
         match self.program.nodes[node].op {

@@ -1,6 +1,7 @@
 //! What the functions and operators beyond comparisons, logic and `+ - * /` compute. The compiler picks
 //! them, and the kernels of the same family compute them. Views store the names of these variants.
 
+pub(crate) use cortado_types::interval::Interval;
 pub(crate) use cortado_types::number::Rounding;
 use serde::{Deserialize, Serialize};
 
@@ -94,6 +95,8 @@ pub enum RegexUse {
     Extract(usize),
     /// Replaces the first match or all matches by the third operand.
     Replace { all: bool },
+    /// A kernel of the registry searches with it.
+    By(Scalar),
 }
 
 /// The roundings of floats. Their results have the same bits on every machine.
@@ -138,12 +141,4 @@ pub enum Unit {
     Second,
     Millisecond,
     Microsecond,
-}
-
-/// A span of time. Months, days and nanoseconds are added in this order.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Interval {
-    pub months: i64,
-    pub days: i64,
-    pub nanos: i128,
 }

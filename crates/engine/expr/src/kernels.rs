@@ -1,12 +1,16 @@
 //! The inner loops: one operation over whole columns.
 
 pub(super) mod arithmetic;
+pub(super) mod arrays;
 pub(super) mod casts;
 pub(super) mod choices;
 pub(super) mod conditions;
 pub(super) mod dates;
+pub(super) mod intervals;
+pub(super) mod json;
 pub(super) mod numbers;
 pub(super) mod numerics;
+pub(super) mod rowwise;
 pub(super) mod searches;
 pub(super) mod texts;
 pub(super) mod times;

@@ -31,6 +31,7 @@ mod pattern;
 mod program;
 mod rewrite;
 mod shown;
+mod signature;
 pub mod suggestion;
 mod time_pattern;
 mod unit;
@@ -39,8 +40,10 @@ pub use aggregate::{
     Aggregate, AggregateKind, Nearest, Outcome, Rank, RowOrder, Selection, Spread, State,
     parse_aggregate,
 };
+pub use compile::rows::row_fields;
+pub use compile::sets::is_set_function;
 pub use compile::times::BIN_ORIGIN;
-pub use compile::type_names::{Declared, spelling_of};
+pub use compile::type_names::{Declared, is_of_rules_2, spelling_of};
 pub use compile::{Compiled, Compiler, Names};
 pub use dialect::Metered;
 pub use eval::Evaluation;

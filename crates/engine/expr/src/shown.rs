@@ -48,9 +48,9 @@ impl Program {
                 return self.show((inner[0], is_operand), name, out);
             }
             Op::Call(Function::Scalar(scalar), _) => call(scalar.name()),
-            Op::Text(start, end) => {
+            Op::Text(..) => {
                 return quoted(out, |out| {
-                    out.extend_from_slice(&self.literals[*start as usize..*end as usize])
+                    self.literal(node).into_iter().for_each(|value| ty.write_cell(value, out))
                 });
             }
             Op::Rescale(inner, _) | Op::Align(inner, _) | Op::Float(inner) => {

@@ -67,12 +67,12 @@ pub(super) fn part(name: &str) -> Option<Part> {
     Some(Part::Date(date))
 }
 
-/// Reads the text of an interval: `90` with a unit after it, or `1 month -2 days 03:30`. `None` if it is
+/// Reads the intervals that all versions of the language know: `90` with a unit after it, or `1 month -2 days 03:30`. `None` if it is
 /// none, or too long.
 pub(super) fn interval(text: &str, after: Option<Unit>) -> Option<Interval> {
     let mut interval = Interval::default();
     if let Some(unit) = after {
-        interval.add(text, unit)?;
+        add(&mut interval, text, unit)?;
         return Some(interval);
     }
     let mut words = text.split_whitespace().peekable();
@@ -86,7 +86,7 @@ pub(super) fn interval(text: &str, after: Option<Unit>) -> Option<Interval> {
             let nanos = i128::from(cortado_types::calendar::parse_time(time.as_bytes())?);
             interval.nanos += if negative { -nanos } else { nanos };
         } else {
-            interval.add(word, unit(words.next()?)?)?;
+            add(&mut interval, word, unit(words.next()?)?)?;
         }
     }
     Some(interval)
@@ -116,35 +116,28 @@ impl Unit {
     }
 }
 
-impl Interval {
-    /// The interval backwards.
-    pub(super) fn negated(self) -> Self {
-        Self { months: -self.months, days: -self.days, nanos: -self.nanos }
-    }
-
-    /// Adds so many units. Only those of a time of day can have a fraction.
-    fn add(&mut self, count: &str, unit: Unit) -> Option<()> {
-        /// Far beyond all years, and far from an overflow.
-        const MOST: i64 = 1_000_000_000;
-        if !unit.is_of_clock() {
-            let count: i64 = count.trim().parse().ok()?;
-            let count = (-MOST..=MOST).contains(&count).then_some(count)?;
-            match unit {
-                Unit::Year => self.months += 12 * count,
-                Unit::Quarter => self.months += 3 * count,
-                Unit::Month => self.months += count,
-                Unit::Week => self.days += 7 * count,
-                _ => self.days += count,
-            }
-            return Some(());
+/// Adds so many units. Only those of a time of day can have a fraction.
+fn add(to: &mut Interval, count: &str, unit: Unit) -> Option<()> {
+    /// Far beyond all years, and far from an overflow.
+    const MOST: i64 = 1_000_000_000;
+    if !unit.is_of_clock() {
+        let count: i64 = count.trim().parse().ok()?;
+        let count = (-MOST..=MOST).contains(&count).then_some(count)?;
+        match unit {
+            Unit::Year => to.months += 12 * count,
+            Unit::Quarter => to.months += 3 * count,
+            Unit::Month => to.months += count,
+            Unit::Week => to.days += 7 * count,
+            _ => to.days += count,
         }
-        let spelling = Spelling::PLAIN;
-        let count = decimal::parse(count.trim().as_bytes(), 9, MAX_DIGITS, spelling).ok()?;
-        let scaled = count.checked_mul(unit.nanos())?;
-        let billion = i128::from(NANOS_PER_SECOND);
-        let limit = i128::from(MOST) * i128::from(cortado_types::calendar::NANOS_PER_DAY);
-        let nanos = scaled / billion;
-        let exact = scaled % billion == 0 && nanos.abs() <= limit;
-        exact.then(|| self.nanos += nanos)
+        return Some(());
     }
+    let spelling = Spelling::PLAIN;
+    let count = decimal::parse(count.trim().as_bytes(), 9, MAX_DIGITS, spelling).ok()?;
+    let scaled = count.checked_mul(unit.nanos())?;
+    let billion = i128::from(NANOS_PER_SECOND);
+    let limit = i128::from(MOST) * i128::from(cortado_types::calendar::NANOS_PER_DAY);
+    let nanos = scaled / billion;
+    let exact = scaled % billion == 0 && nanos.abs() <= limit;
+    exact.then(|| to.nanos += nanos)
 }

@@ -1,4 +1,4 @@
-//! The literals of PostgreSQL that the tokenizer cuts in two, or takes for something else.
+//! The literals and operators of PostgreSQL that the tokenizer cuts in two, or takes for something else.
 
 use cortado_types::SqlState;
 use sqlparser::keywords::Keyword;
@@ -21,6 +21,10 @@ pub(crate) fn join_literals(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithS
                 continue;
             }
             Token::Number(digits, _) => digits.retain(|digit| digit != '_'),
+            Token::Placeholder(sign) if sign == "?" && follows_value(&joined) => {
+                next.token = Token::Question
+            }
+            Token::RParen if take_qualified_operator(&mut joined) => continue,
             // `X'1F'` is longer by a character.
             Token::HexStringLiteral(digits)
                 if span.end.column == span.start.column + digits.len() as u64 + 2 =>
@@ -29,6 +33,7 @@ pub(crate) fn join_literals(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithS
             }
             _ => {}
         }
+        split_name(&mut joined, &next.token);
         if let Some(last) = joined.iter_mut().rfind(|of| !matches!(of.token, Token::Whitespace(_)))
             && absorb(last, &next).map_err(wrong)?
         {
@@ -69,9 +74,69 @@ fn absorb(last: &mut TokenWithSpan, next: &TokenWithSpan) -> Result<bool, String
             Token::SingleQuotedString(text) | Token::EscapedStringLiteral(text),
             Token::SingleQuotedString(more),
         ) => text.push_str(more),
+        (Token::Question, Token::Pipe) => last.token = Token::QuestionPipe,
+        (Token::Question, Token::Ampersand) => last.token = Token::QuestionAnd,
         _ => return Ok(false),
     }
     Ok(true)
+}
+
+fn without_last_blanks(tokens: &[TokenWithSpan]) -> usize {
+    tokens
+        .iter()
+        .rposition(|of| !matches!(of.token, Token::Whitespace(_)))
+        .map_or(0, |last| last + 1)
+}
+
+/// Elsewhere a `?` is meant as a parameter.
+fn follows_value(before: &[TokenWithSpan]) -> bool {
+    before[..without_last_blanks(before)].last().is_some_and(|last| match &last.token {
+        Token::Word(word) => !matches!(
+            word.keyword,
+            Keyword::SELECT | Keyword::LIMIT | Keyword::LIKE | Keyword::BETWEEN | Keyword::AND
+        ),
+        other => matches!(
+            other,
+            Token::RParen
+                | Token::RBracket
+                | Token::SingleQuotedString(_)
+                | Token::Number(..)
+                | Token::Placeholder(_)
+        ),
+    })
+}
+
+/// Makes `~` of `OPERATOR(pg_catalog.~`.
+fn take_qualified_operator(before: &mut Vec<TokenWithSpan>) -> bool {
+    let is_operator = matches!(
+        before.last_chunk().map(|last| last.each_ref().map(|of| &of.token)),
+        Some([Token::Word(word), Token::LParen, Token::Word(schema), Token::Period, _]) if word.keyword == Keyword::OPERATOR && schema.value == "pg_catalog"
+    );
+    if is_operator {
+        before.drain(before.len() - 5..before.len() - 1);
+    }
+    is_operator
+}
+
+/// A name may end with `#` or `@`. In `data#>>'{a}'` and `tags@>ARRAY[1]`, that sign begins the operator.
+fn split_name(before: &mut [TokenWithSpan], operand: &Token) {
+    let end = without_last_blanks(before);
+    let [.., TokenWithSpan { token: Token::Word(name), .. }, sign] = &mut before[..end] else {
+        return;
+    };
+    let is_compound = match operand {
+        Token::SingleQuotedString(text) => text.starts_with(['{', '[', '"']),
+        other => matches!(other, Token::Word(word) if word.keyword == Keyword::ARRAY),
+    };
+    sign.token = match (name.value.as_bytes(), &sign.token) {
+        _ if name.quote_style.is_some() => return,
+        ([_, .., b'#'], Token::ShiftRight) => Token::HashLongArrow,
+        ([_, .., b'#'], Token::Gt) if is_compound => Token::HashArrow,
+        ([_, .., b'#'], Token::Minus) if is_compound => Token::HashMinus,
+        ([_, .., b'@'], Token::Gt) if is_compound => Token::AtArrow,
+        _ => return,
+    };
+    name.value.pop();
 }
 
 fn in_base(digits: &str, base: u32) -> Result<Token, String> {

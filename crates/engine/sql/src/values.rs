@@ -125,7 +125,10 @@ impl Lexemes<'_> {
                 }
             }
         }
-        ["", ";", "on"].into_iter().any(|end| self.clone().takes(end)).then_some(pieces)
+        ["", ";", "on", "returning"]
+            .into_iter()
+            .any(|end| self.clone().takes(end))
+            .then_some(pieces)
     }
 }
 

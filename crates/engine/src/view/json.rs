@@ -154,7 +154,7 @@ impl Writer<'_> {
             self.line.push_str("null");
         } else if !is_text_in_json(*ty, &self.value) {
             self.line.push_str(value);
-        } else if *ty == Type::Text
+        } else if (*ty == Type::Text || ty.is_compound())
             && value.bytes().any(|byte| matches!(byte, ..b' ' | b'"' | b'\\'))
         {
             self.line.push_str(&json!(value).to_string());

@@ -37,6 +37,50 @@ pub enum Type {
     Quotient(u8),
     /// What the clocks of some place show. It has the numbers of a timestamp.
     LocalTimestamp,
+    /// [Months, days and nanoseconds](crate::interval).
+    Interval,
+    /// [`jsonb`](crate::json).
+    Json,
+    /// An [array](crate::array) of one dimension.
+    Array(Element),
+    /// An oid of `pg_catalog` that is written as its name: `regclass`, `regtype` and their kin.
+    NamedOid,
+    /// The record `(x, n)` of `information_schema._pg_expandarray`: an integer and its place in an array.
+    PlacedItem,
+}
+
+macro_rules! elements {
+    ($($name:ident $(($scale:ident: $ty:ty))?),*) => {
+        /// The type of an array's items: any but an array. Variants are only appended.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
+        #[serde(rename_all = "snake_case")]
+        pub enum Element {
+            $($name $(($ty))?),*
+        }
+
+        impl From<Element> for Type {
+            fn from(element: Element) -> Self {
+                match element {
+                    $(Element::$name $(($scale))? => Self::$name $(($scale))?),*
+                }
+            }
+        }
+
+        impl Type {
+            /// The type of arrays with such items; `None` for an array.
+            pub const fn array_of(item: Self) -> Option<Self> {
+                match item {
+                    $(Self::$name $(($scale))? => Some(Self::Array(Element::$name $(($scale))?)),)*
+                    Self::Array(_) => None,
+                }
+            }
+        }
+    };
+}
+
+elements! {
+    Int, Decimal(scale: u8), Float, Text, Date, Timestamp, Time, YearMonth, YearHalf, Bool, Uuid, Numeric(scale: u8),
+    Quotient(scale: u8), LocalTimestamp, Interval, Json, NamedOid, PlacedItem
 }
 
 /// Most fractional digits of a decimal.
@@ -65,6 +109,9 @@ impl fmt::Display for Type {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let definition = self.definition();
         match (self, f.alternate()) {
+            (Self::Array(element), _) => {
+                Self::from(*element).fmt(f).and_then(|()| f.write_str("[]"))
+            }
             (Self::Decimal(scale) | Self::Quotient(scale), true) => {
                 write!(f, "decimal({MAX_DIGITS}, {scale})")
             }
@@ -112,6 +159,19 @@ impl ColumnType {
 }
 
 impl Type {
+    /// The type of an array's items.
+    pub fn element(self) -> Option<Self> {
+        if let Self::Array(element) = self { Some(element.into()) } else { None }
+    }
+
+    /// Whether its values have several parts. Their texts may have any characters, and no file has such columns.
+    pub const fn is_compound(self) -> bool {
+        matches!(
+            self,
+            Self::Interval | Self::Json | Self::Array(_) | Self::NamedOid | Self::PlacedItem
+        )
+    }
+
     /// Whether it can be calculated with.
     pub const fn is_number(self) -> bool {
         matches!(self, Self::Float) || self.shown_scale().is_some()
@@ -149,6 +209,10 @@ impl Type {
 
     /// The type that has the same values, and writes all their digits.
     pub const fn unrounded(self) -> Self {
-        if let Self::Quotient(scale) = self { Self::Numeric(scale) } else { self }
+        match self {
+            Self::Quotient(scale) => Self::Numeric(scale),
+            Self::Array(Element::Quotient(scale)) => Self::Array(Element::Numeric(scale)),
+            _ => self,
+        }
     }
 }

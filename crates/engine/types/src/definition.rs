@@ -7,9 +7,11 @@ use std::ops::RangeInclusive;
 use crate::calendar::{self, NANOS_PER_DAY};
 use crate::column_type::Type;
 use crate::instant::{self, FIRST_DAY, LAST_DAY};
+use crate::interval::Interval;
+use crate::json::Json;
 use crate::numeric::Numeric;
 use crate::wire::Cell;
-use crate::{bool_uuid, float, number};
+use crate::{array, bool_uuid, float, number, postgres};
 
 type Numbers = Option<RangeInclusive<i128>>;
 type Read = fn(&[u8]) -> Option<i128>;
@@ -27,12 +29,12 @@ pub(crate) struct Definition {
     numbers: Numbers,
     /// Reads a text, and an example of one. The reader of a number depends on its spelling and its rounding.
     literal: Option<(Read, &'static str)>,
-    /// Appends a value, given the scale of the type.
-    write: fn(Cell<'_>, u8, &mut Vec<u8>),
+    /// Appends a value of this type.
+    write: fn(Cell<'_>, Type, &mut Vec<u8>),
 }
 
 /// The types that a name without digits can stand for.
-const NAMED: [Type; 11] = [
+const NAMED: [Type; 13] = [
     Type::Int,
     Type::Decimal(2),
     Type::Numeric(0),
@@ -44,6 +46,8 @@ const NAMED: [Type; 11] = [
     Type::Time,
     Type::Bool,
     Type::Uuid,
+    Type::Interval,
+    Type::Json,
 ];
 
 impl Type {
@@ -64,6 +68,11 @@ impl Type {
             Self::YearHalf => &YEAR_HALF,
             Self::Bool => &BOOL,
             Self::Uuid => &UUID,
+            Self::Interval => &INTERVAL,
+            Self::Json => &JSON,
+            Self::Array(_) => &ARRAY,
+            Self::NamedOid => &NAMED_OID,
+            Self::PlacedItem => &PLACED_ITEM,
         }
     }
 
@@ -107,7 +116,7 @@ impl Type {
     /// Appends any value in the format of results.
     #[inline]
     pub fn write_cell(self, value: Cell<'_>, out: &mut Vec<u8>) {
-        (self.definition().write)(value, self.shown_scale().unwrap_or(0), out);
+        (self.definition().write)(value, self, out);
     }
 }
 
@@ -119,7 +128,7 @@ const INT: Definition = Definition {
     in_sql: &["bigint", "int", "integer", "smallint", "tinyint", "int2", "int4", "int8", "int64"],
     numbers: NARROW,
     literal: None,
-    write: |value, scale, out| number::write_decimal(wide(value), scale, out),
+    write: |value, ty, out| number::write_decimal(wide(value), scale(ty), out),
 };
 
 /// The mantissa.
@@ -130,7 +139,7 @@ const DECIMAL: Definition = Definition {
     in_sql: &[],
     numbers: WIDE,
     literal: None,
-    write: |value, scale, out| number::write_decimal(wide(value), scale, out),
+    write: |value, ty, out| number::write_decimal(wide(value), scale(ty), out),
 };
 
 /// The bytes of a [`Numeric`].
@@ -141,7 +150,7 @@ const NUMERIC: Definition = Definition {
     in_sql: &["numeric", "decimal"],
     numbers: None,
     literal: None,
-    write: |value, scale, out| numeric(value).write(scale, out),
+    write: |value, ty, out| numeric(value).write(scale(ty), out),
 };
 
 /// The bytes of a [`Numeric`].
@@ -152,7 +161,7 @@ const QUOTIENT: Definition = Definition {
     in_sql: &[],
     numbers: None,
     literal: None,
-    write: |value, scale, out| numeric(value).write_rounded(scale, out),
+    write: |value, ty, out| numeric(value).write_rounded(scale(ty), out),
 };
 
 /// The number that [`float::pack`] gives.
@@ -265,6 +274,65 @@ const UUID: Definition = Definition {
     write: |value, _, out| bool_uuid::write_uuid(wide(value), out),
 };
 
+/// The bytes of an [`Interval`].
+const INTERVAL: Definition = Definition {
+    name: "interval",
+    shown: "interval",
+    in_plans: &[],
+    in_sql: &["interval"],
+    numbers: None,
+    literal: None,
+    write: |value, _, out| Interval::decode(bytes(value)).unwrap_or_default().write(out),
+};
+
+/// The bytes of a [`Json`].
+const JSON: Definition = Definition {
+    name: "jsonb",
+    shown: "jsonb",
+    in_plans: &[],
+    in_sql: &["jsonb", "json"],
+    numbers: None,
+    literal: None,
+    write: |value, _, out| Json::decode(bytes(value)).unwrap_or(Json::Null).write(None, out),
+};
+
+/// Its items, one after the other.
+const ARRAY: Definition = Definition {
+    name: "array",
+    shown: "array",
+    in_plans: &[],
+    in_sql: &[],
+    numbers: None,
+    literal: None,
+    write: |value, ty, out| {
+        array::write(ty.element().unwrap_or(Type::Text), bytes(value), None, out)
+    },
+};
+
+/// The oid and the name.
+const NAMED_OID: Definition = Definition {
+    name: "regclass",
+    shown: "regclass",
+    in_plans: &[],
+    in_sql: &[],
+    numbers: None,
+    literal: None,
+    write: |value, _, out| out.extend_from_slice(postgres::oid_and_name(bytes(value)).1),
+};
+
+/// The item above 32 bits with its place.
+const PLACED_ITEM: Definition = Definition {
+    name: "record",
+    shown: "record",
+    in_plans: &[],
+    in_sql: &[],
+    numbers: WIDE,
+    literal: None,
+    write: |value, _, out| {
+        out.extend(format!("({},{})", wide(value) >> 32, wide(value) as u32).bytes())
+    },
+};
+
 const NARROW: Numbers = between(i64::MIN, i64::MAX);
 const WIDE: Numbers = Some(i128::MIN..=i128::MAX);
 const INSTANTS: Numbers = between(
@@ -274,6 +342,10 @@ const INSTANTS: Numbers = between(
 
 const fn between(least: i64, greatest: i64) -> Numbers {
     Some(least as i128..=greatest as i128)
+}
+
+fn scale(ty: Type) -> u8 {
+    ty.shown_scale().unwrap_or(0)
 }
 
 fn wide(value: Cell<'_>) -> i128 {

@@ -5,6 +5,7 @@
 
 #![expect(missing_docs, reason = "inside the engine, an item whose name says it all has none")]
 
+pub mod array;
 pub mod batch;
 pub mod bool_uuid;
 pub mod budget;
@@ -14,10 +15,15 @@ pub mod decimal;
 mod definition;
 pub mod float;
 pub mod instant;
+pub mod interval;
+mod item;
+pub mod json;
 mod language;
 pub mod number;
 pub mod numeric;
+mod ordered;
 pub mod packed;
+pub mod postgres;
 mod settings;
 mod sql_state;
 mod tally;
@@ -31,10 +37,11 @@ pub mod zoned;
 #[cfg(test)]
 mod zones;
 
-pub use column_type::{ColumnType, Field, MAX_SCALE, Type};
+pub use column_type::{ColumnType, Element, Field, MAX_SCALE, Type};
+pub use item::Item;
 pub use language::Language;
 pub use numeric::Numeric;
-pub use settings::{Choice, Context, Dialect, Settings};
+pub use settings::{CatalogObject, Choice, Context, Dialect, ObjectKind, Settings};
 pub use sql_state::SqlState;
 pub use tally::Tally;
 pub use time_reader::TimeReader;

@@ -64,4 +64,26 @@ pub struct Context {
     pub user: String,
     /// What `SHOW` gives, by names in lower case.
     pub variables: BTreeMap<String, String>,
+    /// What the user can see in `pg_catalog`, by oid, once a query has asked for it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub objects: Option<BTreeMap<i64, CatalogObject>>,
+}
+
+/// What `regclass` and functions such as `pg_get_viewdef` know about an oid.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CatalogObject {
+    pub kind: ObjectKind,
+    pub name: String,
+    pub schema: String,
+    /// The SQL of a view, an index or a constraint; otherwise empty.
+    pub definition: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ObjectKind {
+    Relation,
+    Constraint,
+    Role,
+    Schema,
 }

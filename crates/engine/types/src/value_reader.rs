@@ -29,10 +29,14 @@ impl ValueReader {
     pub fn new(spelling: &str, format: Option<&str>, zone: Option<&str>) -> Result<Self, String> {
         let Some((ColumnType { ty, nullable: false }, digits)) = ColumnType::parse(spelling)
             .filter(|(of, _)| !of.ty.is_numeric() || spelling == "numeric")
+            .or_else(|| {
+                (spelling == "jsonb")
+                    .then_some((ColumnType { ty: Type::Json, nullable: false }, None))
+            })
         else {
             return Err(format!(
                 "'{spelling}' is no type of a stream's column; expected int, numeric, decimal(DIGITS, SCALE), double, \
-                 boolean, uuid, text, date or timestamp"
+                 boolean, uuid, text, jsonb, date or timestamp"
             ));
         };
         let format = match (format, ty) {
@@ -82,7 +86,10 @@ impl ValueReader {
         Some(Value::Number(match self.ty {
             Type::Text => return check_text(text).ok().map(|()| Value::Text(text)),
             Type::Numeric(_) | Type::Quotient(_) => {
-                return Numeric::parse(text).ok().map(|_| Value::Numeric(text));
+                return Numeric::parse(text).ok().map(|_| Value::Spelled(self.ty, text));
+            }
+            ty if ty.is_compound() => {
+                return ty.read(text, &TimeZone::UTC).map(|_| Value::Spelled(ty, text));
             }
             Type::Int => exact(0).filter(|number| Type::Int.has(*number))?,
             Type::Decimal(scale) => exact(scale)?,

@@ -56,6 +56,14 @@ pub fn write(time: i64, zone: &TimeZone, out: &mut Vec<u8>) {
     }
 }
 
+/// Appends a local time, without zeros at the end of its fraction.
+pub fn write_local(time: i64, out: &mut Vec<u8>) {
+    let (day, nanos) = instant::parts(time);
+    calendar::write_date(day, out);
+    out.push(b' ');
+    write_clock(nanos, out);
+}
+
 /// Appends a time of day, without zeros at the end of its fraction.
 pub fn write_clock(nanos: i64, out: &mut Vec<u8>) {
     calendar::write_time(nanos, out);

@@ -59,6 +59,11 @@ impl Session {
             .all()
             .map(|(name, value)| (name.to_lowercase(), value.to_owned()))
             .collect();
-        Context { now_us: self.now.as_micros() as i64, user: self.backend.me(), variables }
+        Context {
+            now_us: self.now.as_micros() as i64,
+            user: self.backend.me(),
+            variables,
+            objects: None,
+        }
     }
 }

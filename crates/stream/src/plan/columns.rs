@@ -93,6 +93,12 @@ impl Column {
         (&self.table.ty, self.field.name(), self.field.path(), &self.table.format, &self.table.zone)
     }
 
+    /// Whether every event needs a value.
+    #[must_use]
+    pub const fn is_required(&self) -> bool {
+        self.table.required
+    }
+
     /// Its type.
     #[must_use]
     pub fn ty(&self) -> Type {
@@ -105,7 +111,12 @@ impl Column {
         let Some(value) = self.field.find(event, Rules::V2).filter(|value| !value.is_null()) else {
             return Some(Value::Null);
         };
-        if let Some(text) = value.text().map(str::as_bytes).or_else(|| value.spelling()) {
+        if let Some(text) = value
+            .text()
+            .map(str::as_bytes)
+            .or_else(|| value.spelling())
+            .filter(|_| self.ty() != Type::Json)
+        {
             return self.reader.read(text);
         }
         buffer.clear();
@@ -114,7 +125,8 @@ impl Column {
     }
 
     /// Most digits before and behind the point, if it has exact numbers.
-    fn digits(&self) -> Option<(u8, u8)> {
+    #[must_use]
+    pub fn digits(&self) -> Option<(u8, u8)> {
         match self.ty() {
             Type::Int => Some((INT_DIGITS, 0)),
             Type::Decimal(scale) => {
@@ -216,6 +228,9 @@ impl Columns {
     pub(crate) fn check_rules(&self, rules: Rules) -> Result<(), String> {
         if rules < Rules::V3 && self.options.is_some() {
             return Err(Rules::V3.needed_by("a change of this option"));
+        }
+        if rules < Rules::V3 && self.iter().any(|column| column.ty() == Type::Json) {
+            return Err(Rules::V3.needed_by("jsonb"));
         }
         let is_known = rules >= Rules::V3 || !self.iter().any(|column| column.ty().is_numeric());
         if is_known { Ok(()) } else { Err(Rules::V3.needed_by("numeric without digits")) }

@@ -49,7 +49,11 @@ impl EventId {
                 Some(column)
                     if matches!(
                         column.ty(),
-                        Type::Float | Type::Bool | Type::Decimal(1..) | Type::Numeric(_)
+                        Type::Float
+                            | Type::Bool
+                            | Type::Decimal(1..)
+                            | Type::Numeric(_)
+                            | Type::Json
                     ) =>
                 {
                     Err(format!(

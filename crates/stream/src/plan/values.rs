@@ -1,7 +1,7 @@
 //! Writes the values of an `INSERT` or an `UPDATE` into the JSON of an event, so that its columns read them back.
 
-use cortado_engine::Type;
 use cortado_engine::view::{Value, ValueReader};
+use cortado_engine::{Json, Type};
 use cortado_json::{Document, Node};
 use cortado_protocol::Rules;
 use jiff::Timestamp;
@@ -62,6 +62,9 @@ impl<'c> Assigner<'c> {
                 reader.read(text).or_else(|| column.reader.read(text).filter(|_| *ty == Type::Text))
             };
             let value = text.map_or(Some(Value::Null), read).ok_or_else(misfit)?;
+            // In an event, JSON's null is no value.
+            let value =
+                if value == Value::Spelled(Type::Json, b"null") { Value::Null } else { value };
             if value == Value::Null && column.table.required {
                 return Err(format!("the column '{}' requires a value", column.name()));
             }
@@ -82,10 +85,11 @@ impl<'c> Assigner<'c> {
         );
         let (mut document, mut buffer) = (Document::exact(), Vec::new());
         let new = document.read(&event).map_err(|error| error.to_string())?;
-        match assigned
-            .iter()
-            .find(|(column, value, ..)| column.read(new, &mut buffer) != Some(*value))
-        {
+        match assigned.iter().find(|(column, value, ..)| {
+            column
+                .read(new, &mut buffer)
+                .is_none_or(|read| read.cell(&mut Vec::new()) != value.cell(&mut Vec::new()))
+        }) {
             None => Ok(event.clone()),
             Some((column, ..)) => Err(format!(
                 "the column '{}' would not read its value back, because of its format or of another column with its path",
@@ -125,7 +129,8 @@ impl Column {
         let mut text = Vec::new();
         match value {
             Value::Null => return Some("null".to_owned()),
-            Value::Text(given) | Value::Numeric(given) => text.extend_from_slice(given),
+            Value::Spelled(Type::Json, given) => Json::parse(given)?.write(None, &mut text),
+            Value::Text(given) | Value::Spelled(_, given) => text.extend_from_slice(given),
             Value::Number(number) => self.ty().write(number, &mut text),
         }
         let text = String::from_utf8(text).ok()?;
@@ -158,6 +163,7 @@ impl Column {
                 }
             }
             Type::Text | Type::Uuid => quoted(&text),
+            Type::Json => text,
             _ if Document::exact().read(text.as_bytes()).is_ok() => text,
             _ => quoted(&text),
         })

@@ -93,6 +93,11 @@ impl Lines {
             match chunk.vectors[*column].cell(row) {
                 None => {}
                 Some(Cell::Text(text)) if field.ty == Type::Text => self.write_text(text, line),
+                Some(value) if field.ty.is_compound() => {
+                    let mut text = Vec::new();
+                    field.ty.write_cell(value, &mut text);
+                    self.write_text(&text, line);
+                }
                 Some(value) => field.ty.write_cell(value, line),
             }
         }

@@ -2,6 +2,7 @@
 
 use cortado_types::{Choice, MAX_SCALE, Type, number};
 
+use super::arrays::unbounded;
 use super::{Compiled, Compiler};
 use crate::program::{Arithmetic, NodeId, Op, quotient_scale};
 use crate::remarks::Correction;
@@ -15,6 +16,7 @@ impl Compiler<'_> {
     pub fn unify(&mut self, l: NodeId, r: NodeId, verb: &str) -> Result<(NodeId, NodeId), String> {
         let (l, r) = self.adapted(l, r);
         let (lt, rt) = (self.ty(l), self.ty(r));
+        let mismatch = || format!("{lt:#} can't be {verb} with {rt:#}");
         if lt == rt {
             return Ok((l, r));
         }
@@ -28,13 +30,33 @@ impl Compiler<'_> {
         if lt.is_number() && rt.is_number() {
             return Ok((self.float(l)?, self.float(r)?));
         }
+        if let Some(ty) = self.common_compound([l, r]) {
+            let mut coerce = |node| {
+                self.coerce(verb, node, ty)
+                    .map_err(|why| if self.is_untyped(node) { why } else { mismatch() })
+            };
+            return Ok((coerce(l)?, coerce(r)?));
+        }
         if let Some(r) = self.literal_as(r, lt)? {
             return Ok((l, r));
         }
         if let Some(l) = self.literal_as(l, rt)? {
             return Ok((l, r));
         }
-        Err(format!("{lt:#} can't be {verb} with {rt:#}"))
+        Err(mismatch())
+    }
+
+    /// The type in which an array or an oid meets another value.
+    fn common_compound(&mut self, nodes: [NodeId; 2]) -> Option<Type> {
+        match nodes.map(|node| self.ty(node)) {
+            [Type::NamedOid, Type::Int] | [Type::Int, Type::NamedOid] => Some(Type::Int),
+            [Type::Array(l), Type::Array(r)] => {
+                let items = [l, r].map(|item| self.null(item.into()));
+                Type::array_of(self.common_type(&items).ok()?)
+            }
+            [array @ Type::Array(_), _] | [_, array @ Type::Array(_)] => Some(unbounded(array)),
+            _ => None,
+        }
     }
 
     fn rescale(&mut self, node: NodeId, scale: u8) -> Compiled {
@@ -53,6 +75,9 @@ impl Compiler<'_> {
     }
 
     pub fn arithmetic(&mut self, op: Arithmetic, l: NodeId, r: NodeId) -> Compiled {
+        if let Some(node) = self.interval_arithmetic(op, l, r)? {
+            return Ok(node);
+        }
         let (l, r) = (self.adapt(l, Type::Int), self.adapt(r, Type::Int));
         if let Some(ty) = self.numeric_result(op, l, r) {
             return Ok(self.node(Op::Arithmetic(op, l, r), ty, &[l, r], true));

@@ -2,19 +2,18 @@
 
 use cortado_types::decimal::MAX_DIGITS;
 use cortado_types::wire::Cell;
-use cortado_types::{Choice, ColumnType, Type, calendar};
+use cortado_types::{Choice, ColumnType, Element, Type, calendar};
 use sqlparser::ast::{DataType, Expr, TimezoneInfo, TypedString};
 
 use super::choices::is_null;
-use super::type_names::{Declared, is_of_rules_1};
+use super::type_names::{Declared, is_of_rules_1, is_of_rules_2, plain_name};
 use super::{Compiled, Compiler};
 use crate::function::{Function, Rounding};
 use crate::program::{Comparison, NodeId, Op};
 use crate::remarks::Correction;
 
 /// The types of casts, for messages.
-const TYPES: &str =
-    "bigint, numeric, decimal(DIGITS, SCALE), double, boolean, text, date, timestamp, time, uuid";
+const TYPES: &str = "bigint, numeric, decimal(DIGITS, SCALE), double, boolean, text, date, timestamp, time, interval, uuid, jsonb, or an array such as text[]";
 /// The fractional digits that a `numeric` shows if it is made of a float or a text.
 const NUMERIC_SCALE: u8 = 9;
 
@@ -28,7 +27,13 @@ impl Compiler<'_> {
         if is_null(expr) && !needs_value {
             return Ok(self.null(ty));
         }
-        let node = self.expression(expr)?;
+        let node = match expr {
+            Expr::Array(array) => self.array(&array.elem, ty.element())?,
+            _ => self.expression(expr)?,
+        };
+        if ty == Type::NamedOid {
+            return self.named_oid(&plain_name(to), node);
+        }
         // Both kinds are called `timestamp`.
         if self.ty(node).is_timestamp()
             && *to == DataType::Timestamp(None, TimezoneInfo::None)
@@ -44,12 +49,11 @@ impl Compiler<'_> {
         if !is_of_rules_1(&name) {
             self.newer(&name);
         }
-        match Declared::of(ty) {
-            Some((_, declared))
-                if name == "timestamp" && self.program.has(Choice::LocalTimestamp) =>
-            {
-                Ok((Type::LocalTimestamp, declared))
-            }
+        let target = Declared::under(ty, &self.program.remarks.settings);
+        if target.is_some_and(|(own, _)| !is_of_rules_2(ty, own)) {
+            self.only_in_sql(&format!("the type {ty}"))?;
+        }
+        match target {
             Some((Type::LocalTimestamp, declared)) if !self.program.is_corrected() => {
                 Ok((Type::Timestamp, declared))
             }
@@ -71,6 +75,10 @@ impl Compiler<'_> {
             let length = self.program.apply(Op::Number(length.into()), Type::Int);
             return Ok(self.kernel("left", &[text, length]));
         }
+        let to = match (self.ty(node).element().and_then(Type::shown_scale), to) {
+            (Some(scale), Type::Array(Element::Numeric(_))) => Type::Array(Element::Numeric(scale)),
+            _ => to,
+        };
         if !to.is_numeric() {
             return self.convert_within(node, to, declared.digits(), lenient);
         }
@@ -78,6 +86,8 @@ impl Compiler<'_> {
         let node = self.adapt(node, Type::Int);
         let to = match self.ty(node) {
             own if own.is_numeric() => own,
+            Type::Json => to,
+            Type::Text | Type::Float if self.program.has(Choice::Functions) => to,
             Type::Text | Type::Float if self.program.corrects(Correction::NumericCast) => {
                 Type::Numeric(NUMERIC_SCALE)
             }
@@ -104,6 +114,9 @@ impl Compiler<'_> {
             return Ok(self.null(to));
         }
         let from = self.ty(node);
+        if from.is_compound() || to.is_compound() {
+            return self.convert_compound(node, to, digits, lenient);
+        }
         let direct = match (from, to) {
             _ if from == to => None,
             (_, Type::Date) if from.is_timestamp() => Some(Op::DateOf(node)),
@@ -157,6 +170,34 @@ impl Compiler<'_> {
         Ok(self.converted(node, to, digits, lenient))
     }
 
+    fn convert_compound(&mut self, node: NodeId, to: Type, digits: u8, lenient: bool) -> Compiled {
+        self.only_in_sql(&format!("the type {to:#}"))?;
+        let node = if lenient { node } else { self.literal_as(node, to)?.unwrap_or(node) };
+        let from = self.ty(node);
+        let is_known = match from.element().zip(to.element()).unwrap_or((from, to)) {
+            _ if from == to && digits == MAX_DIGITS => return Ok(node),
+            _ if from == Type::Json && to.is_number() => {
+                let exact = self.converted(node, Type::Numeric(0), MAX_DIGITS, lenient);
+                return self.convert_within(exact, to, digits, lenient);
+            }
+            (Type::Text, _)
+            | (_, Type::Text)
+            | (Type::Json, Type::Bool)
+            | (Type::NamedOid, Type::Int)
+            | (Type::Time, Type::Interval)
+            | (Type::Interval, Type::Time) => true,
+            (from, to) if to.is_timestamp() => from.is_timestamp() || from == Type::Date,
+            (from, to) => from.is_number() && to.is_number(),
+        };
+        if !is_known {
+            return Err(format!(
+                "{from:#} can't be cast to {to:#}{}",
+                if to == Type::Json { "; use to_jsonb" } else { "" }
+            ));
+        }
+        Ok(self.converted(node, to, digits, lenient))
+    }
+
     /// Whether the node is a literal such as `'2024-01-31'`.
     fn is_plain_date(&self, node: NodeId) -> bool {
         matches!(self.program.literal(node), Some(Cell::Text(text)) if calendar::parse_date(text).is_some())
@@ -165,7 +206,10 @@ impl Compiler<'_> {
     fn converted(&mut self, node: NodeId, to: Type, digits: u8, lenient: bool) -> NodeId {
         let is_zoned = matches!(
             (self.ty(node), to),
-            (Type::Text, Type::Timestamp) | (Type::Timestamp, Type::Text)
+            (Type::Text, Type::Timestamp)
+                | (Type::Timestamp, Type::Text)
+                | (Type::Array(Element::Timestamp), _)
+                | (_, Type::Array(Element::Timestamp))
         ) && !self.program.remarks.settings.is_default();
         let operands = [node].into_iter().chain(is_zoned.then(|| self.session_zone())).collect();
         let op = Op::Call(Function::Cast { digits, lenient }, operands);

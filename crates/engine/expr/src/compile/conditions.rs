@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cortado_types::{ColumnType, Type, instant, number};
-use sqlparser::ast::Expr;
+use sqlparser::ast::{BinaryOperator, Expr};
 
 use super::{Compiled, Compiler};
 use crate::function::Function;
@@ -11,6 +11,18 @@ use crate::program::{Comparison, NodeId, Op};
 
 /// From so many literals on, a set is faster than comparisons.
 const SET: usize = 3;
+
+pub(super) fn comparison_of(sign: &BinaryOperator) -> Option<Comparison> {
+    Some(match sign {
+        BinaryOperator::Lt => Comparison::Less,
+        BinaryOperator::LtEq => Comparison::LessEqual,
+        BinaryOperator::Eq => Comparison::Equal,
+        BinaryOperator::NotEq => Comparison::NotEqual,
+        BinaryOperator::GtEq => Comparison::GreaterEqual,
+        BinaryOperator::Gt => Comparison::Greater,
+        _ => return None,
+    })
+}
 
 impl Compiler<'_> {
     /// Compiles an expression that must be a condition.
@@ -42,7 +54,19 @@ impl Compiler<'_> {
             _ if self.ty(left).is_numeric() && self.ty(right).shown_scale().is_some() => {
                 Ok((left, self.convert(right, self.ty(left))?))
             }
-            _ => self.unify(left, right, "compared"),
+            _ => {
+                let (left, right) = self.unify(left, right, "compared")?;
+                Ok((self.comparison_key(left)?, self.comparison_key(right)?))
+            }
+        }
+    }
+
+    /// A value whose bytes are equal wherever these values are, and in their order.
+    pub fn comparison_key(&mut self, node: NodeId) -> Compiled {
+        if self.ty(node).has_spellings() {
+            self.invoke("comparison_key", &[node])
+        } else {
+            Ok(node)
         }
     }
 
@@ -80,11 +104,21 @@ impl Compiler<'_> {
     /// Compiles `x in (a, b, …)`.
     pub(super) fn in_list(&mut self, value: &Expr, list: &[Expr]) -> Compiled {
         let value = self.expression(value)?;
+        self.among(value, list, Self::expression)
+    }
+
+    /// Whether a value equals one of the items.
+    pub(super) fn among<T>(
+        &mut self,
+        value: NodeId,
+        list: impl IntoIterator<Item = T>,
+        compile: impl Fn(&mut Self, T) -> Compiled,
+    ) -> Compiled {
         // By the form in which the value is compared with them.
         let mut literals = BTreeMap::<NodeId, Vec<NodeId>>::new();
         let mut tests = Vec::new();
         for item in list {
-            let item = self.expression(item)?;
+            let item = compile(self, item)?;
             let (value, item) = self.comparable(value, item)?;
             if self.is_query() && self.program.literal(item).is_some() {
                 literals.entry(value).or_default().push(item);
@@ -102,14 +136,22 @@ impl Compiler<'_> {
                 tests.push(self.call(Function::In, Type::Bool, &items, false));
             }
         }
-        // A query's tests form a tree of little depth, and a TOML plan's a chain.
+        self.tree(Op::Or, tests).ok_or_else(|| "'in' has an empty list".to_owned())
+    }
+
+    /// A query's tests form a tree of little depth, and a TOML plan's a chain.
+    pub(super) fn tree(
+        &mut self,
+        op: fn(NodeId, NodeId) -> Op,
+        mut tests: Vec<NodeId>,
+    ) -> Option<NodeId> {
         let width = if self.is_query() { 2 } else { usize::MAX };
         while tests.len() > 1 {
-            let mut or = |l, r| self.node(Op::Or(l, r), Type::Bool, &[l, r], false);
-            let any = |tests: &[NodeId]| tests.iter().copied().reduce(&mut or);
+            let mut join = |l, r| self.node(op(l, r), Type::Bool, &[l, r], false);
+            let any = |tests: &[NodeId]| tests.iter().copied().reduce(&mut join);
             tests = tests.chunks(width).filter_map(any).collect();
         }
-        tests.pop().ok_or_else(|| "'in' has an empty list".to_owned())
+        tests.pop()
     }
 
     pub(super) fn is_null(&mut self, inner: &Expr) -> Compiled {

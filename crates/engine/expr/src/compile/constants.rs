@@ -3,6 +3,7 @@
 //! A bare null is a null of type text, as in PostgreSQL. Like a text literal, it can become a value of another type.
 
 use cortado_types::wire::Cell;
+use cortado_types::zoned::TimeZone;
 use cortado_types::{SqlState, Type};
 use sqlparser::ast::Expr;
 
@@ -65,6 +66,9 @@ impl Compiler<'_> {
             return Ok(None);
         };
         let text = self.program.literals[start as usize..end as usize].to_vec();
+        if wanted.is_compound() {
+            return self.compound_literal(&text, wanted).map(Some);
+        }
         let Some((value, example)) = wanted.literal(&text) else { return Ok(None) };
         let value = value.ok_or_else(|| {
             let is_time = !matches!(wanted, Type::Bool | Type::Uuid);
@@ -77,6 +81,27 @@ impl Compiler<'_> {
             return self.convert(node, wanted).map(Some);
         }
         Ok(Some(self.node(Op::Number(value), wanted, &[], false)))
+    }
+
+    fn compound_literal(&mut self, text: &[u8], wanted: Type) -> Compiled {
+        let zone =
+            self.program.remarks.settings.zone.as_deref().and_then(|name| TimeZone::get(name).ok());
+        let value = wanted.read(text, &zone.unwrap_or(TimeZone::UTC)).ok_or_else(|| {
+            let (code, expected) = match wanted {
+                Type::Interval => (SqlState::INVALID_TIME, "for example '1 month 2 days 03:30'"),
+                Type::Json => (
+                    SqlState::INVALID_TEXT,
+                    "JSON of at most 128 levels, whose numbers have at most 76 digits",
+                ),
+                Type::Array(_) => {
+                    (SqlState::INVALID_TEXT, "one list of such items in braces, as in '{1,NULL}'")
+                }
+                _ => (SqlState::INVALID_TEXT, "a name"),
+            };
+            self.program.remarks.code = Some(code);
+            format!("'{:.80}' is no {wanted:#}; expected {expected}", String::from_utf8_lossy(text))
+        })?;
+        Ok(self.constant(Some(value.cell()), wanted))
     }
 
     /// The value and type of an expression that is the same for all rows.

@@ -8,7 +8,7 @@ use crate::call::exactly;
 use crate::program::Op;
 
 impl Compiler<'_> {
-    fn context(&mut self, name: &str) -> Result<Context, String> {
+    pub(super) fn context(&mut self, name: &str) -> Result<Context, String> {
         self.program.remarks.context.clone().filter(|_| self.program.is_corrected()).ok_or_else(
             || {
                 self.program.remarks.needs_context = self.program.is_corrected();
@@ -42,6 +42,23 @@ impl Compiler<'_> {
     ) -> Compiled {
         exactly::<0>(name, args)?;
         self.context(name).map(|context| self.text_literal(&text(context)))
+    }
+
+    /// Compiles `set_config`. A query changes no setting, so the value must be the current one.
+    pub(crate) fn unchanged_setting(
+        &mut self,
+        name: &str,
+        [wanted, value, _]: [&Expr; 3],
+    ) -> Compiled {
+        let current = self.setting(name, [wanted])?;
+        if self
+            .known_text(value, "value")?
+            .is_some_and(|value| self.text_literal(&value) != current)
+        {
+            self.program.remarks.code = Some(SqlState::UNSUPPORTED);
+            return Err(format!("'{name}' can't change a setting; use SET"));
+        }
+        Ok(current)
     }
 
     pub(crate) fn setting(&mut self, name: &str, [wanted]: [&Expr; 1]) -> Compiled {

@@ -1,7 +1,7 @@
 //! Compiles what SQL writes with words of its own, such as `is`, `in`, `case`, `cast`, `like` and `extract`.
 
 use cortado_types::SqlState;
-use sqlparser::ast::{CastKind, Expr};
+use sqlparser::ast::{CastKind, Expr, ObjectName};
 
 use super::texts::side;
 use super::{Compiled, Compiler};
@@ -48,11 +48,29 @@ impl Compiler<'_> {
                 };
                 self.trim("trim", side(trim_where.as_ref()), expr, characters)
             }
+            Expr::Array(array) => self.array(&array.elem, None),
+            Expr::CompoundFieldAccess { root, access_chain } => self.access(root, access_chain),
+            Expr::AnyOp { left, compare_op, right, .. } => {
+                self.quantified(left, compare_op, right, false)
+            }
+            Expr::AllOp { left, compare_op, right } => {
+                self.quantified(left, compare_op, right, true)
+            }
+            Expr::Like { negated, any: true, expr: text, pattern, escape_char: None }
+            | Expr::ILike { negated, any: true, expr: text, pattern, escape_char: None } => {
+                self.like_any(text, pattern, [*negated, matches!(expr, Expr::ILike { .. })])
+            }
+            Expr::Collate { expr, collation }
+                if is_bytewise(collation) && self.program.is_corrected() =>
+            {
+                self.text("COLLATE", expr)
+            }
+            Expr::Interval(_) if self.program.is_corrected() => self.interval_literal(expr),
             Expr::Interval(interval) => Err(format!(
                 "'{interval}' stands alone; an interval is added to a date or timestamp, or taken from it; for a \
                  number of days that differs between rows, write date + days"
             )),
-            other => self.test(other),
+            other => self.row_test(other)?.map_or_else(|| self.test(other), Ok),
         }
     }
 
@@ -88,25 +106,27 @@ impl Compiler<'_> {
     }
 }
 
+fn is_bytewise(collation: &ObjectName) -> bool {
+    let name = collation.0.last().and_then(|part| part.as_ident());
+    name.is_some_and(|name| matches!(&*name.value, "default" | "C" | "POSIX" | "ucs_basic"))
+}
+
 /// Names the construct, and says what to write in its place.
 fn unsupported(expr: &Expr) -> String {
     let (construct, instead) = match expr {
         Expr::SimilarTo { .. } => ("SIMILAR TO", "use like, or a regular expression with ~"),
         Expr::RLike { .. } => ("RLIKE or REGEXP", "write x ~ 'pattern'"),
         Expr::Like { .. } | Expr::ILike { .. } => ("LIKE ANY", "join the patterns with or"),
-        Expr::AnyOp { .. } | Expr::AllOp { .. } => ("ANY or ALL over a list", "use in (…)"),
         Expr::Collate { .. } => ("COLLATE", "texts compare byte by byte, so compare lower(x)"),
         Expr::Convert { .. } => ("CONVERT", "write cast(x as type)"),
         Expr::Cast { .. } => ("a cast with FORMAT", "use strftime or strptime"),
         Expr::Overlay { .. } => ("OVERLAY", "use substring and ||"),
-        Expr::Tuple(_) => ("a row of values", "compare the values one by one"),
-        Expr::Array(_) | Expr::InUnnest { .. } => ("an array", "use in (…), or a table of VALUES"),
+        Expr::Tuple(_) => ("a row of values outside of a comparison", "use jsonb_build_array"),
+        Expr::InUnnest { .. } => ("IN UNNEST", "write = ANY (array)"),
         Expr::Struct { .. } | Expr::Dictionary(_) | Expr::Map(_) => {
-            ("a struct or map", "use a column for each field")
+            ("a struct or map", "use jsonb_build_object")
         }
-        Expr::CompoundFieldAccess { .. } | Expr::JsonAccess { .. } => {
-            ("a subscript or field access", "use substring or split_part for a part of a text")
-        }
+        Expr::JsonAccess { .. } => ("a path with a colon", "use ->"),
         Expr::Exists { .. } | Expr::Subquery(_) | Expr::InSubquery { .. } => {
             ("a subquery in this place", "join its table")
         }

@@ -4,13 +4,10 @@ use cortado_types::Choice;
 use cortado_types::Type::{self, Date, LocalTimestamp, Timestamp};
 use cortado_types::calendar::{self, NANOS_PER_DAY};
 use cortado_types::time_format::TimeFormat;
-use sqlparser::ast::{
-    BinaryOperator, DataType, Expr, Interval as IntervalExpr, UnaryOperator, Value,
-};
+use sqlparser::ast::Expr;
 
 use super::{Compiled, Compiler};
 use crate::call::{exactly, optional};
-use crate::constant::Constant;
 use crate::function::{ClockPart, Function, Interval, Unit};
 use crate::program::{Arithmetic, DatePart, NodeId, Op};
 use crate::remarks::Correction;
@@ -33,6 +30,7 @@ impl Compiler<'_> {
         let node = self.argument(from, Timestamp)?;
         let wrong = |ty| Err(format!("'{name}' can't be applied to {ty:#}; expected a timestamp"));
         match (part, self.ty(node)) {
+            (_, Type::Interval) | (Part::Epoch, Type::Time) => self.interval_part(name, part, node),
             (Part::Date(part), Date | Timestamp | LocalTimestamp) => {
                 let number = self.date_part(part, Type::Int, node);
                 Ok(self.divisible(number))
@@ -126,8 +124,17 @@ impl Compiler<'_> {
     }
 
     /// The same with this conversion of a date.
-    fn moment_by(&mut self, name: &str, expr: &Expr, convert: FromDate<Self>) -> Compiled {
+    pub(super) fn moment_by(
+        &mut self,
+        name: &str,
+        expr: &Expr,
+        convert: FromDate<Self>,
+    ) -> Compiled {
         let node = self.argument(expr, Timestamp)?;
+        self.checked_moment(name, node, convert)
+    }
+
+    fn checked_moment(&mut self, name: &str, node: NodeId, convert: FromDate<Self>) -> Compiled {
         match self.ty(node) {
             Date | Timestamp | LocalTimestamp => Ok(convert(self, node)),
             ty => Err(format!("'{name}' can't be applied to {ty:#}; expected a date or timestamp")),
@@ -148,7 +155,12 @@ impl Compiler<'_> {
         let Some(unit) = self.known_unit(name)? else {
             return self.no_moment("date_trunc", value, Self::as_timestamp);
         };
-        let node = self.moment("date_trunc", value)?;
+        let node = self.argument(value, Timestamp)?;
+        if self.ty(node) == Type::Interval && zone.is_none() {
+            let unit = self.expression(name)?;
+            return self.invoke_as("date_trunc", "interval_trunc", &[node, unit]);
+        }
+        let node = self.checked_moment("date_trunc", node, Self::as_timestamp)?;
         if let Some(zone) = zone {
             self.newer("date_trunc with a time zone");
             let Some(zone) = self.zone(zone)? else { return Ok(self.null(Timestamp)) };
@@ -181,29 +193,6 @@ impl Compiler<'_> {
         let end = self.moment("date_diff", end)?;
         let op = Op::Call(Function::Difference(unit), [start, end].into());
         Ok(self.node(op, Type::Int, &[start, end], false))
-    }
-
-    /// Compiles `x + interval '1 day'` and the like; `None` if there is no interval.
-    pub(crate) fn shifted(
-        &mut self,
-        left: &Expr,
-        op: &BinaryOperator,
-        right: &Expr,
-    ) -> Result<Option<NodeId>, String> {
-        let (time, interval) = match op {
-            BinaryOperator::Plus if is_interval(left) => (right, self.interval(left)?),
-            BinaryOperator::Plus if is_interval(right) => (left, self.interval(right)?),
-            BinaryOperator::Minus if is_interval(right) => {
-                (left, self.interval(right)?.map(Interval::negated))
-            }
-            _ => return Ok(None),
-        };
-        let Some(interval) = interval else {
-            return self.no_moment("interval", time, Self::as_local).map(Some);
-        };
-        let node = self.moment_by("interval", time, Self::as_local)?;
-        let op = Op::Call(Function::Shift(interval), [node].into());
-        Ok(Some(self.node(op, self.ty(node), &[node], true)))
     }
 
     /// Compiles sums and differences with dates: a date and days, or two dates.
@@ -324,69 +313,5 @@ impl Compiler<'_> {
         self.known_text(expr, "unit of time")?
             .map(|name| unit::unit(&name).ok_or_else(wrong))
             .transpose()
-    }
-
-    /// Reads an interval, or a text that stands for one; `None` for a null.
-    fn interval(&mut self, expr: &Expr) -> Result<Option<Interval>, String> {
-        let wrong = || {
-            format!(
-                "'{expr}' is not supported; expected an interval that is the same for all rows, such as interval \
-                 '1 month 2 days' or interval 90 day"
-            )
-        };
-        let (value, field) = match expr {
-            Expr::Interval(IntervalExpr {
-                value,
-                leading_field,
-                leading_precision: None,
-                last_field: None,
-                ..
-            }) => (&**value, leading_field.as_ref()),
-            Expr::Interval(_) => return Err(wrong()),
-            Expr::Nested(inner)
-            | Expr::Cast {
-                expr: inner, data_type: DataType::Interval { fields: None, .. }, ..
-            } => {
-                self.newer("an interval in parentheses or from a cast");
-                return self.interval(inner);
-            }
-            text => (text, None),
-        };
-        let unit =
-            field.map(|field| unit::unit(&field.to_string()).ok_or_else(wrong)).transpose()?;
-        let text = if is_written_out(value) {
-            value.to_string()
-        } else {
-            match self.known(value, Type::Text)? {
-                Some((Constant::Null, _)) => return Ok(None),
-                Some((Constant::Text(text), Type::Text)) => text,
-                Some((Constant::Number(number), Type::Int)) => number.to_string(),
-                _ => return Err(wrong()),
-            }
-        };
-        unit::interval(text.trim_matches('\''), unit).map(Some).ok_or_else(wrong)
-    }
-}
-
-fn is_interval(expr: &Expr) -> bool {
-    match expr {
-        Expr::Nested(inner) => is_interval(inner),
-        _ => matches!(
-            expr,
-            Expr::Interval(_) | Expr::Cast { data_type: DataType::Interval { .. }, .. }
-        ),
-    }
-}
-
-/// Whether it is a number or a text, maybe with a sign.
-fn is_written_out(expr: &Expr) -> bool {
-    match expr {
-        Expr::Value(value) => {
-            matches!(value.value, Value::Number(..) | Value::SingleQuotedString(_))
-        }
-        Expr::UnaryOp { op: UnaryOperator::Minus | UnaryOperator::Plus, expr } => {
-            is_written_out(expr)
-        }
-        _ => false,
     }
 }

@@ -1,9 +1,9 @@
 //! The types that casts and columns name.
 
-use cortado_types::Type;
 use cortado_types::decimal::MAX_DIGITS;
+use cortado_types::{Choice, Settings, Type};
 use serde::{Deserialize, Serialize};
-use sqlparser::ast::{CharacterLength, DataType, ExactNumberInfo};
+use sqlparser::ast::{ArrayElemTypeDef, CharacterLength, DataType, ExactNumberInfo};
 
 /// The names that rules 1 know, beside decimals with their digits and their scale.
 const OF_RULES_1: &str = "int,integer,bigint,int8,int64,text,varchar,string,float64,float8,double,double precision,\
@@ -26,6 +26,11 @@ pub enum Declared {
 impl Declared {
     /// The type that SQL names, and what else the name says. Whole numbers and floats have 64 bits under any name.
     pub fn of(name: &DataType) -> Option<(Type, Self)> {
+        Self::under(name, &Settings::default())
+    }
+
+    /// The same in a dialect.
+    pub fn under(name: &DataType, settings: &Settings) -> Option<(Type, Self)> {
         let decimal = |digits: u64, scale: i64| {
             let digits =
                 u8::try_from(digits).ok().filter(|digits| (1..=MAX_DIGITS).contains(digits))?;
@@ -46,7 +51,23 @@ impl Declared {
             }
             DataType::HugeInt => decimal(MAX_DIGITS.into(), 0),
             DataType::Float(_) => Some((Type::Float, Self::Type)),
-            other => Some((Type::named(&other.to_string().to_lowercase())?, Self::Type)),
+            DataType::Array(ArrayElemTypeDef::SquareBracket(item, _)) => {
+                let (item, declared) =
+                    Self::under(item, settings).filter(|(_, of)| !matches!(of, Self::Length(_)))?;
+                Some((Type::array_of(item)?, declared))
+            }
+            other => {
+                let ty = match &*plain_name(other) {
+                    "timestamp" if settings.has(Choice::LocalTimestamp) => Type::LocalTimestamp,
+                    "regclass" | "regtype" | "regnamespace" | "regrole" | "regproc" => {
+                        Type::NamedOid
+                    }
+                    "oid" => Type::Int,
+                    "name" | "bpchar" | "\"char\"" => Type::Text,
+                    name => Type::named(name)?,
+                };
+                Some((ty, Self::Type))
+            }
         }
     }
 
@@ -58,11 +79,24 @@ impl Declared {
     /// The name of a type, as it was declared.
     pub fn name(self, ty: Type) -> String {
         match (self, ty) {
+            (_, Type::Array(item)) => self.name(item.into()) + "[]",
             (Self::Digits(digits), Type::Decimal(scale)) => format!("decimal({digits}, {scale})"),
             (Self::Length(length), _) => format!("varchar({length})"),
             _ => format!("{ty:#}"),
         }
     }
+}
+
+/// In lower case, and without its schema.
+pub(super) fn plain_name(name: &DataType) -> String {
+    name.to_string().to_lowercase().trim_start_matches("pg_catalog.").to_owned()
+}
+
+/// Whether rules 2 know the name of a type.
+pub fn is_of_rules_2(name: &DataType, ty: Type) -> bool {
+    !ty.is_compound()
+        && (!matches!(name, DataType::Custom(..))
+            || Type::named(&name.to_string().to_lowercase()).is_some())
 }
 
 /// Whether rules 1 know a name, which is in lower case.

@@ -1,10 +1,14 @@
 //! Converts values to other types.
 
 use cortado_types::batch::{Column, ERROR, NULL, Texts, VALUE, Values};
+use cortado_types::interval::{DAY, Interval};
+use cortado_types::json::Json;
 use cortado_types::number::{Rounding, Spelling, power_of_ten};
 use cortado_types::wire::Cell;
-use cortado_types::{Numeric, Type, decimal, float, instant};
+use cortado_types::zoned::TimeZone;
+use cortado_types::{Item, Numeric, Type, array, decimal, float, instant, postgres};
 
+use super::rowwise::{Computed, Row, value};
 use super::{Operand, checked};
 use crate::arena::{Full, StringArena};
 
@@ -66,6 +70,53 @@ pub(crate) fn convert(
         };
         (value.checked_abs()? < limit).then_some(value)
     })
+}
+
+/// Converts from or to a compound type. A second argument names the zone.
+pub(crate) fn compound<'a>(row: &Row<'a>, to: Type, digits: u8) -> Computed<'a> {
+    let (from, zone, limit) = (row.types()[0], row.zone(1), power_of_ten(digits)?);
+    let converted = match (from, to) {
+        (Type::Array(from), Type::Array(to)) => {
+            let convert = |item: Option<Item<'_>>| {
+                item.map_or(Some(None), |item| {
+                    value(single(item.cell(), [from.into(), to.into()], zone)?)
+                })
+            };
+            array::of(row.items(0).map(convert).collect::<Option<Vec<_>>>()?).into()
+        }
+        _ => single(row.cell(0)?, [from, to], zone)?,
+    };
+    let is_long = matches!(to.element(), Some(Type::Decimal(_)))
+        && array::items(converted.bytes())
+            .any(|item| matches!(item, Some(Item::Number(number)) if number.abs() >= limit));
+    if is_long { None } else { value(converted) }
+}
+
+/// Most values are converted through their text.
+fn single(cell: Cell<'_>, [from, to]: [Type; 2], zone: Option<&TimeZone>) -> Option<Item<'static>> {
+    let (own, mut text) = (Item::from(cell), Vec::new());
+    match (from, to, cell) {
+        (Type::Bool, Type::Text, _) => from.write_cell(cell, &mut text),
+        (_, Type::Text, _) => from.write_item(cell, zone, &mut text),
+        (Type::NamedOid, Type::Int, _) => {
+            return Some(postgres::oid_and_name(own.bytes()).0.into());
+        }
+        (Type::Interval, Type::Time, _) => {
+            return Some(Interval::decode(own.bytes())?.nanos.rem_euclid(DAY).into());
+        }
+        (Type::Json, Type::Bool, _) if !matches!(Json::decode(own.bytes())?, Json::Bool(_)) => {
+            return None;
+        }
+        (Type::Float, Type::Int, Cell::Number(packed)) => {
+            text = float::unpack(packed as i64).round_ties_even().to_string().into()
+        }
+        _ => from.unrounded().write_item(cell, zone, &mut text),
+    }
+    let read_as = if to == Type::Int && from.is_number() { Type::Decimal(0) } else { to };
+    match read_as.read(&text, zone.unwrap_or(&TimeZone::UTC))? {
+        Item::Number(number) => to.has(number).then_some(number.into()),
+        Item::Bytes(bytes) => Some(bytes.into_owned().into()),
+    }
 }
 
 /// Turns the errors of a cast into nulls. Those of its operand stay.

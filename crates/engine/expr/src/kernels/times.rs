@@ -115,13 +115,7 @@ fn start_of(unit: Unit, day: i64, nanos: i64) -> (i64, i64) {
 
 /// Adds months, then days, then nanoseconds.
 pub(crate) fn shift(interval: Interval, operand: Operand<'_>, rows: usize) -> Column {
-    moved(operand, rows, |day, nanos| {
-        let day = calendar::add_months(day, interval.months)?.checked_add(interval.days)?;
-        let nanos = i128::from(nanos) + interval.nanos;
-        let per_day = i128::from(NANOS_PER_DAY);
-        let days = i64::try_from(nanos.div_euclid(per_day)).ok()?;
-        Some((day.checked_add(days)?, nanos.rem_euclid(per_day) as i64))
-    })
+    moved(operand, rows, |day, nanos| interval.after(day, nanos))
 }
 
 /// The local times of instants.

@@ -1,7 +1,12 @@
-//! The functions of arrays, JSON and intervals.
+//! The functions of arrays, JSON, intervals and `pg_catalog`.
+
+mod arrays;
+mod catalog;
+mod intervals;
+mod json;
 
 use super::entry::Entry;
 
 pub(super) fn entries() -> impl Iterator<Item = &'static Entry> {
-    [].iter()
+    [arrays::ENTRIES, json::ENTRIES, intervals::ENTRIES, catalog::ENTRIES].into_iter().flatten()
 }

@@ -8,6 +8,7 @@ use crate::arena::{Full, StringArena};
 use crate::arguments::Arguments;
 use crate::compile::{Compiled, Compiler};
 use crate::program::Op;
+use crate::signature::{ComputeRow, Param, Signature};
 
 pub(super) type Compute = for<'a> fn(&Arguments<'a>, &mut StringArena<'a>) -> Result<Column, Full>;
 /// It gets the name that the call has, and its arguments.
@@ -21,6 +22,9 @@ pub(crate) struct Entry {
     pub(crate) default: Option<&'static str>,
     /// Whether a kernel with this last argument has a value for every row.
     pub(crate) is_total: fn(&Op) -> bool,
+    pub(crate) signature: Option<Signature>,
+    /// Whether users write an operator or another function in its place.
+    pub(crate) is_internal: bool,
 }
 
 pub(crate) enum Form {
@@ -41,12 +45,30 @@ pub(super) const fn kernel(
     Entry { form: Form::Kernel { takes, gives, compute }, ..syntax(names) }
 }
 
+pub(super) const fn rowwise(
+    names: &'static str,
+    takes: &'static [Param],
+    gives: Param,
+    compute: ComputeRow,
+) -> Entry {
+    let signature =
+        Signature { takes, gives, optional: 0, is_variadic: false, strict: usize::MAX, compute };
+    Entry { signature: Some(signature), ..bound(names, |c, name, args| c.by_signature(name, args)) }
+}
+
 pub(super) const fn bound(names: &'static str, bind: Bind) -> Entry {
     Entry { form: Form::Bound(bind), ..syntax(names) }
 }
 
 pub(super) const fn syntax(names: &'static str) -> Entry {
-    Entry { names, form: Form::Syntax, default: None, is_total: |_| true }
+    Entry {
+        names,
+        form: Form::Syntax,
+        default: None,
+        is_total: |_| true,
+        signature: None,
+        is_internal: false,
+    }
 }
 
 impl Entry {
@@ -60,6 +82,36 @@ impl Entry {
 
     pub(super) const fn fallible_unless(self, is_total: fn(&Op) -> bool) -> Self {
         Self { is_total, ..self }
+    }
+
+    pub(super) const fn internal(self) -> Self {
+        Self { is_internal: true, ..self }
+    }
+
+    pub(super) const fn optional(self, optional: usize) -> Self {
+        Self {
+            signature: Some(Signature { optional, ..self.signature.expect("it is rowwise") }),
+            ..self
+        }
+    }
+
+    pub(super) const fn variadic(self) -> Self {
+        Self {
+            signature: Some(Signature {
+                optional: 1,
+                is_variadic: true,
+                ..self.signature.expect("it is rowwise")
+            }),
+            ..self
+        }
+    }
+
+    /// The function sees the nulls in the arguments from this one on.
+    pub(super) const fn nulls_from(self, strict: usize) -> Self {
+        Self {
+            signature: Some(Signature { strict, ..self.signature.expect("it is rowwise") }),
+            ..self
+        }
     }
 
     pub(super) const fn last_defaults_to(self, text: &'static str) -> Self {

@@ -95,8 +95,12 @@ pub(super) fn carrier(column: &StoredColumn) -> Type {
 
 /// Whether a value is converted without a cast.
 pub(super) fn is_assignable(from: Type, to: Type) -> bool {
+    let (from, to) = from.element().zip(to.element()).unwrap_or((from, to));
     match (from, to) {
-        (Type::Text, _) | (_, Type::Text) => true,
+        (Type::Time, Type::Interval)
+        | (Type::NamedOid, Type::Int)
+        | (Type::Text, _)
+        | (_, Type::Text) => true,
         (_, Type::Date | Type::Time) if from.is_timestamp() => true,
         _ if to.is_timestamp() => from.is_timestamp() || from == Type::Date,
         _ => from == to || (from.is_number() && to.is_number()),

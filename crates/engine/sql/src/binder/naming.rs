@@ -2,7 +2,10 @@
 
 use cortado_expr::Declared;
 use cortado_types::Type;
-use sqlparser::ast::{DataType, Expr, Ident, SelectItem, TimezoneInfo, TrimWhereField};
+use sqlparser::ast::{
+    AccessExpr, ArrayElemTypeDef, BinaryOperator, DataType, Expr, Ident, SelectItem, TimezoneInfo,
+    TrimWhereField,
+};
 
 /// A name without quotes is in lower case.
 pub(super) fn folded(name: &Ident) -> String {
@@ -15,6 +18,7 @@ pub(super) fn short_name(expr: &Expr) -> String {
         Expr::Cast { data_type, .. } => type_name(data_type),
         Expr::TypedString(literal) => type_name(&literal.data_type),
         Expr::Case { .. } => "case".to_owned(),
+        Expr::Interval(_) => "interval".to_owned(),
         _ => "?column?".to_owned(),
     })
 }
@@ -26,6 +30,7 @@ fn own_name(expr: &Expr) -> Option<String> {
         Expr::CompoundIdentifier(parts) => return parts.last().map(folded),
         Expr::Function(call) => return call.name.0.last()?.as_ident().map(folded),
         Expr::Nested(inner)
+        | Expr::Collate { expr: inner, .. }
         | Expr::Cast { expr: inner, .. }
         | Expr::Case { else_result: Some(inner), .. } => return own_name(inner),
         Expr::Subquery(query) => {
@@ -35,6 +40,15 @@ fn own_name(expr: &Expr) -> Option<String> {
                 _ => None,
             };
         }
+        Expr::CompoundFieldAccess { root, access_chain } => {
+            let field = access_chain.iter().rev().find_map(|step| {
+                if let AccessExpr::Dot(field) = step { Some(field) } else { None }
+            });
+            return own_name(field.unwrap_or(root));
+        }
+        Expr::Array(_) => "array",
+        Expr::BinaryOp { op: BinaryOperator::Overlaps, .. } => "overlaps",
+        Expr::Overlay { .. } => "overlay",
         Expr::AtTimeZone { .. } => "timezone",
         Expr::Ceil { .. } => "ceil",
         Expr::Exists { negated: false, .. } => "exists",
@@ -53,6 +67,11 @@ fn own_name(expr: &Expr) -> Option<String> {
 
 fn type_name(name: &DataType) -> String {
     let word = match (name, Declared::of(name)) {
+        (DataType::Array(ArrayElemTypeDef::SquareBracket(item, _)), _) => return type_name(item),
+        (DataType::Custom(name, _), _) => {
+            return name.0.last().and_then(|part| part.as_ident()).map(folded).unwrap_or_default();
+        }
+        (DataType::JSON, _) => "json",
         (DataType::Int(_) | DataType::Integer(_) | DataType::Int4(_), _) => "int4",
         (DataType::SmallInt(_) | DataType::Int2(_), _) => "int2",
         (DataType::Real | DataType::Float4, _) => "float4",

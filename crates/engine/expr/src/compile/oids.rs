@@ -1,0 +1,195 @@
+//! Compiles `regclass` and the functions that look an oid up. The objects of the session become literal arrays.
+
+use cortado_types::wire::Cell;
+use cortado_types::{CatalogObject, Element, Item, ObjectKind, SqlState, Type, array, postgres};
+use sqlparser::ast::Expr;
+
+use super::{Compiled, Compiler};
+use crate::call::optional;
+use crate::program::{NodeId, Op};
+
+/// Whether a name without its schema finds the object.
+fn is_visible(object: &CatalogObject) -> bool {
+    object.kind != ObjectKind::Relation || object.schema != "information_schema"
+}
+
+fn shown(object: &CatalogObject) -> String {
+    let is_plain = object.name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'));
+    let name = if is_plain {
+        object.name.clone()
+    } else {
+        format!("\"{}\"", object.name.replace('"', "\"\""))
+    };
+    if is_visible(object) { name } else { format!("{}.{name}", object.schema) }
+}
+
+/// What a type such as `regclass` names; `None` for `regtype`.
+fn kind_of(ty: &str) -> Option<ObjectKind> {
+    match ty {
+        "regclass" => Some(ObjectKind::Relation),
+        "regnamespace" => Some(ObjectKind::Schema),
+        "regrole" => Some(ObjectKind::Role),
+        _ => None,
+    }
+}
+
+impl Compiler<'_> {
+    fn objects(
+        &mut self,
+        name: &str,
+        kind: ObjectKind,
+    ) -> Result<Vec<(i64, CatalogObject)>, String> {
+        let Some(objects) = self.context(name)?.objects else {
+            self.program.remarks.needs_context = true;
+            return Err(self.volatile(name));
+        };
+        Ok(objects.into_iter().filter(|(_, of)| of.kind == kind).collect())
+    }
+
+    /// The value beside the first equal key, or null.
+    fn looked_up(
+        &mut self,
+        key: NodeId,
+        pairs: Vec<(Item<'_>, Item<'_>)>,
+        [keys, values]: [Element; 2],
+    ) -> Compiled {
+        if let Some(known) = self.program.literal(key) {
+            let found = pairs.iter().find(|(own, _)| own.cell() == known);
+            return Ok(self.constant(found.map(|(_, value)| value.cell()), values.into()));
+        }
+        let keys = self
+            .program
+            .bytes(&array::of(pairs.iter().map(|pair| Some(pair.0.cell()))), Type::Array(keys));
+        let values = self
+            .program
+            .bytes(&array::of(pairs.into_iter().map(|pair| Some(pair.1))), Type::Array(values));
+        let place = self.invoke("array_position", &[keys, key])?;
+        self.invoke("array_item", &[values, place])
+    }
+
+    /// The oid of a name, or null.
+    fn oid_named(&mut self, ty: &str, name: NodeId) -> Compiled {
+        let Some(kind) = kind_of(ty) else { return self.invoke_as(ty, "type_oid", &[name]) };
+        let (mut objects, mut pairs) = (self.objects(ty, kind)?, Vec::new());
+        objects.sort_by_key(|(_, of)| (!of.schema.starts_with("pg_temp"), of.schema != "public"));
+        for (oid, of) in objects {
+            let names =
+                [Some(format!("{}.{}", of.schema, of.name)), is_visible(&of).then_some(of.name)];
+            pairs.extend(
+                names.into_iter().flatten().map(|name| (name.to_lowercase().into(), oid.into())),
+            );
+        }
+        let key = self.invoke_as(ty, "name_key", &[name])?;
+        self.looked_up(key, pairs, [Element::Text, Element::Int])
+    }
+
+    /// The oid that a number, a name or the text of a number stands for. An unknown name is an error.
+    fn oid(&mut self, ty: &str, node: NodeId) -> Compiled {
+        let node = self.adapt(
+            node,
+            if self.program.remarks.parameters.contains_key(&node) {
+                Type::Text
+            } else {
+                Type::Int
+            },
+        );
+        if self.ty(node) != Type::Text {
+            return self.coerce(ty, node, Type::Int);
+        }
+        let found = self.oid_named(ty, node)?;
+        match (self.program.literal(node), &self.program.nodes[found].op) {
+            (Some(Cell::Text(name)), Op::Null)
+                if !self.program.remarks.parameters.contains_key(&node) =>
+            {
+                let message = format!(
+                    "there is no '{}' for {ty}; to_{ty} gives null for such a name",
+                    String::from_utf8_lossy(name)
+                );
+                self.program.remarks.code = Some(if ty == "regclass" {
+                    SqlState::UNDEFINED_TABLE
+                } else {
+                    SqlState::UNDEFINED_OBJECT
+                });
+                Err(message)
+            }
+            (Some(_), _) => Ok(found),
+            (None, _) => self
+                .convert(node, Type::Int)
+                .map(|number| self.program.apply(Op::Coalesce(found, number), Type::Int)),
+        }
+    }
+
+    /// Compiles a cast to `regclass` or one of its kin.
+    pub(super) fn named_oid(&mut self, ty: &str, node: NodeId) -> Compiled {
+        if ty == "regproc" {
+            return self.convert(node, Type::NamedOid);
+        }
+        let oid = self.oid(ty, node)?;
+        let name = if let Some(kind) = kind_of(ty) {
+            let names = self
+                .objects(ty, kind)?
+                .iter()
+                .map(|(oid, of)| ((*oid).into(), shown(of).into()))
+                .collect();
+            self.looked_up(oid, names, [Element::Int, Element::Text])?
+        } else {
+            let typmod = self.integer(-1);
+            self.invoke("format_type", &[oid, typmod])?
+        };
+        self.invoke("named_oid", &[oid, name])
+    }
+
+    /// Compiles `to_regclass(name)` and its kin.
+    pub(crate) fn find_oid(&mut self, function: &str, [name]: [&Expr; 1]) -> Compiled {
+        let (ty, name) = (function.trim_start_matches("to_"), self.expression(name)?);
+        self.oid_named(ty, name).and_then(|oid| self.named_oid(ty, oid))
+    }
+
+    pub(crate) fn type_of(&mut self, [value]: [&Expr; 1]) -> Compiled {
+        let oid =
+            self.expression(value).map(|node| self.integer(postgres::oid_of(self.ty(node))))?;
+        self.named_oid("regtype", oid)
+    }
+
+    /// A text about an object; null if there is none.
+    pub(crate) fn about(
+        &mut self,
+        name: &str,
+        [oid]: [&Expr; 1],
+        kind: ObjectKind,
+        text: fn(&CatalogObject) -> &str,
+    ) -> Compiled {
+        let (oid, objects) = (
+            self.expression(oid).and_then(|node| self.oid("regclass", node))?,
+            self.objects(name, kind)?,
+        );
+        let texts = objects
+            .iter()
+            .filter(|(_, of)| !text(of).is_empty())
+            .map(|(oid, of)| ((*oid).into(), text(of).into()));
+        self.looked_up(oid, texts.collect(), [Element::Int, Element::Text])
+    }
+
+    pub(crate) fn index_definition(&mut self, name: &str, args: &[&Expr]) -> Compiled {
+        let (index, [column, _]) = optional(name, args)?;
+        let definition = self.about(name, index, ObjectKind::Relation, |of| &of.definition)?;
+        let Some(column) = column else { return Ok(definition) };
+        self.expression(column)
+            .and_then(|column| self.invoke_as(name, "index_column", &[definition, column]))
+    }
+
+    /// A temporary table hides its namesake.
+    pub(crate) fn is_visible(&mut self, name: &str, [oid]: [&Expr; 1]) -> Compiled {
+        let (oid, objects) = (self.expression(oid)?, self.objects(name, ObjectKind::Relation)?);
+        let temporary =
+            Vec::from_iter(objects.iter().filter(|(_, of)| of.schema.starts_with("pg_temp")));
+        let hidden = objects.iter().filter(|(oid, of)| {
+            !is_visible(of)
+                || temporary.iter().any(|other| other.0 != *oid && other.1.name == of.name)
+        });
+        let is_hidden = self.among(oid, hidden.map(|(oid, _)| *oid).chain([0]), |this, oid| {
+            Ok(this.integer(oid))
+        })?;
+        Ok(self.negate_if(true, is_hidden))
+    }
+}

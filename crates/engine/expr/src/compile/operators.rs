@@ -1,0 +1,100 @@
+//! Chooses the function behind an operator of JSON, arrays or bits.
+
+use cortado_types::Type::{self, Array, Json};
+use sqlparser::ast::{BinaryOperator, Expr};
+
+use super::{Compiled, Compiler};
+use crate::function::Function;
+use crate::program::NodeId;
+
+impl Compiler<'_> {
+    pub(super) fn operator(&mut self, sign: &str, l: NodeId, r: NodeId) -> Compiled {
+        let types = [self.ty(l), self.ty(r)];
+        let is_place = types[1].is_number();
+        let name = match (sign, types) {
+            ("<@", _) => return self.operator("@>", r, l),
+            ("->", _) if is_place => "jsonb_array_element",
+            ("->>", _) if is_place => "jsonb_array_element_text",
+            ("->", _) => "jsonb_object_field",
+            ("->>", _) => "jsonb_object_field_text",
+            ("#>", _) => "jsonb_at_path",
+            ("#>>", _) => "jsonb_at_path_text",
+            ("#-", _) => "jsonb_delete_path",
+            ("?", _) => "jsonb_exists",
+            ("?|", _) => "jsonb_exists_any",
+            ("?&", _) => "jsonb_exists_all",
+            ("-", [Json, Array(_)]) => "jsonb_delete_all",
+            ("-", [Json, _]) if is_place => "jsonb_delete_item",
+            ("-", [Json, _]) => "jsonb_delete",
+            ("@>", [Array(_), _] | [_, Array(_)]) => "array_has_all",
+            ("@>", _) => "jsonb_contains",
+            ("&&", _) => "array_has_any",
+            ("&", _) => "int8and",
+            ("|", _) => "int8or",
+            ("<<", _) => "int8shl",
+            (">>", _) => "int8shr",
+            _ => {
+                return Err(format!(
+                    "operator '{sign}' is not supported; docs/reference/functions.md lists all operators"
+                ));
+            }
+        };
+        self.invoke_as(sign, name, &[l, r])
+    }
+
+    /// Compiles `a || b || …`. Texts that follow each other are joined at once.
+    pub(super) fn concatenation(&mut self, expr: &Expr) -> Compiled {
+        let (mut operands, mut first) = (Vec::new(), expr);
+        while let Expr::BinaryOp { left, op: BinaryOperator::StringConcat, right } = first {
+            operands.push(&**right);
+            first = left;
+        }
+        let mut run = vec![self.expression(first)?];
+        for operand in operands.into_iter().rev() {
+            let next = self.expression(operand)?;
+            match self.joiner(&run, next) {
+                Some(name) => {
+                    run = vec![
+                        self.one_value(&run)
+                            .and_then(|left| self.invoke_as("||", name, &[left, next]))?,
+                    ]
+                }
+                None => run.push(next),
+            }
+        }
+        self.one_value(&run)
+    }
+
+    /// The function that joins a value to those before it, unless all become texts.
+    fn joiner(&self, run: &[NodeId], next: NodeId) -> Option<&'static str> {
+        let ty = |node| (!self.is_untyped(node)).then(|| self.ty(node));
+        Some(match (if let [only] = run { ty(*only) } else { Some(Type::Text) }, ty(next)) {
+            (Some(Array(_)), Some(Array(_)) | None) | (None, Some(Array(_))) => "array_cat",
+            (Some(Array(_)), _) => "array_append",
+            (_, Some(Array(_))) => "array_prepend",
+            (Some(Json), Some(Json) | None) | (None, Some(Json)) => "jsonb_concat",
+            _ => return None,
+        })
+    }
+
+    fn one_value(&mut self, run: &[NodeId]) -> Compiled {
+        if let [only] = run {
+            return Ok(*only);
+        }
+        let texts = run
+            .iter()
+            .map(|node| self.convert(*node, Type::Text))
+            .collect::<Result<Vec<_>, _>>()?;
+        Ok(self.call(Function::Concat, Type::Text, &texts, false))
+    }
+
+    /// What `to_jsonb` gives.
+    pub fn json_of(&mut self, node: NodeId) -> Compiled {
+        if self.ty(node) == Json { Ok(node) } else { self.invoke("to_jsonb", &[node]) }
+    }
+
+    /// The object with the keys of one array and the values of another.
+    pub fn json_object_of(&mut self, keys: NodeId, values: NodeId) -> Compiled {
+        self.invoke("jsonb_object_of", &[keys, values])
+    }
+}

@@ -1,0 +1,57 @@
+//! The functions that give rows. Each of their columns is an array, which an operator takes apart.
+
+use sqlparser::ast::Expr;
+
+use super::Compiler;
+use crate::program::NodeId;
+
+/// Each function's names, and for each column its name and the function that makes its array.
+const SETS: [(&str, &[(&str, &str)]); 11] = [
+    ("unnest", &[]),
+    ("generate_series", &[("generate_series", "timestamp_series")]),
+    ("generate_subscripts", &[("generate_subscripts", "array_places")]),
+    ("string_to_table", &[("string_to_table", "string_to_array")]),
+    ("jsonb_array_elements json_array_elements", &[("value", "jsonb_items")]),
+    ("jsonb_array_elements_text json_array_elements_text", &[("value", "jsonb_items_text")]),
+    ("jsonb_object_keys", &[("jsonb_object_keys", "jsonb_keys")]),
+    ("json_object_keys", &[("json_object_keys", "jsonb_keys")]),
+    ("jsonb_each json_each", &[("key", "jsonb_keys"), ("value", "jsonb_values")]),
+    ("jsonb_each_text json_each_text", &[("key", "jsonb_keys"), ("value", "jsonb_values_text")]),
+    ("_pg_expandarray", &[("_pg_expandarray", "placed_items")]),
+];
+
+fn columns_of(name: &str) -> Option<&'static [(&'static str, &'static str)]> {
+    SETS.iter()
+        .find(|(names, _)| names.split(' ').any(|known| known == name))
+        .map(|(_, columns)| *columns)
+}
+
+/// Whether the function with this name in lower case gives rows.
+pub fn is_set_function(name: &str) -> bool {
+    columns_of(name).is_some()
+}
+
+impl Compiler<'_> {
+    /// The name and the array of each column of such a function.
+    pub fn set_columns(
+        &mut self,
+        name: &str,
+        args: &[&Expr],
+    ) -> Result<Vec<(&'static str, NodeId)>, String> {
+        let nodes = self.arguments(args)?;
+        match columns_of(name).unwrap_or_default() {
+            [] if !nodes.is_empty()
+                && nodes.iter().all(|node| self.ty(*node).element().is_some()) =>
+            {
+                Ok(nodes.into_iter().map(|node| ("unnest", node)).collect())
+            }
+            [] => Err(format!(
+                "'{name}' takes arrays; cast a text, as in '{{1,2}}'::int[], and use jsonb_array_elements for jsonb"
+            )),
+            columns => columns
+                .iter()
+                .map(|(column, function)| Ok((*column, self.invoke_as(name, function, &nodes)?)))
+                .collect(),
+        }
+    }
+}

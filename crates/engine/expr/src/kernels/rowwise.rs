@@ -1,0 +1,148 @@
+//! Computes a function row by row, for values that must be taken apart anyway.
+
+use std::cell::OnceCell;
+
+use cortado_types::batch::{Column, ERROR, NULL, VALUE, Values};
+use cortado_types::interval::Interval;
+use cortado_types::json::{Json, Stored};
+use cortado_types::wire::Cell;
+use cortado_types::zoned::TimeZone;
+use cortado_types::{Item, Numeric, Type, array};
+
+use super::{characters, numerics, worst};
+use crate::arena::{Full, StringArena};
+use crate::arguments::Arguments;
+
+/// A value or null; `None` is an error.
+pub(crate) type Computed<'a> = Option<Option<Item<'a>>>;
+
+#[expect(clippy::unnecessary_wraps, reason = "wrapping is its job")]
+pub(crate) fn value<'a>(value: impl Into<Item<'a>>) -> Computed<'a> {
+    Some(Some(value.into()))
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "wrapping is its job")]
+pub(crate) fn or_null<'a>(value: Option<impl Into<Item<'a>>>) -> Computed<'a> {
+    Some(value.map(Into::into))
+}
+
+/// The arguments in one row.
+pub(crate) struct Row<'a> {
+    of: &'a Arguments<'a>,
+    row: usize,
+    zone: OnceCell<TimeZone>,
+}
+
+impl<'a> Row<'a> {
+    pub(crate) fn types(&self) -> &[Type] {
+        &self.of.types
+    }
+
+    /// `None` for an argument that is null or missing.
+    pub(crate) fn cell(&self, at: usize) -> Option<Cell<'a>> {
+        let operand = self.of.operands.get(at).filter(|of| of.state(self.row) == VALUE)?;
+        Some(match operand.is_text() {
+            true => Cell::Text(self.of.texts.get(operand.span(self.row))),
+            false => Cell::Number(operand.number(self.row)),
+        })
+    }
+
+    /// The arguments from this one on.
+    pub(crate) fn cells(&self, from: usize) -> impl Iterator<Item = Option<Cell<'a>>> {
+        (from..self.types().len()).map(|at| self.cell(at))
+    }
+
+    pub(crate) fn bytes(&self, at: usize) -> &'a [u8] {
+        if let Some(Cell::Text(bytes)) = self.cell(at) { bytes } else { &[] }
+    }
+
+    pub(crate) fn text(&self, at: usize) -> &'a str {
+        characters(self.bytes(at))
+    }
+
+    pub(crate) fn number(&self, at: usize) -> i128 {
+        if let Some(Cell::Number(number)) = self.cell(at) { number } else { 0 }
+    }
+
+    pub(crate) fn narrow(&self, at: usize) -> i64 {
+        self.number(at) as i64
+    }
+
+    pub(crate) fn numeric(&self, at: usize) -> Option<Numeric> {
+        numerics::value(self.of, at, self.row)
+    }
+
+    pub(crate) fn items(
+        &self,
+        at: usize,
+    ) -> impl Iterator<Item = Option<Item<'a>>> + Clone + use<'a> {
+        array::items(self.bytes(at))
+    }
+
+    pub(crate) fn interval(&self, at: usize) -> Option<Interval> {
+        Interval::decode(self.bytes(at))
+    }
+
+    pub(crate) fn stored(&self, at: usize) -> Option<Stored<'a>> {
+        Stored::of(self.bytes(at))
+    }
+
+    /// A null is JSON's `null`.
+    pub(crate) fn json(&self, at: usize) -> Option<Json> {
+        self.cell(at).map_or(Some(Json::Null), |_| Json::decode(self.bytes(at)))
+    }
+
+    /// The zone that a literal names. The session has checked it.
+    pub(crate) fn zone(&self, at: usize) -> Option<&TimeZone> {
+        self.cell(at).map(|_| {
+            self.zone.get_or_init(|| TimeZone::get(self.text(at)).unwrap_or(TimeZone::UTC))
+        })
+    }
+}
+
+impl<'a> Arguments<'a> {
+    /// A null among the first `strict` arguments gives null.
+    pub(crate) fn rowwise(
+        &self,
+        strict: usize,
+        arena: &mut StringArena<'a>,
+        compute: impl for<'r> Fn(&Row<'r>) -> Computed<'r>,
+    ) -> Result<Column, Full> {
+        let mut states = worst(&self.operands);
+        states.resize(self.rows, VALUE);
+        let (mut numbers, mut wide, mut spans) =
+            (vec![0; self.rows], Vec::new(), vec![(0, 0); self.rows]);
+        let mut of = Row { of: self, row: 0, zone: OnceCell::new() };
+        for (row, state) in states.iter_mut().enumerate() {
+            of.row = row;
+            if *state == ERROR
+                || *state == NULL && of.cells(0).take(strict).any(|cell| cell.is_none())
+            {
+                continue;
+            }
+            *state = VALUE;
+            match compute(&of) {
+                None => *state = ERROR,
+                Some(None) => *state = NULL,
+                Some(Some(Item::Bytes(bytes))) => {
+                    spans[row] = arena.push(&bytes).map(|()| arena.close())?
+                }
+                Some(Some(Item::Number(number))) => match i64::try_from(number) {
+                    Ok(number) => numbers[row] = number,
+                    Err(_) => wide.push((row, number)),
+                },
+            }
+        }
+        if states.iter().all(|state| *state == VALUE) {
+            states.clear();
+        }
+        Ok(Column {
+            values: if self.gives.is_bytes() {
+                Values::Texts(spans)
+            } else {
+                Values::widened(numbers, &wide)
+            },
+            states,
+        })
+    }
+}

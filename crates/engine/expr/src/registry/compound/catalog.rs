@@ -1,0 +1,109 @@
+//! The functions with which clients read `pg_catalog`.
+
+use cortado_types::ObjectKind::{Constraint, Relation, Role};
+use cortado_types::{Element, Item, Type, array, postgres};
+
+use crate::call::{exactly, optional};
+use crate::kernels::rowwise::{or_null, value};
+use crate::registry::entry::{Entry, bound, rowwise};
+use crate::signature::Param::Of;
+use crate::signature::{BOOL, INT, INTS, TEXT, TEXTS};
+
+/// There are no comments, sequences, partitions, triggers, rules, statistics or routines.
+const ABOUT_NOTHING: &str = "obj_description col_description shobj_description pg_get_serial_sequence pg_get_partkeydef \
+    pg_get_partition_constraintdef pg_get_triggerdef pg_get_ruledef pg_get_statisticsobjdef_columns pg_get_function_result \
+    pg_get_function_arguments pg_tablespace_location";
+
+pub(super) static ENTRIES: &[Entry] = &[
+    bound("pg_typeof", |c, name, args| c.type_of(exactly(name, args)?)),
+    bound("to_regclass to_regtype to_regnamespace to_regrole", |c, name, args| {
+        c.find_oid(name, exactly(name, args)?)
+    }),
+    bound("pg_get_userbyid", |c, name, args| {
+        c.about(name, exactly(name, args)?, Role, |of| &of.name)
+    }),
+    bound("pg_get_viewdef", |c, name, args| {
+        c.about(name, optional::<1, 1>(name, args)?.0, Relation, |of| &of.definition)
+    }),
+    bound("pg_get_constraintdef", |c, name, args| {
+        c.about(name, optional::<1, 1>(name, args)?.0, Constraint, |of| &of.definition)
+    }),
+    bound("pg_get_indexdef", |c, name, args| c.index_definition(name, args)),
+    bound("pg_table_is_visible", |c, name, args| c.is_visible(name, exactly(name, args)?)),
+    bound("set_config", |c, name, args| c.unchanged_setting(name, exactly(name, args)?)),
+    bound(ABOUT_NOTHING, |c, _, args| c.arguments(args).map(|_| c.null(Type::Text))),
+    rowwise("format_type", &[INT, INT], TEXT, |r| {
+        value(postgres::format_type(r.number(0) as u32, r.number(1) as i32))
+    })
+    .nulls_from(1),
+    rowwise("pg_get_expr", &[TEXT, INT, BOOL], TEXT, |r| value(r.bytes(0))).optional(1),
+    rowwise("pg_encoding_to_char", &[INT], TEXT, |r| {
+        value(if r.number(0) == 6 { "UTF8" } else { "" })
+    }),
+    // All of these are in `pg_catalog`, which is always searched.
+    rowwise(
+        "pg_type_is_visible pg_function_is_visible pg_collation_is_visible",
+        &[INT],
+        BOOL,
+        |_| value(true),
+    ),
+    rowwise("pg_relation_is_publishable", &[INT], BOOL, |_| value(false)),
+    rowwise("pg_is_in_recovery", &[], BOOL, |_| value(false)),
+    rowwise("current_schemas", &[BOOL], TEXTS, |r| {
+        value(array::of(
+            ["pg_catalog", "public"].into_iter().skip((r.number(0) == 0).into()).map(Some),
+        ))
+    }),
+    rowwise("type_oid", &[TEXT], INT, |r| or_null(postgres::oid_named(r.text(0)).map(i64::from)))
+        .internal(),
+    rowwise("name_key", &[TEXT], TEXT, |r| {
+        or_null(
+            crate::kernels::arrays::identifiers(r.text(0))
+                .map(|parts| parts.join(".").to_lowercase()),
+        )
+    })
+    .internal(),
+    rowwise("named_oid", &[INT, TEXT], Of(Type::NamedOid), |r| {
+        let name = r.cell(1).map_or_else(
+            || if r.number(0) == 0 { "-".into() } else { r.number(0).to_string().into() },
+            Item::from,
+        );
+        value(postgres::named_oid(r.number(0), name.bytes()))
+    })
+    .nulls_from(1)
+    .internal(),
+    rowwise("index_column", &[TEXT, INT], TEXT, |r| {
+        let Ok(at) = usize::try_from(r.number(1) - 1) else { return value(r.text(0)) };
+        let (columns, mut is_quoted) =
+            (r.text(0).split_once("btree (").and_then(|(_, all)| all.strip_suffix(')')), false);
+        let is_between = |c| {
+            is_quoted ^= c == '"';
+            c == ',' && !is_quoted
+        };
+        or_null(columns.map(|all| all.split(is_between).nth(at).unwrap_or_default().trim()))
+    })
+    .internal(),
+    rowwise("placed_items", &[INTS], Of(Type::Array(Element::PlacedItem)), |r| {
+        let placed = |(item, at): (_, i128)| {
+            if let Some(Item::Number(own)) = item { Some(own << 32 | at) } else { None }
+        };
+        value(array::of(r.items(0).zip(1..).map(placed)))
+    })
+    .internal(),
+    rowwise("field_x", &[Of(Type::PlacedItem)], INT, |r| value(r.number(0) >> 32)).internal(),
+    rowwise("field_n", &[Of(Type::PlacedItem)], INT, |r| value(i64::from(r.number(0) as u32)))
+        .internal(),
+    // Its columns have flags.
+    rowwise("int8and", &[INT, INT], INT, |r| value(r.number(0) & r.number(1))).internal(),
+    rowwise("int8or", &[INT, INT], INT, |r| value(r.number(0) | r.number(1))).internal(),
+    rowwise("int8shr", &[INT, INT], INT, |r| {
+        value(r.narrow(0).checked_shr(r.number(1).try_into().ok()?)?)
+    })
+    .fallible()
+    .internal(),
+    rowwise("int8shl", &[INT, INT], INT, |r| {
+        value(r.narrow(0).checked_shl(r.number(1).try_into().ok()?)?)
+    })
+    .fallible()
+    .internal(),
+];
