@@ -50,9 +50,10 @@ impl Compiler<'_> {
             first = left;
         }
         let mut run = vec![self.expression(first)?];
+let mut before = self.own_type(first, run[0]);
         for operand in operands.into_iter().rev() {
             let next = self.expression(operand)?;
-            match self.joiner(&run, next) {
+            match joiner(before, self.own_type(operand, next)) {
                 Some(name) => {
                     run = vec![
                         self.one_value(&run)
@@ -61,20 +62,14 @@ impl Compiler<'_> {
                 }
                 None => run.push(next),
             }
+            before = Some(if let [only] = run[..] { self.ty(only) } else { Type::Text });
         }
         self.one_value(&run)
     }
 
-    /// The function that joins a value to those before it, unless all become texts.
-    fn joiner(&self, run: &[NodeId], next: NodeId) -> Option<&'static str> {
-        let ty = |node| (!self.is_untyped(node)).then(|| self.ty(node));
-        Some(match (if let [only] = run { ty(*only) } else { Some(Type::Text) }, ty(next)) {
-            (Some(Array(_)), Some(Array(_)) | None) | (None, Some(Array(_))) => "array_cat",
-            (Some(Array(_)), _) => "array_append",
-            (_, Some(Array(_))) => "array_prepend",
-            (Some(Json), Some(Json) | None) | (None, Some(Json)) => "jsonb_concat",
-            _ => return None,
-        })
+    /// `None` for a literal without a cast.
+    fn own_type(&self, expr: &Expr, node: NodeId) -> Option<Type> {
+        (!(matches!(expr, Expr::Value(_)) && self.is_untyped(node))).then(|| self.ty(node))
     }
 
     fn one_value(&mut self, run: &[NodeId]) -> Compiled {
@@ -97,4 +92,15 @@ impl Compiler<'_> {
     pub fn json_object_of(&mut self, keys: NodeId, values: NodeId) -> Compiled {
         self.invoke("jsonb_object_of", &[keys, values])
     }
+}
+
+/// The function that joins two values, unless both become texts.
+fn joiner(left: Option<Type>, right: Option<Type>) -> Option<&'static str> {
+    Some(match (left, right) {
+        (Some(Array(_)), Some(Array(_)) | None) | (None, Some(Array(_))) => "array_cat",
+        (Some(Array(_)), _) => "array_append",
+        (_, Some(Array(_))) => "array_prepend",
+        (Some(Json), Some(Json) | None) | (None, Some(Json)) => "jsonb_concat",
+        _ => return None,
+    })
 }
