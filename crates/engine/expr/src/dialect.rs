@@ -7,7 +7,7 @@ use std::any::TypeId;
 use std::cell::Cell;
 
 use cortado_types::Language;
-use sqlparser::ast::Expr;
+use sqlparser::ast::{Expr, UnaryOperator};
 use sqlparser::dialect::{Dialect, GenericDialect, Precedence};
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
@@ -108,7 +108,13 @@ impl Dialect for Metered {
     }
 
     fn parse_prefix(&self, parser: &mut Parser<'_>) -> Option<Result<Expr, ParserError>> {
-        self.stop(parser)
+        self.stop(parser).or_else(|| {
+            // A sign binds more tightly than `^`.
+            (self.is_postgres && parser.consume_token(&Token::Minus)).then(|| {
+                let expr = parser.parse_subexpr(self.prec_value(Precedence::Caret))?;
+                Ok(Expr::UnaryOp { op: UnaryOperator::Minus, expr: Box::new(expr) })
+            })
+        })
     }
 
     fn get_next_precedence(&self, parser: &Parser<'_>) -> Option<Result<u8, ParserError>> {
@@ -122,6 +128,7 @@ impl Dialect for Metered {
         match precedence {
             Precedence::Like if self.is_postgres => generic(Precedence::Between),
             Precedence::Eq if self.is_postgres => generic(Precedence::Between) - 1,
+            Precedence::Caret if self.is_postgres => generic(Precedence::MulDivModOp) + 1,
             other => generic(other),
         }
     }

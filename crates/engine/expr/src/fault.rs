@@ -30,9 +30,10 @@ impl Evaluation<'_> {
             }
             Op::Call(Function::Cast { .. }, _) if !is_number() => SqlState::INVALID_TEXT,
             _ if is_time => SqlState::TIME_OVERFLOW,
-            Op::Call(Function::Scalar(_) | Function::Substring | Function::Like(_), _) => {
-                SqlState::INVALID_ARGUMENT
-            }
+            Op::Call(
+                Function::Scalar(_) | Function::Substring | Function::Regex(_) | Function::Like(_),
+                _,
+            ) => SqlState::INVALID_ARGUMENT,
             _ => SqlState::OUT_OF_RANGE,
         }
     }

@@ -36,10 +36,7 @@ pub mod suggestion;
 mod time_pattern;
 mod unit;
 
-pub use aggregate::{
-    Aggregate, AggregateKind, Nearest, Outcome, Rank, RowOrder, Selection, Spread, State,
-    parse_aggregate,
-};
+pub use aggregate::*;
 pub use compile::rows::row_fields;
 pub use compile::sets::is_set_function;
 pub use compile::times::BIN_ORIGIN;

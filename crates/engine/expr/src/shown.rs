@@ -2,7 +2,7 @@
 
 use cortado_types::Type;
 
-use crate::function::Function;
+use crate::function::{Function, RegexUse};
 use crate::program::{Arithmetic, Comparison, NodeId, Op, Program};
 
 /// Bytes after which a text ends with dots. Nodes are shared, so an expression may be far longer than its statement.
@@ -47,7 +47,9 @@ impl Program {
             Op::Call(Function::Relabel, inner) => {
                 return self.show((inner[0], is_operand), name, out);
             }
-            Op::Call(Function::Scalar(scalar), _) => call(scalar.name()),
+            Op::Call(Function::Scalar(scalar) | Function::Regex(RegexUse::By(scalar)), _) => {
+                call(scalar.name())
+            }
             Op::Text(..) => {
                 return quoted(out, |out| {
                     self.literal(node).into_iter().for_each(|value| ty.write_cell(value, out))

@@ -7,11 +7,12 @@ use cortado_types::interval::Interval;
 use cortado_types::json::{Json, Stored};
 use cortado_types::wire::Cell;
 use cortado_types::zoned::TimeZone;
-use cortado_types::{Item, Numeric, Type, array};
+use cortado_types::{Item, Numeric, Type, array, float};
 
 use super::{characters, numerics, worst};
 use crate::arena::{Full, StringArena};
 use crate::arguments::Arguments;
+use crate::matcher::Matcher;
 
 /// A value or null; `None` is an error.
 pub(crate) type Computed<'a> = Option<Option<Item<'a>>>;
@@ -66,6 +67,14 @@ impl<'a> Row<'a> {
 
     pub(crate) fn narrow(&self, at: usize) -> i64 {
         self.number(at) as i64
+    }
+
+    pub(crate) fn float(&self, at: usize) -> f64 {
+        float::unpack(self.narrow(at))
+    }
+
+    pub(crate) fn matcher(&self) -> Option<&'a Matcher> {
+        self.of.matcher
     }
 
     pub(crate) fn numeric(&self, at: usize) -> Option<Numeric> {
