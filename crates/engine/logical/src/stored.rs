@@ -3,7 +3,7 @@
 use cortado_expr::Declared;
 use cortado_protocol::JobId;
 use cortado_protocol::part::{Part, Span};
-use cortado_types::{Tally, Type};
+use cortado_types::{Settings, Tally, Type};
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
 
@@ -68,6 +68,9 @@ pub struct Constraints {
     pub key: Option<usize>,
     /// The expression for rows that give no value.
     pub default: Option<String>,
+    /// The dialect and the zone in which the default was made.
+    #[serde(default, skip_serializing_if = "Settings::is_default")]
+    pub settings: Settings,
 }
 
 impl Constraints {

@@ -25,6 +25,7 @@ mod parameters;
 mod percentile;
 mod query;
 mod recursion;
+mod schema;
 mod scope;
 mod select;
 mod set_function;

@@ -90,8 +90,12 @@ fn check(rules: u32, language: Language, query: &str) {
     );
     if language >= Language::V2 {
         let mut columns = catalog.stored["kept"].columns.clone();
-        columns[0].constraints =
-            Constraints { not_null: true, key: Some(0), default: Some("1".into()) };
+        columns[0].constraints = Constraints {
+            not_null: true,
+            key: Some(0),
+            default: Some("1".into()),
+            ..Constraints::default()
+        };
         let (target, origin) = (
             Target { name: "kept".to_owned(), columns, ..Target::default() },
             Origin::New(Default::default()),

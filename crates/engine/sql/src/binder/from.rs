@@ -4,8 +4,8 @@ use cortado_expr::{Comparison, NodeId, Op, fuel};
 use cortado_logical::{ColumnId, Files, JoinKind, Relation, SortKey, Table, ViewTable};
 use cortado_types::{ColumnType, Settings, Type};
 use sqlparser::ast::{
-    Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, Query, Spanned, TableAlias,
-    TableFactor, TableVersion, TableWithJoins,
+    Expr, Ident, Join, JoinConstraint, JoinOperator, Query, Spanned, TableAlias, TableFactor,
+    TableVersion, TableWithJoins,
 };
 use sqlparser::tokenizer::Span;
 
@@ -15,13 +15,11 @@ use super::error::{Binding, mismatch, refuse, unknown, unsupported, wrong};
 use super::expression::Block;
 use super::grouping::Joined;
 use super::hop::Hop;
+use super::schema::Schema;
 use super::scope::{Entry, Env, Read, Rows, Scope, depends, matching};
 use crate::catalog::AtSnapshot;
 use crate::syntax::{catalog_key, snapshot_of};
 use crate::{Catalog, Unprepared};
-
-/// The keys of their tables in a [`Catalog`] begin with the schema.
-const SYSTEM_SCHEMAS: [&str; 2] = ["pg_catalog", "information_schema"];
 
 /// A `FROM` clause, or a part of one.
 pub(super) struct Source {
@@ -132,17 +130,19 @@ impl Binder<'_> {
                     (sample.is_some(), "TABLESAMPLE"),
                 ];
                 refuse(&extras, || name.span())?;
-                let Some((system, name)) = self.table_name(name) else {
+                let Some((schema, name)) = self.table_name(name) else {
                     let message = format!("{name} is no table; write files in quotes: '{name}'");
                     return Err(wrong(message, name.span()));
                 };
                 let Some(args) = args else {
-                    let source = match (system, version) {
-                        (None, Some(version)) => self.at_snapshot(name, version, env),
+                    let source = match (schema, version) {
                         (None, None) => self.table(name, env),
-                        (Some(schema), None) => self.system_table(schema, name, env),
-                        (Some(schema), Some(_)) => {
-                            Err(unsupported(format!("a snapshot of {schema}"), name.span))
+                        (Some(schema), None) => self.in_schema(schema, name, env),
+                        (None | Some(Schema::PUBLIC), Some(version)) => {
+                            self.at_snapshot(name, version, env)
+                        }
+                        (Some(_), Some(_)) => {
+                            Err(unsupported("a snapshot of this schema", name.span))
                         }
                     };
                     return source?.aliased(alias.as_ref());
@@ -210,28 +210,17 @@ impl Binder<'_> {
         if is_pattern {
             return self.files(name);
         }
-        self.listed(name, catalog_key(&name.value), env)
+        let key = catalog_key(&name.value);
+        let key = if self.inside.is_none() { self.catalog.key_of_bare(key) } else { key };
+        self.listed(name, key, env)
     }
 
-    /// The last part of a table's name, behind its schema if that is one of the system.
-    pub(super) fn table_name<'n>(
-        &self,
-        name: &'n ObjectName,
-    ) -> Option<(Option<&'static str>, &'n Ident)> {
-        let [schema, own] = &name.0[..] else { return Some((None, simple_name(name)?)) };
-        let schema = self.schema(schema.as_ident()?)?;
-        Some((SYSTEM_SCHEMAS.contains(&schema).then_some(schema), own.as_ident()?))
-    }
-
-    /// The schema of this name, if there is one.
-    pub(super) fn schema(&self, name: &Ident) -> Option<&'static str> {
-        let newer = SYSTEM_SCHEMAS.into_iter().chain(["pg_temp"]).filter(|_| self.is_corrected());
-        newer.chain(["public"]).find(|schema| name.value.eq_ignore_ascii_case(schema))
-    }
-
-    fn system_table(&mut self, schema: &str, name: &Ident, env: &Env<'_>) -> Binding<Source> {
+    fn in_schema(&mut self, schema: Schema, name: &Ident, env: &Env<'_>) -> Binding<Source> {
+        if !self.is_corrected() {
+            return self.table(name, env);
+        }
         self.used.scans += 1;
-        self.listed(name, format!("{schema}.{}", name.value.to_lowercase()), env)
+        self.listed(name, schema.key(name), env)
     }
 
     fn at_snapshot(

@@ -4,14 +4,13 @@ use std::{mem, slice};
 
 use cortado_expr::{NodeId, fuel};
 use cortado_types::SqlState;
-use sqlparser::ast::{Expr, Function, GroupByExpr, Spanned};
+use sqlparser::ast::{Expr, GroupByExpr, Spanned};
 use sqlparser::tokenizer::Span;
 
-use super::call::simple_name;
 use super::error::{Binding, coded, unsupported, wrong};
 use super::expression::{Block, Clause};
 use super::items::Item;
-use super::set_function::plain_call;
+use super::set_function::{call_of, plain_call};
 
 /// Most grouping sets of a query.
 const SETS: usize = 4_096;
@@ -145,11 +144,6 @@ impl Block<'_, '_> {
         let (keys, _) = self.within(Clause::rows("'grouping'"), bind)?;
         Ok(Some(self.grouping.sets.bits(&mut self.binder.plan.scalars, keys, call.at)))
     }
-}
-
-fn call_of<'q>(name: &str, expr: &'q Expr) -> Option<&'q Function> {
-    let Expr::Function(function) = expr else { return None };
-    simple_name(&function.name)?.value.eq_ignore_ascii_case(name).then_some(function)
 }
 
 fn check_count(sets: usize) -> Binding<()> {

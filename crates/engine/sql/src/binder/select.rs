@@ -87,7 +87,13 @@ impl Binder<'_> {
         };
         let per = per.iter().map(|expr| block.place(&mut items, width, expr));
         let per = per.collect::<Binding<Vec<_>>>()?;
-        if matches!(select.distinct, None | Some(Distinct::All)) {
+        // PostgreSQL makes the sets before or after it, depending on the order.
+        let is_unclear = !per.is_empty() && !block.sets.order().is_empty();
+        refuse(
+            &[(is_unclear, "DISTINCT ON with a set-returning function outside of FROM")],
+            || at,
+        )?;
+        if select.distinct != Some(Distinct::Distinct) {
             block.order_sets(&mut items, &mut order);
         }
         block.grouping.sets.check(keys.as_deref().unwrap_or_default())?;

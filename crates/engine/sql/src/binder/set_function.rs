@@ -5,7 +5,7 @@ use cortado_logical::Set;
 use cortado_types::{SqlState, Type};
 use sqlparser::ast::{AccessExpr, Expr, Function, Ident, Spanned};
 
-use super::call::{Call, name_in};
+use super::call::{Call, name_in, simple_name};
 use super::error::{Binding, coded, refuse, unknown, unsupported};
 use super::expanding::SetColumn;
 use super::expression::{Block, Clause};
@@ -25,6 +25,13 @@ pub(super) fn set_name(function: &Function) -> Option<String> {
 impl<'b> Block<'b, '_> {
     /// The value of `function(…)` or `(function(…)).field` if that returns a set, or the field of a [`Self::record`].
     pub(super) fn set_value(&mut self, expr: &Expr) -> Binding<Option<NodeId>> {
+        // A set would make its rows whichever branch is taken.
+        let has_branches = matches!(expr, Expr::Case { .. }) || call_of("coalesce", expr).is_some();
+        if has_branches && std::mem::take(&mut self.clause.has_sets) {
+            let node = self.value(expr);
+            self.clause.has_sets = true;
+            return node.map(Some);
+        }
         let Expr::CompoundFieldAccess { root, access_chain } = expr else {
             return match self.selected_set(expr)?.as_deref() {
                 None => Ok(None),
@@ -78,8 +85,11 @@ impl<'b> Block<'b, '_> {
         let Expr::Function(function) = expr else { return Ok(None) };
         let Some(name) = set_name(function) else { return Ok(None) };
         if !self.clause.has_sets {
-            let construct = format!("the set-returning function '{name}' in {}", self.clause.name);
-            return Err(unsupported(construct, function.name.span()));
+            let message = format!(
+                "'{name}' returns a set, which can't stand at this place in {}; write it in FROM",
+                self.clause.name
+            );
+            return Err(coded(SqlState::UNSUPPORTED, message, function.name.span()));
         }
         let (columns, mut joins) =
             self.within(self.clause, |block| block.set_columns(&name, function))?;
@@ -146,4 +156,10 @@ pub(super) fn plain_call<'q>(name: &'q str, function: &'q Function) -> Binding<C
         call.at
     })?;
     Ok(call)
+}
+
+/// The call, if the expression is one of this function.
+pub(super) fn call_of<'q>(name: &str, expr: &'q Expr) -> Option<&'q Function> {
+    let Expr::Function(function) = expr else { return None };
+    simple_name(&function.name)?.value.eq_ignore_ascii_case(name).then_some(function)
 }
