@@ -1,8 +1,9 @@
 //! Lets a second connection cancel the statement of a first one.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 
+use cortado_session::lock;
 use tokio::sync::Notify;
 
 /// The process id and the secret of the protocol. Both are random here.
@@ -15,10 +16,7 @@ pub struct Cancellers(Mutex<HashMap<Key, Weak<Notify>>>);
 impl Cancellers {
     pub(crate) fn add(&self) -> (Key, Arc<Notify>) {
         let (random, signal) = (uuid::Uuid::new_v4().as_u128(), Arc::default());
-        let (key, mut all) = (
-            ((random >> 97) as i32, random as i32),
-            self.0.lock().unwrap_or_else(PoisonError::into_inner),
-        );
+        let (key, mut all) = (((random >> 97) as i32, random as i32), lock(&self.0));
         all.retain(|_, of| of.strong_count() > 0);
         all.insert(key, Arc::downgrade(&signal));
         (key, signal)
@@ -26,7 +24,7 @@ impl Cancellers {
 
     /// It has no effect on a later statement.
     pub(crate) fn cancel(&self, key: Key) {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = lock(&self.0);
         all.get(&key).and_then(Weak::upgrade).iter().for_each(|signal| signal.notify_waiters());
     }
 }

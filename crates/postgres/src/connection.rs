@@ -1,6 +1,7 @@
 //! A connection after its login: takes messages in turn, and recovers from errors.
 
 mod copying;
+mod cursors;
 mod extended;
 mod results;
 mod running;

@@ -53,6 +53,7 @@ pub use self::job::parse_receipt;
 pub use self::json::JsonRows;
 pub use self::kind::Kind;
 pub use self::listener::{Event, Listener};
+pub use self::lock::lock;
 pub use self::port::{Allowance, Port};
 pub use self::progress::{Observer, Progress};
 pub use self::rejects::check_accepted;

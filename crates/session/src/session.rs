@@ -446,7 +446,22 @@ impl Session {
                     "COPY FROM STDIN and TO STDOUT need the PostgreSQL port; write a query, or INSERT INTO name FROM '-'",
                 ))
             }
-            Some(Statement::CopyOut(query, _)) => self.query(turn, query, Answer::Rows).await,
+            Some(
+                Statement::Declare(..)
+                | Statement::Fetch(..)
+                | Statement::Move(..)
+                | Statement::Close(_),
+            ) if !self.is_served => Err(Error::coded(
+                SqlState::UNSUPPORTED,
+                "cursors need the PostgreSQL port; write a query",
+            )),
+            // The port keeps the rows of cursors.
+            Some(Statement::Fetch(..) | Statement::Move(..) | Statement::Close(_)) => {
+                Ok(Answer::Set)
+            }
+            Some(Statement::CopyOut(query, _) | Statement::Declare(_, query)) => {
+                self.query(turn, query, Answer::Rows).await
+            }
             Some(Statement::ShowTables) => self.show_tables(turn).await,
             Some(Statement::ShowCreate(shown, name)) => self.show_create(turn, *shown, name).await,
             Some(Statement::CreateTable(new)) => self.create(turn, new).await,

@@ -1,6 +1,7 @@
 //! Cuts a script into statements, and finds the query of each.
 
 mod copying;
+mod cursors;
 mod rows;
 mod session;
 mod snapshots;
@@ -166,6 +167,14 @@ pub enum Statement {
     CopyIn(Insert, CopyOptions),
     /// `COPY … TO STDOUT`.
     CopyOut(Query, CopyOptions),
+    /// `DECLARE name CURSOR FOR query`.
+    Declare(String, Query),
+    /// `FETCH count FROM name`.
+    Fetch(u64, String),
+    /// `MOVE count FROM name`.
+    Move(u64, String),
+    /// `CLOSE name`.
+    Close(String),
     /// `CREATE SNAPSHOT name`.
     CreateSnapshot {
         /// The snapshot.
@@ -233,6 +242,10 @@ impl Statement {
                     | Self::Release(_)
                     | Self::RollbackTo(_)
                     | Self::CopyOut(..)
+                    | Self::Declare(..)
+                    | Self::Fetch(..)
+                    | Self::Move(..)
+                    | Self::Close(_)
             )
     }
 
@@ -378,6 +391,8 @@ impl<'s> Reader<'s> {
         } else if let Some(statement) = self.about_snapshots()? {
             statement
         } else if let Some(statement) = self.about_rows()? {
+            statement
+        } else if let Some(statement) = self.about_cursors()? {
             statement
         } else if let Some(statement) = self.about_streams()? {
             statement

@@ -39,7 +39,7 @@ fn check_room(
 fn no_portal(name: &str) -> Failure {
     Failure::new(
         SqlState::NO_SUCH_PORTAL,
-        format!("there is no portal '{name}'; a portal ends with its transaction"),
+        format!("there is no cursor or portal '{name}'; each ends with its transaction"),
     )
 }
 
@@ -62,21 +62,37 @@ fn codecs(
         .collect())
 }
 
-/// Checks that rows can be sent as they were described.
-fn check_columns(described: &Columns, found: &Columns) -> Result<(), Failure> {
-    let fits = |(told, own): (&(String, Type), &(String, Type))| {
-        carrier(told.1) == carrier(own.1) || own.1 == Type::Int && told.1.is_number()
-    };
-    let is_same = described.len() == found.len() && described.iter().zip(found).all(fits);
-    is_same.then_some(()).ok_or_else(|| {
-        Failure::new(
-            SqlState::UNSUPPORTED,
-            "cached plan must not change result type; prepare the statement again",
-        )
-    })
+impl Portal {
+    /// Checks that rows can be sent as they were described.
+    pub(super) fn check_columns(&self, found: &Columns) -> Result<(), Failure> {
+        let fits = |(told, own): (&(String, Type), &(String, Type))| {
+            carrier(told.1) == carrier(own.1) || own.1 == Type::Int && told.1.is_number()
+        };
+        let is_same = self.columns.len() == found.len() && self.columns.iter().zip(found).all(fits);
+        is_same.then_some(()).ok_or_else(|| {
+            Failure::new(
+                SqlState::UNSUPPORTED,
+                "cached plan must not change result type; prepare the statement again",
+            )
+        })
+    }
 }
 
 impl Connection {
+    pub(super) fn portal(&mut self, name: &str) -> Result<&mut Portal, Failure> {
+        self.portals.get_mut(name).ok_or_else(|| no_portal(name))
+    }
+
+    pub(super) fn check_new_portal(&self, name: &str) -> Result<(), Failure> {
+        if !name.is_empty() && self.portals.contains_key(name) {
+            return Err(Failure::new(
+                SqlState::DUPLICATE_PORTAL,
+                format!("the cursor or portal '{name}' exists"),
+            ));
+        }
+        check_room(name, self.portals.values().map(|of| of.bytes), PORTALS, "cursors and portals")
+    }
+
     pub(super) fn statement(&self, name: &str) -> Result<Arc<Prepared>, Failure> {
         self.prepared.get(name).cloned().ok_or_else(|| {
             Failure::new(
@@ -93,6 +109,10 @@ impl Connection {
     ) -> Result<Description, Error> {
         if matches!(script.statements(), [Statement::CopyIn(..)]) {
             return Ok(Description::default());
+        }
+        if let [Statement::Fetch(_, name)] = script.statements() {
+            let columns = self.portals.get(name).map(|of| of.columns.clone()).unwrap_or_default();
+            return Ok(Description { columns, ..Description::default() });
         }
         self.session.bind(parameters);
         Box::pin(self.session.description(script, 0)).await
@@ -156,13 +176,7 @@ impl Connection {
             bind.portal_name.unwrap_or_default(),
             self.statement(&bind.statement_name.unwrap_or_default())?,
         );
-        if !name.is_empty() && self.portals.contains_key(&name) {
-            return Err(Failure::new(
-                SqlState::DUPLICATE_PORTAL,
-                format!("the portal '{name}' exists"),
-            ));
-        }
-        check_room(&name, self.portals.values().map(|of| of.bytes), PORTALS, "portals")?;
+        self.check_new_portal(&name)?;
         let (script, given, wanted) =
             (prepared.script.clone(), bind.parameters.len(), prepared.parameters.len());
         if given != wanted {
@@ -242,7 +256,7 @@ impl Connection {
                 }
                 self.session.bind(std::mem::take(&mut portal.parameters));
                 let Some(rows) = self.run(&portal.script, 0).await? else { return Ok(()) };
-                check_columns(&portal.columns, &rows.columns)?;
+                portal.check_columns(&rows.columns)?;
                 rows.into_reader()?
             }
         };

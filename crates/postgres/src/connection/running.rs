@@ -1,11 +1,11 @@
 //! Runs statements. Those of one query, or up to a Sync, commit together.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use cortado_engine::Type;
 use cortado_engine::sql::{Discarded, SqlState, Statement};
-use cortado_session::{Answer, Event, Listener, Observer, Progress, Rows, Script};
+use cortado_session::{Answer, Event, Listener, Observer, Progress, Rows, Script, lock};
 use pgwire::messages::response::{CommandComplete, EmptyQueryResponse, NoticeResponse};
 
 use super::{Connection, tags};
@@ -22,7 +22,7 @@ impl Observer for Notices {
 
 impl Listener for Notices {
     fn tell(&self, event: Event<'_>) {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = lock(&self.0);
         match event {
             Event::Note(text) => all.push((false, text.to_owned())),
             Event::Warning(text) => all.push((true, text.to_owned())),
@@ -56,7 +56,8 @@ impl Connection {
         for (at, statement) in all.iter().enumerate() {
             if is_atomic
                 && at + 1 < all.len()
-                && (statement.is_change() || matches!(statement, Statement::Set(..)))
+                && (statement.is_change()
+                    || matches!(statement, Statement::Set(..) | Statement::Declare(..)))
             {
                 self.begin_implicit().await?;
             }
@@ -103,6 +104,12 @@ impl Connection {
                     "COPY writes no file of a node; write TO STDOUT, or psql's \\copy",
                 ));
             }
+            Statement::Declare(..) if !self.session.is_in_transaction() => {
+                return Err(Failure::new(
+                    SqlState::NO_TRANSACTION,
+                    "a cursor needs a transaction; send BEGIN first",
+                ));
+            }
             Statement::Begin { is_read_only: true } if self.is_implicit => {
                 return Err(Failure::new(
                     SqlState::IN_TRANSACTION,
@@ -119,10 +126,21 @@ impl Connection {
             }
             _ => self.perform(script, at).await?,
         };
-        let tag = tags::of_answer(statement, &answer);
+        let mut tag = tags::of_answer(statement, &answer);
         match (statement, answer) {
             (Statement::CopyOut(_, options), Answer::Rows(rows)) => {
                 self.copy_out(rows, options).await?
+            }
+            (Statement::Declare(name, query), Answer::Rows(rows)) => {
+                self.declare(name, query, rows)?
+            }
+            (Statement::Fetch(most, name), _) => return self.fetch(name, *most).await.map(Some),
+            (Statement::Move(most, name), _) => {
+                tag = tags::of(statement, self.skip(name, *most).await?)
+            }
+            (Statement::Close(name), _) => {
+                self.portal(name)?;
+                self.portals.remove(name);
             }
             (_, Answer::Rows(rows)) => return Ok(Some(rows)),
             (_, Answer::Plan(stages)) => {
@@ -161,14 +179,17 @@ impl Connection {
     }
 
     /// Has the session run a statement, and passes its warnings on.
-    async fn perform(&mut self, script: &Script, at: usize) -> Result<Answer, Failure> {
+    pub(super) async fn perform(&mut self, script: &Script, at: usize) -> Result<Answer, Failure> {
         let (began, notices, signal) =
             (Instant::now(), Notices::default(), Arc::clone(&self.cancelled));
         let (asked, wire) = (signal.notified(), &mut self.wire);
+        let statement = &script.statements()[at];
+        let only_reads = statement.has_rows() && !statement.is_change()
+            || matches!(statement, Statement::CopyOut(..) | Statement::Declare(..));
         let cancelled = async {
             tokio::select! {
                 () = asked => {}
-                () = wire.closed(), if script.statements()[at].has_rows() => {}
+                () = wire.closed(), if only_reads => {}
             }
         };
         let answer = Box::pin(self.session.execute_until(script, at, &notices, cancelled)).await;
@@ -176,7 +197,7 @@ impl Connection {
         let _ = self.session.cancel().await;
         self.is_implicit &= self.session.is_in_transaction();
         self.host.ran(script, at, began.elapsed(), answer.as_ref().err());
-        for (is_warning, text) in notices.0.into_inner().unwrap_or_else(PoisonError::into_inner) {
+        for (is_warning, text) in lock(&notices.0).drain(..) {
             self.notice(is_warning, &text)?;
         }
         answer.map_err(|error| Failure::of(error, script.text()))

@@ -24,6 +24,11 @@ pub(super) fn of(statement: &Statement, rows: u64) -> String {
         }
         Statement::Change(_) => return format!("UPDATE {rows}"),
         Statement::CopyIn(..) | Statement::CopyOut(..) => return format!("COPY {rows}"),
+        Statement::Fetch(..) => return format!("FETCH {rows}"),
+        Statement::Move(..) => return format!("MOVE {rows}"),
+        Statement::Declare(..) => "DECLARE CURSOR",
+        Statement::Close(_) => "CLOSE CURSOR",
+        Statement::DiscardTemporary => "DISCARD TEMP",
         Statement::CreateTable(new) if !new.constraints.is_empty() => "CREATE TABLE",
         Statement::Truncate(_) => "TRUNCATE TABLE",
         Statement::AlterTable { .. } => "ALTER TABLE",

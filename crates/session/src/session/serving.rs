@@ -65,6 +65,7 @@ impl Session {
             Some(Statement::CopyIn(insert, _)) => {
                 all.columns = self.copied_columns(turn, insert).await?
             }
+            Some(Statement::Declare(_, query)) if is_open => works.push(work_of(query)),
             Some(Statement::CreateTable(new)) if is_open => works.push(work_of(&new.query)),
             Some(Statement::Insert(insert)) if is_open => {
                 works = self.works_of_insert(turn, insert).await?

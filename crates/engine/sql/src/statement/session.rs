@@ -2,8 +2,8 @@
 
 use sqlparser::ast::{TransactionAccessMode, TransactionMode};
 use sqlparser::keywords::Keyword::{
-    ALL, AS, CLOSE, DEALLOCATE, DEFAULT, DISCARD, ISOLATION, LEVEL, LOCAL, PREPARE, RESET, SESSION,
-    SET, SHOW, TEMP, TEMPORARY, TIME, TO, TRANSACTION, UNLISTEN, ZONE,
+    ALL, AS, DEALLOCATE, DEFAULT, DISCARD, ISOLATION, LEVEL, LOCAL, PREPARE, RESET, SESSION, SET,
+    SHOW, TEMP, TEMPORARY, TIME, TO, TRANSACTION, UNLISTEN, ZONE,
 };
 use sqlparser::tokenizer::Token;
 
@@ -28,8 +28,6 @@ impl Reader<'_> {
             Statement::Discard(Discarded::All)
         } else if self.takes(&[DISCARD, TEMP]) || self.takes(&[DISCARD, TEMPORARY]) {
             Statement::DiscardTemporary
-        } else if self.takes(&[CLOSE, ALL]) {
-            Statement::Discard(Discarded::Portals)
         } else if self.takes(&[UNLISTEN]) {
             self.parser.expect_token(&Token::Mul)?;
             Statement::Discard(Discarded::Channels)
