@@ -14,7 +14,8 @@ TABLE = """(VALUES
 # For each kind of value, its leaves and its other forms. A capital in braces is a value of that kind.
 KINDS = {
     "I": ("n;2;3;0;17;31;1000000;-1", "{I} + {I};{I} - {I};{I} * {I};{I} % {I};- {I};({I});length({S});{N}::bigint;"
-          "{D} - {D};extract(year FROM {D});extract(hour FROM {L});position({S} IN {S});{B}::int"),
+          "{D} - {D};extract(year FROM {D});extract(hour FROM {L});position({S} IN {S});{B}::int;"
+          "gcd({I}, {I});ascii({S})"),
     "N": ("m;m;0.15;31.0;.5;2.50;1073741824.0;1e3;2.5e-4;{I}",
           "{N} + {N};{N} - {N};{N} * {N};{N} / {N};{N} / {N};{N} % {N};- {N};({N});abs({N});ceil({N});floor({N});"
           "round({N}, 2);round({N}, 9);trunc({N});sign({N});{N}::numeric;({N})::numeric(18, 4);({S})::numeric;"
@@ -22,7 +23,8 @@ KINDS = {
           "CASE WHEN {B} THEN {N} ELSE {N} END;(SELECT avg({N}) FROM v);(SELECT sum({N}) FROM v);{I}"),
     "S": ("s;'1';'a';'';'0.5';'it''s';'a'\n'b';$$b$$;E'\\x61'",
           "{S} || {S};{S} || {I};{I} || {S};({S});upper({S});trim({S});left({S}, 1);{I}::text;{D}::text;"
-          "replace({S}, {S}, {S});substring({S} FROM 2 FOR 2);concat({S}, {I});coalesce({S}, {S})"),
+          "replace({S}, {S}, {S});substring({S} FROM 2 FOR 2);concat({S}, {I});coalesce({S}, {S});"
+          "md5({S});translate({S}, {S}, {S})"),
     "B": ("b;true;false",
           "{N} < {N};{N} = {N};{I} >= {I};{S} <> {S};{B} = {B};{B} < {B};{B} AND {B};{B} OR {B};NOT {B};({B});"
           "{N} IS NULL;{B} ISNULL;{S} NOTNULL;{B} IS TRUE;{B} IS NOT FALSE;{B} IS DISTINCT FROM {B};"

@@ -1,10 +1,12 @@
-//! Compares generated queries over small tables with DuckDB. `scripts/queries.sh` runs it; `QUERIES_SEEDS` is a range
-//! such as `0..3000`, with a query for each seed. A query that differs is shrunk, and so are its tables.
+//! Compares generated queries over small tables with DuckDB, and in the dialect `postgres` with PostgreSQL.
+//! `scripts/queries.sh` runs it; `QUERIES_SEEDS` is a range such as `0..3000`, with a query for each seed.
+//! A query that differs is shrunk, and so are its tables.
 
 mod calls;
 mod choices;
 mod engine;
 mod peer;
+mod postgres;
 mod scalars;
 mod select;
 mod tables;
@@ -15,7 +17,7 @@ use std::panic::catch_unwind;
 use choices::{Choices, shrink};
 use cortado_engine::csv::ResultRows;
 use engine::Way;
-use peer::{DuckDb, Rows};
+use peer::{Peer, Rows};
 use scalars::Relation;
 use select::{generate, spelled};
 use tables::{Kind, NAMES, Tables};
@@ -33,7 +35,7 @@ enum Verdict {
     EqualWithoutOptimizer,
     /// Its nested subqueries exceed a limit that docs/reference/limits.md states.
     TooLarge,
-    DuckDbFails,
+    PeerFails,
     Fails,
     Panics,
     OtherRows,
@@ -42,13 +44,14 @@ enum Verdict {
 }
 
 /// Compares one query. The text tells more about a difference.
-fn judge(query: &Relation, tables: &Tables, way: Way, duckdb: &mut DuckDb) -> (Verdict, String) {
+fn judge(query: &Relation, tables: &Tables, way: Way, peer: &mut Peer) -> (Verdict, String) {
     let text = spelled(&query.text, true, str::to_owned);
-    let theirs = match duckdb.rows(tables, &text, true) {
+    let theirs = match peer.rows(tables, &text, true) {
         Ok(rows) => rows,
-        Err(error) => return (Verdict::DuckDbFails, error),
+        Err(error) => return (Verdict::PeerFails, error),
     };
-    let compute = |way| match catch_unwind(|| engine::result(&query.text, tables, way)) {
+    let dialect = peer.dialect();
+    let compute = |way| match catch_unwind(|| engine::result(&query.text, tables, way, dialect)) {
         Ok(Err(error))
             if error.contains("write some of them as joins") || error.contains("store a part") =>
         {
@@ -70,13 +73,12 @@ fn judge(query: &Relation, tables: &Tables, way: Way, duckdb: &mut DuckDb) -> (V
     }
     let verdict = if are_equal(query, &ours, &theirs) {
         if ours.is_empty() { Verdict::EqualAndEmpty } else { Verdict::Equal }
-    } else if duckdb.rows(tables, &text, false).is_ok_and(|theirs| are_equal(query, &ours, &theirs))
-    {
+    } else if peer.rows(tables, &text, false).is_ok_and(|theirs| are_equal(query, &ours, &theirs)) {
         Verdict::EqualWithoutOptimizer
     } else {
         return (
             Verdict::OtherRows,
-            format!("Cortado: {}\nDuckDB:  {}", shown(&ours), shown(&theirs)),
+            format!("Cortado: {}\n{}: {}", shown(&ours), peer.name(), shown(&theirs)),
         );
     };
     (verdict, String::new())
@@ -121,20 +123,20 @@ fn are_equal(query: &Relation, ours: &Rows, theirs: &Rows) -> bool {
 }
 
 /// The shortest query and the fewest rows that were found to have the same verdict as a seed.
-fn smallest(seed: u64, verdict: Verdict, duckdb: &mut DuckDb) -> String {
+fn smallest(seed: u64, verdict: Verdict, peer: &mut Peer) -> String {
     let (mut tables, way) = (Tables::of_seed(seed / SEEDS_PER_TABLES), Way::of_seed(seed));
-    let (mut query, made) = generate(Choices::of_seed(seed), &tables);
+    let (mut query, made) = generate(Choices::of_seed(seed), &tables, peer.dialect());
     shrink(made, |made| {
-        let (other, made) = generate(Choices::replay(made), &tables);
+        let (other, made) = generate(Choices::replay(made), &tables, peer.dialect());
         let is_better =
-            other.text.len() < query.text.len() && judge(&other, &tables, way, duckdb).0 == verdict;
+            other.text.len() < query.text.len() && judge(&other, &tables, way, peer).0 == verdict;
         is_better.then(|| query = other).map(|()| made)
     });
     for table in 0..NAMES.len() {
         for row in (0..tables.0[table].len()).rev() {
             let mut fewer = tables.clone();
             fewer.0[table].remove(row);
-            if judge(&query, &fewer, way, duckdb).0 == verdict {
+            if judge(&query, &fewer, way, peer).0 == verdict {
                 tables = fewer;
             }
         }
@@ -148,7 +150,7 @@ fn smallest(seed: u64, verdict: Verdict, duckdb: &mut DuckDb) -> String {
             tables.csv(at).replace('\n', "\n       ").trim_end_matches(' ')
         );
     }
-    report + &judge(&query, &tables, way, duckdb).1
+    report + &judge(&query, &tables, way, peer).1
 }
 
 #[test]
@@ -157,18 +159,34 @@ fn generated_queries_have_the_rows_of_duckdb() {
         println!("skipped: DUCKDB_PYTHON names no Python with the package duckdb");
         return;
     };
+    compare(Peer::start(&python, None));
+}
+
+#[test]
+fn generated_queries_have_the_rows_of_postgres() {
+    let [Ok(python), Ok(programs)] = ["DUCKDB_PYTHON", "POSTGRES_PROGRAMS"].map(std::env::var)
+    else {
+        println!(
+            "skipped: DUCKDB_PYTHON and POSTGRES_PROGRAMS name no Python with psycopg, and no folder with initdb"
+        );
+        return;
+    };
+    compare(Peer::start(&python, Some(programs)));
+}
+
+fn compare(mut peer: Peer) {
     let seeds = std::env::var("QUERIES_SEEDS").unwrap_or_else(|_| "0..3000".to_owned());
     let (first, end) = seeds.split_once("..").expect("seeds are a range such as 0..3000");
     let seeds = first.parse::<u64>().unwrap()..end.parse().unwrap();
-    let mut duckdb = DuckDb::start(&python);
+    let name = peer.name();
     let (mut counts, mut differences) = (BTreeMap::<Verdict, usize>::new(), 0);
     for seed in seeds.clone() {
         let tables = Tables::of_seed(seed / SEEDS_PER_TABLES);
-        let (query, _) = generate(Choices::of_seed(seed), &tables);
-        let (verdict, _) = judge(&query, &tables, Way::of_seed(seed), &mut duckdb);
+        let (query, _) = generate(Choices::of_seed(seed), &tables, peer.dialect());
+        let (verdict, _) = judge(&query, &tables, Way::of_seed(seed), &mut peer);
         *counts.entry(verdict).or_default() += 1;
-        if verdict > Verdict::DuckDbFails {
-            let report = smallest(seed, verdict, &mut duckdb);
+        if verdict > Verdict::PeerFails {
+            let report = smallest(seed, verdict, &mut peer);
             println!("{verdict:?}: scripts/queries.sh --seeds {seed}..{}\n{report}\n", seed + 1);
             differences += 1;
             if differences == DIFFERENCES {
@@ -177,10 +195,10 @@ fn generated_queries_have_the_rows_of_duckdb() {
         }
     }
     println!("{counts:?}");
-    assert_eq!(differences, 0, "queries differ from DuckDB");
+    assert_eq!(differences, 0, "queries differ from {name}");
     let count = |verdict| counts.get(&verdict).copied().unwrap_or(0);
-    let (unanswered, refused) = (count(Verdict::DuckDbFails), count(Verdict::TooLarge));
+    let (unanswered, refused) = (count(Verdict::PeerFails), count(Verdict::TooLarge));
     assert!(refused <= 2 + seeds.clone().count() / 1_000, "too many queries are refused");
-    assert!(unanswered <= 5 + seeds.clone().count() / 20, "DuckDB answers too few queries");
-    println!("queries against DuckDB: {} seeds passed", seeds.count() - unanswered - refused);
+    assert!(unanswered <= 5 + seeds.clone().count() / 20, "{name} answers too few queries");
+    println!("queries against {name}: {} seeds passed", seeds.count() - unanswered - refused);
 }

@@ -1,5 +1,6 @@
 //! Generates calls of aggregates and window functions.
 
+use super::postgres;
 use super::scalars::{Generator, Scope, Value};
 use super::tables::Kind;
 
@@ -41,12 +42,17 @@ impl Generator {
         let special: Vec<_> = ONLY_GROUPED.iter().filter(|(of, _)| *of == kind).collect();
         let template =
             if self.choices.chance(25) { self.choices.pick(&special).1 } else { self.usual(kind) };
+        let template = self.or_own(template, postgres::aggregates(kind));
         narrowed(self.filtered(template, kind, values), kind)
     }
 
     fn usual(&mut self, kind: Kind) -> &'static str {
         match kind {
             Kind::Rounded => self.choices.pick(ROUNDED),
+            // It has no least truth value.
+            Kind::Truth if self.for_postgres(100) => {
+                self.choices.pick(&["every({b})", "bool_or({b})"])
+            }
             _ if self.choices.chance(25) => self.choices.pick(AGGREGATES),
             Kind::Int => self.choices.pick(OF_INT),
             Kind::Decimal | Kind::Float => "sum({x})",
@@ -56,7 +62,8 @@ impl Generator {
 
     fn filtered(&mut self, template: &str, kind: Kind, values: &[Value]) -> String {
         let filter = if self.choices.chance(15) { " filter (where {b})" } else { "" };
-        self.fill(&format!("{template}{filter}"), kind, &Scope::of(values), 1)
+        let (call, behind) = template.split_once("{F}").unwrap_or((template, ""));
+        self.fill(&format!("{call}{filter}{behind}"), kind, &Scope::of(values), 1)
     }
 
     /// A call of a window function. DuckDB puts peers in any order, so a call that depends on it orders by all values.
@@ -73,6 +80,9 @@ impl Generator {
             }
             Kind::Rounded if self.choices.chance(40) => {
                 (self.choices.pick(&["percent_rank()", "cume_dist()"]).to_owned(), false)
+            }
+            Kind::Text if total && self.for_postgres(50) => {
+                (self.filtered("string_agg({t}, '-')", kind, values), true)
             }
             _ if total && kind != Kind::Rounded && self.choices.chance(60) => {
                 let has_frame = self.choices.chance(50);

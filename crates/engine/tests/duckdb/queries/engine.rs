@@ -7,6 +7,7 @@ use cortado_engine::sql::{self, Catalog, FileTable, Query, StoredTable, Target, 
 use cortado_engine::{MemoryScratch, Outcome, Recompute};
 use cortado_protocol::JobId;
 use cortado_protocol::job::TableFiles;
+use cortado_types::Dialect;
 
 use super::select::spelled;
 use super::tables::{COLUMNS, NAMES, NULL, Tables};
@@ -40,8 +41,14 @@ impl Way {
 }
 
 /// The result file of a query, or why there is none.
-pub(super) fn result(text: &str, tables: &Tables, way: Way) -> Result<Vec<u8>, String> {
+pub(super) fn result(
+    text: &str,
+    tables: &Tables,
+    way: Way,
+    dialect: Dialect,
+) -> Result<Vec<u8>, String> {
     let mut job = Job { tables, way, catalog: Catalog::default(), local: Blocks::default() };
+    job.catalog.settings.dialect = dialect;
     for (name, rows) in NAMES.iter().zip(way.estimates) {
         let file = FileTable {
             pattern: format!("{name}.csv"),

@@ -1,27 +1,42 @@
-//! DuckDB in a process of Python.
+//! DuckDB or PostgreSQL behind a process of Python.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Child, Command, Stdio};
+
+use cortado_types::Dialect;
 
 use super::tables::Tables;
 
 pub(super) type Rows = Vec<Vec<Option<String>>>;
 
-pub(super) struct DuckDb {
+pub(super) struct Peer {
     python: String,
+    /// The folder of PostgreSQL's programs; `None` for DuckDB.
+    postgres: Option<String>,
     child: Child,
     /// The tables that it has.
     tables: Option<Tables>,
 }
 
-impl DuckDb {
-    pub(super) fn start(python: &str) -> Self {
+impl Peer {
+    pub(super) fn start(python: &str, postgres: Option<String>) -> Self {
         let child = Command::new(python)
-            .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/duckdb/queries/answers.py"))
+            .arg("-B")
+            .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/values/answers.py"))
+            .args(&postgres)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn();
-        Self { python: python.to_owned(), child: child.unwrap(), tables: None }
+        Self { python: python.to_owned(), postgres, child: child.unwrap(), tables: None }
+    }
+
+    /// The dialect in which Cortado has its answers.
+    pub(super) fn dialect(&self) -> Dialect {
+        if self.postgres.is_some() { Dialect::Postgres } else { Dialect::Cortado }
+    }
+
+    pub(super) fn name(&self) -> &'static str {
+        if self.postgres.is_some() { "PostgreSQL" } else { "DuckDB" }
     }
 
     /// The rows of a query, computed with DuckDB's optimizer or without it.
@@ -35,13 +50,16 @@ impl DuckDb {
             self.ask(&tables.statements()).unwrap();
             self.tables = Some(tables.clone());
         }
+        if self.postgres.is_some() {
+            return self.ask(&[query.to_owned()]);
+        }
         let pragma = if optimized { "pragma enable_optimizer" } else { "pragma disable_optimizer" };
         let answer = self.ask(&[pragma.to_owned(), query.to_owned()]);
         if answer
             .as_ref()
             .is_err_and(|error| error.starts_with("INTERNAL") || error.starts_with("FATAL"))
         {
-            *self = Self::start(&self.python);
+            *self = Self::start(&self.python, None);
         }
         answer
     }
@@ -56,7 +74,7 @@ impl DuckDb {
     }
 }
 
-impl Drop for DuckDb {
+impl Drop for Peer {
     /// Closes its input, which ends it.
     fn drop(&mut self) {
         self.child.wait().unwrap();

@@ -4,7 +4,10 @@
 //! the wanted kind. `{y}` stands for any kind, the same in the whole template, and `{v}` for a literal of it. `{c}`
 //! is one whole number that the template repeats, and `{=}` is a comparison.
 
+use cortado_types::Dialect;
+
 use super::choices::Choices;
+use super::postgres;
 use super::tables::Kind;
 
 /// What an expression can read: a column or, above a grouping, a key or an aggregate.
@@ -146,6 +149,7 @@ pub(super) const COMPARISONS: &[&str] = &["=", "=", "<>", "<", "<=", ">", ">="];
 /// Makes one query.
 pub(super) struct Generator {
     pub(super) choices: Choices,
+    pub(super) dialect: Dialect,
     /// The rows of each table.
     pub(super) sizes: Vec<usize>,
     /// How many more queries it may hold.
@@ -170,6 +174,17 @@ impl Generator {
         self.choices.pick(&KINDS)
     }
 
+    /// A chance of something that only the queries for PostgreSQL have.
+    pub(super) fn for_postgres(&mut self, percent: usize) -> bool {
+        self.dialect == Dialect::Postgres && self.choices.chance(percent)
+    }
+
+    /// This template, or for PostgreSQL sometimes one of its own.
+    pub(super) fn or_own(&mut self, template: &'static str, own: &[&'static str]) -> &'static str {
+        let percent = if postgres::lacks(template) { 100 } else { 35 };
+        if self.for_postgres(percent) { self.choices.pick(own) } else { template }
+    }
+
     /// An expression without subqueries that nests at most so many operations.
     pub(super) fn scalar(&mut self, kind: Kind, scope: &Scope, depth: usize) -> String {
         if depth == 0 || !self.choices.chance(if kind == Kind::Truth { 90 } else { 40 }) {
@@ -185,6 +200,7 @@ impl Generator {
             Kind::Float | Kind::Rounded => FLOAT,
         };
         let template = self.choices.pick(templates);
+        let template = self.or_own(template, postgres::scalars(kind));
         self.fill(template, kind, scope, depth - 1)
     }
 
@@ -199,6 +215,11 @@ impl Generator {
         let mut parts = template.split(['{', '}']);
         let mut text = parts.next().unwrap_or_default().to_owned();
         while let (Some(hole), Some(after)) = (parts.next(), parts.next()) {
+            if let Some(fillings) = postgres::fillings(hole) {
+                let filling = self.choices.pick(fillings);
+                text += &(self.fill(filling, kind, scope, 0) + after);
+                continue;
+            }
             text += &match hole {
                 "=" => self.choices.pick(COMPARISONS).to_owned(),
                 "c" => repeated.get_or_insert_with(|| self.leaf(Kind::Int, scope)).clone(),

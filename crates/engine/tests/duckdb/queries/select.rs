@@ -1,8 +1,11 @@
 //! Generates queries.
 //!
-//! In their text, `@a` stands for a table, `‹…›` for what only Cortado gets, and `«…»` for what only DuckDB gets.
+//! In their text, `@a` stands for a table, `‹…›` for what only Cortado gets, and `«…»` for what only its peer gets.
+
+use cortado_types::Dialect;
 
 use super::choices::Choices;
+use super::postgres;
 use super::scalars::{COMPARISONS, Generator, Relation, Scope, Value};
 use super::tables::{COLUMNS, Kind, NAMES, Tables};
 
@@ -14,18 +17,23 @@ const OPERATIONS: &[&str] =
     &["union all", "union", "intersect", "except", "union all", "intersect all", "except all"];
 
 /// A query over these tables, and the choices that made it.
-pub(super) fn generate(choices: Choices, tables: &Tables) -> (Relation, Vec<u64>) {
+pub(super) fn generate(
+    choices: Choices,
+    tables: &Tables,
+    dialect: Dialect,
+) -> (Relation, Vec<u64>) {
     let sizes = tables.0.iter().map(Vec::len).collect();
-    let mut generator = Generator { choices, sizes, queries: 0, names: 0, named: Vec::new() };
+    let mut generator =
+        Generator { choices, dialect, sizes, queries: 0, names: 0, named: Vec::new() };
     generator.queries = generator.choices.below(6);
     let query = generator.statement();
     (query, generator.choices.into_made())
 }
 
-/// The text for Cortado or for DuckDB. `table` spells the name of a table.
-pub(super) fn spelled(text: &str, for_duckdb: bool, table: impl Fn(&str) -> String) -> String {
+/// The text for Cortado or for its peer. `table` spells the name of a table.
+pub(super) fn spelled(text: &str, for_peer: bool, table: impl Fn(&str) -> String) -> String {
     let (dropped, kept) =
-        if for_duckdb { (['‹', '›'], ['«', '»']) } else { (['«', '»'], ['‹', '›']) };
+        if for_peer { (['‹', '›'], ['«', '»']) } else { (['«', '»'], ['‹', '›']) };
     let (mut text, mut depth) = (text.replace(kept, ""), 0);
     text.retain(|c| {
         depth += i32::from(c == dropped[0]) - i32::from(c == dropped[1]);
@@ -50,7 +58,7 @@ impl Generator {
         if !with.is_empty() {
             query.text = format!("with {} {}", with.join(", "), query.text);
         }
-        // DuckDB is told how Cortado breaks ties.
+        // The peer is told how Cortado breaks ties.
         let ties = places(kinds.len());
         if self.choices.chance(40) {
             query.text += &format!(" order by {}«, {ties}»", self.order(exact));
@@ -173,7 +181,7 @@ impl Generator {
             };
             items.push(format!("{item} as c{at}"));
         }
-        if has_windows && self.choices.chance(30) {
+        if has_windows && self.dialect == Dialect::Cortado && self.choices.chance(30) {
             let call = self.window(Kind::Int, &scope.own, &mut positional);
             clauses += &self.fill(&format!(" qualify {call} {{=}} 2"), Kind::Int, &scope, 0);
         }
@@ -197,9 +205,23 @@ impl Generator {
                 key
             });
         }
-        let keys: Vec<_> = scope.own.iter().map(|key| key.text.clone()).collect();
+        let mut keys: Vec<_> = scope.own.iter().map(|key| key.text.clone()).collect();
         for kind in kinds.iter().copied().filter(|kind| *kind != Kind::Rounded) {
             scope.own.push(Value { text: self.aggregate(kind, &rows), kind, is_column: false });
+        }
+        if !keys.is_empty() && self.for_postgres(35) {
+            let (first, all) = (&keys[0], keys.join(", "));
+            scope.own.push(Value {
+                text: format!("grouping({all})"),
+                kind: Kind::Int,
+                is_column: false,
+            });
+            keys = vec![self.choices.pick(&[
+                format!("rollup ({all})"),
+                format!("cube ({all})"),
+                format!("{first}, rollup ({all})"),
+                format!("grouping sets (({all}), ({first}), ())"),
+            ])];
         }
         let mut having = Vec::new();
         if self.choices.chance(25) {
@@ -259,6 +281,11 @@ impl Generator {
             (Relation { text: format!("({})", query.text), ..query }, "")
         } else if !self.named.is_empty() && !self.choices.chance(40) {
             (self.choices.pick(&self.named), "")
+        } else if self.for_postgres(8) {
+            let template = self.choices.pick(postgres::TABLES);
+            let text = self.fill(template, Kind::Int, &Scope::of(outer), 0);
+            let columns = vec![("c0".to_owned(), Kind::Int), ("c1".to_owned(), Kind::Text)];
+            (Relation { text, columns, most: postgres::TABLE_ROWS }, "(c0, c1)")
         } else if self.choices.chance(4) {
             let text = self.fill(
                 "(values ({i}, {t}), ({i}, null), (null, {t}))",

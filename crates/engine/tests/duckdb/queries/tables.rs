@@ -92,12 +92,13 @@ impl Tables {
         lines.join("\n") + "\n"
     }
 
-    /// The statements that make the tables in DuckDB.
+    /// The statements that make the tables in a peer.
     pub(super) fn statements(&self) -> Vec<String> {
         let columns = COLUMNS.map(|(name, kind, _)| format!("{name} {}", kind.sql())).join(", ");
         let mut statements = Vec::new();
         for (name, rows) in NAMES.iter().zip(&self.0) {
-            statements.push(format!("create or replace table {name} ({columns})"));
+            statements.push(format!("drop table if exists {name}"));
+            statements.push(format!("create table {name} ({columns})"));
             let literal = |value: Option<&str>| value.map_or("null".into(), |of| format!("'{of}'"));
             let rows: Vec<_> = rows.iter().map(|row| row.map(literal).join(", ")).collect();
             if !rows.is_empty() {
