@@ -34,8 +34,9 @@ fn state_row(aggregate: &Aggregate) -> usize {
         State::First | State::Last => 2 * NUMBER,
         State::Moments if aggregate.input.ty.is_numeric() => 4 * EXACT,
         State::Moments => 2 * EXACT,
+        State::Pairs => 5 * EXACT,
         // A value in the list of all, and its place in a hash table.
-        State::Distinct => 4 * NUMBER,
+        State::Distinct | State::List => 4 * NUMBER,
     };
     size_of::<u64>() + state
 }

@@ -3,10 +3,12 @@
 
 mod distinct;
 mod kept;
+mod lists;
 mod moments;
 mod numeric_moments;
 mod numerics;
 mod ordered;
+mod pairs;
 mod sums;
 
 use std::cmp::Ordering;
@@ -18,11 +20,14 @@ use cortado_types::{ColumnType, Numeric, Type, float, number};
 
 use self::distinct::Distinct;
 use self::kept::Kept;
+use self::lists::Lists;
 use self::moments::Moments;
 use self::numeric_moments::NumericMoments;
 use self::numerics::NumericSums;
 use self::ordered::Ordered;
+use self::pairs::Pairs;
 use self::sums::Sums;
+use crate::error::FinalError;
 use crate::exact::ExactSums;
 use crate::nearest;
 
@@ -54,6 +59,8 @@ enum States {
     Moments(Moments),
     NumericMoments(NumericMoments),
     Distinct(Distinct),
+    Lists(Lists),
+    Pairs(Box<Pairs>),
 }
 
 impl States {
@@ -78,6 +85,8 @@ impl States {
             }
             State::Moments => Self::Moments(Moments::default()),
             State::Distinct => Self::Distinct(Distinct::default()),
+            State::List => Self::Lists(Lists::default()),
+            State::Pairs => Self::Pairs(Box::default()),
         }
     }
 }
@@ -110,6 +119,8 @@ impl Accumulator {
             States::Ordered(values) => values.bytes(),
             States::Moments(moments) => moments.bytes(),
             States::NumericMoments(moments) => moments.bytes(),
+            States::Lists(lists) => lists.bytes(),
+            States::Pairs(pairs) => pairs.bytes(),
             States::Distinct(values) => values.bytes(),
         };
         self.counts.capacity() * size_of::<u64>() + states
@@ -127,6 +138,8 @@ impl Accumulator {
             States::Ordered(values) => values.resize(groups),
             States::Moments(moments) => moments.resize(groups),
             States::NumericMoments(moments) => moments.resize(groups),
+            States::Lists(lists) => lists.resize(groups),
+            States::Pairs(pairs) => pairs.resize(groups),
             States::Distinct(values) => values.resize(groups),
         }
     }
@@ -142,6 +155,8 @@ impl Accumulator {
             States::NumericSums(sums) => sums.clear(),
             States::Moments(moments) => moments.clear(),
             States::NumericMoments(moments) => moments.clear(),
+            States::Lists(lists) => lists.clear(),
+            States::Pairs(pairs) => pairs.clear(),
             States::Distinct(values) => {
                 *values = Distinct::default();
                 values.resize(self.counts.len());
@@ -186,7 +201,9 @@ impl Accumulator {
             (States::NumericSums(_) | States::NumericMoments(_), Cell::Number(_)) => {}
             // A plan that calculates with texts is refused.
             (States::Sums(_) | States::FloatSums(_) | States::Moments(_), Cell::Text(_)) => {}
-            (States::Nothing, _) => {}
+            (States::Lists(lists), Cell::Text(entry)) => lists.add(group, entry),
+            (States::Pairs(pairs), Cell::Number(pair)) => pairs.add(group, pair),
+            (States::Nothing | States::Lists(_) | States::Pairs(_), _) => {}
             (States::Extremes(values, wanted), value) => {
                 if empty || value.cmp(&values.get(group)) == *wanted {
                     values.set(group, value);
@@ -206,7 +223,7 @@ impl Accumulator {
     /// null from a value.
     pub(crate) fn sends_count(&self) -> bool {
         let needed = match self.outcome {
-            Outcome::Count | Outcome::Mean | Outcome::Spread(_) => true,
+            Outcome::Count | Outcome::Mean | Outcome::Spread(_) | Outcome::Paired(_) => true,
             Outcome::State => false,
         };
         needed || self.nullable
@@ -221,6 +238,7 @@ impl Accumulator {
             States::Sums(_) => Some(with_value),
             States::Extremes(values, _) => (!values.is_bytes()).then_some(with_value),
             States::FloatSums(_) | States::NumericSums(_) | States::Ordered(_) => None,
+            States::Lists(_) | States::Pairs(_) => None,
             States::Moments(_) | States::NumericMoments(_) | States::Distinct(_) => None,
         }
     }
@@ -260,6 +278,8 @@ impl Accumulator {
             | States::Ordered(_)
             | States::Moments(_)
             | States::NumericMoments(_)
+            | States::Lists(_)
+            | States::Pairs(_)
             | States::Distinct(_) => Err(DeltaError::Malformed("numbers for another state")),
         }?;
         Ok(own)
@@ -299,6 +319,8 @@ impl Accumulator {
             States::Ordered(values) => values.encode(group, out),
             States::Moments(moments) => moments.encode(group, out),
             States::NumericMoments(moments) => moments.encode(group, out),
+            States::Lists(lists) => lists.encode(group, out),
+            States::Pairs(pairs) => pairs.encode(group, out),
             States::Distinct(values) => {
                 values.of(group).for_each(|value| out.extend_from_slice(value))
             }
@@ -331,6 +353,8 @@ impl Accumulator {
             States::Ordered(values) => values.merge(group, empty, reader)?,
             States::Moments(moments) => moments.merge(group, reader)?,
             States::NumericMoments(moments) => moments.merge(group, reader)?,
+            States::Lists(lists) => lists.merge(group, reader)?,
+            States::Pairs(pairs) => pairs.merge(group, reader)?,
             States::Distinct(values) => count = values.merge(group, count, is_bytes, reader)?,
         }
         let total = self.counts[group].checked_add(count);
@@ -338,23 +362,31 @@ impl Accumulator {
         Ok(())
     }
 
+    /// Fails if a group has more values than its state may keep.
+    pub(crate) fn check(&self, group: usize) -> Result<(), FinalError> {
+        if let States::Lists(lists) = &self.states { lists.check(group) } else { Ok(()) }
+    }
+
     /// Appends the result of a group as a value of the aggregate's type.
     pub fn finish(&self, group: usize, ty: ColumnType, out: &mut Vec<u8>) {
         let count = self.counts[group];
-        // A sample of one value has no variance.
-        let least = match self.outcome {
-            Outcome::Count => 0,
-            Outcome::State | Outcome::Mean => 1,
-            Outcome::Spread(spread) => 1 + u64::from(spread.sample),
+        let has_result = match self.outcome {
+            Outcome::Count => true,
+            Outcome::State | Outcome::Mean => count > 0,
+            // A sample of one value has no variance.
+            Outcome::Spread(spread) => count > u64::from(spread.sample),
+            Outcome::Paired(statistic) => {
+                matches!(&self.states, States::Pairs(pairs) if pairs.ratio(group, count, statistic).is_defined())
+            }
         };
         if ty.nullable {
-            out.push(u8::from(count >= least));
-            if count < least {
+            out.push(u8::from(has_result));
+            if !has_result {
                 return;
             }
         }
         match self.result(group, &mut Vec::new()) {
-            _ if count < least => put_int(out, 0),
+            _ if !has_result => put_int(out, 0),
             Some(result) => result.put(out),
             None => put_too_large(out),
         }
@@ -378,7 +410,9 @@ impl Accumulator {
                     numeric(all.sums[group].mean(1), buffer)
                 }
                 States::NumericSums(all) => numeric(all.sums[group].total(), buffer),
+                States::Lists(lists) => lists.array(group, buffer).map(Cell::Text),
                 States::Nothing
+                | States::Pairs(_)
                 | States::Moments(_)
                 | States::NumericMoments(_)
                 | States::Distinct(_) => None,
@@ -394,6 +428,7 @@ impl Accumulator {
                     number::mean(sums.get(group), count, shift).map(Cell::Number)
                 }
                 States::FloatSums(sums) => float(mean(sums, group, count)),
+                States::Lists(_) | States::Pairs(_) => None,
                 States::Nothing | States::Extremes(..) | States::Ordered(_) => None,
                 States::Moments(_) | States::NumericMoments(_) | States::Distinct(_) => None,
             },
@@ -408,7 +443,12 @@ impl Accumulator {
                 | States::FloatSums(_)
                 | States::NumericSums(_) => None,
                 States::Extremes(..) | States::Ordered(_) | States::Distinct(_) => None,
+                States::Lists(_) | States::Pairs(_) => None,
             },
+            Outcome::Paired(statistic) => {
+                let States::Pairs(pairs) = &self.states else { return None };
+                float(pairs.ratio(group, count, statistic).nearest())
+            }
         }
     }
 }

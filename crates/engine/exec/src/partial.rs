@@ -83,6 +83,7 @@ impl<'g> Grouped<'g> {
             State::Least => self.fold(values, i64::MAX, |a, b| Some(a.min(b))),
             State::Greatest => self.fold(values, i64::MIN, |a, b| Some(a.max(b))),
             State::Sum | State::First | State::Last | State::Moments | State::Distinct => None,
+            State::List | State::Pairs => None,
         }
     }
 

@@ -1,5 +1,7 @@
 //! Aggregates: the table of them, and calls such as `sum(x)`, `count(*)` or `first(x order by y)`.
 
+pub mod packed;
+
 use cortado_types::{ColumnType, Type};
 use serde::{Deserialize, Serialize};
 use sqlparser::ast::{
@@ -30,6 +32,29 @@ pub enum AggregateKind {
     DeviationPop,
     First,
     Last,
+    /// The bytes of an array, made of [entries](packed) in their order.
+    List,
+    /// Of [pairs](packed) of floats.
+    Paired(Statistic),
+}
+
+/// How `y` depends on `x`, in pairs `(y, x)`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Statistic {
+    Correlation,
+    /// The square of the correlation.
+    Determination,
+    Covariance,
+    CovariancePop,
+    /// Of the line with the least squares.
+    Slope,
+    Intercept,
+    MeanX,
+    MeanY,
+    /// The sums of the squares, and of the products, of the distances from the means.
+    SquaresX,
+    SquaresY,
+    Products,
 }
 
 /// What is kept of a group's values, beside their number. Merging is commutative and associative.
@@ -46,6 +71,10 @@ pub enum State {
     Moments,
     /// All different values.
     Distinct,
+    /// All values.
+    List,
+    /// The moments of both sides of pairs, and the sum of their products.
+    Pairs,
 }
 
 /// How the result follows from a group's state.
@@ -59,6 +88,8 @@ pub enum Outcome {
     Mean,
     /// The variance or standard deviation, as the nearest float.
     Spread(Spread),
+    /// The nearest float, or null if the pairs have no such statistic.
+    Paired(Statistic),
 }
 
 /// How far values are spread.
@@ -118,6 +149,8 @@ impl AggregateKind {
             Self::DeviationPop => spread("stddev_pop", false, true),
             Self::First => rule("first", false, State::First, Outcome::State),
             Self::Last => rule("last", false, State::Last, Outcome::State),
+            Self::List => rule("list", false, State::List, Outcome::State),
+            Self::Paired(of) => rule("regression", false, State::Pairs, Outcome::Paired(of)),
         }
     }
 
@@ -213,6 +246,7 @@ impl Aggregate {
             },
             // A sample of one value has no variance.
             Outcome::Spread(spread) => (Type::Float, input.nullable || spread.sample),
+            Outcome::Paired(_) => (Type::Float, true),
         };
         Self {
             kind,

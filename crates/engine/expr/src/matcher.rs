@@ -21,6 +21,14 @@ pub(super) enum Matcher {
     Regex(Regex),
 }
 
+/// An optional argument behind a text and a regular expression.
+#[derive(Clone, Copy)]
+pub(crate) enum Extra {
+    Flags,
+    /// With its default.
+    Whole(i128),
+}
+
 impl Matcher {
     /// Builds it from the literals that follow the first operand of a call. The compiler has checked them.
     pub(super) fn new<'a>(

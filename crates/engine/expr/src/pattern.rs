@@ -1,4 +1,10 @@
-//! Patterns of `like`: `%` stands for any characters, also none, and `_` for exactly one.
+//! Patterns of `like`: `%` stands for any characters, also none, and `_` for exactly one. The modules below
+//! have the other patterns of SQL.
+
+pub(crate) mod number;
+mod picture;
+pub(crate) mod similar;
+pub(crate) mod time;
 
 use memchr::memmem::Finder;
 

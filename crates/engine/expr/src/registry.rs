@@ -3,8 +3,9 @@
 
 mod compound;
 mod entry;
+mod everyday;
 
-use cortado_types::Type::{Bool, Date, Float, Int, LocalTimestamp, Text, Time, Timestamp};
+use cortado_types::Type::{self, Bool, Date, Float, Int, LocalTimestamp, Text, Time, Timestamp};
 
 pub(crate) use self::entry::Form;
 use self::entry::{Compute, Entry, bound, kernel, syntax};
@@ -13,8 +14,9 @@ use crate::function::Side::{Both, End, Start};
 use crate::function::{Function, Rounding, Scalar};
 use crate::kernels::{dates, numbers, searches, texts};
 use crate::program::{Arithmetic, Op};
+use crate::signature::Param;
 
-/// Each entry begins with the names of its function. A view stores the first one.
+/// The functions of all languages. Each entry begins with the names of its function. A view stores the first one.
 static ENTRIES: &[Entry] = &[
     // Choices.
     bound("coalesce", |c, _, args| c.coalesce(args)),
@@ -93,8 +95,9 @@ static ENTRIES: &[Entry] = &[
     bound("date_trunc", |c, _, args| c.truncate(args)),
     bound("date_diff datediff", |c, name, args| c.difference(exactly(name, args)?)),
     bound("date_bin time_bucket", |c, name, args| c.bin(name, args)),
-    bound("to_timestamp", |c, name, args| c.seconds_to_timestamp(exactly(name, args)?)),
-    bound("strftime to_char", |c, name, args| c.time_to_text(name, args)),
+    bound("to_timestamp", |c, name, args| c.any_to_timestamp(name, args)),
+    bound("to_char", |c, name, args| c.patterned(name, args)),
+    bound("strftime", |c, name, args| c.time_to_text(name, args)),
     bound("strptime", |c, name, args| c.text_to_time(exactly(name, args)?)),
     bound("dayname", |c, name, args| c.written(name, exactly::<1>(name, args)?[0], "%A")),
     bound("monthname", |c, name, args| c.written(name, exactly::<1>(name, args)?[0], "%B")),
@@ -126,12 +129,12 @@ const PARTS: &str = "year isoyear half quarter month week day dayofweek isodow d
                      millisecond microsecond epoch";
 
 fn entries() -> impl Iterator<Item = &'static Entry> {
-    ENTRIES.iter().chain(compound::entries())
+    ENTRIES.iter().chain(everyday::ENTRIES).chain(compound::entries())
 }
 
 /// The names of all functions of one row.
 pub fn function_names() -> impl Iterator<Item = &'static str> {
-    entries().flat_map(Entry::names)
+    entries().filter(|entry| !entry.is_internal).flat_map(Entry::names)
 }
 
 impl Scalar {
@@ -145,6 +148,19 @@ impl Scalar {
 
     pub(crate) fn entry(self) -> &'static Entry {
         entries().nth(self.0).expect("it was found there")
+    }
+
+    /// Whether the first language lacks it.
+    pub(crate) fn is_newer(self) -> bool {
+        self.0 >= ENTRIES.len()
+    }
+
+    /// The type of its result, which its signature must name.
+    pub(crate) fn gives(self) -> Type {
+        let Some(Param::Of(ty)) = self.entry().signature.map(|of| of.gives) else {
+            unreachable!("the type of '{}' varies", self.name())
+        };
+        ty
     }
 
     pub(crate) fn compute(self) -> Compute {

@@ -1,4 +1,4 @@
-//! Translates the patterns of `strftime` and `to_char` into those of the library that writes times.
+//! Translates the patterns of `strftime` and of the first language's `to_char` into those of the library that writes times.
 
 /// Longest pattern, in bytes.
 const PATTERN_BYTES: usize = 256;
@@ -60,21 +60,42 @@ pub(super) fn of_to_char(pattern: &str) -> Result<String, String> {
         if !rest.starts_with(|first: char| first.is_ascii_alphabetic() || first == '"') {
             return Ok(None);
         }
-        // The case of a field is that of the word that it writes. Numbers have none.
-        let begins = |(name, written): &&(&str, &str)| {
-            let is_word = written.ends_with(['a', 'A', 'b', 'B', 'p']);
-            let start = rest.get(..name.len()).unwrap_or_default();
-            start == *name || (!is_word && start.eq_ignore_ascii_case(name))
-        };
-        let (name, written) = FIELDS.iter().find(begins).ok_or_else(|| {
+        let (name, written) = field_at(rest).ok_or_else(|| {
             let names = FIELDS.map(|(name, _)| name).join(" ");
             format!("'{pattern}' has no known field at '{rest}'; expected {names} or \"a text\"")
         })?;
-        Ok(Some((name.len(), (*written).to_owned())))
+        Ok(Some((name.len(), written.to_owned())))
     })
 }
 
-/// A field of PostgreSQL's `to_char` that is not supported, and that [`of_to_char`] would read as two.
+/// The case of a field is that of the word that it writes. Numbers have none.
+fn field_at(rest: &str) -> Option<(&'static str, &'static str)> {
+    FIELDS.into_iter().find(|(name, written)| {
+        let is_word = written.ends_with(['a', 'A', 'b', 'B', 'p']);
+        let start = rest.get(..name.len()).unwrap_or_default();
+        start == *name || (!is_word && start.eq_ignore_ascii_case(name))
+    })
+}
+
+/// PostgreSQL's spelling of a pattern that [`of_to_char`] takes. There `Mi` is no field, and a backslash escapes.
+pub(super) fn respelled(mut rest: &str) -> Option<String> {
+    of_to_char(rest).ok()?;
+    let (mut pattern, mut is_quoted) = (String::new(), false);
+    while let Some(first) = rest.chars().next() {
+        let field = field_at(rest).filter(|_| !is_quoted);
+        let piece = field.map_or(&rest[..first.len_utf8()], |(name, _)| name);
+        is_quoted ^= first == '"';
+        pattern += match first {
+            '\\' if is_quoted => r"\\",
+            '\\' => r#""\\""#,
+            _ => piece,
+        };
+        rest = &rest[piece.len()..];
+    }
+    Some(pattern)
+}
+
+/// A field of PostgreSQL's `to_char` that [`of_to_char`] would read as two.
 pub(super) fn misread_field(pattern: &str) -> Option<&'static str> {
     let mut unquoted = pattern.split('"').step_by(2).map(str::to_ascii_uppercase);
     // In `MIDDD`, the I belongs to the minutes.

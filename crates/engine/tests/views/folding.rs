@@ -8,7 +8,15 @@ use super::bench::{Bench, catalog, chunk, define};
 use crate::support::{Random, text};
 
 /// Queries, and whether events fail in them.
-const QUERIES: [(&str, bool); 23] = [
+const QUERIES: [(&str, bool); 25] = [
+    (
+        "SELECT subject, corr(tokens, price), regr_slope(price, tokens), regr_count(price, tokens), every(tokens > 0) FROM usage GROUP BY 1",
+        false,
+    ),
+    (
+        "SELECT to_char(time, 'Mon YYYY'), regexp_substr(model, '[ab]'), sum(tokens % 100 * interval '1 hour'), avg(tokens % 100 * interval '1 month') FROM usage GROUP BY 1, 2",
+        false,
+    ),
     (
         "SELECT subject, median(tokens), count(*), median(model), median(price::double), median(time) FROM usage GROUP BY 1",
         false,

@@ -75,3 +75,19 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_list_is_too_long_wherever_its_rows_are_split() {
+    let input = ColumnType { ty: Type::Text, nullable: true };
+    let aggregate = Aggregate::new(AggregateKind::List, 0, None, input);
+    let entry = vec![0; cortado_expr::packed::LIST_BYTES * 2 / 5];
+    for parts in [[1, 1], [0, 2], [1, 2], [3, 1], [0, 3]] {
+        let mut merged = of(&aggregate, &[]);
+        for rows in parts {
+            let mut part = of(&aggregate, &[]);
+            (0..rows).for_each(|_| part.add(0, Cell::Text(&entry), || Cell::Number(0)));
+            merged.merge(0, &mut Reader(&encoded(&part))).unwrap();
+        }
+        assert_eq!(merged.check(0).is_ok(), parts[0] + parts[1] == 2, "{parts:?}");
+    }
+}

@@ -18,8 +18,7 @@ const OF_RULES_1: &str = "abs coalesce concat date date_diff date_part date_trun
 /// Functions whose result would differ between nodes and between attempts.
 const VOLATILE: &str = "clock_timestamp random uuid gen_random_uuid";
 /// Aggregates of other databases. They are no slips of the pen, so they get no suggestion.
-const UNSUPPORTED: &str =
-    "array_agg corr covar_pop covar_samp group_concat json_agg list mode string_agg";
+const UNSUPPORTED: &str = "group_concat list listagg";
 
 impl Compiler<'_> {
     pub(super) fn function(&mut self, call: &Call) -> Compiled {
@@ -34,7 +33,7 @@ impl Compiler<'_> {
         if unit::part(name).is_none() && !OF_RULES_1.split(' ').any(|known| known == name) {
             self.newer(name);
         }
-        match Scalar::named(name) {
+        match Scalar::named(name).filter(|scalar| !scalar.entry().is_internal) {
             Some(scalar) => self.scalar(scalar, name, &args),
             // Parts also have plurals and short names.
             None if unit::part(name).is_some() => self.extract(name, exactly::<1>(name, &args)?[0]),
@@ -46,6 +45,9 @@ impl Compiler<'_> {
     }
 
     fn scalar(&mut self, scalar: Scalar, name: &str, args: &[&Expr]) -> Compiled {
+        if scalar.is_newer() {
+            self.only_in_sql(&format!("'{name}'"))?;
+        }
         let entry = scalar.entry();
         let takes = match entry.form {
             Form::Kernel { takes, .. } => takes,
@@ -94,7 +96,7 @@ impl Compiler<'_> {
     fn unknown(&self, name: &str) -> String {
         if UNSUPPORTED.split(' ').any(|known| known == name) {
             return format!(
-                "the aggregate '{name}' is not supported; docs/reference/functions.md lists all aggregates"
+                "the aggregate '{name}' is not supported; SQL has string_agg and array_agg"
             );
         }
         let more = self.names.as_ref().map(|names| names.functions()).unwrap_or_default();

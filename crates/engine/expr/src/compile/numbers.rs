@@ -46,6 +46,33 @@ impl Compiler<'_> {
         self.arithmetic(Arithmetic::Divide, second, first)
     }
 
+    /// Compiles `x ^ y`.
+    pub(crate) fn raised(&mut self, base: &Expr, exponent: &Expr) -> Compiled {
+        self.only_in_sql("operator '^'").map_err(|why| why + "; write power(x, y)")?;
+        let operands = [
+            self.typed_argument("^", base, Type::Float)?,
+            self.typed_argument("^", exponent, Type::Float)?,
+        ];
+        Ok(self.kernel("power", &operands))
+    }
+
+    /// Compiles `num_nulls(x, …)`, or else `num_nonnulls`.
+    pub(crate) fn null_count(&mut self, name: &str, args: &[&Expr], of_nulls: bool) -> Compiled {
+        let counts = |arg: &&Expr| self.is_null(arg).map(|node| self.negate_if(!of_nulls, node));
+        let truths = args.iter().map(counts).collect::<Result<Vec<_>, _>>()?;
+        self.invoke_as(name, "num_truths", &truths)
+    }
+
+    /// Compiles `make_timestamptz(…, zone)`.
+    pub(crate) fn made_instant(&mut self, name: &str, args: &[&Expr]) -> Compiled {
+        let (parts, [zone]) = optional::<6, 1>(name, args)?;
+        let parts = self.arguments(&parts)?;
+        let local = self.invoke_as(name, "make_timestamp", &parts)?;
+        let Some(zone) = zone else { return self.convert(local, Type::Timestamp) };
+        let zone = self.zone(zone)?.unwrap_or_else(|| self.null(Type::Text));
+        Ok(self.call(Function::FromZone, Type::Timestamp, &[local, zone], true))
+    }
+
     /// Compiles `a // b`, the quotient without its fraction.
     pub(crate) fn quotient(&mut self, name: &str, [left, right]: [&Expr; 2]) -> Compiled {
         self.newer(name);

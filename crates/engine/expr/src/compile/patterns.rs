@@ -1,6 +1,8 @@
 //! Compiles `like` and the operators and functions with regular expressions.
 
-use cortado_types::{Choice, Type};
+mod searches;
+
+use cortado_types::{Choice, ColumnType, Type};
 use sqlparser::ast::{BinaryOperator, Expr};
 
 use super::{Compiled, Compiler};
@@ -102,7 +104,7 @@ impl Compiler<'_> {
             return Ok(self.null(Type::Bool));
         };
         let regex = check(self.program, &pattern, flags, false)?;
-        let node = self.regex_call(RegexUse::Matches, text, &regex, None)?;
+        let node = self.regex_call(RegexUse::Matches, text, &regex, &[])?;
         Ok(self.negate_if(name.starts_with('!'), node))
     }
 
@@ -110,7 +112,7 @@ impl Compiler<'_> {
     pub(crate) fn regex_matches(&mut self, name: &str, args: &[&Expr], full: bool) -> Compiled {
         if name == "regexp_matches" && self.program.has(Choice::Functions) {
             return Err(
-                "PostgreSQL's regexp_matches is not supported; write regexp_like or regexp_extract"
+                "PostgreSQL's regexp_matches is not supported; write regexp_like or regexp_match"
                     .to_owned(),
             );
         }
@@ -119,7 +121,7 @@ impl Compiler<'_> {
         let Some(regex) = self.regex(pattern, flags, full)? else {
             return Ok(self.null(Type::Bool));
         };
-        self.regex_call(RegexUse::Matches, text, &regex, None)
+        self.regex_call(RegexUse::Matches, text, &regex, &[])
     }
 
     /// Compiles `regexp_extract(x, pattern, group, flags)`.
@@ -134,7 +136,7 @@ impl Compiler<'_> {
         let group = known.ok_or_else(|| {
             format!("{pattern} has no group {group}; expected 0 to {}", regex.groups - 1)
         })?;
-        self.regex_call(RegexUse::Extract(group), text, &regex, None)
+        self.regex_call(RegexUse::Extract(group), text, &regex, &[])
     }
 
     /// Compiles `regexp_replace(x, pattern, replacement, flags)`.
@@ -144,7 +146,7 @@ impl Compiler<'_> {
         let Some(regex) = self.regex(pattern, flags, false)? else {
             return Ok(self.null(Type::Text));
         };
-        self.regex_call(RegexUse::Replace { all: regex.all }, text, &regex, Some(replacement))
+        self.regex_call(RegexUse::Replace { all: regex.all }, text, &regex, &[replacement])
     }
 
     /// `None` if the pattern or the flags are null.
@@ -168,13 +170,19 @@ impl Compiler<'_> {
         purpose: RegexUse,
         text: NodeId,
         regex: &Checked,
-        more: Option<NodeId>,
+        more: &[NodeId],
     ) -> Compiled {
         let mut operands = vec![text, self.text_literal(&regex.pattern)];
         operands.extend(more);
-        let ty = if purpose == RegexUse::Matches { Type::Bool } else { Type::Text };
+        let (ty, fails) = match purpose {
+            RegexUse::Matches => (Type::Bool, false),
+            RegexUse::By(kernel) => (kernel.gives(), !(kernel.entry().is_total)(&Op::Null)),
+            _ => (Type::Text, false),
+        };
+        let fails = fails || operands.iter().any(|node| self.program.nodes[*node].fallible);
+        let op = Op::Call(Function::Regex(purpose), operands.into());
         // It is added also if it is a constant, so that it counts.
-        let call = self.program.apply(Op::Call(Function::Regex(purpose), operands.into()), ty);
+        let call = self.program.add(op, ColumnType { ty, nullable: true }, fails);
         if self.program.regexes() > REGEXES {
             return Err(format!(
                 "a query has at most {REGEXES} regular expressions; join some with |"

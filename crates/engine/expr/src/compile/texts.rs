@@ -1,5 +1,7 @@
 //! Compiles functions of texts.
 
+mod formats;
+
 use cortado_types::{Choice, ColumnType, Type};
 use sqlparser::ast::{BinaryOperator, Expr, TrimWhereField};
 
@@ -68,6 +70,12 @@ impl Compiler<'_> {
         });
         let op = Op::Call(Function::Substring, nodes.as_slice().into());
         Ok(self.node(op, Type::Text, &nodes, fails))
+    }
+
+    /// Compiles `overlay(x placing part from place for length)`.
+    pub(crate) fn overlay(&mut self, needed: [&Expr; 3], length: Option<&Expr>) -> Compiled {
+        let operands = self.arguments(&Vec::from_iter(needed.into_iter().chain(length)))?;
+        self.invoke("overlay", &operands)
     }
 
     /// Lets a negative start lie before the text, where the kernel would count from its end.
@@ -147,7 +155,7 @@ impl Compiler<'_> {
     }
 
     /// A text, which is empty where this one is null.
-    fn or_empty(&mut self, node: NodeId) -> NodeId {
+    pub fn or_empty(&mut self, node: NodeId) -> NodeId {
         if !self.program.ty(node).nullable {
             return node;
         }

@@ -1,5 +1,7 @@
 //! Functions of numbers.
 
+pub(crate) mod exact;
+
 use cortado_types::Type;
 use cortado_types::batch::Column;
 

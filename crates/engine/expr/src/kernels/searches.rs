@@ -1,5 +1,7 @@
 //! Searches in texts and in sets.
 
+pub(crate) mod groups;
+
 use cortado_types::Type;
 use cortado_types::batch::{Column, Span, Texts, Values};
 use memchr::memmem;

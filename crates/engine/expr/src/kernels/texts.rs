@@ -1,6 +1,10 @@
 //! Functions of texts. A part of a text is a span of the same bytes; other results are written behind
 //! the batch's texts.
 
+pub(crate) mod letters;
+pub(crate) mod quotes;
+pub(crate) mod template;
+
 use cortado_types::Type;
 use cortado_types::batch::{Column, Span, Texts};
 use memchr::memmem;
@@ -9,6 +13,9 @@ use super::{Operand, characters, checked, count, fail_where, spans};
 use crate::arena::{Full, StringArena};
 use crate::case::{lower_char, upper_char};
 use crate::function::Side;
+
+/// Most bytes that a function builds for one row if it can repeat its arguments. No row may be longer.
+pub(super) const RESULT_BYTES: usize = 32 << 20;
 
 /// Upper case, or lower case.
 pub(crate) fn change_case(

@@ -1,11 +1,15 @@
 //! Binds aggregates, over groups or over windows. `DISTINCT` numbers the rows with a window function first, so it
 //! spills like a sort. A view never has all rows at once, and selects the values from a histogram instead.
 
-use cortado_expr::{AggregateKind, Comparison, NodeId, Op, RowOrder, Selection};
+mod lists;
+mod summaries;
+
+use cortado_expr::{AggregateKind, Comparison, NodeId, Op, RowOrder, Selection, Statistic};
 use cortado_logical::{Bound, Frame, SortKey, WindowFunction};
 use cortado_types::{ColumnType, SqlState, Type};
 use sqlparser::ast::Expr;
 
+use self::lists::List;
 use super::call::Call;
 use super::error::{Binding, coded, refuse, wrong};
 use super::expression::Block;
@@ -25,10 +29,18 @@ pub(super) enum Form {
     Percentile {
         interpolates: bool,
     },
+    List(List),
+    Mode,
+    /// Of two numbers.
+    Paired(AggregateKind),
 }
 
-/// All aggregates by their names.
-pub(super) const AGGREGATES: [(&str, Form); 26] = [
+const fn paired(statistic: Statistic) -> Form {
+    Form::Paired(AggregateKind::Paired(statistic))
+}
+
+/// The aggregates of all languages.
+const AGGREGATES: [(&str, Form); 26] = [
     ("count", Form::Plain(AggregateKind::Count)),
     ("sum", Form::Plain(AggregateKind::Sum)),
     ("avg", Form::Plain(AggregateKind::Average)),
@@ -57,6 +69,35 @@ pub(super) const AGGREGATES: [(&str, Form); 26] = [
     ("quantile_disc", Form::Percentile { interpolates: false }),
 ];
 
+/// Those that the first language lacks.
+const NEWER: &[(&str, Form)] = &[
+    ("every", Form::Truth(AggregateKind::Min)),
+    ("array_agg", Form::List(List::Array)),
+    ("string_agg", Form::List(List::Text)),
+    ("jsonb_agg", Form::List(List::Json)),
+    ("json_agg", Form::List(List::Json)),
+    ("jsonb_object_agg", Form::List(List::Object)),
+    ("json_object_agg", Form::List(List::Object)),
+    ("mode", Form::Mode),
+    ("corr", paired(Statistic::Correlation)),
+    ("covar_pop", paired(Statistic::CovariancePop)),
+    ("covar_samp", paired(Statistic::Covariance)),
+    ("regr_avgx", paired(Statistic::MeanX)),
+    ("regr_avgy", paired(Statistic::MeanY)),
+    ("regr_count", Form::Paired(AggregateKind::Count)),
+    ("regr_intercept", paired(Statistic::Intercept)),
+    ("regr_r2", paired(Statistic::Determination)),
+    ("regr_slope", paired(Statistic::Slope)),
+    ("regr_sxx", paired(Statistic::SquaresX)),
+    ("regr_sxy", paired(Statistic::Products)),
+    ("regr_syy", paired(Statistic::SquaresY)),
+];
+
+/// The aggregates of a language, with their names.
+pub(super) fn aggregates(is_corrected: bool) -> impl Iterator<Item = (&'static str, Form)> {
+    AGGREGATES.iter().chain(if is_corrected { NEWER } else { &[] }).copied()
+}
+
 impl Block<'_, '_> {
     /// Binds an aggregate over a window, or else over each group.
     pub(super) fn aggregate(
@@ -72,15 +113,18 @@ impl Block<'_, '_> {
         let in_frame = format!("{} in a frame that is not the whole partition", call.name);
         let takes_order = match form {
             Form::Plain(kind) => kind.is_ordered(),
+            Form::List(_) | Form::Mode => true,
             _ => matches!(form, Form::Percentile { .. }) && call.args.len() == 1,
         };
         let ordered = format!("ORDER BY in '{}'", call.name);
         let distinct = format!("DISTINCT {in_frame}");
         let is_ranked = matches!(form, Form::Median | Form::Percentile { .. });
+        let in_view = format!("{} in a materialized view", call.name);
         let extras = [
             (!takes_order && !call.order.is_empty(), &*ordered),
             (call.is_distinct && !is_whole, &distinct),
             (is_ranked && !is_whole, &in_frame),
+            (self.binder.is_view && matches!(form, Form::List(_) | Form::Mode), &in_view),
         ];
         refuse(&extras, || call.at)?;
         let (kind, value) = match form {
@@ -96,6 +140,9 @@ impl Block<'_, '_> {
             Form::Median | Form::Percentile { .. } => {
                 return self.percentile(form, call, filter, over);
             }
+            Form::List(list) => return self.list(list, call, filter, over),
+            Form::Mode => return self.mode(call, filter, over),
+            Form::Paired(kind) => (kind, self.pair(call)?),
             Form::Plain(kind) | Form::By(kind) => (kind, self.value(call.exactly::<1>()?[0])?),
             Form::Truth(kind) => (kind, self.condition(call.exactly::<1>()?[0])?),
             Form::CountIf => {
@@ -103,6 +150,11 @@ impl Block<'_, '_> {
                 (AggregateKind::Count, self.binder.plan.scalars.only_if(holds, holds))
             }
         };
+        let adds = matches!(kind, AggregateKind::Sum | AggregateKind::Average);
+        if adds && self.binder.ty(value) == Type::Interval {
+            let value = self.filtered(value, filter, call, false)?;
+            return self.of_intervals(kind, value, call, over);
+        }
         let mut value = self.filtered(value, filter, call, kind.rule().numbers_only)?;
         let kind = if kind == AggregateKind::Average && self.binder.is_corrected() {
             AggregateKind::Quotient

@@ -5,7 +5,7 @@ use cortado_logical::WindowFunction;
 use cortado_types::SqlState;
 use sqlparser::ast::Function;
 
-use super::aggregate::{AGGREGATES, Form};
+use super::aggregate::{Form, aggregates};
 use super::call::{Call, name_in};
 use super::error::{Binding, coded, refuse, unknown, unsupported, wrong};
 use super::expression::{Block, Clause};
@@ -32,7 +32,7 @@ pub fn function_names() -> impl Iterator<Item = &'static str> {
 
 impl Block<'_, '_> {
     pub(super) fn function_names() -> impl Iterator<Item = &'static str> {
-        AGGREGATES.into_iter().map(|(name, _)| name).chain(WINDOW_FUNCTIONS)
+        aggregates(true).map(|(name, _)| name).chain(WINDOW_FUNCTIONS)
     }
 
     /// `None` for a function of one row.
@@ -44,7 +44,12 @@ impl Block<'_, '_> {
             let unknown = |_| Err(unknown("window function", &name, &known, at));
             return function.over.as_ref().map_or(Ok(None), unknown);
         }
-        let form = AGGREGATES.iter().find(|(known, _)| *known == name).map(|(_, form)| *form);
+        let form = aggregates(self.binder.is_corrected())
+            .find(|(known, _)| *known == name)
+            .map(|(_, form)| form);
+        if form.is_none() && !WINDOW_FUNCTIONS.contains(&&*name) {
+            return Err(unsupported(format!("'{name}' in version 1 of SQL"), at));
+        }
         let (call, clause) = (Call::of(&name, function)?, self.clause);
         let misplaced = |kind| {
             coded(

@@ -22,6 +22,8 @@ const BLOCK_ROWS: usize = 16;
 /// See the module's description.
 pub(super) struct Sliding {
     output: ColumnType,
+    /// Whether a state keeps all its rows. Suffixes would then take much memory, and save no time.
+    keeps_rows: bool,
     /// The rows of `result`.
     frame: Range<usize>,
     /// The first row of the back.
@@ -48,6 +50,7 @@ impl Sliding {
         };
         Self {
             output: ColumnType { nullable: true, ..aggregate.output },
+            keeps_rows: kind == AggregateKind::List,
             frame: 0..0,
             middle: 0,
             block: BLOCK_ROWS,
@@ -75,7 +78,9 @@ impl Sliding {
     fn move_to(&mut self, frame: Range<usize>, pages: &Pages<'_>) -> Result<(), FinalError> {
         let last = std::mem::replace(&mut self.frame, frame.clone());
         let mut added = last.end;
-        let follows = last.contains(&frame.start) && frame.end >= last.end;
+        let follows = last.contains(&frame.start)
+            && frame.end >= last.end
+            && (!self.keeps_rows || frame.start == last.start);
         if !follows || frame.start > self.middle {
             self.middle = if follows { frame.end } else { frame.start };
             self.block = frame.len().isqrt().max(BLOCK_ROWS);
@@ -118,6 +123,7 @@ impl Sliding {
             self.spare.accumulator.merge(0, &mut Reader(&self.encoded))?;
             whole = &self.spare.accumulator;
         }
+        whole.check(0)?;
         self.result.clear();
         whole.finish(0, self.output, &mut self.result);
         Ok(())

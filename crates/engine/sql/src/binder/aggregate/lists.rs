@@ -1,0 +1,135 @@
+//! Binds the aggregates that keep all values. Each is a function of one or two arrays.
+
+use cortado_expr::{AggregateKind, Compiled, Function, NodeId, Op};
+use cortado_logical::SortKey;
+use cortado_types::{Choice, SqlState, Type};
+
+use crate::binder::call::Call;
+use crate::binder::error::{Binding, coded, refuse, wrong};
+use crate::binder::expression::Block;
+use crate::binder::query::keys_of;
+use crate::binder::windowing::Over;
+
+/// What is made of the values.
+#[derive(Clone, Copy)]
+pub(in crate::binder) enum List {
+    Array,
+    Text,
+    Json,
+    Object,
+}
+
+/// The rows whose values are collected.
+struct Collected<'o> {
+    /// With nodes in the places of columns.
+    order: Vec<SortKey>,
+    filter: Option<NodeId>,
+    is_distinct: bool,
+    over: Option<&'o Over>,
+}
+
+impl Block<'_, '_> {
+    pub(super) fn list(
+        &mut self,
+        list: List,
+        call: &Call<'_>,
+        filter: Option<NodeId>,
+        over: Option<&Over>,
+    ) -> Binding<NodeId> {
+        match list {
+            List::Array | List::Json => _ = call.exactly::<1>()?,
+            List::Text | List::Object => _ = call.exactly::<2>()?,
+        }
+        let args = call.args.iter().map(|arg| self.value(arg)).collect::<Binding<Vec<_>>>()?;
+        let order = self.list_order(call, &args, over)?;
+        let rows = Collected { order, filter, is_distinct: call.is_distinct, over };
+        let bound = match list {
+            List::Array => self.collected(args[0], &rows),
+            List::Text => {
+                let varies = !self.binder.plan.scalars.columns_of([args[1]]).is_empty();
+                refuse(&[(varies, "a separator that differs between rows")], || call.at)?;
+                self.joined_texts(args[0], args[1], rows)
+            }
+            List::Json => {
+                self.for_json(args[0], &rows).and_then(|all| self.binder.compiler().json_of(all))
+            }
+            List::Object => self.json_object(args[0], args[1], rows),
+        };
+        bound.map_err(|why| coded(SqlState::UNDEFINED_FUNCTION, why, call.at))
+    }
+
+    /// That of the call, or else of its window, or else of the subquery that has its rows.
+    fn list_order(
+        &mut self,
+        call: &Call<'_>,
+        args: &[NodeId],
+        over: Option<&Over>,
+    ) -> Binding<Vec<SortKey>> {
+        let mut order = Vec::new();
+        for (expr, key) in keys_of(call.order, self.binder.has(Choice::GreatNulls))? {
+            order.push(SortKey { column: self.value(expr)?, ..key });
+        }
+        if call.is_distinct && order.iter().any(|key| !args.contains(&key.column)) {
+            let message =
+                format!("with DISTINCT, '{}' can be ordered only by its arguments", call.name);
+            return Err(wrong(message, call.at));
+        }
+        let read = |key: &SortKey| SortKey { column: self.binder.read(key.column), ..*key };
+        Ok(match over {
+            _ if call.is_distinct || !order.is_empty() => order,
+            Some(over) => over.order.clone(),
+            None => self.source_order.iter().map(read).collect(),
+        })
+    }
+
+    /// The array of all values, or null if there are no rows.
+    fn collected(&mut self, value: NodeId, rows: &Collected<'_>) -> Compiled {
+        let ty = Type::array_of(self.binder.ty(value))
+            .ok_or("an array of arrays is not supported; use jsonb_agg")?;
+        // Entries with equal keys are in the order of their values anyway.
+        let keys = rows.order.strip_suffix(&[SortKey::ascending(value)]).unwrap_or(&rows.order);
+        let mut operands = vec![value];
+        for key in keys {
+            operands.push(key.column);
+            let flags = [key.descending, key.nulls_first];
+            operands.extend(flags.map(|flag| self.binder.constant(flag.into(), Type::Bool)));
+        }
+        let entry = self.binder.compiler().kernel("list_entry", &operands);
+        let entry =
+            rows.filter.map_or(entry, |filter| self.binder.plan.scalars.only_if(filter, entry));
+        let entry = if rows.is_distinct { self.once(entry, rows.over) } else { entry };
+        let bytes = self.reduce(AggregateKind::List, Some(entry), rows.over);
+        Ok(self.binder.plan.scalars.program.apply(Op::Call(Function::Relabel, [bytes].into()), ty))
+    }
+
+    fn joined_texts(&mut self, text: NodeId, separator: NodeId, rows: Collected<'_>) -> Compiled {
+        let types = [text, separator].map(|node| self.binder.ty(node));
+        if let Some(ty) = types.into_iter().find(|ty| *ty != Type::Text) {
+            return Err(format!(
+                "'string_agg' can't be applied to {ty:#}; expected a text, as in x::text"
+            ));
+        }
+        let scalars = &mut self.binder.plan.scalars;
+        let is_null = scalars.logic(Op::IsNull(text));
+        let has_text = scalars.logic(Op::Not(is_null));
+        let filter = rows.filter.map_or(has_text, |filter| scalars.only_if(filter, has_text));
+        let separator = self.binder.compiler().or_empty(separator);
+        let texts = self.collected(text, &Collected { filter: Some(filter), ..rows })?;
+        self.binder.compiler().joined_items(texts, separator)
+    }
+
+    /// Like [`Self::collected`], but it takes arrays, too.
+    fn for_json(&mut self, value: NodeId, rows: &Collected<'_>) -> Compiled {
+        let is_array = self.binder.ty(value).element().is_some();
+        let value = if is_array { self.binder.compiler().json_of(value)? } else { value };
+        self.collected(value, rows)
+    }
+
+    fn json_object(&mut self, key: NodeId, value: NodeId, mut rows: Collected<'_>) -> Compiled {
+        // So both arrays have the same order.
+        rows.order.extend([key, value].map(SortKey::ascending));
+        let key = self.binder.converted(key, Type::Text)?;
+        let (keys, values) = (self.collected(key, &rows)?, self.for_json(value, &rows)?);
+        self.binder.compiler().json_object_of(keys, values)
+    }
+}
