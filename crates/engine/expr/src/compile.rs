@@ -274,8 +274,7 @@ impl Compiler<'_> {
                     .negate_if(matches!(op, Sign::PGNotLikeMatch | Sign::PGNotILikeMatch), is_like))
             }
             Sign::Overlaps => self.overlaps([left, right]),
-            // The parser would let it bind less tightly than `+`.
-            Sign::BitwiseXor => Err("operator '^' is not supported; write power(x, y)".to_owned()),
+            Sign::BitwiseXor => self.raised(left, right),
             _ => {
                 let comparison = conditions::comparison_of(op);
                 if let Some(comparison) = comparison.filter(|_| rows::row_fields(left).is_some()) {

@@ -1,6 +1,6 @@
 //! Compiles what SQL writes with words of its own, such as `is`, `in`, `case`, `cast`, `like` and `extract`.
 
-use cortado_types::SqlState;
+use cortado_types::{Choice, SqlState};
 use sqlparser::ast::{CastKind, Expr, ObjectName};
 
 use super::texts::side;
@@ -30,12 +30,25 @@ impl Compiler<'_> {
             Expr::AtTimeZone { timestamp, time_zone } => self.in_zone(timestamp, time_zone),
             Expr::Floor { expr, field } => self.floor_or_ceil(Rounding::Floor, expr, field),
             Expr::Ceil { expr, field } => self.floor_or_ceil(Rounding::Ceiling, expr, field),
-            Expr::Substring { substring_from: Some(from), special: false, .. }
-                if text_literal(from).is_some() && self.program.corrects(Correction::Pattern) =>
+            Expr::Substring {
+                expr,
+                substring_from: Some(from),
+                substring_for,
+                special,
+                shorthand,
+            } if text_literal(from).is_some()
+                && (!special || !shorthand && self.program.has(Choice::Functions))
+                && self.program.corrects(Correction::Pattern) =>
             {
-                Err(format!(
-                    "substring with the pattern {from} is not supported; write regexp_extract(x, {from})"
-                ))
+                match substring_for {
+                    None => self.matched_part(expr, from),
+                    Some(_) => Err(format!(
+                        "substring with the pattern {from} and an escape is not supported; write regexp_substr"
+                    )),
+                }
+            }
+            Expr::Overlay { expr, overlay_what, overlay_from, overlay_for } => {
+                self.overlay([expr, overlay_what, overlay_from], overlay_for.as_deref())
             }
             Expr::Substring { expr, substring_from, substring_for, .. } => {
                 self.substring(expr, substring_from.as_deref(), substring_for.as_deref())
@@ -94,6 +107,9 @@ impl Compiler<'_> {
             Expr::Like { negated, any: false, expr, pattern, escape_char } => {
                 (*negated, self.like(expr, pattern, escape_char.as_deref(), false)?)
             }
+            Expr::SimilarTo { negated, expr, pattern, escape_char } => {
+                (*negated, self.similar(expr, pattern, escape_char.as_deref())?)
+            }
             Expr::ILike { negated, any: false, expr, pattern, escape_char } => {
                 (*negated, self.like(expr, pattern, escape_char.as_deref(), true)?)
             }
@@ -114,13 +130,11 @@ fn is_bytewise(collation: &ObjectName) -> bool {
 /// Names the construct, and says what to write in its place.
 fn unsupported(expr: &Expr) -> String {
     let (construct, instead) = match expr {
-        Expr::SimilarTo { .. } => ("SIMILAR TO", "use like, or a regular expression with ~"),
         Expr::RLike { .. } => ("RLIKE or REGEXP", "write x ~ 'pattern'"),
         Expr::Like { .. } | Expr::ILike { .. } => ("LIKE ANY", "join the patterns with or"),
         Expr::Collate { .. } => ("COLLATE", "texts compare byte by byte, so compare lower(x)"),
         Expr::Convert { .. } => ("CONVERT", "write cast(x as type)"),
         Expr::Cast { .. } => ("a cast with FORMAT", "use strftime or strptime"),
-        Expr::Overlay { .. } => ("OVERLAY", "use substring and ||"),
         Expr::Tuple(_) => ("a row of values outside of a comparison", "use jsonb_build_array"),
         Expr::InUnnest { .. } => ("IN UNNEST", "write = ANY (array)"),
         Expr::Struct { .. } | Expr::Dictionary(_) | Expr::Map(_) => {
