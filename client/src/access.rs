@@ -2,12 +2,12 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use cortado_protocol::access::{Access, AccessRequest, Scopes, ScramKeys, Token};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::frame;
 use cortado_protocol::rights::Role;
-use cortado_protocol::{Rules, frame};
 use cortado_transport::{Profile, checked_name};
 use ring::digest::{SHA256, digest};
 use ring::rand::{SecureRandom, SystemRandom};
@@ -19,6 +19,9 @@ use crate::{Cluster, Error};
 
 /// The start of every token, by which people and scanners for secrets recognize one.
 const TOKEN: &str = "cortado_";
+/// How long a new token waits for members that have not met yet, and the pause between two looks at them.
+const MEETING: Duration = Duration::from_secs(10);
+const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// Makes the profile of another client with the authority in a cluster's folder. Returns where a copy
 /// of its certificate is kept.
@@ -56,6 +59,8 @@ pub struct NewToken {
     pub id: u64,
     /// The text for the header: `Authorization: Bearer TEXT`.
     pub text: String,
+    /// Whether it can log in to the PostgreSQL port by SCRAM.
+    pub has_scram: bool,
 }
 
 /// Makes a token and sends its hashes to the cluster. It can log in by SCRAM, unless some nodes are too old for that.
@@ -68,14 +73,25 @@ pub async fn make_token(cluster: &Cluster, name: &str, role: Role) -> Result<New
         return make_publisher_token(cluster, name, &[]).await;
     }
     let (token, made) = new_token(name, role)?;
-    // These rules come into force together with SCRAM.
-    let request = if crate::rules::for_new_work(cluster).await?.1 >= Rules::V3 {
-        AccessRequest::AddWithScram(token, scram_keys(name, &made.text))
-    } else {
-        AccessRequest::Add(token)
-    };
-    accepted(cluster, request).await?;
-    Ok(made)
+    let with_scram = AccessRequest::AddWithScram(token.clone(), scram_keys(name, &made.text));
+    let has_scram =
+        protocol_of(cluster).await? >= ClientRequest::Access(with_scram.clone()).since();
+    accepted(cluster, if has_scram { with_scram } else { AccessRequest::Add(token) }).await?;
+    Ok(NewToken { has_scram, ..made })
+}
+
+/// The protocol in force. A cluster that has just started gets time to agree on it, since a token can't get keys later.
+async fn protocol_of(cluster: &Cluster) -> Result<u32, Error> {
+    let began = Instant::now();
+    loop {
+        let (_, versions) = cluster.view_with_versions().await?;
+        // The oldest nodes name no versions at all.
+        let is_meeting = versions.in_force.is_none() && !versions.members.is_empty();
+        if !is_meeting || began.elapsed() >= MEETING.min(cluster.patience()) {
+            return Ok(versions.usable());
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
 }
 
 /// The keys by RFC 5802, section 3.
@@ -131,7 +147,7 @@ fn new_token(name: &str, role: Role) -> Result<(Token, NewToken), Error> {
     let made = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let made_ms = u64::try_from(made.as_millis()).unwrap_or_default();
     let token = Token { id, hash, name: name.to_owned(), role, made_ms };
-    Ok((token, NewToken { id, text: format!("{TOKEN}{id:016x}_{secret}") }))
+    Ok((token, NewToken { id, text: format!("{TOKEN}{id:016x}_{secret}"), has_scram: false }))
 }
 
 /// The valid tokens, without their hashes.

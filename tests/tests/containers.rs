@@ -6,6 +6,8 @@
 //! gone or hangs for 30 s.
 
 use std::collections::BTreeSet;
+use std::io::{Read, Write};
+use std::net::TcpStream;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
@@ -101,6 +103,12 @@ fn compose_alone_makes_a_cluster_and_says_where_it_is() {
         let page = Http::at(addr).get("/");
         assert!(page.status == 200 && page.body.contains("<title>"), "{page:?}");
         assert_eq!(Http::at(addr).get("/api/v1/nodes").json()["answered_by"], member["id"]);
+        // Docker forwards the PostgreSQL port from another address than loopback, and SCRAM is offered all the same.
+        let (mut port, mut answer) =
+            (TcpStream::connect(member["pg_addr"].as_str().unwrap()).unwrap(), [0; 22]);
+        port.write_all(b"\0\0\0\x12\0\x03\0\0user\0ann\0\0").unwrap();
+        port.read_exact(&mut answer).unwrap();
+        assert!(answer.ends_with(b"SCRAM-SHA-256"), "{answer:?}");
     }
     // A second start changes no file and restarts no node.
     cluster.start_all();

@@ -50,7 +50,7 @@ impl Compiler<'_> {
             first = left;
         }
         let mut run = vec![self.expression(first)?];
-let mut before = self.own_type(first, run[0]);
+        let mut before = self.own_type(first, run[0]);
         for operand in operands.into_iter().rev() {
             let next = self.expression(operand)?;
             match joiner(before, self.own_type(operand, next)) {

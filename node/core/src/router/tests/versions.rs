@@ -1,5 +1,7 @@
 //! Versions: when new records are used, who takes no roles, and messages that one side does not know.
 
+use cortado_protocol::access::{AccessRequest, ScramKeys, Token};
+use cortado_protocol::rights::Role;
 use cortado_protocol::version::{Protocols, Terms};
 use cortado_protocol::{PROTOCOL_VERSION, Rules};
 
@@ -47,6 +49,23 @@ fn new_rules_wait_until_every_member_of_the_roster_has_promised_also_one_that_is
     let entry = bench.submit(Rules::V2, spec.clone());
     assert_eq!(entry, Some(JobEntry::SpecUnder(Rules::V2, spec)));
     assert_eq!(bench.told_in_force("b"), [PROTOCOL_VERSION]);
+}
+
+#[test]
+fn a_token_with_scram_waits_for_its_protocol_and_fixes_it() {
+    let mut bench = Bench::new(1);
+    let token = Token { id: 9, hash: [3; 32], name: "ci".into(), role: Role::Client, made_ms: 1 };
+    let keys = ScramKeys { stored: [1; 32], server: [2; 32] };
+    bench.speaks("b", Protocols::ALL);
+    for (ticket, protocols, kept) in [(1, OLD, None), (2, Protocols::ALL, Some(keys))] {
+        bench.speaks("c", protocols);
+        bench.input(request_of(
+            ticket,
+            ClientRequest::Access(AccessRequest::AddWithScram(token.clone(), keys)),
+        ));
+        assert_eq!(bench.core.access().scram_keys(9), kept);
+    }
+    assert_eq!(bench.told_in_force("b").last(), Some(&PROTOCOL_VERSION));
 }
 
 #[test]
