@@ -265,7 +265,7 @@ if [[ -n $extras ]]; then
     step 'documentation examples' cargo test --workspace --doc -q
     step 'expressions against DuckDB' scripts/expressions.sh
     step 'values against PostgreSQL and DuckDB' env VALUES_BIN="$bin" scripts/values.sh
-    step 'queries against DuckDB' scripts/queries.sh
+    step 'queries against DuckDB and PostgreSQL' scripts/queries.sh
     step 'schemas against the JSON Schema test suite' scripts/schema_suite.sh
     step 'dependencies' dependencies
     step 'leftovers' no_leftovers
