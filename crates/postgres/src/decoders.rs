@@ -48,7 +48,7 @@ pub async fn messages(bytes: &[u8]) -> (usize, SqlState) {
 /// The engine's text for a value of the type with this id, if it is one.
 #[must_use]
 pub fn read_value(id: u32, is_binary: bool, bytes: &[u8]) -> Option<String> {
-    Codec::new(declared(id).ok()??, is_binary).read(bytes).ok()
+    Codec::new(declared(id).ok()??, is_binary).read(bytes).ok().map(String::from)
 }
 
 /// The binary form of such a text.

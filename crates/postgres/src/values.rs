@@ -2,6 +2,8 @@
 
 mod arrays;
 
+use std::borrow::Cow;
+
 use cortado_engine::sql::{Parameter, SqlState};
 use cortado_engine::zoned::{self, TimeZone};
 use cortado_engine::{
@@ -88,10 +90,10 @@ impl Codec {
     }
 
     /// The text that the engine reads as this value.
-    pub(crate) fn read(self, bytes: &[u8]) -> Result<String, Failure> {
+    pub(crate) fn read(self, bytes: &[u8]) -> Result<Cow<'_, str>, Failure> {
         let ty = self.ty;
         if self.is_binary && ty != Type::Text {
-            return read_binary(ty, bytes).ok_or_else(|| {
+            return read_binary(ty, bytes).map(Cow::Owned).ok_or_else(|| {
                 Failure::new(
                     SqlState::INVALID_BINARY,
                     format!("these {} bytes are no finite {ty:#}", bytes.len()),
@@ -108,12 +110,12 @@ impl Codec {
             SqlState::INVALID_TEXT
         };
         read_text(ty, text)
-            .map(str::to_owned)
+            .map(Cow::Borrowed)
             .ok_or_else(|| Failure::new(code, format!("'{text:.80}' is no {ty:#}")))
     }
 
     pub(crate) fn parameter(self, bytes: Option<&[u8]>) -> Result<Parameter, Failure> {
-        Ok(match (self.ty, bytes.map(|bytes| self.read(bytes)).transpose()?) {
+        Ok(match (self.ty, bytes.map(|bytes| self.read(bytes)).transpose()?.map(Cow::into_owned)) {
             (Type::Text, text) => text.map_or(Parameter::Null, Parameter::Text),
             (Type::Int, Some(number)) => Parameter::Number(number),
             (ty, text) => Parameter::Typed(ty, text),
@@ -198,11 +200,20 @@ fn read_text(ty: Type, text: &str) -> Option<&str> {
     let is_valid = match ty {
         Type::Int => own.parse::<i64>().is_ok(),
         Type::Float => own.parse().is_ok_and(f64::is_finite),
-        Type::Numeric(_) => Numeric::parse(own.as_bytes()).is_ok(),
+        Type::Numeric(_) => is_short_decimal(own) || Numeric::parse(own.as_bytes()).is_ok(),
         _ if ty.is_compound() => ty.read(own.as_bytes(), &TimeZone::UTC).is_some(),
         _ => ty.literal(own.as_bytes())?.0.is_some(),
     };
     is_valid.then_some(own)
+}
+
+/// Whether a text is a number on its face. Most are, and need not be computed to know it.
+fn is_short_decimal(text: &str) -> bool {
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
+    let are_digits = |part: &str| {
+        (1..=18).contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_digit())
+    };
+    are_digits(whole.strip_prefix('-').unwrap_or(whole)) && are_digits(fraction)
 }
 
 fn read_binary(ty: Type, bytes: &[u8]) -> Option<String> {

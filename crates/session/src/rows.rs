@@ -154,12 +154,19 @@ impl Rows {
     }
 }
 
-pub(crate) fn write_row(row: &[Option<String>], out: &mut Vec<u8>) {
+pub(crate) fn write_row(row: &[Option<impl AsRef<str>>], out: &mut Vec<u8>) {
     for (at, value) in row.iter().enumerate() {
         out.extend((at > 0).then_some(b','));
-        match value.as_deref() {
-            Some(text) if text.is_empty() || text.contains([',', '"', '\n', '\r']) => {
-                out.extend(format!("\"{}\"", text.replace('"', "\"\"")).bytes())
+        match value.as_ref().map(AsRef::as_ref) {
+            Some(text)
+                if text.is_empty()
+                    || text.bytes().any(|byte| matches!(byte, b',' | b'"' | b'\n' | b'\r')) =>
+            {
+                for piece in text.split('"') {
+                    out.push(b'"');
+                    out.extend_from_slice(piece.as_bytes());
+                    out.push(b'"');
+                }
             }
             value => out.extend_from_slice(value.unwrap_or_default().as_bytes()),
         }
@@ -209,7 +216,7 @@ impl RowsWriter {
     ///
     /// # Errors
     /// If the disk has no room.
-    pub fn push(&mut self, row: &[Option<String>]) -> Result<(), Error> {
+    pub fn push(&mut self, row: &[Option<impl AsRef<str>>]) -> Result<(), Error> {
         write_row(row, &mut self.unwritten);
         self.count += 1;
         if self.unwritten.len() as u64 > Csv::MEMORY_BYTES { self.flush() } else { Ok(()) }

@@ -166,16 +166,36 @@ pub(crate) fn parse_year_half(field: &[u8]) -> Option<i64> {
 
 // Writing to a vector can't fail, so the results of `write!` are dropped below.
 
+/// Appends at least so many digits. Each row of a result may have times, for which `write!` is slow.
+fn write_padded<const WIDTH: usize>(number: i64, out: &mut Vec<u8>) {
+    let (mut digits, mut rest) = ([0; WIDTH], number.cast_unsigned());
+    for digit in digits.iter_mut().rev() {
+        (*digit, rest) = (b'0' + (rest % 10) as u8, rest / 10);
+    }
+    match rest {
+        0 => out.extend_from_slice(&digits),
+        _ => _ = write!(out, "{number:0WIDTH$}"),
+    }
+}
+
 /// Appends a number of days since 1970-01-01 as `2024-01-01`.
 pub fn write_date(days: i64, out: &mut Vec<u8>) {
     let (year, month, day) = civil_from_days(days);
-    let _ = write!(out, "{year:04}-{month:02}-{day:02}");
+    write_padded::<4>(year, out);
+    for part in [month, day] {
+        out.push(b'-');
+        write_padded::<2>(part, out);
+    }
 }
 
 /// Appends a number of nanoseconds since midnight as `10:06:50`, with a fraction if it has one.
 pub fn write_time(nanos: i64, out: &mut Vec<u8>) {
     let seconds = nanos.div_euclid(NANOS_PER_SECOND);
-    let _ = write!(out, "{:02}:{:02}:{:02}", seconds / 3600, seconds / 60 % 60, seconds % 60);
+    write_padded::<2>(seconds / 3600, out);
+    for part in [seconds / 60 % 60, seconds % 60] {
+        out.push(b':');
+        write_padded::<2>(part, out);
+    }
     let mut rest = nanos.rem_euclid(NANOS_PER_SECOND);
     if rest > 0 {
         let mut width = 9;

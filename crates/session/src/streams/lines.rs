@@ -187,6 +187,9 @@ impl<'s> Writer<'s> {
     }
 
     fn line_in_zone(&self, values: &Values<'_>) -> Result<(Target, Vec<u8>), String> {
+        if self.local.is_empty() {
+            return self.line(values);
+        }
         let converted = |(at, ty): &(usize, Type)| {
             let mut text = Vec::new();
             match ty {
