@@ -1,4 +1,4 @@
-//! Compiles functions of numbers.
+//! Compiles functions of numbers, and some that make times.
 
 use cortado_types::{Choice, MAX_SCALE, Type, number};
 use sqlparser::ast::{CeilFloorKind, DateTimeField, Expr};
@@ -71,6 +71,11 @@ impl Compiler<'_> {
         let Some(zone) = zone else { return self.convert(local, Type::Timestamp) };
         let zone = self.zone(zone)?.unwrap_or_else(|| self.null(Type::Text));
         Ok(self.call(Function::FromZone, Type::Timestamp, &[local, zone], true))
+    }
+
+    /// Compiles `timezone(zone, x)`.
+    pub(crate) fn zone_call(&mut self, [zone, time]: [&Expr; 2]) -> Compiled {
+        self.in_zone(time, zone)
     }
 
     /// Compiles `a // b`, the quotient without its fraction.

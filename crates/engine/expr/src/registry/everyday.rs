@@ -36,6 +36,8 @@ pub(super) static ENTRIES: &[Entry] = &[
     rowwise("lcm", &[INT; 2], INT, |r| value(exact::lcm(r.number(0), r.number(1))?)).fallible(),
     rowwise("factorial", &[INT], Of(Decimal(0)), |r| value(exact::factorial(r.number(0))?))
         .fallible(),
+    rowwise("trim_scale", &[Number], Of(Numeric(0)), |r| value(r.numeric(0)?)),
+    rowwise("pg_size_pretty", &[INT], TEXT, |r| value(exact::size(r.number(0)))),
     rowwise("pi", &[], FLOAT, |_| value(pack(std::f64::consts::PI)?)),
     kernel("cbrt", &[Float], Float, |a, _| Ok(a.floats(libm::cbrt))),
     kernel("degrees", &[Float], Float, |a, _| Ok(a.floats(|angle| angle / DEGREE))).fallible(),
@@ -113,6 +115,7 @@ pub(super) static ENTRIES: &[Entry] = &[
     })
     .fallible(),
     bound("make_timestamptz", |c, name, args| c.made_instant(name, args)),
+    bound("timezone", |c, name, args| c.zone_call(exactly(name, args)?)),
     // The arguments of aggregates.
     kernel("list_entry", &[], Text, |a, out| a.rowwise(0, out, packed::entry)).internal(),
     kernel("float_pair", &[Float; 2], Uuid, |a, out| a.rowwise(2, out, |r| value(packed::pair(r))))

@@ -38,6 +38,9 @@ impl Block<'_, '_> {
                 (call.exactly::<1>()?[0], false),
                 (self.binder.constant(5, Type::Decimal(1)), (5, 10)),
             ),
+            (_, [Expr::Array(fractions)]) if !fractions.elem.is_empty() => {
+                return self.percentiles(form, &fractions.elem, call, filter, over);
+            }
             (_, [fraction]) => {
                 (only_key(call, "0.9) WITHIN GROUP (ORDER BY x)")?, self.fraction(fraction, form)?)
             }
@@ -47,12 +50,13 @@ impl Block<'_, '_> {
             }
         };
         let value = self.value(value)?;
+        let is_interval = self.binder.ty(value) == Type::Interval;
         let interpolates = match form {
             Form::Percentile { interpolates } => interpolates,
-            _ => self.binder.ty(value).is_number(),
+            _ => is_interval || self.binder.ty(value).is_number(),
         };
         let (value, is_distinct) =
-            (self.filtered(value, filter, call, interpolates)?, call.is_distinct);
+            (self.filtered(value, filter, call, interpolates && !is_interval)?, call.is_distinct);
         let percentile =
             Percentile { value, descending, is_distinct, fraction, ratio, interpolates };
         let bound = if self.selects(over) {
@@ -61,6 +65,25 @@ impl Block<'_, '_> {
             self.by_sorting(percentile, over)
         };
         bound.map_err(|why| wrong(why, call.at))
+    }
+
+    /// An array with the percentile of each fraction, or null if there are no values.
+    fn percentiles(
+        &mut self,
+        form: Form,
+        fractions: &[Expr],
+        call: &Call<'_>,
+        filter: Option<NodeId>,
+        over: Option<&Over>,
+    ) -> Binding<NodeId> {
+        let one =
+            |fraction| self.percentile(form, &Call { args: vec![fraction], ..*call }, filter, over);
+        let items = fractions.iter().map(one).collect::<Binding<Vec<_>>>()?;
+        let array =
+            self.binder.compiler().invoke("array_of", &items).map_err(|why| wrong(why, call.at))?;
+        let is_empty = self.binder.plan.scalars.logic(Op::IsNull(items[0]));
+        let has_values = self.binder.negated_if(true, is_empty);
+        Ok(self.binder.plan.scalars.only_if(has_values, array))
     }
 
     fn fraction(&mut self, expr: &Expr, form: Form) -> Binding<(NodeId, (u128, u128))> {

@@ -1,4 +1,4 @@
-//! Divisors, buckets, and times that are made of numbers.
+//! Divisors, buckets, sizes, and times that are made of numbers.
 
 use cortado_types::calendar::{self, NANOS_PER_DAY, NANOS_PER_SECOND};
 use cortado_types::{Numeric, Type, instant};
@@ -39,6 +39,15 @@ pub(crate) fn bucket(row: &Row<'_>) -> Option<i128> {
     }
     let (place, _) = passed.times(Numeric::of_decimal(count, 0))?.divided_whole(width)?;
     Some(place.to_decimal(0).map_or(count, |place| place.min(count)) + 1)
+}
+
+/// A number of bytes in the first unit of which it has less than 10,240, or in petabytes.
+pub(crate) fn size(bytes: i128) -> String {
+    let rounded = |power: u32| (2 * bytes / 1_024_i128.pow(power) + bytes.signum()) / 2;
+    let mut units = (0..).zip(["bytes", "kB", "MB", "GB", "TB"]);
+    let (power, unit) =
+        units.find(|(power, _)| rounded(*power).abs() < 10_240).unwrap_or((5, "PB"));
+    format!("{} {unit}", rounded(power))
 }
 
 /// The nanoseconds of the hours, minutes and seconds from this argument on, rounded to microseconds.

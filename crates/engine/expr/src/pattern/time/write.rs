@@ -77,6 +77,7 @@ impl Parts {
             Kind::OffsetMinutes => return Some(format!("{minutes:02}")),
             Kind::GroupedYear => format!("{},{:03}", number / 1_000, number % 1_000),
             Kind::Fraction => format!("{number:00$}", field.width),
+            Kind::HourOfTwelve if width > 0 && self.seconds <= -3_600 => format!("{number:03}"),
             Kind::Day => format!("{number:0width$}"),
             _ => format!("{number:00$}", width + usize::from(number < 0)),
         };
