@@ -54,7 +54,9 @@ pub(crate) fn write(
     let (planned, named) = fuel::run(Budget::NEW, plan_new).map_err(wrong)??;
     let text = Text { sql: catalog.language as u32, name: name.to_owned(), work, catalog: named };
     let text = serde_json::to_string(&text).map_err(|error| wrong(error.to_string()))?;
-    if text.len() > TEXT_BYTES {
+    // No node reads a plan with the objects of the catalog: its session computes it.
+    let stays_here = catalog.context.as_ref().is_some_and(|of| of.objects.is_some());
+    if text.len() > TEXT_BYTES && !stays_here {
         return Err(wrong(format!(
             "the queries and their tables take more than {TEXT_BYTES} bytes: run fewer at once"
         )));

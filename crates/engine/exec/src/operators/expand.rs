@@ -3,6 +3,7 @@
 use std::iter::successors;
 
 use cortado_logical::{Expansion, Set};
+use cortado_types::array::{self, Item};
 use cortado_types::wire::Cell;
 use cortado_types::{Field, Numeric, SqlState};
 
@@ -41,7 +42,7 @@ pub fn expand(
             if !(has_values || ordinality == 1 && expansion.keeps_empty) {
                 break;
             }
-            let cells = values.iter().map(|value| value.as_ref()?.cell());
+            let cells = values.iter().map(|value| value.as_ref()?.as_ref().map(Item::cell));
             added.push(cells.chain([has_values.then_some(Cell::Number(ordinality))]));
             rows.push(row as u32);
             if added.is_full() {
@@ -52,29 +53,18 @@ pub fn expand(
     if rows.is_empty() { Ok(()) } else { flush(&mut added, &mut rows) }
 }
 
-/// A value of a set.
-enum Member {
-    Number(i128),
-    Numeric(Vec<u8>),
-}
-
-type Members<'c> = Box<dyn Iterator<Item = Result<Member, FinalError>> + 'c>;
-
-impl Member {
-    fn cell(&self) -> Option<Cell<'_>> {
-        match self {
-            Self::Number(number) => Some(Cell::Number(*number)),
-            Self::Numeric(bytes) => Some(Cell::Text(bytes)),
-        }
-    }
-}
+/// The values of a set, which may be null.
+type Members<'c> = Box<dyn Iterator<Item = Result<Option<Item<'c>>, FinalError>> + 'c>;
 
 /// `None` if an argument is null.
 fn members(set: Set, chunk: &Chunk, row: usize) -> Result<Option<Members<'_>>, FinalError> {
     use Cell::{Number, Text};
     let cell = |column: usize| chunk.vectors[column].cell(row);
     match set {
-        Set::Items(_) => Err(FinalError::Spec("arrays can't be expanded".to_owned())),
+        Set::Items(array) => match cell(array) {
+            Some(Text(array)) => Ok(Some(Box::new(array::items(array).map(Ok)))),
+            _ => Ok(None),
+        },
         Set::Series(arguments) => match arguments.map(cell) {
             [Some(Number(start)), Some(Number(end)), Some(Number(step))] => {
                 numbers(start, end, step).map(Some)
@@ -90,7 +80,10 @@ fn members(set: Set, chunk: &Chunk, row: usize) -> Result<Option<Members<'_>>, F
 fn numbers<'c>(start: i128, end: i128, step: i128) -> Result<Members<'c>, FinalError> {
     let beyond = direction(step)?;
     let all = successors(Some(start), move |last| last.checked_add(step));
-    Ok(Box::new(all.take_while(move |next| next.cmp(&end) != beyond).map(Member::Number).map(Ok)))
+    Ok(Box::new(
+        all.take_while(move |next| next.cmp(&end) != beyond)
+            .map(|next| Ok(Some(Item::Number(next)))),
+    ))
 }
 
 /// The bytes of numerics have their order.
@@ -105,7 +98,7 @@ fn numerics<'c>(start: &[u8], end: &'c [u8], step: &[u8]) -> Result<Members<'c>,
         let mut bytes = Vec::new();
         value.encode(&mut bytes);
         next = value.plus(step);
-        (bytes[..].cmp(end) != beyond).then_some(Ok(Member::Numeric(bytes)))
+        (bytes[..].cmp(end) != beyond).then_some(Ok(Some(Item::Bytes(bytes.into()))))
     })))
 }
 

@@ -230,7 +230,7 @@ impl<'b, 'c> Block<'b, 'c> {
     }
 
     /// `table.column`, or else a column with dots in its name, as the members of nested objects have.
-    pub(super) fn path(&mut self, parts: &[Ident]) -> Binding<NodeId> {
+    fn path(&mut self, parts: &[Ident]) -> Binding<NodeId> {
         let joined = |parts: &[Ident]| {
             let names: Vec<_> = parts.iter().map(|part| part.value.as_str()).collect();
             Ident { value: names.join("."), ..parts[0].clone() }
@@ -258,7 +258,7 @@ impl<'b, 'c> Block<'b, 'c> {
         self.binder.used.terms += 1;
         self.binder.check_limits(sqlparser::tokenizer::Span::empty())?;
         if self.binder.is_corrected() {
-            for bind in [Self::set_value, Self::grouping_bits] {
+            for bind in [Self::set_value, Self::grouping_bits, Self::array_of_rows] {
                 if let Some(node) = bind(self, expr)? {
                     return Ok(Some(node));
                 }

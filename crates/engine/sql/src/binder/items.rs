@@ -68,10 +68,7 @@ impl<'b> Block<'b, '_> {
             match item {
                 SelectItem::UnnamedExpr(expr) => items.push(self.item(expr, None)?),
                 SelectItem::ExprWithAlias { expr, alias } => {
-                    match self.record(expr, alias)? {
-                        Some(fields) => items.extend(fields),
-                        None => items.push(self.item(expr, Some(alias))?),
-                    }
+                    items.push(self.item(expr, Some(alias))?);
                     self.aliases = &aliases[..=self.aliases.len()];
                 }
                 SelectItem::Wildcard(options) => items.extend(self.wildcard(None, options)?),

@@ -34,8 +34,8 @@ impl Binder<'_> {
     }
 
     /// Whether it is a `NULL` or a text, which takes the type of what it meets.
-    pub(super) fn is_literal(&self, node: NodeId) -> bool {
-        self.ty(node) == Type::Text && matches!(self.plan.scalars.op(node), Op::Null | Op::Text(..))
+    pub(super) fn is_literal(&mut self, node: NodeId) -> bool {
+        self.compiler().is_untyped(node)
     }
 
     /// The node, or a null of this type if it is a bare `NULL`.
@@ -47,14 +47,7 @@ impl Binder<'_> {
 
     /// The type that holds all these values.
     pub(super) fn common_type(&mut self, nodes: &[NodeId]) -> Result<Type, String> {
-        let Some(&(mut widest)) = nodes.iter().find(|node| !self.is_literal(**node)) else {
-            return Ok(Type::Text);
-        };
-        for &node in nodes {
-            let (left, right) = self.compiler().unify(widest, node, "mixed")?;
-            widest = if self.ty(left) == Type::Int { right } else { left };
-        }
-        Ok(self.ty(widest))
+        self.compiler().common_type(nodes)
     }
 
     pub(super) fn converted(&mut self, node: NodeId, ty: Type) -> Compiled {

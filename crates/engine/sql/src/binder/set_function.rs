@@ -1,29 +1,27 @@
 //! Binds calls of set-returning functions.
 
-use cortado_expr::NodeId;
+use cortado_expr::{NodeId, is_set_function};
 use cortado_logical::Set;
 use cortado_types::{SqlState, Type};
-use sqlparser::ast::{AccessExpr, Expr, Function, Ident, Spanned};
+use sqlparser::ast::{AccessExpr, Expr, Function, Spanned};
 
 use super::call::{Call, name_in, simple_name};
 use super::error::{Binding, coded, refuse, unknown, unsupported};
 use super::expanding::SetColumn;
-use super::expression::{Block, Clause};
-use super::items::Item;
+use super::expression::Block;
 use super::scope::matching;
 
 const SERIES: &str = "generate_series";
-/// The function of `information_schema` that gives the items `x` of an array, and their places `n`.
-const EXPAND_ARRAY: &str = "_pg_expandarray";
 
 /// The name of the function in lower case, if it returns a set.
 pub(super) fn set_name(function: &Function) -> Option<String> {
-    let name = name_in("pg_catalog", &function.name)?.value.to_lowercase();
-    (name == SERIES).then_some(name)
+    let schemas = ["pg_catalog", "information_schema"];
+    let name = schemas.iter().find_map(|of| name_in(of, &function.name))?.value.to_lowercase();
+    is_set_function(&name).then_some(name)
 }
 
-impl<'b> Block<'b, '_> {
-    /// The value of `function(…)` or `(function(…)).field` if that returns a set, or the field of a [`Self::record`].
+impl Block<'_, '_> {
+    /// The value of `function(…)` or `(function(…)).field` if that returns a set.
     pub(super) fn set_value(&mut self, expr: &Expr) -> Binding<Option<NodeId>> {
         // A set would make its rows whichever branch is taken.
         let has_branches = matches!(expr, Expr::Case { .. }) || call_of("coalesce", expr).is_some();
@@ -47,37 +45,14 @@ impl<'b> Block<'b, '_> {
         else {
             return Ok(None);
         };
-        let path = match &**record {
-            Expr::Identifier(name) => std::slice::from_ref(name),
-            Expr::CompoundIdentifier(parts) => parts,
-            call => {
-                let Some(fields) = self.selected_set(call)? else { return Ok(None) };
-                let known: Vec<_> = fields.iter().map(|(name, _)| name.as_str()).collect();
-                return match matching(field, &fields, |(name, _)| name)[..] {
-                    [(_, node)] => Ok(Some(*node)),
-                    _ => Err(unknown("column", &field.value, &known, field.span)),
-                };
-            }
-        };
-        self.path(&[path, std::slice::from_ref(field)].concat()).map(Some)
-    }
-
-    /// The items `alias.field`, if a subquery selects [`EXPAND_ARRAY`]. No type holds its records.
-    pub(super) fn record(&mut self, expr: &Expr, alias: &Ident) -> Binding<Option<Vec<Item<'b>>>> {
-        let is_expansion =
-            matches!(expr, Expr::Function(of) if set_name(of).as_deref() == Some(EXPAND_ARRAY));
-        if !is_expansion || self.binder.used.depth < 2 {
-            return Ok(None);
+        let Some(fields) = self.selected_set(record)? else { return Ok(None) };
+        let known: Vec<_> = fields.iter().map(|(name, _)| name.as_str()).collect();
+        match matching(field, &fields, |(name, _)| name)[..] {
+            [(_, node)] => Ok(Some(*node)),
+            // The compiler knows the fields of single values.
+            _ if fields.len() == 1 => Ok(None),
+            _ => Err(unknown("column", &field.value, &known, field.span)),
         }
-        let (clause, calls) = (Clause::results("SELECT").with_sets(), self.calls);
-        let (fields, _) = self.within(clause, |block| block.selected_set(expr))?;
-        let item = |(field, node)| Item {
-            name: format!("{}.{field}", alias.value),
-            node,
-            has_calls: self.calls > calls,
-            ..Item::default()
-        };
-        Ok(fields.map(|all| all.into_iter().map(item).collect()))
     }
 
     /// The names and values of the columns, if the expression is the call of a set-returning function.
@@ -112,7 +87,20 @@ impl<'b> Block<'b, '_> {
         {
             return Ok(vec![series]);
         }
-        Err(unsupported(format!("'{name}' of these arguments"), call.at))
+        let arrays = self.compile(|compiler| {
+            let arrays = compiler.set_columns(name, &call.args);
+            if let (Err(_), Some(names)) = (&arrays, &mut compiler.names) {
+                names.failed(&Expr::Function(function.clone()));
+            }
+            arrays
+        })?;
+        let column = |(name, array): (&str, NodeId)| {
+            let ty = self.binder.ty(array).element();
+            let ty =
+                ty.ok_or_else(|| unsupported(format!("'{name}' without an array"), call.at))?;
+            Ok(SetColumn { name: name.to_owned(), ty, set: Set::Items(array) })
+        };
+        arrays.into_iter().map(column).collect()
     }
 
     /// `None` unless it is a series of numbers.

@@ -1,15 +1,18 @@
 //! Binds subqueries in expressions as joins, and the clauses that filter.
 
-use cortado_expr::{AggregateKind, Comparison, NodeId, Op};
+use cortado_expr::{AggregateKind, Comparison, NodeId, Op, row_fields};
 use cortado_logical::JoinKind;
 use cortado_types::Type;
-use sqlparser::ast::{BinaryOperator, Expr, Query, Spanned, UnaryOperator};
+use sqlparser::ast::{
+    BinaryOperator, Expr, Function, FunctionArguments, Query, Spanned, UnaryOperator,
+};
 
 use super::error::{Binding, mismatch, unsupported, wrong};
-use super::expression::Block;
+use super::expression::{Block, Clause};
 use super::grouping::{Conditions, Grouping, Joined};
-use super::scope::{Column, Env};
-use super::set_function::plain_call;
+use super::scope::{Column, Entry, Env, Rows, Scope};
+use super::set_function::call_of;
+use crate::syntax;
 
 /// Whether a subquery has a row, or one that compares so with some values. `x > ALL …` is `NOT x <= ANY …`.
 struct Test<'q> {
@@ -22,19 +25,13 @@ struct Test<'q> {
 
 impl<'q> Test<'q> {
     fn of(expr: &'q Expr) -> Binding<Option<Self>> {
-        let values = |expr: &'q Expr| match expr {
-            Expr::Tuple(values) => Ok(values.iter().collect()),
-            Expr::Function(row) if row.name.to_string().eq_ignore_ascii_case("row") => {
-                plain_call("row", row).map(|call| call.args)
-            }
-            one => Ok(vec![one]),
-        };
+        let values = |expr: &'q Expr| row_fields(expr).unwrap_or_else(|| vec![expr]);
         let (query, values, op, negated) = match expr {
             Expr::Exists { subquery, negated } => {
                 (subquery, Vec::new(), Comparison::Equal, *negated)
             }
             Expr::InSubquery { expr, subquery, negated } => {
-                (subquery, values(expr)?, Comparison::Equal, *negated)
+                (subquery, values(expr), Comparison::Equal, *negated)
             }
             Expr::AnyOp { left, compare_op, right, is_some: _ }
             | Expr::AllOp { left, compare_op, right } => {
@@ -44,7 +41,7 @@ impl<'q> Test<'q> {
                     return Err(unsupported(construct, expr.span()));
                 };
                 let is_all = matches!(expr, Expr::AllOp { .. });
-                (query, values(left)?, ops[usize::from(is_all)], is_all)
+                (query, values(left), ops[usize::from(is_all)], is_all)
             }
             _ => return Ok(None),
         };
@@ -138,11 +135,44 @@ impl Block<'_, '_> {
         Ok(Some(self.binder.negated_if(test.negated, node)))
     }
 
+    /// The value of `ARRAY(subquery)`.
+    pub(super) fn array_of_rows(&mut self, expr: &Expr) -> Binding<Option<NodeId>> {
+        let Some(Function { args: FunctionArguments::Subquery(query), .. }) =
+            call_of("array", expr)
+        else {
+            return Ok(None);
+        };
+        let start = self.binder.reads.len();
+        let rows = self.rows_of(query, 1)?;
+        let item = rows.columns[0].id;
+        if Type::array_of(self.binder.plan.scalars.column_type(item)).is_none() {
+            return Err(unsupported("an array of arrays", query.span()));
+        }
+        let scope = Scope(vec![Entry::new("item", item)]);
+        let mut block = Block::new(self.binder, &scope, &Env::Root, "ARRAY");
+        (block.clause, block.source_order) = (Clause::groups("ARRAY"), rows.order);
+        let array = block.value(&syntax::expression("coalesce(array_agg(item), '{}')")?)?;
+        let all = block.grouping.over(rows.relation, Vec::new());
+        self.joins.push(Joined::new(JoinKind::Single, all, self.binder.reads[start..].to_vec()));
+        Ok(Some(array))
+    }
+
     fn compared(&mut self, test: &Test<'_>) -> Binding<Vec<NodeId>> {
         test.values.iter().map(|value| self.value(value)).collect()
     }
 
     /// Binds a subquery with so many columns; 0 is any number.
+    fn rows_of(&mut self, query: &Query, width: usize) -> Binding<Rows> {
+        let rows = self.binder.query(query, &Env::Tables(self.scope, self.outer))?.cut();
+        let found = rows.columns.len();
+        if width != 0 && found != width {
+            let message = format!("the subquery has {found} columns; expected {width}");
+            return Err(wrong(message, query.span()));
+        }
+        Ok(rows)
+    }
+
+    /// The same as the right side of a join.
     fn joined(
         &mut self,
         query: &Query,
@@ -150,12 +180,7 @@ impl Block<'_, '_> {
         width: usize,
     ) -> Binding<(Joined, Vec<Column>)> {
         let start = self.binder.reads.len();
-        let rows = self.binder.query(query, &Env::Tables(self.scope, self.outer))?.cut();
-        let found = rows.columns.len();
-        if width != 0 && found != width {
-            let message = format!("the subquery has {found} columns; expected {width}");
-            return Err(wrong(message, query.span()));
-        }
+        let rows = self.rows_of(query, width)?;
         Ok((Joined::new(kind, rows.relation, self.binder.reads[start..].to_vec()), rows.columns))
     }
 
