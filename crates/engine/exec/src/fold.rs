@@ -94,6 +94,7 @@ impl<'g> Fold<'g> {
                 groups.keys.encoded.get(group).clone_into(&mut row);
                 for at in aggregates {
                     let ty = ColumnType { nullable: true, ..grouping.aggregates[*at].output };
+                    groups.states.all[*at].check(group)?;
                     groups.states.all[*at].finish(group, ty, &mut row);
                 }
                 visit(&row)

@@ -100,6 +100,7 @@ fn a_view_refuses_what_it_cannot_maintain() {
         ("model, count(*) FROM usage GROUP BY ROLLUP (model)", "can't have ROLLUP"),
         ("count(*) FROM usage, generate_series(1, tokens)", "can't have the set-returning"),
         ("count(*) FROM (WITH RECURSIVE r AS (FROM usage) FROM r)", "can't have WITH RECURSIVE"),
+        ("array_agg(model) FROM usage", "array_agg in a materialized view"),
         ("count(*) FROM usage, other", "one stream, once"),
         ("max(n) FROM (SELECT count(*) AS n FROM usage GROUP BY model)", "groups its events once"),
         ("count(*) FROM usage UNION ALL SELECT 1", "ends with its aggregates"),
