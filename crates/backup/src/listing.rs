@@ -20,7 +20,7 @@ pub(crate) async fn list(
 ) -> Result<Index, Error> {
     let mut index = Index {
         protocol: PROTOCOL_VERSION,
-        created_ms: terms::now().as_millis() as i64,
+        created_ms: terms::now_ms(),
         is_partial: !(selection.only.is_empty() && selection.except.is_empty()),
         ..Index::default()
     };

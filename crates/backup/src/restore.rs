@@ -202,7 +202,7 @@ async fn give_names(
     let created_ms = index.created_ms.unsigned_abs();
     for Stream { spec, rules, batches, heritage, .. } in index.streams {
         let age_ms =
-            (terms::now().as_millis() as u64).max(created_ms) - spec.job.unix_ms().min(created_ms);
+            terms::now_ms().cast_unsigned().max(created_ms) - spec.job.unix_ms().min(created_ms);
         let heritage =
             Box::new(Heritage { jumps: heritage.jumps.with(batches, age_ms), ..heritage });
         cluster

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use cortado_s3::Bucket;
-use cortado_session::Error;
+use cortado_session::{Error, blocking};
 
 /// How the name of a file begins while it is written.
 pub(crate) const UNFINISHED: &str = ".unfinished-";
@@ -35,10 +35,7 @@ async fn on_disk<T: Send + 'static>(
     path: PathBuf,
     work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
 ) -> Result<T, Error> {
-    let done = tokio::task::spawn_blocking(move || {
-        work(&path).map_err(|source| Error::io(action, &path, source))
-    });
-    done.await.map_err(|error| Error::Ended(error.to_string()))?
+    blocking(move || work(&path).map_err(|source| Error::io(action, &path, source))).await
 }
 
 fn if_found<T>(outcome: io::Result<T>) -> io::Result<Option<T>> {

@@ -115,6 +115,12 @@ pub struct Stage {
 }
 
 impl Stage {
+    /// The columns of a plan whose rows are lines of text, as PostgreSQL's clients expect it.
+    #[must_use]
+    pub fn line_columns() -> Vec<(String, Type)> {
+        vec![("QUERY PLAN".to_owned(), Type::Text)]
+    }
+
     /// A row for each stage, in a file in `folder`.
     ///
     /// # Errors

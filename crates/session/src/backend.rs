@@ -1,6 +1,7 @@
 //! Where a session's jobs run and its tables are kept, and the transaction in which it sees them.
 
 mod committing;
+mod entries;
 mod names;
 mod private;
 mod snapshots;

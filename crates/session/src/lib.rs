@@ -39,12 +39,14 @@ mod snapshot;
 mod sources;
 mod staging;
 pub mod streams;
+mod system;
 pub mod tables;
 mod temporary;
 pub mod terms;
 mod views;
 
 pub use self::answer::{Answer, Stage};
+pub use self::blocking::blocking;
 pub use self::chunks::Chunks;
 pub use self::error::Error;
 pub use self::files::{Options, Reading};

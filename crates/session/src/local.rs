@@ -10,9 +10,9 @@ use std::sync::Arc;
 
 use cortado_engine::blocks::{Blocks, CachedBlocks};
 use cortado_engine::sql::Prepared;
-use cortado_engine::{Durability, Outcome, Plan, Recompute};
+use cortado_engine::{Block, Durability, Outcome, Plan, Recompute, Tally};
 use cortado_protocol::job::JobSpec;
-use cortado_protocol::part::PartId;
+use cortado_protocol::part::{Part, PartId};
 use tokio::sync::watch;
 
 pub(crate) use self::compute::failed;
@@ -88,6 +88,19 @@ pub(crate) fn at_once(
     let outcome = outcome?;
     let is_small = outcome.reports.iter().all(|report| report.content.len() <= Csv::MEMORY_BYTES);
     is_small.then(|| done(outcome, &scratch)).transpose()
+}
+
+/// Appends a block to a part.
+pub(crate) fn add_block(
+    part: &mut Part,
+    blocks: &mut BTreeMap<u64, Block>,
+    tally: Tally,
+    block: Block,
+) {
+    (part.rows, part.bytes) = (part.rows + tally.entries, part.bytes + block.len() as u64);
+    part.hash = part.hash.wrapping_add(tally.hash.cast_signed());
+    blocks.insert(part.blocks, block);
+    part.blocks += 1;
 }
 
 fn add_pages(

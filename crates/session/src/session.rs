@@ -28,6 +28,7 @@ mod serving;
 mod showing;
 mod snapshots;
 mod streams;
+mod system;
 mod temporary;
 mod timeout;
 mod transactions;
@@ -219,6 +220,8 @@ struct Turn<'a> {
     rest: Option<&'a Rest>,
     /// Whether the user has not asked for this step.
     is_aside: bool,
+    /// Whether its query is only described, and so needs no rows.
+    only_binds: bool,
     /// Whether this step writes a temporary table.
     writes_temporary: bool,
     /// A name in the query, and the name of the stream that it stands for.
@@ -237,6 +240,7 @@ impl<'a> Turn<'a> {
             sources: None,
             rest: None,
             is_aside: false,
+            only_binds: false,
             writes_temporary: false,
             alias: None,
             settings: None,

@@ -24,12 +24,15 @@ pub use self::rounds::Rounds;
 use self::running::Running;
 use self::weighed::Weighed;
 use crate::lock::lock;
+use crate::system::{Known, Shapes};
 use crate::terms::Terms;
 use crate::views::cache::ViewCache;
 use crate::{Error, Script};
 
 /// How long a statement waits for a round of others before it asks by itself.
 const ROUND_TIME: Duration = Duration::from_millis(100);
+/// Most bytes of the inventories. That of a full catalog fits.
+const INVENTORY_BYTES: usize = 48 << 20;
 /// How long the terms of a cluster with the newest rules are believed.
 const TERMS_TIME: Duration = Duration::from_secs(1);
 
@@ -41,6 +44,8 @@ pub struct Shared {
     /// What loads say about themselves.
     pub(crate) descriptions: Weighed<JobId, StoredTable>,
     pub(crate) running: Running,
+    /// What system relations are made of, by the name of a caller and whether that is an admin.
+    pub(crate) inventories: Weighed<(String, bool), (Arc<Known>, Arc<Shapes>)>,
     listings: Weighed<Sight, Arc<Listing>>,
     snapshots: Weighed<(Sight, JobId, Vec<ViewId>, Range<i64>), SnapshotRounds>,
     terms: Mutex<Option<(Terms, Instant)>>,
@@ -72,7 +77,7 @@ impl Default for Shared {
 }
 
 impl Shared {
-    /// Caches that take about so many bytes.
+    /// Caches that take about so many bytes, beside those of system relations.
     #[must_use]
     pub fn within(bytes: usize) -> Self {
         Self {
@@ -81,6 +86,7 @@ impl Shared {
             blocks: BlockCache::within(bytes / 16 * 10),
             descriptions: Weighed::within(bytes / 16),
             running: Running::default(),
+            inventories: Weighed::within(INVENTORY_BYTES),
             listings: Weighed::within(bytes / 16),
             snapshots: Weighed::within(1 << 20),
             terms: Mutex::default(),

@@ -14,6 +14,7 @@ use crate::Error;
 use crate::listener::{Event, Listener};
 use crate::port::Port;
 use crate::shared::Shared;
+use crate::system::Known;
 use crate::views::named::{NamedStream, OpenView};
 use crate::views::pages::Pages;
 use crate::views::{gaps, late, snapshots};
@@ -42,6 +43,10 @@ pub(crate) struct Sources {
     pub(crate) is_cached: bool,
     /// Whether there is a table whose rows only this session has.
     pub(crate) has_private: bool,
+    /// The snapshots whose manifests are fetched.
+    pub(crate) snapshots: BTreeMap<JobId, crate::snapshot::Snapshot>,
+    /// What its system relations show.
+    pub(crate) known: Option<Arc<Known>>,
 }
 
 /// A stream whose events a statement reads.

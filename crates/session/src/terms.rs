@@ -7,6 +7,7 @@ use cortado_protocol::client::{ClusterView, MemberState};
 use cortado_protocol::content_hash;
 use cortado_protocol::version::Versions;
 use cortado_protocol::{JobId, Rules};
+pub use cortado_publisher::now_ms;
 use tokio::time::Instant;
 
 use crate::Error;

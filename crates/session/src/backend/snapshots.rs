@@ -13,13 +13,13 @@ use crate::remote::blocks;
 use crate::snapshot::{Definition, PREFIX, Snapshot, snapshot_name};
 
 /// A snapshot as it is listed.
-pub(crate) struct Listed {
+pub(crate) struct NamedSnapshot {
     pub(crate) id: JobId,
     pub(crate) name: String,
     pub(crate) owner: String,
 }
 
-impl Listed {
+impl NamedSnapshot {
     pub(crate) fn full_name(&self) -> String {
         format!("{}:{}", self.owner, self.name)
     }
@@ -27,20 +27,27 @@ impl Listed {
 
 impl Backend {
     /// The snapshots that the caller may see.
-    pub(crate) async fn snapshots(&mut self) -> Result<Vec<Listed>, Error> {
+    pub(crate) async fn snapshots(&mut self) -> Result<Vec<NamedSnapshot>, Error> {
         let listed = |of: &Object| {
-            Some(Listed { id: of.id, name: snapshot_name(of)?.to_owned(), owner: of.owner.clone() })
+            Some(NamedSnapshot {
+                id: of.id,
+                name: snapshot_name(of)?.to_owned(),
+                owner: of.owner.clone(),
+            })
         };
         Ok(self.transaction().await?.objects().filter_map(listed).collect())
     }
 
     /// The caller's snapshot with a name, or else the only one.
-    pub(crate) async fn snapshot_named(&mut self, name: &str) -> Result<Option<Listed>, Error> {
+    pub(crate) async fn snapshot_named(
+        &mut self,
+        name: &str,
+    ) -> Result<Option<NamedSnapshot>, Error> {
         let (mut named, me) = (self.snapshots().await?, self.me());
         named.retain(|of| of.name == name || of.full_name() == name);
         named.sort_by_key(|of| of.owner == me);
         if named.len() > 1 && named.iter().all(|of| of.owner != me) {
-            let names = Vec::from_iter(named.iter().map(Listed::full_name)).join(" or ");
+            let names = Vec::from_iter(named.iter().map(NamedSnapshot::full_name)).join(" or ");
             return Err(Error::BadInput(format!(
                 "several owners have a snapshot '{name}'; write {names}, in quotes"
             )));
@@ -48,7 +55,10 @@ impl Backend {
         Ok(named.pop())
     }
 
-    pub(crate) async fn open_snapshot(&mut self, listed: &Listed) -> Result<Snapshot, Error> {
+    pub(crate) async fn open_snapshot(
+        &mut self,
+        listed: &NamedSnapshot,
+    ) -> Result<Snapshot, Error> {
         let parts = self.object(listed.id, Stripes::NONE).await?.content.unwrap_or_default().parts;
         let unreadable = || {
             Error::Incomplete(format!(

@@ -25,6 +25,8 @@ use crate::{Error, local, terms};
 const TABLE_BYTES: u64 = 4 << 20;
 /// The same of views and temporary tables: on this thread, and on another one. Sending rows to the nodes costs more than most queries.
 const VIEW_BYTES: (u64, u64) = (256 << 10, 512 << 20);
+/// Most bytes of a plan over system relations that the nodes get.
+const PLAN_BYTES: usize = 512 << 10;
 /// How long that other thread computes.
 const TIME: Duration = Duration::from_secs(5);
 
@@ -137,8 +139,11 @@ impl Session {
         {
             return Ok(None);
         }
+        // A plan with all objects of a large catalog is more than the nodes take.
+        let is_too_long = sources.known.is_some() && prepared.text.len() > PLAN_BYTES;
         // A reader can't send rows to the nodes, and nodes of an earlier release know another language.
         let must = (!pages.is_empty() || sources.has_private) && port.caller().role == Role::Reader
+            || is_too_long
             || has_only_views && self.backend.rules().await? < Rules::NEWEST;
         if !must && of_views + self.backend.private_bytes(&prepared.plan) > VIEW_BYTES.1 {
             return Ok(None);

@@ -99,15 +99,12 @@ impl Session {
             let (mut blocks, spool) = (BTreeMap::new(), Spool::default());
             let mut keep = |tally: Tally, bytes| -> Result<(), FinalError> {
                 let block = Block::from(bytes);
-                (part.rows, part.bytes) =
-                    (part.rows + tally.entries, part.bytes + block.len() as u64);
-                part.hash = part.hash.wrapping_add(tally.hash.cast_signed());
                 spool.evict(&scratch, &block)?;
-                blocks.insert(blocks.len() as u64, block);
+                local::add_block(&mut part, &mut blocks, tally, block);
                 Ok(())
             };
             write(&fields, key, &mut keep).map_err(local::failed)?;
-            Ok((Part { blocks: blocks.len() as u64, ..part }, blocks))
+            Ok((part, blocks))
         });
         let (part, blocks) = packed.await?;
         self.backend.keep([(id, blocks)].into()).await?;

@@ -64,7 +64,7 @@ impl Session {
                     language if language == sources.catalog.language => break Ok(planned),
                     older => sources.catalog.language = older,
                 },
-                Err(Unprepared::NeedsContext) => sources.catalog.context = Some(self.context()),
+                Err(Unprepared::NeedsContext) => self.add_context(turn, &mut sources).await?,
                 Err(Unprepared::Indirect) => return Ok(None),
                 // Another view may have the name by now.
                 Err(Unprepared::Wrong(_)) if sources.is_cached => {
@@ -129,8 +129,20 @@ impl Session {
             .collect()
     }
 
-    /// Adds the table, stream or view with a name to the sources. Returns whether there is one.
+    /// Adds what has a name to the sources. Returns whether there is such a thing.
     async fn look_up(
+        &mut self,
+        turn: Turn<'_>,
+        name: &str,
+        lookup: Lookup,
+        sources: &mut Sources,
+    ) -> Result<bool, Error> {
+        Ok(self.add_made(turn, name, lookup, sources).await?
+            || Box::pin(self.add_system(turn, name, sources)).await?)
+    }
+
+    /// The same for what users have made.
+    async fn add_made(
         &mut self,
         turn: Turn<'_>,
         name: &str,

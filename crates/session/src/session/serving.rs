@@ -9,7 +9,7 @@ use cortado_engine::sql::{
 };
 
 use super::{Lookup, Session, Turn, not_planned, work_of};
-use crate::answer::Answer;
+use crate::answer::{Answer, Stage};
 use crate::error::Error;
 use crate::rows::{Rows, RowsWriter};
 use crate::script::Script;
@@ -60,7 +60,7 @@ impl Session {
             }
             Some(Statement::Explain { query, .. }) => {
                 works.push(work_of(query));
-                all.columns.push(("QUERY PLAN".to_owned(), Type::Text));
+                all.columns = Stage::line_columns();
             }
             Some(Statement::CopyIn(insert, _)) => {
                 all.columns = self.copied_columns(turn, insert).await?
@@ -94,9 +94,15 @@ impl Session {
         Ok(all)
     }
 
-    async fn describe_work(&mut self, turn: Turn<'_>, work: &Work) -> Result<Description, Error> {
+    pub(super) async fn describe_work(
+        &mut self,
+        turn: Turn<'_>,
+        work: &Work,
+    ) -> Result<Description, Error> {
         Ok(self
-            .plan(turn, Lookup::Fresh, &[], |catalog| sql::describe(work, catalog))
+            .plan(Turn { only_binds: true, ..turn }, Lookup::Fresh, &[], |catalog| {
+                sql::describe(work, catalog)
+            })
             .await?
             .ok_or_else(not_planned)?
             .0)

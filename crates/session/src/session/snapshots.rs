@@ -5,6 +5,7 @@ mod sharing;
 mod streams;
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 
 use cortado_engine::Type;
 use cortado_engine::sql::{AtSnapshot, Settings, SqlState};
@@ -228,8 +229,11 @@ impl Session {
     ) -> Result<(), Error> {
         let listed =
             self.backend.snapshot_named(at.snapshot).await?.ok_or_else(|| missing(at.snapshot))?;
-        let (snapshot, key, full_name) =
-            (self.backend.open_snapshot(&listed).await?, at.to_string(), listed.full_name());
+        let snapshot = match sources.snapshots.entry(listed.id) {
+            Entry::Occupied(open) => open.into_mut(),
+            Entry::Vacant(place) => place.insert(self.backend.open_snapshot(&listed).await?),
+        };
+        let (key, full_name) = (at.to_string(), listed.full_name());
         let member = snapshot.find(&self.backend.me(), at)?;
         if let Some(why) = &member.failure {
             return Err(Error::Ended(format!(

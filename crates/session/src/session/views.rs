@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use cortado_engine::Type;
-use cortado_engine::sql::{NewView, Query};
+use cortado_engine::sql::{NewView, Query, SqlState};
 use cortado_engine::view::{Draft, View};
 use cortado_protocol::catalog::{NameId, ObjectKind};
 use cortado_protocol::rights::Right;
@@ -91,6 +91,11 @@ impl Session {
         let planned = self.plan(turn, Lookup::Fresh, &[], |catalog| Draft::new(query, catalog));
         let (draft, mut sources) = planned.await?.ok_or_else(not_planned)?;
         check_lasting(&sources)?;
+        if sources.has_private {
+            let message =
+                "a materialized view can't read a system relation; copy it with CREATE TABLE … AS";
+            return Err(Error::coded(SqlState::UNSUPPORTED, message));
+        }
         let source = sources.streams.remove(draft.stream()).ok_or_else(not_planned)?;
         if sources.catalog.streams.values().any(|table| table.has_windows) {
             return Err(source.stream.lacks_columns());

@@ -12,6 +12,7 @@ use crate::job::Job;
 use crate::kind::Kind;
 use crate::listener::{Event, Unresumable};
 use crate::rejects::check_accepted;
+use crate::system::Layout;
 use crate::tables::{Step, Table};
 
 impl Session {
@@ -36,6 +37,9 @@ impl Session {
                 format!("'{name}' is a view; only the events of its stream change its rows")
             }
             Some(Kind::PlainView) => format!("'{name}' is a view; change the tables that it reads"),
+            None if Layout::named(name).is_some() => {
+                format!("'{name}' is a system relation, which can only be read")
+            }
             _ => {
                 return Err(Error::coded(
                     SqlState::UNDEFINED_TABLE,

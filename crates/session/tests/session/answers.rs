@@ -29,7 +29,7 @@ fn errors_have_the_codes_of_postgresql() {
         ("SELECT date 'x'", "22007"),
         ("SELECT 9223372036854775807 + 1", "22003"),
         ("SELECT (SELECT 1 UNION SELECT 2)", "21000"),
-        ("SELECT 'a' SIMILAR TO 'b'", "0A000"),
+        ("SELECT 'a' RLIKE 'b'", "0A000"),
         ("CREATE TABLE t (a int); CREATE TABLE t (a int)", "42P07"),
         ("CREATE TABLE t (a numeric(4, 2)); INSERT INTO t VALUES (123.456)", "22003"),
     ] {
@@ -97,9 +97,12 @@ fn rows_are_typed_chunks() {
 
 #[test]
 fn the_reference_and_the_registry_have_the_same_functions() {
-    let rows = include_str!("../../../../docs/reference/functions.md")
-        .lines()
-        .filter_map(|line| line.strip_prefix("| "));
+    let pages = [
+        include_str!("../../../../docs/reference/functions.md"),
+        include_str!("../../../../docs/reference/types.md"),
+        include_str!("../../../../docs/reference/catalog.md"),
+    ];
+    let rows = pages.into_iter().flat_map(str::lines).filter_map(|line| line.strip_prefix("| "));
     let code = Vec::from_iter(rows.flat_map(|row| {
         row.split(" | ").take(1).flat_map(|cell| cell.split('`').skip(1).step_by(2))
     }));

@@ -5,7 +5,9 @@
 mod answers;
 mod bench;
 mod files;
+mod leaderless;
 mod runner;
+mod system;
 
 use std::path::Path;
 

@@ -26,16 +26,17 @@ impl Session {
                 "an admin's snapshots keep deleted rows, and only an admin's VACUUM names them",
             ));
         }
+        let named = match name {
+            Some(name) => Some(self.id_of(name).await?),
+            None => None,
+        };
         let mut removals = BTreeMap::new();
         for listed in self.backend.snapshots().await? {
             let (snapshot, mut names) = (self.backend.open_snapshot(&listed).await?, Vec::new());
             for member in snapshot.members.iter().filter(|of| !of.parts.is_empty()) {
                 let now = self.successor_of(member).await?;
                 // A restore changes ids, so a member without a successor may have got any name.
-                if let Some(name) = name
-                    && now.is_some()
-                    && self.id_of(name).await? != now
-                {
+                if now.is_some() && named.is_some_and(|named| named != now) {
                     continue;
                 }
                 let holds = match (member.kind, now) {

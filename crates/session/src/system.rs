@@ -1,0 +1,23 @@
+//! The relations of `pg_catalog` and `information_schema`. `docs/reference/catalog.md` describes them.
+//!
+//! A session lists what it sees as an [`Inventory`]. The rows of a [`Layout`] are a function of that, and a query reads
+//! them like those of any table.
+
+mod cache;
+mod classes;
+mod columns;
+mod constants;
+mod contents;
+mod inventory;
+mod keys;
+mod layout;
+mod oids;
+mod owners;
+mod sheet;
+
+pub(crate) use self::cache::{Known, Shapes};
+pub(crate) use self::contents::{Contents, contents_of};
+pub(crate) use self::inventory::{Entry, Inventory, Shape};
+pub(crate) use self::layout::Layout;
+pub(crate) use self::oids::Schema;
+pub(crate) use self::sheet::{Packed, Sheet};

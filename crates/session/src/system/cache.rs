@@ -1,0 +1,50 @@
+//! What the last statement of a caller has found. The next one takes it only if it lists the same entries.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use cortado_engine::sql::StoredColumn;
+use cortado_protocol::catalog::NameId;
+
+use super::inventory::{Entry, Inventory, Shape};
+use super::layout::Layout;
+use super::sheet::Packed;
+use crate::lock::lock;
+
+/// Definitions, each with the version of the catalog that has last changed its object.
+pub(crate) type Shapes = BTreeMap<(NameId, u64), Arc<Shape>>;
+
+/// An inventory, and those of its relations that queries have read.
+pub(crate) struct Known {
+    pub(crate) entries: BTreeMap<NameId, Entry>,
+    pub(crate) inventory: Arc<Inventory>,
+    packed: Mutex<BTreeMap<i64, Packed>>,
+}
+
+impl Known {
+    pub(crate) fn new(me: String, is_admin: bool, entries: BTreeMap<NameId, Entry>) -> Self {
+        Self {
+            inventory: Arc::new(Inventory::new(me, is_admin, &entries)),
+            entries,
+            packed: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn packed(&self, layout: &Layout) -> Option<Packed> {
+        lock(&self.packed).get(&layout.oid).cloned()
+    }
+
+    pub(crate) fn keep(&self, layout: &Layout, packed: Packed) {
+        lock(&self.packed).insert(layout.oid, packed);
+    }
+
+    /// About how much memory it takes once all its relations are read.
+    pub(crate) fn bytes(&self) -> usize {
+        let text = |text: &Option<String>| 3 * text.as_ref().map_or(0, String::len);
+        let column = |of: &StoredColumn| {
+            size_of_val(of) + 64 + 3 * of.name.len() + text(&of.constraints.default)
+        };
+        let shapes = self.inventory.relations.iter().map(|of| &of.entry.shape);
+        shapes.map(|of| 768 + text(&of.query) + of.columns.iter().map(column).sum::<usize>()).sum()
+    }
+}

@@ -1,0 +1,116 @@
+//! The relations that list tables, streams and views.
+
+use super::inventory::{Entry, Inventory, Relation};
+use super::oids::{BTREE, DATABASE, HEAP, STREAM, Schema};
+use super::sheet::{Sheet, yes_or_no};
+use crate::kind::Kind;
+
+pub(super) fn pg_class(all: &Inventory, sheet: &mut Sheet) {
+    for Relation { oid, entry, key } in &all.relations {
+        let (kind, method, identity) = match entry.kind {
+            Kind::PlainView => ('v', 0, 'n'),
+            Kind::View => ('m', HEAP, 'd'),
+            Kind::Stream => ('r', STREAM, 'd'),
+            Kind::Table | Kind::Snapshot => ('r', HEAP, 'd'),
+        };
+        class_row(all, entry, sheet)
+            .set("oid", oid)
+            .set("relname", &entry.name)
+            .set("relkind", kind)
+            .set("relam", method)
+            .set("relnatts", entry.shape.columns.len())
+            .set("relhasindex", key.is_some())
+            .set("relreplident", identity);
+        if let Some(key) = key {
+            class_row(all, entry, sheet)
+                .set("oid", key.index)
+                .set("relname", &key.name)
+                .set("relkind", 'i')
+                .set("relam", BTREE)
+                .set("relnatts", key.places.len())
+                .set("relreplident", 'n');
+        }
+    }
+}
+
+/// Begins a row with what an index shares with its table.
+fn class_row<'s>(all: &Inventory, entry: &Entry, sheet: &'s mut Sheet) -> &'s mut Sheet {
+    sheet
+        .row()
+        .set("relnamespace", entry.schema.oid())
+        .set_some("relowner", all.roles.get(&entry.owner))
+        .set("relpersistence", if entry.schema == Schema::Temporary { 't' } else { 'p' })
+        .set("reltuples", -1)
+        .set("relispopulated", true)
+}
+
+pub(super) fn pg_tables(all: &Inventory, sheet: &mut Sheet) {
+    for Relation { entry, key, .. } in all.of_kinds(&[Kind::Table, Kind::Stream]) {
+        sheet
+            .row()
+            .set("schemaname", entry.schema.name())
+            .set("tablename", &entry.name)
+            .set("tableowner", &entry.owner)
+            .set("hasindexes", key.is_some())
+            .set_all(&["hasrules", "hastriggers", "rowsecurity"], false);
+    }
+}
+
+pub(super) fn pg_views(all: &Inventory, sheet: &mut Sheet) {
+    for Relation { entry, .. } in all.of_kinds(&[Kind::PlainView]) {
+        sheet
+            .row()
+            .set("schemaname", entry.schema.name())
+            .set("viewname", &entry.name)
+            .set("viewowner", &entry.owner)
+            .set_some("definition", entry.shape.query.as_ref());
+    }
+}
+
+pub(super) fn pg_matviews(all: &Inventory, sheet: &mut Sheet) {
+    for Relation { entry, .. } in all.of_kinds(&[Kind::View]) {
+        sheet
+            .row()
+            .set("schemaname", entry.schema.name())
+            .set("matviewname", &entry.name)
+            .set("matviewowner", &entry.owner)
+            .set("hasindexes", false)
+            .set("ispopulated", true)
+            .set_some("definition", entry.shape.query.as_ref());
+    }
+}
+
+/// Begins a row of `information_schema` about a relation.
+pub(super) fn table_row<'s>(entry: &Entry, sheet: &'s mut Sheet) -> &'s mut Sheet {
+    sheet
+        .row()
+        .set("table_catalog", DATABASE.1)
+        .set("table_schema", entry.schema.name())
+        .set("table_name", &entry.name)
+}
+
+/// PostgreSQL leaves materialized views out. Here they are the meters, which the query builders of dashboards must find.
+pub(super) fn tables(all: &Inventory, sheet: &mut Sheet) {
+    for Relation { entry, .. } in &all.relations {
+        let kind = match entry.kind {
+            Kind::PlainView => "VIEW",
+            Kind::View => "MATERIALIZED VIEW",
+            _ if entry.schema == Schema::Temporary => "LOCAL TEMPORARY",
+            _ => "BASE TABLE",
+        };
+        table_row(entry, sheet)
+            .set("table_type", kind)
+            .set("is_insertable_into", yes_or_no(entry.takes_rows()))
+            .set("is_typed", "NO");
+    }
+}
+
+pub(super) fn views(all: &Inventory, sheet: &mut Sheet) {
+    for Relation { entry, .. } in all.of_kinds(&[Kind::PlainView]) {
+        table_row(entry, sheet)
+            .set_some("view_definition", entry.shape.query.as_ref())
+            .set("check_option", "NONE")
+            .set_all(&["is_updatable", "is_insertable_into", "is_trigger_updatable"], "NO")
+            .set_all(&["is_trigger_deletable", "is_trigger_insertable_into"], "NO");
+    }
+}

@@ -1,0 +1,141 @@
+//! The relations that list columns and their defaults.
+
+use cortado_engine::Type;
+use cortado_engine::postgres::{oid_of, row_of};
+use cortado_engine::sql::{Declared, StoredColumn};
+
+use super::classes::table_row;
+use super::constants::Storage;
+use super::inventory::{Inventory, Relation};
+use super::oids::{DATABASE, Oids, Schema};
+use super::sheet::{Sheet, yes_or_no};
+
+/// The oid and the names of a text with a length.
+const VARCHAR: (u32, &str, &str) = (1_043, "varchar", "character varying");
+/// What a type's modifier has more than its size.
+const MODIFIER_BASE: i64 = 4;
+
+/// The declared length of a text.
+fn length(column: &StoredColumn) -> Option<i64> {
+    match (column.ty, column.declared) {
+        (Type::Text, Some(Declared::Length(length))) => Some(length.into()),
+        _ => None,
+    }
+}
+
+/// The declared precision and scale of a decimal.
+fn digits(column: &StoredColumn) -> Option<(i64, i64)> {
+    match (column.ty, column.declared) {
+        (Type::Decimal(scale), Some(Declared::Digits(all))) => Some((all.into(), scale.into())),
+        _ => None,
+    }
+}
+
+pub(super) fn pg_attribute(all: &Inventory, sheet: &mut Sheet) {
+    for Relation { oid, entry, key } in &all.relations {
+        for (number, column) in (1..).zip(&entry.shape.columns) {
+            attribute_row(*oid, number, column, sheet)
+                .set("attnotnull", column.constraints.not_null)
+                .set("atthasdef", column.constraints.default.is_some());
+            if column.is_dropped() {
+                sheet
+                    .set("attname", format!("........pg.dropped.{number}........"))
+                    .set("atttypid", 0)
+                    .set("attisdropped", true);
+            }
+        }
+        let Some(key) = key else { continue };
+        for (number, column) in (1..).zip(key.columns(entry)) {
+            attribute_row(key.index, number, column, sheet);
+        }
+    }
+}
+
+fn attribute_row<'s>(
+    relation: i64,
+    number: usize,
+    column: &StoredColumn,
+    sheet: &'s mut Sheet,
+) -> &'s mut Sheet {
+    let is_array = column.ty.element().is_some();
+    let storage = Storage::of(row_of(column.ty), is_array);
+    let size = length(column).or(digits(column).map(|(all, scale)| all << 16 | scale));
+    sheet
+        .row()
+        .set("attrelid", relation)
+        .set("attname", &column.name)
+        .set("atttypid", length(column).map_or(oid_of(column.ty), |_| VARCHAR.0))
+        .set_all(&["attstattarget", "attcacheoff"], -1)
+        .set("attlen", storage.len)
+        .set("attnum", number)
+        .set("attndims", u8::from(is_array))
+        .set("atttypmod", size.map_or(-1, |size| size + MODIFIER_BASE))
+        .set("attbyval", storage.is_by_value)
+        .set("attalign", storage.align)
+        .set("attstorage", storage.strategy)
+        .set("attislocal", true)
+        .set("attcollation", storage.collation)
+}
+
+pub(super) fn pg_attrdef(all: &Inventory, sheet: &mut Sheet) {
+    let mut oids = Oids::default();
+    for Relation { oid, entry, .. } in &all.relations {
+        for (number, column) in (1..).zip(&entry.shape.columns) {
+            let Some(default) = &column.constraints.default else { continue };
+            sheet
+                .row()
+                .set("oid", oids.of(&format!("default {oid} {number}")))
+                .set("adrelid", oid)
+                .set("adnum", number)
+                .set("adbin", default);
+        }
+    }
+}
+
+pub(super) fn columns(all: &Inventory, sheet: &mut Sheet) {
+    for Relation { entry, .. } in &all.relations {
+        for (number, column) in (1..).zip(&entry.shape.columns).filter(|(_, of)| !of.is_dropped()) {
+            table_row(entry, sheet)
+                .set("column_name", &column.name)
+                .set_all(&["ordinal_position", "dtd_identifier"], number)
+                .set_some("column_default", column.constraints.default.as_ref())
+                .set("is_nullable", yes_or_no(!column.constraints.not_null))
+                .set_all(&["is_self_referencing", "is_identity", "identity_cycle"], "NO")
+                .set("is_generated", "NEVER")
+                .set("is_updatable", yes_or_no(entry.takes_rows()));
+            set_type(column, sheet);
+        }
+    }
+}
+
+fn set_type(column: &StoredColumn, sheet: &mut Sheet) {
+    let row = row_of(column.ty);
+    sheet
+        .set("data_type", row.sql_name)
+        .set("udt_catalog", DATABASE.1)
+        .set("udt_schema", Schema::Catalog.name())
+        .set("udt_name", row.name);
+    match (column.ty, length(column)) {
+        (Type::Array(_), _) => {
+            sheet.set("data_type", "ARRAY").set("udt_name", format!("_{}", row.name))
+        }
+        (_, Some(length)) => sheet
+            .set("data_type", VARCHAR.2)
+            .set("udt_name", VARCHAR.1)
+            .set("character_maximum_length", length)
+            .set("character_octet_length", 4 * length),
+        (Type::Int, _) => sheet
+            .set("numeric_precision", i64::BITS)
+            .set("numeric_precision_radix", 2)
+            .set("numeric_scale", 0),
+        (Type::Float, _) => {
+            sheet.set("numeric_precision", f64::MANTISSA_DIGITS).set("numeric_precision_radix", 2)
+        }
+        (ty, _) if ty.is_number() => sheet
+            .set_some("numeric_precision", digits(column).map(|(all, _)| all))
+            .set("numeric_precision_radix", 10)
+            .set_some("numeric_scale", digits(column).map(|(_, scale)| scale)),
+        (Type::Date, _) => sheet.set("datetime_precision", 0),
+        _ => sheet.set_some("datetime_precision", matches!(row.category, 'D' | 'T').then_some(6)),
+    };
+}

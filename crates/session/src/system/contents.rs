@@ -1,0 +1,51 @@
+//! Which function writes the rows of which system relation.
+
+use cortado_engine::sql::Variables;
+
+use super::inventory::Inventory;
+use super::layout::Layout;
+use super::sheet::Sheet;
+use super::{classes, columns, constants, keys, owners};
+
+/// What the rows of a relation depend on.
+#[derive(Clone, Copy)]
+pub(crate) enum Contents {
+    Empty,
+    Constant(fn(&mut Sheet)),
+    OfVariables(fn(&Variables, &mut Sheet)),
+    OfInventory(fn(&Inventory, &mut Sheet)),
+    /// The inventory needs the types of plain views.
+    OfTypes(fn(&Inventory, &mut Sheet)),
+}
+
+pub(crate) fn contents_of(layout: &Layout) -> Contents {
+    use Contents::{Constant, Empty, OfInventory, OfTypes, OfVariables};
+    match layout.name {
+        "pg_am" => Constant(constants::pg_am),
+        "pg_collation" => Constant(constants::pg_collation),
+        "pg_database" => Constant(constants::pg_database),
+        "pg_tablespace" => Constant(constants::pg_tablespace),
+        "pg_type" => Constant(constants::pg_type),
+        "pg_settings" => OfVariables(constants::pg_settings),
+        "pg_namespace" => Constant(owners::pg_namespace),
+        "schemata" => Constant(owners::schemata),
+        "pg_roles" => OfInventory(owners::pg_roles),
+        "pg_user" => OfInventory(owners::pg_user),
+        "pg_class" => OfInventory(classes::pg_class),
+        "pg_matviews" => OfInventory(classes::pg_matviews),
+        "pg_tables" => OfInventory(classes::pg_tables),
+        "pg_views" => OfInventory(classes::pg_views),
+        "tables" => OfInventory(classes::tables),
+        "views" => OfInventory(classes::views),
+        "pg_attrdef" => OfInventory(columns::pg_attrdef),
+        "pg_attribute" => OfTypes(columns::pg_attribute),
+        "columns" => OfTypes(columns::columns),
+        "pg_constraint" => OfInventory(keys::pg_constraint),
+        "pg_index" => OfInventory(keys::pg_index),
+        "pg_indexes" => OfInventory(keys::pg_indexes),
+        "constraint_column_usage" => OfInventory(keys::constraint_column_usage),
+        "key_column_usage" => OfInventory(keys::key_column_usage),
+        "table_constraints" => OfInventory(keys::table_constraints),
+        _ => Empty,
+    }
+}

@@ -1,0 +1,69 @@
+//! The system relations and their columns.
+//!
+//! Each paragraph of the two text files is a relation: its name, its oid, and its columns as `name:type`. A column without a
+//! type has texts, and one that ends with `!` has no nulls.
+
+use std::sync::LazyLock;
+
+use cortado_engine::Type;
+use cortado_engine::sql::StoredColumn;
+
+use super::oids::Schema;
+
+pub(super) static LAYOUTS: LazyLock<Vec<Layout>> = LazyLock::new(|| {
+    let files = [
+        (Schema::Catalog, include_str!("pg_catalog.txt")),
+        (Schema::Information, include_str!("information_schema.txt")),
+    ];
+    let all = files
+        .into_iter()
+        .flat_map(|(schema, text)| text.split("\n\n").map(move |text| Layout::parse(schema, text)));
+    all.collect::<Option<_>>().expect("the files are part of the program, and tests read them")
+});
+
+/// A system relation.
+pub(crate) struct Layout {
+    pub(super) oid: i64,
+    pub(super) schema: Schema,
+    pub(super) name: &'static str,
+    pub(super) columns: Vec<StoredColumn>,
+}
+
+impl Layout {
+    /// The relation with a name. Those of `pg_catalog` need no schema.
+    pub(crate) fn named(name: &str) -> Option<&'static Self> {
+        let (schema, name) = name.split_once('.').unwrap_or((Schema::Catalog.name(), name));
+        LAYOUTS.iter().find(|of| of.name == name && of.schema.name() == schema)
+    }
+
+    /// Its name behind that of its schema.
+    pub(crate) fn full_name(&self) -> String {
+        format!("{}.{}", self.schema.name(), self.name)
+    }
+
+    fn parse(schema: Schema, text: &'static str) -> Option<Self> {
+        let mut words = text.split_whitespace();
+        let (name, oid) = (words.next()?, words.next()?.parse().ok()?);
+        Some(Self { oid, schema, name, columns: words.map(column).collect::<Option<_>>()? })
+    }
+}
+
+fn column(word: &str) -> Option<StoredColumn> {
+    let typed = word.trim_end_matches('!');
+    let (name, ty) = typed.split_once(':').unwrap_or((typed, "text"));
+    let mut column = StoredColumn::new(name, type_named(ty)?);
+    column.constraints.not_null = typed != word;
+    Some(column)
+}
+
+fn type_named(name: &str) -> Option<Type> {
+    match name {
+        "text" => Some(Type::Text),
+        "int" => Some(Type::Int),
+        "bool" => Some(Type::Bool),
+        "float" => Some(Type::Float),
+        "time" => Some(Type::Timestamp),
+        "reg" => Some(Type::NamedOid),
+        array => Type::array_of(type_named(array.strip_suffix("[]")?)?),
+    }
+}

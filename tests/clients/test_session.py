@@ -1,0 +1,85 @@
+"""System relations, temporary tables and RETURNING, for several sessions and roles."""
+
+from collections.abc import Iterator
+
+import psycopg
+import pytest
+from conftest import Alike, Cluster
+
+NAMES = "SELECT table_name FROM information_schema.tables WHERE table_name LIKE '%ledger' ORDER BY 1"
+
+
+def test_returning_and_temporary_tables(alike: Alike) -> None:
+    def use(url: str) -> Iterator[object]:
+        with psycopg.connect(url, prepare_threshold=0) as connection:
+            connection.execute("CREATE TABLE t (n bigint PRIMARY KEY, s text DEFAULT 'new')")
+            connection.execute("CREATE TEMP TABLE t (n bigint)")
+            for name, rows in [("t", "1\n2\n"), ("public.t (n)", "9\n")]:
+                with connection.cursor().copy(f"COPY {name} FROM STDIN") as copy:
+                    copy.write(rows)
+            for statement in [
+                "INSERT INTO public.t (n) SELECT n + %s FROM t RETURNING *",
+                "UPDATE t SET n = -n WHERE n = %s RETURNING n, abs(n)",
+                "DELETE FROM public.t WHERE n > %s RETURNING t.s AS gone",
+                "DELETE FROM public.t WHERE n > %s RETURNING t.s AS gone",
+            ]:
+                cursor = connection.execute(statement, [2])
+                yield cursor.fetchall(), cursor.statusmessage, [of[:2] for of in cursor.description or []]
+            yield connection.execute("DISCARD TEMP").statusmessage
+
+    alike(use)
+
+
+def test_each_sees_what_it_may_read(cluster: Cluster) -> None:
+    urls = [cluster.login(role)[0] for role in ["client", "client", "reader"]]
+    with (
+        psycopg.connect(urls[0]) as owner,
+        psycopg.connect(urls[0], autocommit=True) as twin,
+        psycopg.connect(urls[1], autocommit=True) as other,
+        psycopg.connect(urls[2], autocommit=True) as reader,
+    ):
+
+        def seen() -> list[list[str]]:
+            return [[name for (name,) in of.execute(NAMES)] for of in [owner, twin, other, reader]]
+
+        owner.execute("CREATE TABLE ledger (n bigint); CREATE TEMP TABLE own_ledger (n bigint)")
+        assert seen() == [["ledger", "own_ledger"], [], [], []]
+        owner.commit()
+        assert seen() == [["ledger", "own_ledger"], ["ledger"], [], ["ledger"]]
+        assert other.execute("SELECT usename FROM pg_user").fetchall() == [(other.info.user,)]
+        other.execute("CREATE TABLE ledger (n bigint)")
+        assert seen()[3] == sorted(f"{of.info.user}:ledger" for of in [owner, other])
+
+
+@pytest.mark.parametrize("role", ["client", "reader"])
+def test_a_temporary_table_may_exceed_its_memory(cluster: Cluster, role: str) -> None:
+    with psycopg.connect(cluster.login(role)[0], autocommit=True) as connection:
+        numbers = ", ".join(f"sqrt(n::float8 + 0.{digit}) AS x{digit}" for digit in range(8))
+        connection.execute(f"CREATE TEMP TABLE t AS SELECT n, {numbers} FROM generate_series(1, 100000) AS s (n)")
+        assert [row[4] > 4 << 20 for row in connection.execute("SHOW TABLES") if row[0] == "pg_temp.t"] == [True]
+        connection.execute("DELETE FROM t WHERE n > 50000")
+        assert connection.execute("SELECT sum(n) FROM t").fetchall() == [(50_000 * 50_001 // 2,)]
+
+
+def test_a_transaction_that_runs_again_changes_a_temporary_table_once(url: str) -> None:
+    with psycopg.connect(url) as first, psycopg.connect(url, autocommit=True) as second:
+        first.execute("CREATE TABLE total AS SELECT 0 AS n; CREATE TEMP TABLE own AS SELECT 0 AS n")
+        first.commit()
+        first.execute("UPDATE own SET n = n + 1; UPDATE total SET n = n + 1")
+        second.execute("UPDATE total SET n = n + 10")
+        first.commit()
+        assert first.execute("SELECT own.n AS a, total.n FROM own, total").fetchall() == [(1, 11)]
+        assert first.execute("UPDATE total SET n = n + 1 RETURNING n").fetchall() == [(12,)]
+        second.execute("UPDATE total SET n = n + 10")
+        with pytest.raises(psycopg.errors.SerializationFailure):
+            first.commit()
+
+
+def test_more_definitions_than_one_list_has(url: str) -> None:
+    columns = ", ".join(f"c{number} bigint" for number in range(200))
+    count = "SELECT count(*) FROM information_schema.columns WHERE table_schema = 'public'"
+    with psycopg.connect(url, autocommit=True) as connection:
+        connection.execute("; ".join(f"CREATE TABLE wide{number} ({columns})" for number in range(40)))
+        assert connection.execute(count).fetchall() == [(8_000,)]
+        connection.execute("ALTER TABLE wide7 DROP COLUMN c1")
+        assert connection.execute(count).fetchall() == [(7_999,)]
