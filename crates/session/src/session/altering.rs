@@ -73,7 +73,10 @@ impl Session {
                 }
                 add_column(
                     table,
-                    StoredColumn { constraints: constraints.clone(), ..column.clone() },
+                    StoredColumn {
+                        constraints: self.with_settings(constraints.clone()),
+                        ..column.clone()
+                    },
                 )?;
                 if !constraints.are_none() {
                     self.rewrite(turn, table, true).await?;
@@ -111,7 +114,8 @@ impl Session {
                 self.rewrite(turn, table, false).await?;
             }
             TableChange::Default(Assignment { column, value }) => {
-                constraints_of(table, column)?.default.clone_from(value)
+                let own = constraints_of(table, column)?;
+                *own = self.with_settings(Constraints { default: value.clone(), ..own.clone() });
             }
             TableChange::NotNull { column, is_set } => {
                 let own = constraints_of(table, column)?;
@@ -144,6 +148,12 @@ impl Session {
         let edit = transaction.write(table, Stripes::ALL);
         (edit.ends_loads, edit.frees_loads) = (true, false);
         Ok(())
+    }
+
+    /// Lets a new default keep the dialect and the zone of the session.
+    pub(super) fn with_settings(&self, new: Constraints) -> Constraints {
+        let settings = new.default.as_ref().map(|_| self.variables.settings()).unwrap_or_default();
+        Constraints { settings, ..new }
     }
 
     /// Fails if a default can't be computed, or does not fit its column.

@@ -64,7 +64,7 @@ impl Session {
             .columns
             .iter_mut()
             .zip(constraints)
-            .for_each(|(column, own)| column.constraints = own.clone());
+            .for_each(|(column, own)| column.constraints = self.with_settings(own.clone()));
         self.check_defaults(turn, &table).await?;
         self.describe_own_load(&table, new);
         table.append_load(new);

@@ -25,10 +25,20 @@ impl Session {
     ) -> Result<Answer, Error> {
         let object = self.backend.resolve(name).await?.filter(|of| of.exists);
         let statement = match (shown, object) {
-            (Shown::Table, Some(of)) if of.kind == ObjectKind::Table => Some(of_table(
-                &self.backend.table(of.id, Stripes::NONE).await?,
-                &self.variables.settings(),
-            )),
+            (Shown::Table, Some(of)) if of.kind == ObjectKind::Table => {
+                let table = self.backend.table(of.id, Stripes::NONE).await?;
+                let (settings, all) = (self.variables.settings(), table.columns.iter());
+                for column in all.filter(|of| {
+                    of.constraints.default.is_some() && of.constraints.settings != settings
+                }) {
+                    let (name, needed) =
+                        (&column.name, statements_of(&column.constraints.settings));
+                    turn.listener.tell(Event::Note(&format!(
+                        "the default of the column '{name}' was made after {needed}"
+                    )));
+                }
+                Some(of_table(&table, &settings))
+            }
             (Shown::View, Some(of)) if of.kind == ObjectKind::View => {
                 Some(self.of_query(turn, &of).await?)
             }
@@ -118,15 +128,15 @@ impl Session {
 
     fn warn_of_settings(&self, turn: Turn<'_>, of_view: &Settings) {
         if *of_view != self.variables.settings() {
-            let (dialect, zone) = (
-                format!("{:?}", of_view.dialect).to_lowercase(),
-                of_view.zone.as_deref().unwrap_or("UTC"),
-            );
-            turn.listener.tell(Event::Warning(&format!(
-                "the statement needs SET dialect = '{dialect}'; SET TIME ZONE '{zone}'"
-            )));
+            turn.listener
+                .tell(Event::Warning(&format!("the statement needs {}", statements_of(of_view))));
         }
     }
+}
+
+fn statements_of(Settings { dialect, zone }: &Settings) -> String {
+    let (dialect, zone) = (format!("{dialect:?}").to_lowercase(), zone.as_deref().unwrap_or("UTC"));
+    format!("SET dialect = '{dialect}'; SET TIME ZONE '{zone}'")
 }
 
 fn of_table(table: &Table, settings: &Settings) -> String {

@@ -179,17 +179,17 @@ impl Table {
             let twice = || {
                 Error::coded(SqlState::SYNTAX, format!("the column '{}' is set twice", column.name))
             };
-            given.push(
-                kept.remove(kept.iter().position(|name| *name == column.name).ok_or_else(twice)?)
-                    .to_owned(),
-            );
-            values.push(
-                value
-                    .as_ref()
-                    .or(column.constraints.default.as_ref())
-                    .map_or_else(|| "NULL".to_owned(), |value| format!("({value})")),
-            );
+            let name =
+                kept.remove(kept.iter().position(|name| *name == column.name).ok_or_else(twice)?);
+            // A column that is left out gets its default, in the settings of that default.
+            if value.is_some() || column.constraints.default.is_none() {
+                given.push(name.to_owned());
+                values.push(
+                    value.as_ref().map_or_else(|| "NULL".to_owned(), |value| format!("({value})")),
+                );
+            }
         }
+        let assigned = given.len();
         given.extend(kept.iter().map(|name| (*name).to_owned()));
         values.extend(kept.into_iter().map(|name| column(alias, name)));
         values.push(column(loader, LOAD_COLUMN));
@@ -205,7 +205,7 @@ impl Table {
             (rows, mask) = (format!("SELECT {names} {from}"), format!("SELECT id {from}"));
         }
         let rows = has_rows.then(|| Query::generated(rows));
-        let mut step = self.step(Origin::Changed(assignments.len()), given, rows);
+        let mut step = self.step(Origin::Changed(assigned), given, rows);
         step.write.mask = Some(Query::generated(mask));
         Ok(step)
     }
