@@ -69,7 +69,7 @@ fn streams_and_views_are_altered_dropped_and_shown() {
 fn a_wrong_statement_says_what_is_wrong() {
     for (text, part) in [
         ("CREATE STREAM s (a int, A text)", "column 25: two columns are named 'A'"),
-        ("CREATE STREAM s (a jsonb)", "'jsonb' is no type"),
+        ("CREATE STREAM s (a xml)", "'xml' is no type"),
         ("CREATE STREAM s (a int FORMAT 'unix')", "has no format"),
         ("CREATE STREAM s (a int AS (b + 1))", "expressions belong into views"),
         ("CREATE STREAM s (a int, PRIMARY KEY (b))", "'b', which is no column"),

@@ -14,7 +14,7 @@ use super::scope::matching;
 const SERIES: &str = "generate_series";
 
 /// The name of the function in lower case, if it returns a set.
-pub(super) fn set_name(function: &Function) -> Option<String> {
+fn set_name(function: &Function) -> Option<String> {
     let schemas = ["pg_catalog", "information_schema"];
     let name = schemas.iter().find_map(|of| name_in(of, &function.name))?.value.to_lowercase();
     is_set_function(&name).then_some(name)

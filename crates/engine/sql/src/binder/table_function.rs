@@ -1,5 +1,6 @@
 //! Binds a function in `FROM`. It can name the tables before it.
 
+use cortado_expr::{function_names, is_set_function};
 use cortado_logical::{ColumnId, Relation, SortKey};
 use cortado_types::Type;
 use sqlparser::ast::{
@@ -13,7 +14,6 @@ use super::expression::Block;
 use super::from::Source;
 use super::grouping::with_joins;
 use super::scope::{Entry, Env, Scope};
-use super::set_function::set_name;
 use super::{Binder, check_width};
 
 impl Binder<'_> {
@@ -27,7 +27,7 @@ impl Binder<'_> {
         else {
             return Ok(None);
         };
-        let Some(name) = set_name(&function).or_else(|| scalar_name(&function)) else {
+        let Some(name) = known_name(&function) else {
             return Ok(None);
         };
         let at = function.name.span();
@@ -60,7 +60,7 @@ impl Block<'_, '_> {
         function: Function,
         ordinality: ColumnId,
     ) -> Binding<(Relation, Vec<Entry>)> {
-        if set_name(&function).is_none() {
+        if !is_set_function(name) {
             let value = self.value(&Expr::Function(function))?;
             let id = self.binder.column(name.to_owned(), value).id;
             let columns = vec![(id, value), (ordinality, self.binder.constant(1, Type::Int))];
@@ -77,9 +77,9 @@ impl Block<'_, '_> {
     }
 }
 
-fn scalar_name(function: &Function) -> Option<String> {
+fn known_name(function: &Function) -> Option<String> {
     let name = name_in("pg_catalog", &function.name)?.value.to_lowercase();
-    cortado_expr::function_names().any(|known| known == name).then_some(name)
+    (is_set_function(&name) || function_names().any(|known| known == name)).then_some(name)
 }
 
 /// The call as an expression would have it, whether `WITH ORDINALITY` follows, and the alias.
