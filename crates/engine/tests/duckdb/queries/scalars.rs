@@ -137,7 +137,7 @@ const TRUTH: &[&str] = &[
     "({t} like 'a%')",
     "({t} not like '%a%b%')",
     "({t} ilike '_')",
-    "({t} like ({t} || '%'))",
+    "({t} like (left({t}, 99) || '%'))",
     "starts_with({t}, {t})",
     "regexp_matches({t}, '^a|b$')",
     "({D} < date '2024-03-01' - interval '1' day)",

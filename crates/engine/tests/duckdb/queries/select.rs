@@ -62,6 +62,12 @@ impl Generator {
         let ties = places(kinds.len());
         if self.choices.chance(40) {
             query.text += &format!(" order by {}«, {ties}»", self.order(exact));
+        } else if [" limit ", " offset ", "unnest", "jsonb_each", "_series", "recursive"]
+            .iter()
+            .any(|word| query.text.contains(word))
+        {
+            // It could have the order of its subquery, or of a function that gives rows.
+            query.text += &format!(" order by {ties}");
         } else {
             query.text += &format!("« order by {ties}»");
         }
@@ -267,8 +273,12 @@ impl Generator {
                 let subqueries = if join == "join" { 20 } else { 0 };
                 conditions.push(self.expression(Kind::Truth, &Scope::of(&values), subqueries));
             }
-            text +=
-                &clause("on", &conditions, if self.choices.chance(12) { " or " } else { " and " });
+            let on = conditions.join(if self.choices.chance(12) { " or " } else { " and " });
+            text += &format!(" on ({on})");
+            if join == "full join" && self.dialect == Dialect::Postgres {
+                // PostgreSQL needs an equation of both sides.
+                text += &format!(" and ({} is null) = ({} is null)", left[0].text, right[0].text);
+            }
         }
         (text, values, most)
     }
