@@ -51,9 +51,8 @@ def test_each_sees_what_it_may_read(cluster: Cluster) -> None:
         assert seen()[3] == sorted(f"{of.info.user}:ledger" for of in [owner, other])
 
 
-@pytest.mark.parametrize("role", ["client", "reader"])
-def test_a_temporary_table_may_exceed_its_memory(cluster: Cluster, role: str) -> None:
-    with psycopg.connect(cluster.login(role)[0], autocommit=True) as connection:
+def test_a_temporary_table_may_exceed_its_memory(url: str) -> None:
+    with psycopg.connect(url, autocommit=True) as connection:
         numbers = ", ".join(f"sqrt(n::float8 + 0.{digit}) AS x{digit}" for digit in range(8))
         connection.execute(f"CREATE TEMP TABLE t AS SELECT n, {numbers} FROM generate_series(1, 100000) AS s (n)")
         assert [row[4] > 4 << 20 for row in connection.execute("SHOW TABLES") if row[0] == "pg_temp.t"] == [True]

@@ -222,8 +222,6 @@ struct Turn<'a> {
     is_aside: bool,
     /// Whether its query is only described, and so needs no rows.
     only_binds: bool,
-    /// Whether this step writes a temporary table.
-    writes_temporary: bool,
     /// A name in the query, and the name of the stream that it stands for.
     alias: Option<(&'a str, &'a str)>,
     /// Those of its text, if they are not the session's.
@@ -241,7 +239,6 @@ impl<'a> Turn<'a> {
             rest: None,
             is_aside: false,
             only_binds: false,
-            writes_temporary: false,
             alias: None,
             settings: None,
         }

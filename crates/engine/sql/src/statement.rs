@@ -587,6 +587,14 @@ impl<'s> Reader<'s> {
 
     fn name(&mut self, kind: &str) -> Result<String, Problem> {
         self.skip_schema();
+        if self.parser.peek_nth_token_ref(1).token == Token::Period
+            && ["pg_catalog", "information_schema"].iter().any(|schema| self.has_word(0, schema))
+        {
+            return Err(Problem::Unsupported(
+                "system relations can only be read".to_owned(),
+                self.here(),
+            ));
+        }
         let Ident { value, quote_style, span } = self.parser.parse_identifier()?;
         let is_plain =
             value.chars().all(|c| c.is_alphanumeric() || c == '_') && quote_style != Some('\'');

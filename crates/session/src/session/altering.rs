@@ -166,7 +166,6 @@ impl Session {
             columns: table.columns.clone(),
             name: table.name.clone(),
             owner: table.owner.clone(),
-            temporary: table.temporary,
             ..Table::default()
         };
         probe.columns.retain(|column| column.constraints.default.is_some());

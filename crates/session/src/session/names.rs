@@ -185,9 +185,6 @@ impl Session {
         name: &str,
         object: &Object,
     ) -> Result<(), Error> {
-        if self.backend.temporary().get(object.id).is_some() {
-            return Ok(());
-        }
         self.backend
             .port()
             .map_or(Ok(()), |port| port.caller().may_with(Right::Change, &object.owner))?;

@@ -41,8 +41,7 @@ impl Session {
             temporary: self.hiding_names(turn),
             ..Catalog::default()
         };
-        let mut sources =
-            Sources { catalog, has_private: turn.writes_temporary, ..Sources::default() };
+        let mut sources = Sources { catalog, ..Sources::default() };
         let mut files = Files::new(&options, &*finder);
         let is_query = !options.detach && matches!(turn.statement(), Some(Statement::Query(_)));
         if !sources.catalog.settings.is_default()

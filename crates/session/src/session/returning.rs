@@ -26,11 +26,7 @@ impl Session {
             return Ok(None);
         };
         let (rows, sources) = table.rows_in(parts);
-        let turn = Turn {
-            sources: Some(&sources),
-            writes_temporary: table.temporary.is_some(),
-            ..turn.aside()
-        };
+        let turn = Turn { sources: Some(&sources), ..turn.aside() };
         let reworded = |error| reworded(turn, error);
         if let Some(probe) = returning.probe(&rows, alias) {
             Box::pin(self.plan_query(turn, &probe)).await.map_err(reworded)?;

@@ -1,6 +1,7 @@
 //! The names of temporary tables, and what can't have such a table.
 
 use cortado_engine::sql::{SqlState, TEMPORARY};
+use cortado_protocol::rights::Right;
 
 use super::{Session, Turn};
 use crate::error::Error;
@@ -19,6 +20,7 @@ impl Session {
         if_not_exists: bool,
         replaces: bool,
     ) -> Result<bool, Error> {
+        self.backend.port().map_or(Ok(()), |port| port.caller().may(Right::Change))?;
         if self.options.detach {
             return Err(Error::coded(
                 SqlState::UNSUPPORTED,

@@ -74,8 +74,7 @@ impl Session {
         };
         write.writer = first.unwrap_or(self.backend.new_id().await?);
         write.slots = self.backend.terms().await?.0;
-        let turn =
-            Turn { sources: Some(&sources), writes_temporary: table.temporary.is_some(), ..turn };
+        let turn = Turn { sources: Some(&sources), ..turn };
         let name = match write.origin {
             Origin::New(_) => &table.name,
             Origin::Changed(_) => PLAN,
