@@ -7,6 +7,7 @@ mod session;
 mod snapshots;
 mod streams;
 mod tables;
+mod tuning;
 
 use cortado_expr::Metered;
 use cortado_expr::fuel::{self, Budget};
@@ -96,6 +97,15 @@ pub enum Statement {
     ShowCreate(Shown, String),
     /// `VACUUM` of one table, or of all.
     Vacuum(Option<String>),
+    /// `CREATE INDEX`, as a query that names its table and its columns.
+    CreateIndex(Query),
+    /// `DROP INDEX`.
+    DropIndex {
+        /// Whether it may be missing.
+        if_exists: bool,
+    },
+    /// `ANALYZE`, with such a query for each table.
+    Analyze(Vec<Query>),
     /// `BEGIN`.
     Begin {
         /// Whether the transaction refuses changes.
@@ -238,6 +248,7 @@ impl Statement {
                     | Self::Set(..)
                     | Self::Discard(_)
                     | Self::DiscardTemporary
+                    | Self::Analyze(_)
                     | Self::Savepoint(_)
                     | Self::Release(_)
                     | Self::RollbackTo(_)
@@ -389,6 +400,8 @@ impl<'s> Reader<'s> {
         } else if let Some(statement) = self.about_tables()? {
             statement
         } else if let Some(statement) = self.about_snapshots()? {
+            statement
+        } else if let Some(statement) = self.about_tuning()? {
             statement
         } else if let Some(statement) = self.about_rows()? {
             statement

@@ -3,9 +3,8 @@
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
-use cortado_engine::Type;
 use cortado_engine::sql::{Discarded, SqlState, Statement};
-use cortado_session::{Answer, Event, Listener, Observer, Progress, Rows, Script, lock};
+use cortado_session::{Answer, Event, Listener, Observer, Progress, Rows, Script, Stage, lock};
 use pgwire::messages::response::{CommandComplete, EmptyQueryResponse, NoticeResponse};
 
 use super::{Connection, tags};
@@ -155,7 +154,7 @@ impl Connection {
                         .try_for_each(|line| lines.push(&[Some(line.to_owned())]))?;
                 }
                 let mut rows = lines.finish()?;
-                rows.columns = vec![("QUERY PLAN".to_owned(), Type::Text)];
+                rows.columns = Stage::line_columns();
                 return Ok(Some(rows));
             }
             (Statement::Discard(what), _) => self.discard(what)?,

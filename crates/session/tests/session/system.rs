@@ -1,4 +1,4 @@
-//! What scripts can't say about system relations, temporary tables and `RETURNING`.
+//! What scripts can't say about system relations, temporary tables, indexes and `RETURNING`.
 
 use cortado_engine::Type;
 use cortado_engine::sql::{Parameter, SqlState};
@@ -65,5 +65,25 @@ async fn an_idempotency_key_refuses_what_it_could_not_repeat() {
         let mut session =
             Session::in_process(Options::default()).idempotent(Some("key".to_owned()));
         assert_eq!(run(&mut session, sql, &()).await.unwrap_err().code(), SqlState::UNSUPPORTED);
+    }
+}
+
+#[test]
+fn an_index_is_checked_and_not_made() {
+    let (bench, table) = (Bench::with(&[]), "CREATE TABLE t (index bigint, s text)");
+    let all = "CREATE INDEX ix ON t (index); CREATE INDEX ON public.t USING btree (lower(s) DESC) WHERE index > 0;
+        DROP INDEX IF EXISTS ix; ANALYZE; ANALYZE t (s); VACUUM ANALYZE t";
+    bench.expect(
+        &format!("{table}; {all}; SELECT count(*) FROM pg_index"),
+        "0",
+        Some("nothing was made"),
+    );
+    for (sql, code) in [
+        ("CREATE UNIQUE INDEX ON t (s)", SqlState::UNSUPPORTED),
+        ("CREATE INDEX ON t (other)", SqlState::UNDEFINED_COLUMN),
+        ("ANALYZE other", SqlState::UNDEFINED_TABLE),
+        ("DROP INDEX ix", SqlState::UNDEFINED_OBJECT),
+    ] {
+        assert_eq!(bench.answer(&format!("{table}; {sql}")).unwrap_err().code(), code, "{sql}");
     }
 }

@@ -3,10 +3,10 @@
 use cortado_logical::Constraints;
 use cortado_protocol::catalog::ObjectKind;
 use sqlparser::keywords::Keyword::{
-    self, ADD, ALTER, AS, CASCADE, CHECK, COLLATE, COLUMN, COMMIT, CONSTRAINT, CREATE, DEFAULT,
-    DELETE, DROP, EXISTS, FOREIGN, FULL, GENERATED, IF, KEY, LOCAL, MATERIALIZED, NOT, NULL, ON,
-    OR, PRESERVE, PRIMARY, REFERENCES, RENAME, REPLACE, RESTRICT, ROWS, SET, SHOW, STREAM, TABLE,
-    TABLES, TEMP, TEMPORARY, TO, TYPE, UNIQUE, VACUUM, VIEW,
+    self, ADD, ALTER, ANALYZE, AS, CASCADE, CHECK, COLLATE, COLUMN, COMMIT, CONSTRAINT, CREATE,
+    DEFAULT, DELETE, DROP, EXISTS, FOREIGN, FULL, GENERATED, IF, KEY, LOCAL, MATERIALIZED, NOT,
+    NULL, ON, OR, PRESERVE, PRIMARY, REFERENCES, RENAME, REPLACE, RESTRICT, ROWS, SET, SHOW,
+    STREAM, TABLE, TABLES, TEMP, TEMPORARY, TO, TYPE, UNIQUE, VACUUM, VIEW,
 };
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
@@ -65,6 +65,7 @@ impl Reader<'_> {
             Statement::ShowCreate(shown, format!("{}{}", self.schema(), self.known_name(what)?))
         } else if self.takes(&[VACUUM]) {
             self.takes(&[FULL]);
+            self.takes(&[ANALYZE]);
             let has_name = self.parser.peek_token_ref().token != Token::EOF;
             Statement::Vacuum(has_name.then(|| self.table_name()).transpose()?)
         } else {
