@@ -142,7 +142,10 @@ impl CatalogClient {
             let verdict = match self.ask(request).await {
                 Ok(ClientResponse::Verdict(verdict)) => verdict,
                 Ok(_) => return Err(Error::unexpected()),
-                Err(Error::Unreachable(why)) => return Err(unknown_outcome(&why)),
+                // A reservation changes no table.
+                Err(Error::Unreachable(why)) if commit.reserves.is_empty() => {
+                    return Err(unknown_outcome(&why));
+                }
                 Err(refused) => return Err(refused),
             };
             if verdict == Verdict::Committed {

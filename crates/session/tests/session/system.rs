@@ -43,10 +43,10 @@ fn a_long_list_of_values_is_returned_in_its_order() {
 #[tokio::test]
 async fn describing_returning_changes_nothing() {
     let mut session = Session::in_process(Options::default());
-    run(&mut session, "CREATE TEMP TABLE t AS SELECT 1 AS n, 'a' AS s", &()).await.unwrap();
+    run(&mut session, "CREATE TEMP TABLE t AS SELECT 1 AS n, true AS s", &()).await.unwrap();
     for (sql, types) in [
         ("DELETE FROM t RETURNING n", &[][..]),
-        ("UPDATE pg_temp.t SET s = $1 RETURNING n + $2 AS n", &[Type::Text, Type::Int]),
+        ("UPDATE pg_temp.t SET s = $1 RETURNING n + $2 AS n", &[Type::Bool, Type::Int]),
     ] {
         session.bind(vec![Parameter::Open; types.len()]);
         let described = session.description(&Script::parse(sql).unwrap(), 0).await.unwrap();
@@ -54,7 +54,7 @@ async fn describing_returning_changes_nothing() {
         assert_eq!(Vec::from_iter(described.parameters.into_values()), types);
     }
     let Ok(Answer::Rows(rows)) = run(&mut session, "FROM t", &()).await else { panic!() };
-    assert_eq!(rows.csv().unwrap(), "n,s\n1,a\n");
+    assert_eq!(rows.csv().unwrap(), "n,s\n1,true\n");
 }
 
 #[tokio::test]
