@@ -1,11 +1,12 @@
 //! Reads the statements that change rows, and those that begin and end transactions.
 
+use cortado_expr::is_set_function;
 use sqlparser::ast::{
     self, GroupByExpr, SelectItem, SetExpr, TableFactor, TransactionAccessMode, TransactionMode,
 };
 use sqlparser::keywords::Keyword::{
     ABORT, AS, BEGIN, BY, COMMIT, CONFLICT, DEFAULT, DELETE, DO, END, FROM, INSERT, INTO, NAME,
-    NOTHING, NoKeyword, ON, RELEASE, RETURNING, ROLLBACK, SAVEPOINT, SET, START, TABLE, TO,
+    NOTHING, NoKeyword, ON, RELEASE, RETURNING, ROLLBACK, SAVEPOINT, SELECT, SET, START, TABLE, TO,
     TRANSACTION, TRUNCATE, UPDATE, USING, VALUES, WHERE, WORK,
 };
 use sqlparser::parser::Parser;
@@ -163,18 +164,50 @@ impl Reader<'_> {
         self.several(|reader| {
             let column = reader.parser.parse_identifier()?.value;
             reader.parser.expect_token(&Token::Eq)?;
-            let value = if reader.takes(&[DEFAULT]) {
-                None
-            } else {
-                Some(reader.fragment(Parser::parse_expr)?)
-            };
+            let value = if reader.takes(&[DEFAULT]) { None } else { Some(reader.new_value()?) };
             Ok(Assignment { column, value })
         })
+    }
+
+    /// The value of an assignment. It becomes an item of a `SELECT`, where a set would drop or repeat the row.
+    fn new_value(&mut self) -> Result<String, Problem> {
+        let (at, start) = (self.here(), self.parser.index());
+        let text = self.fragment(Parser::parse_expr)?;
+        if calls_set((start..self.parser.index()).map(|at| &self.parser.token_at(at).token)) {
+            let message =
+                "a set-returning function can't stand in SET; write it in FROM, or in a subquery";
+            return Err(Problem::Unsupported(message.to_owned(), at));
+        }
+        Ok(text)
     }
 
     fn condition(&mut self) -> Result<Option<String>, Problem> {
         self.takes(&[WHERE]).then(|| self.fragment(Parser::parse_expr)).transpose()
     }
+}
+
+/// Whether an expression calls a set-returning function outside of its subqueries.
+fn calls_set<'t>(tokens: impl Iterator<Item = &'t Token>) -> bool {
+    // `subquery` is the depth of the parentheses around the outermost one.
+    let (mut depth, mut subquery, mut last) = (0, None, &Token::EOF);
+    for token in tokens.filter(|token| !matches!(token, Token::Whitespace(_))) {
+        match (std::mem::replace(&mut last, token), token) {
+            (Token::Word(name), Token::LParen)
+                if subquery.is_none() && is_set_function(&name.value.to_lowercase()) =>
+            {
+                return true;
+            }
+            (_, Token::LParen) => depth += 1,
+            (_, Token::RParen) => {
+                subquery = subquery.filter(|own| *own < depth);
+                depth -= 1;
+            }
+            (Token::Period, _) => {}
+            (_, Token::Word(word)) if word.keyword == SELECT => subquery = subquery.or(Some(depth)),
+            _ => {}
+        }
+    }
+    false
 }
 
 /// The table of a query that selects [`WholeRows`], and whether it has an alias.
