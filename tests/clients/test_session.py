@@ -9,7 +9,7 @@ from conftest import Alike, Cluster
 NAMES = "SELECT table_name FROM information_schema.tables WHERE table_name LIKE '%ledger' ORDER BY 1"
 
 
-def test_returning_and_temporary_tables(alike: Alike) -> None:
+def test_returning_and_temporary_tables(alike: Alike, postgres: str) -> None:
     def use(url: str) -> Iterator[object]:
         with psycopg.connect(url, prepare_threshold=0) as connection:
             connection.execute("CREATE TABLE t (n bigint PRIMARY KEY, s text DEFAULT 'new')")
@@ -28,6 +28,10 @@ def test_returning_and_temporary_tables(alike: Alike) -> None:
             yield connection.execute("DISCARD TEMP").statusmessage
 
     alike(use)
+    # PostgreSQL keeps these schemas, and other tests list its schemas.
+    with psycopg.connect(postgres) as connection:
+        for (schema,) in connection.execute("SELECT nspname FROM pg_namespace WHERE nspname ~ '_temp_'").fetchall():
+            connection.execute(f"DROP SCHEMA {schema} CASCADE")
 
 
 def test_each_sees_what_it_may_read(cluster: Cluster) -> None:

@@ -34,6 +34,7 @@ static VARIABLES: &[Variable] = &[
     free("DateStyle", "ISO, MDY", |style| {
         one_of(style.split(',').next().unwrap_or(style), "iso").map(|_| "ISO, MDY".into())
     }),
+    fixed("default_table_access_method", "heap"),
     free("default_transaction_isolation", "serializable", isolation),
     fixed("default_transaction_read_only", "off"),
     free("dialect", "cortado", |name| one_of(name, "cortado, postgres")),

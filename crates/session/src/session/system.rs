@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cortado_engine::sql::{Query, StoredColumn, quoted};
+use cortado_engine::sql::{Description, Query, StoredColumn, quoted};
 use cortado_protocol::rights::Role;
 
 use super::{Session, Turn, work_of};
@@ -113,14 +113,21 @@ impl Session {
                     continue;
                 }
                 let all = work_of(&Query::generated(format!("FROM public.{}", quoted(&view.name))));
-                let columns = match self.describe_work(turn, &all).await {
-                    Err(Error::Mistake { .. } | Error::BadInput(_) | Error::Incomplete(_)) => {
-                        Vec::new()
-                    }
-                    described => described?.columns,
-                };
-                Arc::make_mut(&mut view.shape).columns =
-                    columns.into_iter().map(|(name, ty)| StoredColumn::new(name, ty)).collect();
+                let Description { columns, declared, .. } =
+                    match self.describe_work(turn, &all).await {
+                        Err(Error::Mistake { .. } | Error::BadInput(_) | Error::Incomplete(_)) => {
+                            Description::default()
+                        }
+                        described => described?,
+                    };
+                Arc::make_mut(&mut view.shape).columns = columns
+                    .into_iter()
+                    .zip(declared)
+                    .map(|((name, ty), declared)| StoredColumn {
+                        declared,
+                        ..StoredColumn::new(name, ty)
+                    })
+                    .collect();
             }
             *self.backend.transaction().await? = before;
             Ok(inventory)

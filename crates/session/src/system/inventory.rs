@@ -92,6 +92,11 @@ impl Inventory {
         }
     }
 
+    /// That of temporary tables exists only with them.
+    pub(super) fn schemas(&self) -> BTreeSet<Schema> {
+        self.relations.iter().map(|of| of.entry.schema).chain([Schema::Public]).collect()
+    }
+
     pub(super) fn of_kinds(&self, kinds: &[Kind]) -> impl Iterator<Item = &Relation> {
         self.relations.iter().filter(|of| kinds.contains(&of.entry.kind))
     }
@@ -115,7 +120,7 @@ impl Inventory {
                 },
             );
         };
-        for schema in Schema::ALL {
+        for schema in self.schemas() {
             add(schema.oid(), ObjectKind::Schema, "", schema.name(), String::new());
         }
         for (name, oid) in &self.roles {

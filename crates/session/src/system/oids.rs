@@ -30,9 +30,6 @@ pub(crate) enum Schema {
 }
 
 impl Schema {
-    pub(super) const ALL: [Self; 4] =
-        [Self::Catalog, Self::Public, Self::Information, Self::Temporary];
-
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Catalog => "pg_catalog",

@@ -1,14 +1,14 @@
 //! The relations that list schemas and roles.
 
 use super::inventory::Inventory;
-use super::oids::{DATABASE, SYSTEM, Schema};
+use super::oids::{DATABASE, SYSTEM};
 use super::sheet::Sheet;
 
 /// What PostgreSQL shows for any password.
 const PASSWORD: &str = "********";
 
-pub(super) fn pg_namespace(sheet: &mut Sheet) {
-    for schema in Schema::ALL {
+pub(super) fn pg_namespace(all: &Inventory, sheet: &mut Sheet) {
+    for schema in all.schemas() {
         sheet
             .row()
             .set("oid", schema.oid())
@@ -17,8 +17,8 @@ pub(super) fn pg_namespace(sheet: &mut Sheet) {
     }
 }
 
-pub(super) fn schemata(sheet: &mut Sheet) {
-    for schema in Schema::ALL {
+pub(super) fn schemata(all: &Inventory, sheet: &mut Sheet) {
+    for schema in all.schemas() {
         sheet
             .row()
             .set("catalog_name", DATABASE.1)
