@@ -44,7 +44,7 @@ def test_pandas_writes_and_reads(alike: Alike, driver: str) -> None:
     def use(url: str) -> Iterator[object]:
         engine = engine_of(url, driver)
         for if_exists in ["fail", "replace", "append"]:
-            yield pandas.DataFrame(COLUMNS).to_sql("frame", engine, if_exists=if_exists, index=False)
+            yield pandas.DataFrame(COLUMNS).to_sql("frame", engine, if_exists=if_exists)
         for source in ["frame", "SELECT n, sum(share) AS share, max(at) AS at FROM frame GROUP BY n"]:
             frame = pandas.read_sql(source, engine).sort_values("n")
             yield frame.dtypes.to_dict(), frame.to_csv(index=False)

@@ -111,7 +111,7 @@ fn write_group<W: Write + Send>(
 fn stores(report: &Report<'_>) -> Result<Vec<Store>, Error> {
     let store = |ty: Type| match ty {
         Type::Bool => Store::Bool,
-        Type::Int => Store::Int,
+        Type::Int | Type::Oid => Store::Int,
         Type::Float => Store::Float,
         Type::Uuid => Store::Uuid,
         Type::Decimal(scale) | Type::Numeric(scale) | Type::Quotient(scale) => {
@@ -123,6 +123,7 @@ fn stores(report: &Report<'_>) -> Result<Vec<Store>, Error> {
         Type::Text
         | Type::YearMonth
         | Type::YearHalf
+        | Type::Char
         | Type::Interval
         | Type::Json
         | Type::Array(_)

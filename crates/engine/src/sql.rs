@@ -6,8 +6,8 @@
 
 mod prepare;
 
-pub use cortado_expr::Declared;
 pub use cortado_expr::suggestion::nearest;
+pub use cortado_expr::{Declared, identifier};
 pub use cortado_formats::schema::FileTable;
 pub use cortado_logical::{
     Constraints, Duplicates, HIDDEN, LOAD_COLUMN, Load, Loaded, Misfit, ROW_COLUMN, StoredColumn,

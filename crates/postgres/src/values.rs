@@ -92,7 +92,7 @@ impl Codec {
     /// The text that the engine reads as this value.
     pub(crate) fn read(self, bytes: &[u8]) -> Result<Cow<'_, str>, Failure> {
         let ty = self.ty;
-        if self.is_binary && ty != Type::Text {
+        if self.is_binary && ty.plain() != Type::Text {
             return read_binary(ty, bytes).map(Cow::Owned).ok_or_else(|| {
                 Failure::new(
                     SqlState::INVALID_BINARY,
@@ -115,11 +115,16 @@ impl Codec {
     }
 
     pub(crate) fn parameter(self, bytes: Option<&[u8]>) -> Result<Parameter, Failure> {
-        Ok(match (self.ty, bytes.map(|bytes| self.read(bytes)).transpose()?.map(Cow::into_owned)) {
-            (Type::Text, text) => text.map_or(Parameter::Null, Parameter::Text),
-            (Type::Int, Some(number)) => Parameter::Number(number),
-            (ty, text) => Parameter::Typed(ty, text),
-        })
+        Ok(
+            match (
+                self.ty.plain(),
+                bytes.map(|bytes| self.read(bytes)).transpose()?.map(Cow::into_owned),
+            ) {
+                (Type::Text, text) => text.map_or(Parameter::Null, Parameter::Text),
+                (Type::Int, Some(number)) => Parameter::Number(number),
+                (ty, text) => Parameter::Typed(ty, text),
+            },
+        )
     }
 }
 
@@ -169,6 +174,7 @@ fn write_binary(ty: Type, value: &[u8], out: &mut Vec<u8>) -> Option<()> {
             out.extend([days, months].into_iter().flat_map(|count| (count as i32).to_be_bytes()));
         }
         Type::Bool => out.push(u8::from(value.starts_with(b"t"))),
+        Type::Oid => out.extend(parsed::<u32>(value)?.to_be_bytes()),
         Type::Int => out.extend(parsed::<i64>(value)?.to_be_bytes()),
         Type::Float => out.extend(parsed::<f64>(value)?.to_be_bytes()),
         Type::Numeric(_) => numeric::write(str::from_utf8(value).ok()?, out)?,
@@ -187,7 +193,7 @@ fn write_binary(ty: Type, value: &[u8], out: &mut Vec<u8>) -> Option<()> {
 /// The part of a text that is its value. A date and a time of day may have an offset, which does not count.
 fn read_text(ty: Type, text: &str) -> Option<&str> {
     let own = match (ty, text.trim()) {
-        (Type::Text, _) => return Some(text),
+        (Type::Text | Type::Char, _) => return Some(text),
         (Type::Date, text) if instant::parse(text.as_bytes()).is_some() => {
             text.get(.."2024-01-31".len())?
         }
@@ -198,6 +204,7 @@ fn read_text(ty: Type, text: &str) -> Option<&str> {
         (_, text) => text,
     };
     let is_valid = match ty {
+        Type::Oid => own.parse::<u32>().is_ok(),
         Type::Int => own.parse::<i64>().is_ok(),
         Type::Float => own.parse().is_ok_and(f64::is_finite),
         Type::Numeric(_) => is_short_decimal(own) || Numeric::parse(own.as_bytes()).is_ok(),
@@ -246,6 +253,7 @@ fn read_binary(ty: Type, bytes: &[u8]) -> Option<String> {
                 .map(|of| format!("{of:?}"));
         }
         (Type::Bool, 1) | (Type::Int, 2 | 4 | 8) => whole(),
+        (Type::Oid, 4) => (whole() as u32).into(),
         (Type::Date, 4) => whole() + EPOCH_DAY,
         (Type::Time, 8) => whole().checked_mul(1_000)?,
         (Type::Timestamp | Type::LocalTimestamp, 8) => instant::from_nanos(

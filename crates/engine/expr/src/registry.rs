@@ -10,6 +10,7 @@ use cortado_types::Type::{self, Bool, Date, Float, Int, LocalTimestamp, Text, Ti
 pub(crate) use self::entry::Form;
 use self::entry::{Compute, Entry, bound, kernel, syntax};
 use crate::call::exactly;
+use crate::compile::sets;
 use crate::function::Side::{Both, End, Start};
 use crate::function::{Function, Rounding, Scalar};
 use crate::kernels::{dates, numbers, searches, texts};
@@ -110,7 +111,7 @@ static ENTRIES: &[Entry] = &[
     bound("current_date today", |c, name, args| c.now(name, args, Date)),
     bound("localtimestamp", |c, name, args| c.now(name, args, LocalTimestamp)),
     bound("localtime", |c, name, args| c.now(name, args, Time)),
-    bound("current_user session_user", |c, name, args| c.fact(name, args, |of| of.user)),
+    bound("current_user session_user user", |c, name, args| c.fact(name, args, |of| of.user)),
     bound("current_database current_catalog", |c, name, args| {
         c.fact(name, args, |_| "cortado".into())
     }),
@@ -132,9 +133,9 @@ fn entries() -> impl Iterator<Item = &'static Entry> {
     ENTRIES.iter().chain(everyday::ENTRIES).chain(compound::entries())
 }
 
-/// The names of all functions of one row.
+/// The names of all functions of one row, also of those that give sets.
 pub fn function_names() -> impl Iterator<Item = &'static str> {
-    entries().filter(|entry| !entry.is_internal).flat_map(Entry::names)
+    entries().filter(|entry| !entry.is_internal).flat_map(Entry::names).chain(sets::names())
 }
 
 impl Scalar {

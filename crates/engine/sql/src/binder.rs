@@ -6,6 +6,7 @@
 mod aggregate;
 mod assignment;
 mod call;
+mod catalog_types;
 mod error;
 mod expanding;
 mod expression;
@@ -151,7 +152,9 @@ impl<'c> Binder<'c> {
         let plain = |rows| (rows, None);
         match work {
             Work::Reports(reports) => reports.iter().try_for_each(|(name, query)| {
-                self.output(name, query, |this, tree| this.query(tree, &Env::Root).map(plain))
+                self.output(name, query, |this, tree| {
+                    this.query(tree, &Env::Root).map(|rows| plain(this.with_catalog_types(rows)))
+                })
             }),
             Work::Rows(target, query) => {
                 self.output(RESULT_FILE, query, |this, tree| {

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use cortado_expr::Declared;
 use cortado_expr::fuel::{self, Budget};
-use cortado_logical::{ColumnId, Logical, Relation, Table};
+use cortado_logical::Logical;
 use cortado_types::Type;
 
 use crate::binder::bind;
 use crate::catalog::Catalog;
 use crate::error::{SqlError, Unprepared};
+use crate::lineage::declarations;
 use crate::spec::Work;
 
 /// What a statement takes and gives.
@@ -19,8 +20,8 @@ pub struct Description {
     pub parameters: BTreeMap<usize, Type>,
     /// The names and types of its columns.
     pub columns: Vec<(String, Type)>,
-    /// For each column of a query, the length or the digits of the table's column that it shows unchanged.
-    pub declared: Vec<Option<Declared>>,
+    /// By their places, the digits or the length of the columns that pass on those of a table.
+    pub declared: BTreeMap<usize, Declared>,
 }
 
 /// Describes the query of some work.
@@ -49,33 +50,9 @@ pub fn describe(work: &Work, catalog: &Catalog) -> Result<Description, Unprepare
         .map_err(|why| SqlError::new(why, None))?
 }
 
-fn declared(plan: &Logical) -> Vec<Option<Declared>> {
-    let (mut open, mut downward) =
-        (Vec::from_iter(plan.outputs.iter().map(|of| &of.relation)), Vec::new());
-    while let Some(relation) = open.pop() {
-        open.extend(relation.inputs());
-        downward.push(relation);
-    }
-    let mut known = BTreeMap::<ColumnId, Declared>::new();
-    for relation in downward.into_iter().rev() {
-        match relation {
-            Relation::Stored { table, columns } => {
-                let Some(Table::Stored(table)) = plan.tables.get(*table) else { continue };
-                known.extend(
-                    columns
-                        .iter()
-                        .filter_map(|(id, at)| Some((*id, table.columns.get(*at)?.declared?))),
-                );
-            }
-            Relation::Project { columns, .. } | Relation::Aggregate { keys: columns, .. } => {
-                for (id, node) in columns {
-                    let passed =
-                        plan.scalars.as_column(*node).and_then(|from| known.get(&from).copied());
-                    known.extend(passed.map(|declared| (*id, declared)));
-                }
-            }
-            _ => {}
-        }
-    }
-    plan.outputs.iter().flat_map(|of| &of.select).map(|(_, id)| known.get(id).copied()).collect()
+fn declared(plan: &Logical) -> BTreeMap<usize, Declared> {
+    let Some(output) = plan.outputs.first() else { return BTreeMap::new() };
+    let all = declarations(plan, &output.relation);
+    let of = |id: &usize| all.get(id).filter(|(ty, _)| *ty == plan.scalars.column_type(*id))?.1;
+    output.select.iter().enumerate().filter_map(|(at, (_, id))| Some((at, of(id)?))).collect()
 }

@@ -26,7 +26,7 @@ pub fn is_text_in_json(ty: Type, value: &[u8]) -> bool {
     };
     match ty {
         _ if ty.shown_scale().is_some() => value.len() > SAFE_DIGITS && digits() > SAFE_DIGITS,
-        _ => !matches!(ty, Type::Float | Type::Bool),
+        _ => !matches!(ty, Type::Float | Type::Bool | Type::Oid),
     }
 }
 

@@ -47,6 +47,10 @@ pub enum Type {
     NamedOid,
     /// The record `(x, n)` of `information_schema._pg_expandarray`: an integer and its place in an array.
     PlacedItem,
+    /// A whole number that clients take as an `oid`. Expressions compute with its [plain](Type::plain) type.
+    Oid,
+    /// The same for a text of one byte, PostgreSQL's `"char"`.
+    Char,
 }
 
 macro_rules! elements {
@@ -80,7 +84,7 @@ macro_rules! elements {
 
 elements! {
     Int, Decimal(scale: u8), Float, Text, Date, Timestamp, Time, YearMonth, YearHalf, Bool, Uuid, Numeric(scale: u8),
-    Quotient(scale: u8), LocalTimestamp, Interval, Json, NamedOid, PlacedItem
+    Quotient(scale: u8), LocalTimestamp, Interval, Json, NamedOid, PlacedItem, Oid, Char
 }
 
 /// Most fractional digits of a decimal.
@@ -162,6 +166,17 @@ impl Type {
     /// The type of an array's items.
     pub fn element(self) -> Option<Self> {
         if let Self::Array(element) = self { Some(element.into()) } else { None }
+    }
+
+    /// The type with the same values that expressions know.
+    pub const fn plain(self) -> Self {
+        match self {
+            Self::Oid => Self::Int,
+            Self::Char => Self::Text,
+            Self::Array(Element::Oid) => Self::Array(Element::Int),
+            Self::Array(Element::Char) => Self::Array(Element::Text),
+            _ => self,
+        }
     }
 
     /// Whether its values have several parts. Their texts may have any characters, and no file has such columns.

@@ -54,12 +54,12 @@ impl Type {
     #[inline]
     pub(crate) const fn definition(self) -> &'static Definition {
         match self {
-            Self::Int => &INT,
+            Self::Int | Self::Oid => &INT,
             Self::Decimal(_) => &DECIMAL,
             Self::Numeric(_) => &NUMERIC,
             Self::Quotient(_) => &QUOTIENT,
             Self::Float => &FLOAT,
-            Self::Text => &TEXT,
+            Self::Text | Self::Char => &TEXT,
             Self::Date => &DATE,
             Self::Timestamp => &TIMESTAMP,
             Self::LocalTimestamp => &LOCAL_TIMESTAMP,

@@ -66,7 +66,7 @@ impl Type {
     /// The value that a text stands for. A decimal is rounded, and an instant without an offset is a time of the zone.
     pub fn read<'t>(self, text: &'t [u8], zone: &TimeZone) -> Option<Item<'t>> {
         let own = text.trim_ascii();
-        Some(match self {
+        Some(match self.plain() {
             Self::Text => check_text(text).ok().map(|()| text)?.into(),
             Self::Int => str::from_utf8(own).ok()?.parse::<i64>().ok()?.into(),
             Self::Decimal(scale) => decimal::parse_rounded(own, scale).ok()?.into(),

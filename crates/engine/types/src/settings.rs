@@ -77,6 +77,8 @@ pub struct CatalogObject {
     pub schema: String,
     /// The SQL of a view, an index or a constraint; otherwise empty.
     pub definition: String,
+    /// The size of a table.
+    pub bytes: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -55,7 +55,7 @@ impl ValueReader {
 
     /// The reader for a column of a result file.
     pub const fn of_results(ty: Type) -> Self {
-        Self { ty, digits: MAX_SCALE, format: TimeFormat::Iso, zone: None }
+        Self { ty: ty.plain(), digits: MAX_SCALE, format: TimeFormat::Iso, zone: None }
     }
 
     /// The type of its values.

@@ -130,14 +130,16 @@ impl Backend {
 
     async fn shape_of(&mut self, object: &Object) -> Result<Arc<Shape>, Error> {
         if object.kind == ObjectKind::Table {
+            let table = self.table_of(object).await?;
             return Ok(Arc::new(Shape {
-                columns: self.table_of(object).await?.columns,
+                bytes: Some(table.bytes()),
+                columns: table.columns,
                 query: None,
             }));
         }
         let NamedQuery { text, columns, .. } = definition_of(object)?;
         let columns = columns.into_iter().map(|(_, name)| StoredColumn::new(name, Type::Text));
-        Ok(Arc::new(Shape { columns: columns.collect(), query: Some(text) }))
+        Ok(Arc::new(Shape { columns: columns.collect(), query: Some(text), bytes: None }))
     }
 
     /// Adds the streams and their views. Those whose names are `taken` are named by their ids.
@@ -197,6 +199,7 @@ async fn of_view(
     }
     let Some(open) = view.open(port).await? else { return Ok(None) };
     Ok(Some(Arc::new(Shape {
+        bytes: None,
         columns: plain(open.view.columns()),
         query: Some(open.view.query().to_owned()),
     })))
@@ -213,7 +216,7 @@ async fn of_stream(port: &dyn Port, stream: &NamedStream) -> Result<Option<Arc<S
         true => schema.columns.iter().map(column).collect(),
         false => plain(&implied_columns()),
     };
-    Ok(Some(Arc::new(Shape { columns, query: None })))
+    Ok(Some(Arc::new(Shape { columns, ..Shape::default() })))
 }
 
 fn plain(fields: &[Field]) -> Vec<StoredColumn> {

@@ -45,9 +45,12 @@ impl Session {
                 }
                 table => table?,
             };
-            let (parts, loads) = (&table.content.parts, table.content.counters.loads);
-            let bytes = parts.iter().map(|part| part.bytes).fold(0, u64::saturating_add);
-            let counts = [table.stored().rows(), table.names().count() as u64, bytes, loads];
+            let counts = [
+                table.stored().rows(),
+                table.names().count() as u64,
+                table.bytes(),
+                table.content.counters.loads,
+            ];
             let name = if table.temporary.is_some() { name } else { table.name };
             let row = [name, table.owner].into_iter().chain(counts.map(|of| of.to_string()));
             rows.push(row.map(Some).collect());

@@ -122,9 +122,9 @@ impl Session {
                     };
                 Arc::make_mut(&mut view.shape).columns = columns
                     .into_iter()
-                    .zip(declared)
-                    .map(|((name, ty), declared)| StoredColumn {
-                        declared,
+                    .enumerate()
+                    .map(|(at, (name, ty))| StoredColumn {
+                        declared: declared.get(&at).copied(),
                         ..StoredColumn::new(name, ty)
                     })
                     .collect();

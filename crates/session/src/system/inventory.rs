@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cortado_engine::sql::{StoredColumn, key_of, quoted};
+use cortado_engine::sql::{StoredColumn, identifier, key_of};
 use cortado_engine::{CatalogObject, ObjectKind};
 use cortado_protocol::catalog::NameId;
 
@@ -18,6 +18,8 @@ pub(crate) struct Shape {
     pub(crate) columns: Vec<StoredColumn>,
     /// That of a view.
     pub(crate) query: Option<String>,
+    /// Those of a table.
+    pub(crate) bytes: Option<u64>,
 }
 
 /// A table, a stream or a view.
@@ -117,6 +119,7 @@ impl Inventory {
                     name: name.to_owned(),
                     schema: schema.to_owned(),
                     definition,
+                    bytes: None,
                 },
             );
         };
@@ -152,6 +155,9 @@ impl Inventory {
                 );
             }
         }
+        for of in &self.relations {
+            all.entry(of.oid).and_modify(|object| object.bytes = of.entry.shape.bytes);
+        }
         all
     }
 }
@@ -163,7 +169,7 @@ impl Relation {
             schema: layout.schema,
             name: layout.name.to_owned(),
             owner: SYSTEM.1.to_owned(),
-            shape: Arc::new(Shape { columns: layout.columns.clone(), query: None }),
+            shape: Arc::new(Shape { columns: layout.columns.clone(), ..Shape::default() }),
         };
         Self { oid: layout.oid, entry, key: None }
     }
@@ -193,11 +199,4 @@ impl Key {
     fn list(&self, table: &Entry) -> String {
         Vec::from_iter(self.columns(table).map(|of| identifier(&of.name))).join(", ")
     }
-}
-
-/// A name with quotes if its characters need them.
-fn identifier(name: &str) -> String {
-    let is_plain = name.starts_with(|first: char| !first.is_ascii_digit())
-        && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'));
-    if is_plain { name.to_owned() } else { quoted(name) }
 }

@@ -60,6 +60,8 @@ fn type_named(name: &str) -> Option<Type> {
     match name {
         "text" => Some(Type::Text),
         "int" => Some(Type::Int),
+        "oid" => Some(Type::Oid),
+        "char" => Some(Type::Char),
         "bool" => Some(Type::Bool),
         "float" => Some(Type::Float),
         "time" => Some(Type::Timestamp),

@@ -97,7 +97,7 @@ impl Sheet {
 }
 
 fn blank(column: &StoredColumn) -> Option<String> {
-    let text = match column.ty {
+    let text = match column.ty.plain() {
         Type::Text => "",
         Type::Bool => "false",
         Type::NamedOid => "-",

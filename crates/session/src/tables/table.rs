@@ -39,6 +39,11 @@ pub struct Table {
 }
 
 impl Table {
+    /// Those of one copy of its parts.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.content.parts.iter().map(|part| part.bytes).fold(0, u64::saturating_add)
+    }
+
     /// Reads an object, given the result of each of its [`Content::loads`].
     ///
     /// # Errors

@@ -106,13 +106,15 @@ fn the_reference_and_the_registry_have_the_same_functions() {
     let code = Vec::from_iter(rows.flat_map(|row| {
         row.split(" | ").take(1).flat_map(|cell| cell.split('`').skip(1).step_by(2))
     }));
-    let missing = function_names()
-        .filter(|name| !code.iter().any(|code| code.split('(').next() == Some(name)));
+    let is_listed = |name: &str| code.iter().any(|code| code.split('(').next() == Some(name));
+    let missing = function_names().filter(|name| {
+        !is_listed(name) && !is_listed(&name.replace("json_", "jsonb_")) && !name.starts_with('_')
+    });
     assert_eq!(Vec::from_iter(missing), [""; 0]);
     let called = code
         .iter()
         .filter_map(|code| Some(code.split_once('(')?.0))
-        .filter(|name| !name.contains(' '));
+        .filter(|name| !name.contains(' ') && !name.is_empty());
     let unknown =
         called.filter(|name| *name != "decimal" && !function_names().any(|known| known == *name));
     assert_eq!(Vec::from_iter(unknown), [""; 0]);

@@ -92,7 +92,9 @@ impl Lines {
             line.extend((at > 0).then_some(b','));
             match chunk.vectors[*column].cell(row) {
                 None => {}
-                Some(Cell::Text(text)) if field.ty == Type::Text => self.write_text(text, line),
+                Some(Cell::Text(text)) if field.ty.plain() == Type::Text => {
+                    self.write_text(text, line)
+                }
                 Some(value) if field.ty.is_compound() => {
                     let mut text = Vec::new();
                     field.ty.write_cell(value, &mut text);

@@ -31,6 +31,12 @@ impl Compiler<'_> {
             Expr::Array(array) => self.array(&array.elem, ty.element())?,
             _ => self.expression(expr)?,
         };
+        // A driver looks up the other array types with such a parameter.
+        let node = if plain_name(to) == "oid[]" {
+            self.infer(node, Type::Array(Element::Oid))
+        } else {
+            node
+        };
         if ty == Type::NamedOid {
             return self.named_oid(&plain_name(to), node);
         }

@@ -39,7 +39,7 @@ impl Compiler<'_> {
 
     /// A null of this type.
     pub fn null(&mut self, ty: Type) -> NodeId {
-        self.program.add(Op::Null, ColumnType { ty, nullable: true }, false)
+        self.program.add(Op::Null, ColumnType { ty: ty.plain(), nullable: true }, false)
     }
 
     /// `then` where the condition holds, otherwise `other`, which has the same type.

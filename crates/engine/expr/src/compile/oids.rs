@@ -14,12 +14,7 @@ fn is_visible(object: &CatalogObject) -> bool {
 }
 
 fn shown(object: &CatalogObject) -> String {
-    let is_plain = object.name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'));
-    let name = if is_plain {
-        object.name.clone()
-    } else {
-        format!("\"{}\"", object.name.replace('"', "\"\""))
-    };
+    let name = crate::identifier(&object.name);
     if is_visible(object) { name } else { format!("{}.{name}", object.schema) }
 }
 
@@ -168,6 +163,15 @@ impl Compiler<'_> {
             .filter(|(_, of)| !text(of).is_empty())
             .map(|(oid, of)| ((*oid).into(), text(of).into()));
         self.looked_up(oid, texts.collect(), [Element::Int, Element::Text])
+    }
+
+    pub(crate) fn size(&mut self, name: &str, [table]: [&Expr; 1]) -> Compiled {
+        let oid = self.expression(table).and_then(|node| self.oid("regclass", node))?;
+        let sizes = self
+            .objects(name, ObjectKind::Relation)?
+            .into_iter()
+            .filter_map(|(oid, of)| Some((oid.into(), i128::from(of.bytes?).into())));
+        self.looked_up(oid, sizes.collect(), [Element::Int; 2])
     }
 
     pub(crate) fn index_definition(&mut self, name: &str, args: &[&Expr]) -> Compiled {

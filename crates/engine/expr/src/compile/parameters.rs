@@ -9,6 +9,7 @@ use crate::program::NodeId;
 impl Compiler<'_> {
     /// The value of a type that a text stands for.
     pub fn typed_parameter(&mut self, ty: Type, text: &str) -> Compiled {
+        let ty = ty.plain();
         if ty.is_numeric() {
             return self.number(text).map(|node| self.divisible(node));
         }

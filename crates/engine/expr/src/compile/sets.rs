@@ -3,11 +3,15 @@
 use sqlparser::ast::Expr;
 
 use super::Compiler;
+use crate::matcher::Extra;
 use crate::program::NodeId;
 
+const SPLIT: &str = "regexp_split_to_table";
+
 /// Each function's names, and for each column its name and the function that makes its array.
-const SETS: [(&str, &[(&str, &str)]); 11] = [
+const SETS: [(&str, &[(&str, &str)]); 12] = [
     ("unnest", &[]),
+    (SPLIT, &[]),
     ("generate_series", &[("generate_series", "timestamp_series")]),
     ("generate_subscripts", &[("generate_subscripts", "array_places")]),
     ("string_to_table", &[("string_to_table", "string_to_array")]),
@@ -26,6 +30,10 @@ fn columns_of(name: &str) -> Option<&'static [(&'static str, &'static str)]> {
         .map(|(_, columns)| *columns)
 }
 
+pub(crate) fn names() -> impl Iterator<Item = &'static str> {
+    SETS.iter().flat_map(|(names, _)| names.split(' '))
+}
+
 /// Whether the function with this name in lower case gives rows.
 pub fn is_set_function(name: &str) -> bool {
     columns_of(name).is_some()
@@ -38,6 +46,12 @@ impl Compiler<'_> {
         name: &str,
         args: &[&Expr],
     ) -> Result<Vec<(&'static str, NodeId)>, String> {
+        if name == SPLIT {
+            return Ok(vec![(
+                SPLIT,
+                self.regex_search(name, args, "match_gaps", &[Extra::Flags])?,
+            )]);
+        }
         let nodes = self.arguments(args)?;
         match columns_of(name).unwrap_or_default() {
             [] if !nodes.is_empty()

@@ -93,7 +93,7 @@ pub(super) fn plain_name(name: &DataType) -> String {
 }
 
 /// Whether rules 2 know the name of a type.
-pub fn is_of_rules_2(name: &DataType, ty: Type) -> bool {
+pub(super) fn is_of_rules_2(name: &DataType, ty: Type) -> bool {
     !ty.is_compound()
         && (!matches!(name, DataType::Custom(..))
             || Type::named(&name.to_string().to_lowercase()).is_some())

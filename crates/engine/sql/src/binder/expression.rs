@@ -7,7 +7,7 @@ use std::mem;
 use cortado_expr::{Compiler, Correction, Names, NodeId, Op, Program, fuel};
 use cortado_logical::{ColumnId, SortKey};
 use cortado_types::{SqlState, Type};
-use sqlparser::ast::{Expr, Ident, NamedWindowDefinition, Spanned};
+use sqlparser::ast::{Expr, FunctionArguments, Ident, NamedWindowDefinition, Spanned};
 
 use super::Binder;
 use super::error::{Binding, code_of, mismatch, unsupported, wrong};
@@ -268,6 +268,21 @@ impl<'b, 'c> Block<'b, 'c> {
             Expr::Identifier(name) => return self.column(None, name).map(Some),
             Expr::CompoundIdentifier(parts) => return self.path(parts).map(Some),
             Expr::Value(value) => return self.binder.parameter(value),
+            Expr::Function(function)
+                if function.args == FunctionArguments::None
+                    && self
+                        .scope
+                        .0
+                        .iter()
+                        .any(|of| of.name.eq_ignore_ascii_case(&function.name.to_string())) =>
+            {
+                return Err(wrong(
+                    format!(
+                        "'{function}' is a function and a column; write the column in double quotes"
+                    ),
+                    expr.span(),
+                ));
+            }
             Expr::Function(function) => return self.call(function),
             Expr::GroupingSets(_) => "GROUPING SETS",
             Expr::Cube(_) => "CUBE",

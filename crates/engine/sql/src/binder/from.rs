@@ -283,7 +283,8 @@ impl Binder<'_> {
             Some(copy) => (self.place_of(&copy), copy),
             None => (table, found),
         };
-        let (mut scope, columns) = self.scan(found.fields().iter().map(|of| (&of.name, of.ty)));
+        let (mut scope, columns) =
+            self.scan(found.fields().iter().map(|of| (&of.name, of.ty.plain())));
         let relation = match &found {
             Table::Stored(stored) => self.stored(stored, (table, columns), &mut scope),
             _ => Relation::Stored { table, columns },

@@ -174,7 +174,17 @@ impl Binder<'_> {
 
     pub(super) fn default_of(&mut self, column: &StoredColumn) -> Binding<NodeId> {
         match &column.constraints.default {
-            Some(text) => self.value_of_text(text),
+            Some(text) => self.under(column.constraints.settings.clone(), |this| {
+                let node = this.value_of_text(text)?;
+                let reads_zone = column.ty.is_timestamp()
+                    || matches!(column.ty, Type::Date | Type::Time)
+                    || this.ty(node) == Type::Timestamp;
+                if reads_zone {
+                    this.converted(node, column.ty).map_err(|why| wrong(why, Span::empty()))
+                } else {
+                    Ok(node)
+                }
+            }),
             None => Ok(self.compiler().null(column.ty)),
         }
     }

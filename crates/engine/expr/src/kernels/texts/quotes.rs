@@ -16,7 +16,8 @@ const KEYWORDS: &str = "\
     when where window with xmlattributes xmlconcat xmlelement xmlexists xmlforest xmlnamespaces \
     xmlparse xmlpi xmlroot xmlserialize xmltable";
 
-pub(crate) fn name(text: &str) -> String {
+/// A name, with quotes if it needs them.
+pub fn name(text: &str) -> String {
     let is_plain = text.starts_with(|first: char| !first.is_ascii_digit())
         && text.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'))
         && !KEYWORDS.split(' ').any(|keyword| keyword == text);

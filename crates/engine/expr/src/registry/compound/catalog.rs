@@ -30,6 +30,9 @@ pub(super) static ENTRIES: &[Entry] = &[
     }),
     bound("pg_get_indexdef", |c, name, args| c.index_definition(name, args)),
     bound("pg_table_is_visible", |c, name, args| c.is_visible(name, exactly(name, args)?)),
+    bound("pg_table_size pg_relation_size pg_total_relation_size", |c, name, args| {
+        c.size(name, exactly(name, args)?)
+    }),
     bound("set_config", |c, name, args| c.unchanged_setting(name, exactly(name, args)?)),
     bound(ABOUT_NOTHING, |c, _, args| c.arguments(args).map(|_| c.null(Type::Text))),
     rowwise("format_type", &[INT, INT], TEXT, |r| {
