@@ -166,7 +166,7 @@ fn write_text(ty: Type, value: &[u8], zone: &TimeZone, out: &mut Vec<u8>) -> Opt
 
 fn write_binary(ty: Type, value: &[u8], out: &mut Vec<u8>) -> Option<()> {
     match ty {
-        Type::Array(item) => arrays::write(item.into(), value, out)?,
+        Type::Array(item) => Codec::new(item.into(), true).write_array(value, out)?,
         Type::Json => out.extend([JSONB].iter().chain(value)),
         Type::Interval => {
             let Interval { months, days, nanos } = Interval::parse(str::from_utf8(value).ok()?)?;
@@ -227,7 +227,7 @@ fn read_binary(ty: Type, bytes: &[u8]) -> Option<String> {
     let whole =
         || bytes.iter().fold(-i64::from(bytes[0] >> 7), |high, byte| high << 8 | i64::from(*byte));
     let number = match (ty, bytes.len()) {
-        (Type::Array(item), _) => return arrays::read(item.into(), bytes),
+        (Type::Array(item), _) => return Codec::new(item.into(), true).read_array(bytes),
         (Type::Json, _) => {
             return Codec::new(ty, false)
                 .read(bytes.strip_prefix(&[JSONB]).unwrap_or(bytes))

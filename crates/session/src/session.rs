@@ -475,7 +475,7 @@ impl Session {
             }
             Some(Statement::Change(change)) => self.change(turn, change).await,
             Some(Statement::CreateIndex(indexed)) => self.create_index(turn, indexed).await,
-            Some(Statement::DropIndex { if_exists }) => tuning::drop_index(turn, *if_exists),
+            Some(Statement::DropIndex { if_exists }) => Self::drop_index(turn, *if_exists),
             Some(Statement::Analyze(tables)) => self.analyze(turn, tables).await,
             Some(Statement::Truncate(names)) => self.truncate(turn, names).await,
             Some(Statement::AlterTable { name, if_exists, changes }) => {

@@ -9,6 +9,7 @@ use crate::function::{Function, RegexUse};
 use crate::kernels::{
     casts, choices, conditions, dates, numbers, numerics, searches, texts, times,
 };
+use crate::registry::Form;
 
 impl<'a> Arguments<'a> {
     pub(super) fn apply(
@@ -21,9 +22,10 @@ impl<'a> Arguments<'a> {
         let has_numerics = ty.is_numeric() || self.types.first().is_some_and(|of| of.is_numeric());
         Ok(match function {
             Function::Scalar(scalar) | Function::Regex(RegexUse::By(scalar)) => {
-                match &scalar.entry().signature {
-                    Some(of) => self.rowwise(of.strict, arena, of.compute)?,
-                    None => scalar.compute()(self, arena)?,
+                match scalar.entry().form {
+                    Form::Rowwise(of) => self.rowwise(of.strict, arena, of.compute)?,
+                    Form::Kernel { compute, .. } => compute(self, arena)?,
+                    Form::Bound(_) | Form::Syntax => unreachable!("they become other operations"),
                 }
             }
             Function::Relabel => self.one().to_column(rows),

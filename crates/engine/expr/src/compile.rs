@@ -26,7 +26,7 @@ pub(super) mod times;
 pub(super) mod type_names;
 mod zones;
 
-use cortado_types::{Choice, ColumnType, Type};
+use cortado_types::{ColumnType, Type};
 use sqlparser::ast::{BinaryOperator, Expr, UnaryOperator, Value};
 
 use crate::constant::Constant;
@@ -235,81 +235,5 @@ impl Compiler<'_> {
             }
             _ => Err(format!("'{op}' can't be applied to {:#}", self.ty(node))),
         }
-    }
-
-    fn binary(&mut self, left: &Expr, op: &BinaryOperator, right: &Expr) -> Compiled {
-        if let Some(shifted) = self.shifted(left, op, right)? {
-            return Ok(shifted);
-        }
-        use BinaryOperator as Sign;
-        match op {
-            Sign::And | Sign::Or => {
-                let (l, r) = (self.truth(left)?, self.truth(right)?);
-                let op = if *op == Sign::And { Op::And(l, r) } else { Op::Or(l, r) };
-                Ok(self.node(op, Type::Bool, &[l, r], false))
-            }
-            Sign::Plus => self.calculation(Arithmetic::Add, left, right),
-            Sign::Minus => self.calculation(Arithmetic::Subtract, left, right),
-            Sign::Multiply => self.calculation(Arithmetic::Multiply, left, right),
-            Sign::Divide => self.calculation(Arithmetic::Divide, left, right),
-            Sign::Modulo => self.calculation(Arithmetic::Remainder, left, right),
-            Sign::DuckIntegerDivide => self.quotient("//", [left, right]),
-            Sign::PGRegexMatch
-            | Sign::PGRegexIMatch
-            | Sign::PGRegexNotMatch
-            | Sign::PGRegexNotIMatch => self.regex_operator(left, op, right),
-            Sign::PGLikeMatch
-            | Sign::PGILikeMatch
-            | Sign::PGNotLikeMatch
-            | Sign::PGNotILikeMatch
-                if self.program.is_corrected() =>
-            {
-                let is_like = self.like(
-                    left,
-                    right,
-                    None,
-                    matches!(op, Sign::PGILikeMatch | Sign::PGNotILikeMatch),
-                )?;
-                Ok(self
-                    .negate_if(matches!(op, Sign::PGNotLikeMatch | Sign::PGNotILikeMatch), is_like))
-            }
-            Sign::Overlaps => self.overlaps([left, right]),
-            Sign::BitwiseXor => self.raised(left, right),
-            _ => {
-                let comparison = conditions::comparison_of(op);
-                if let Some(comparison) = comparison.filter(|_| rows::row_fields(left).is_some()) {
-                    return self.compare_rows(comparison, left, right);
-                }
-                let (l, r) = (self.expression(left)?, self.expression(right)?);
-                match comparison {
-                    Some(comparison) => self.compare(comparison, l, r),
-                    None => self.operator(&op.to_string(), l, r),
-                }
-            }
-        }
-    }
-
-    pub(super) fn calculation(&mut self, op: Arithmetic, left: &Expr, right: &Expr) -> Compiled {
-        let (l, r) = (self.expression(left)?, self.expression(right)?);
-        if (op, self.ty(l)) == (Arithmetic::Subtract, Type::Json) {
-            return self.operator("-", l, r);
-        }
-        if [l, r].iter().any(|node| {
-            matches!(
-                self.ty(*node),
-                Type::Timestamp | Type::LocalTimestamp | Type::Time | Type::Interval
-            )
-        }) {
-            return self.arithmetic(op, l, r);
-        }
-        let (l, r) = (self.infer_number(l, r), self.infer_number(r, l));
-        let both = [self.adapt(l, Type::Int), self.adapt(r, Type::Int)];
-        if op == Arithmetic::Divide
-            && both.map(|node| self.ty(node)) == [Type::Int; 2]
-            && self.program.has(Choice::WholeDivision)
-        {
-            return Ok(self.call(Function::Quotient, Type::Int, &both, true));
-        }
-        self.arithmetic(op, l, r)
     }
 }

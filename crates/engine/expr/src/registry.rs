@@ -8,7 +8,7 @@ mod everyday;
 use cortado_types::Type::{self, Bool, Date, Float, Int, LocalTimestamp, Text, Time, Timestamp};
 
 pub(crate) use self::entry::Form;
-use self::entry::{Compute, Entry, bound, kernel, syntax};
+use self::entry::{Entry, bound, kernel, syntax};
 use crate::call::exactly;
 use crate::compile::sets;
 use crate::function::Side::{Both, End, Start};
@@ -158,17 +158,10 @@ impl Scalar {
 
     /// The type of its result, which its signature must name.
     pub(crate) fn gives(self) -> Type {
-        let Some(Param::Of(ty)) = self.entry().signature.map(|of| of.gives) else {
+        let Param::Of(ty) = self.entry().signature().gives else {
             unreachable!("the type of '{}' varies", self.name())
         };
         ty
-    }
-
-    pub(crate) fn compute(self) -> Compute {
-        let Form::Kernel { compute, .. } = self.entry().form else {
-            unreachable!("only kernels are called")
-        };
-        compute
     }
 }
 

@@ -11,6 +11,7 @@ pub mod bool_uuid;
 pub mod budget;
 pub mod calendar;
 mod column_type;
+mod conversion;
 pub mod decimal;
 mod definition;
 pub mod float;

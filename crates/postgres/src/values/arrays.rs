@@ -2,42 +2,49 @@
 //! place, and the items behind their lengths.
 
 use cortado_engine::zoned::TimeZone;
-use cortado_engine::{Type, array, postgres};
+use cortado_engine::{array, postgres};
 
 use super::Codec;
 
-pub(super) fn write(item: Type, text: &[u8], out: &mut Vec<u8>) -> Option<()> {
-    let (items, codec) = (array::split(text)?, Codec::new(item, true));
-    let head = [
-        u32::from(!items.is_empty()),
-        items.contains(&None).into(),
-        postgres::oid_of(item),
-        items.len() as u32,
-        1,
-    ];
-    out.extend(
-        head.iter().take(if items.is_empty() { 3 } else { 5 }).flat_map(|word| word.to_be_bytes()),
-    );
-    items.iter().try_for_each(|item| codec.write_field(item.as_deref(), &TimeZone::UTC, out).ok())
-}
+impl Codec {
+    pub(super) fn write_array(self, text: &[u8], out: &mut Vec<u8>) -> Option<()> {
+        let items = array::split(text)?;
+        let head = [
+            u32::from(!items.is_empty()),
+            items.contains(&None).into(),
+            postgres::oid_of(self.ty),
+            items.len() as u32,
+            1,
+        ];
+        out.extend(
+            head.iter()
+                .take(if items.is_empty() { 3 } else { 5 })
+                .flat_map(|word| word.to_be_bytes()),
+        );
+        items
+            .iter()
+            .try_for_each(|item| self.write_field(item.as_deref(), &TimeZone::UTC, out).ok())
+    }
 
-pub(super) fn read(item: Type, mut bytes: &[u8]) -> Option<String> {
-    let word = |bytes: &mut &[u8]| bytes.split_off(..4)?.try_into().ok().map(i32::from_be_bytes);
-    let [dimensions, _, oid] = [(); 3].map(|()| word(&mut bytes));
-    postgres::find(oid? as u32).filter(|(row, _)| row.ty == item)?;
-    let count = match dimensions? {
-        0 => 0,
-        1 => word(&mut bytes).filter(|_| word(&mut bytes) == Some(1))?,
-        _ => return None,
-    };
-    let (codec, mut text) = (Codec::new(item, true), Vec::new());
-    let items = (0..count).map(|_| match word(&mut bytes)? {
-        -1 => Some(None),
-        length => codec
-            .read(bytes.split_off(..length.try_into().ok()?)?)
-            .ok()
-            .map(|text| Some(text.as_bytes().to_vec())),
-    });
-    array::join(items.collect::<Option<Vec<_>>>()?, &mut text);
-    String::from_utf8(text).ok().filter(|_| bytes.is_empty())
+    pub(super) fn read_array(self, mut bytes: &[u8]) -> Option<String> {
+        let word =
+            |bytes: &mut &[u8]| bytes.split_off(..4)?.try_into().ok().map(i32::from_be_bytes);
+        let [dimensions, _, oid] = [(); 3].map(|()| word(&mut bytes));
+        postgres::find(oid? as u32).filter(|(row, _)| row.ty == self.ty)?;
+        let count = match dimensions? {
+            0 => 0,
+            1 => word(&mut bytes).filter(|_| word(&mut bytes) == Some(1))?,
+            _ => return None,
+        };
+        let mut text = Vec::new();
+        let items = (0..count).map(|_| match word(&mut bytes)? {
+            -1 => Some(None),
+            length => self
+                .read(bytes.split_off(..length.try_into().ok()?)?)
+                .ok()
+                .map(|text| Some(text.as_bytes().to_vec())),
+        });
+        array::join(items.collect::<Option<Vec<_>>>()?, &mut text);
+        String::from_utf8(text).ok().filter(|_| bytes.is_empty())
+    }
 }

@@ -31,15 +31,15 @@ impl Session {
         }
         Ok(Answer::Unchanged)
     }
-}
 
-pub(super) fn drop_index(turn: Turn<'_>, if_exists: bool) -> Result<Answer, Error> {
-    if !if_exists {
-        return Err(Error::coded(
-            SqlState::UNDEFINED_OBJECT,
-            format!("{NO_INDEXES}; write DROP INDEX IF EXISTS"),
-        ));
+    pub(super) fn drop_index(turn: Turn<'_>, if_exists: bool) -> Result<Answer, Error> {
+        if !if_exists {
+            return Err(Error::coded(
+                SqlState::UNDEFINED_OBJECT,
+                format!("{NO_INDEXES}; write DROP INDEX IF EXISTS"),
+            ));
+        }
+        turn.listener.tell(Event::Note(&format!("{NO_INDEXES}, so nothing was dropped")));
+        Ok(Answer::Unchanged)
     }
-    turn.listener.tell(Event::Note(&format!("{NO_INDEXES}, so nothing was dropped")));
-    Ok(Answer::Unchanged)
 }

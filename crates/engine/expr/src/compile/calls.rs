@@ -52,6 +52,9 @@ impl Compiler<'_> {
         let takes = match entry.form {
             Form::Kernel { takes, .. } => takes,
             Form::Bound(bind) => return bind(self, name, args),
+            Form::Rowwise(_) => {
+                return self.arguments(args).and_then(|nodes| self.invoke(name, &nodes));
+            }
             Form::Syntax => {
                 return Err(format!(
                     "'{name}' has a syntax of its own; see docs/reference/functions.md"

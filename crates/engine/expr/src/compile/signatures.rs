@@ -8,13 +8,7 @@ use super::{Compiled, Compiler};
 use crate::call::counted;
 use crate::function::{Function, Scalar};
 use crate::program::{Node, NodeId, Op};
-use crate::signature::{Param, Signature};
-
-fn signature(name: &str) -> (Scalar, Signature) {
-    Scalar::named(name)
-        .and_then(|scalar| Some((scalar, scalar.entry().signature?)))
-        .expect("the registry has it")
-}
+use crate::signature::Param;
 
 impl Compiler<'_> {
     /// Refuses a construct that older nodes and TOML plans do not know.
@@ -32,16 +26,6 @@ impl Compiler<'_> {
         args.iter().map(|arg| self.expression(arg)).collect()
     }
 
-    pub(crate) fn by_signature(&mut self, name: &str, args: &[&Expr]) -> Compiled {
-        if Scalar::named(name).is_some_and(|scalar| scalar.entry().is_internal) {
-            return Err(format!(
-                "unknown function '{name}'; docs/reference/functions.md lists all functions"
-            ));
-        }
-        let nodes = self.arguments(args)?;
-        self.invoke(name, &nodes)
-    }
-
     /// Calls a function of the registry that has a signature.
     pub fn invoke(&mut self, name: &str, args: &[NodeId]) -> Compiled {
         self.invoke_as(name, name, args)
@@ -50,7 +34,8 @@ impl Compiler<'_> {
     /// The same, for what the user has written as `shown`.
     pub(super) fn invoke_as(&mut self, shown: &str, name: &str, args: &[NodeId]) -> Compiled {
         self.only_in_sql(&format!("'{shown}'"))?;
-        let (scalar, of) = signature(name);
+        let scalar = Scalar::named(name).expect("the registry has it");
+        let of = scalar.entry().signature();
         let zoned = of.takes.strip_prefix(&[Param::Zone]);
         let takes = zoned.unwrap_or(of.takes);
         counted(

@@ -22,7 +22,6 @@ pub(crate) struct Entry {
     pub(crate) default: Option<&'static str>,
     /// Whether a kernel with this last argument has a value for every row.
     pub(crate) is_total: fn(&Op) -> bool,
-    pub(crate) signature: Option<Signature>,
     /// Whether users write an operator or another function in its place.
     pub(crate) is_internal: bool,
 }
@@ -30,6 +29,8 @@ pub(crate) struct Entry {
 pub(crate) enum Form {
     /// The types are fixed, and a null argument gives null.
     Kernel { takes: &'static [Type], gives: Type, compute: Compute },
+    /// It is computed row by row, and its types may depend on its arguments.
+    Rowwise(Signature),
     /// The types of the arguments or their constants choose the operations.
     Bound(Bind),
     /// The parser has a rule for it, and `compile/syntax.rs` compiles that.
@@ -53,7 +54,7 @@ pub(super) const fn rowwise(
 ) -> Entry {
     let signature =
         Signature { takes, gives, optional: 0, is_variadic: false, strict: usize::MAX, compute };
-    Entry { signature: Some(signature), ..bound(names, |c, name, args| c.by_signature(name, args)) }
+    Entry { form: Form::Rowwise(signature), ..syntax(names) }
 }
 
 pub(super) const fn bound(names: &'static str, bind: Bind) -> Entry {
@@ -61,19 +62,17 @@ pub(super) const fn bound(names: &'static str, bind: Bind) -> Entry {
 }
 
 pub(super) const fn syntax(names: &'static str) -> Entry {
-    Entry {
-        names,
-        form: Form::Syntax,
-        default: None,
-        is_total: |_| true,
-        signature: None,
-        is_internal: false,
-    }
+    Entry { names, form: Form::Syntax, default: None, is_total: |_| true, is_internal: false }
 }
 
 impl Entry {
     pub(super) fn names(&self) -> impl Iterator<Item = &'static str> {
         self.names.split(' ')
+    }
+
+    pub(crate) const fn signature(&self) -> Signature {
+        let Form::Rowwise(signature) = self.form else { unreachable!() };
+        signature
     }
 
     pub(super) const fn fallible(self) -> Self {
@@ -89,29 +88,19 @@ impl Entry {
     }
 
     pub(super) const fn optional(self, optional: usize) -> Self {
-        Self {
-            signature: Some(Signature { optional, ..self.signature.expect("it is rowwise") }),
-            ..self
-        }
+        Self { form: Form::Rowwise(Signature { optional, ..self.signature() }), ..self }
     }
 
     pub(super) const fn variadic(self) -> Self {
         Self {
-            signature: Some(Signature {
-                optional: 1,
-                is_variadic: true,
-                ..self.signature.expect("it is rowwise")
-            }),
+            form: Form::Rowwise(Signature { optional: 1, is_variadic: true, ..self.signature() }),
             ..self
         }
     }
 
     /// The function sees the nulls in the arguments from this one on.
     pub(super) const fn nulls_from(self, strict: usize) -> Self {
-        Self {
-            signature: Some(Signature { strict, ..self.signature.expect("it is rowwise") }),
-            ..self
-        }
+        Self { form: Form::Rowwise(Signature { strict, ..self.signature() }), ..self }
     }
 
     pub(super) const fn last_defaults_to(self, text: &'static str) -> Self {

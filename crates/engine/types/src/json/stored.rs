@@ -3,7 +3,7 @@
 //! A value is the byte of its kind and its content: a text, a numeric, or a count and the children. A key is written
 //! like a string. Behind the whole value, each number has one byte with its scale.
 
-use super::{DEPTH, Json, Key};
+use super::tree::{DEPTH, Json, Key};
 use crate::item::Item;
 use crate::numeric::Numeric;
 use crate::ordered::{put_number, put_text, skip_text, take_number, take_text};
