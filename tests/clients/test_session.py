@@ -53,6 +53,8 @@ def test_each_sees_what_it_may_read(cluster: Cluster) -> None:
         assert other.execute("SELECT usename FROM pg_user").fetchall() == [(other.info.user,)]
         other.execute("CREATE TABLE ledger (n bigint)")
         assert seen()[3] == sorted(f"{of.info.user}:ledger" for of in [owner, other])
+        other.execute("CREATE TABLE pg_am AS SELECT 'own' AS amname")
+        assert [of.execute("SELECT min(amname) FROM pg_am").fetchone()[0] for of in [other, reader]] == ["own", "btree"]
 
 
 def test_a_temporary_table_may_exceed_its_memory(url: str) -> None:

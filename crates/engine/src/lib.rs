@@ -50,7 +50,7 @@ pub use cortado_types::number::write_decimal;
 pub use cortado_types::wire::{Cell, DeltaError};
 pub use cortado_types::{
     CatalogObject, ColumnType, Field, Numeric, ObjectKind, Tally, TimeReader, Type, array, instant,
-    postgres, unit, zoned,
+    postgres, respelled, unit, zoned,
 };
 
 pub use self::map::{Mapped, map_batch, map_within};

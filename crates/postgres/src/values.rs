@@ -7,7 +7,8 @@ use std::borrow::Cow;
 use cortado_engine::sql::{Parameter, SqlState};
 use cortado_engine::zoned::{self, TimeZone};
 use cortado_engine::{
-    Interval, Numeric, Type, array, instant, parse_date, parse_time, postgres, write_date,
+    Interval, Numeric, Type, array, instant, parse_date, parse_time, postgres, respelled,
+    write_date,
 };
 use uuid::Uuid;
 
@@ -111,6 +112,10 @@ impl Codec {
         };
         read_text(ty, text)
             .map(Cow::Borrowed)
+            .or_else(|| {
+                read_text(ty, &respelled(text).filter(|_| code == SqlState::INVALID_TIME)?)
+                    .map(|own| own.to_owned().into())
+            })
             .ok_or_else(|| Failure::new(code, format!("'{text:.80}' is no {ty:#}")))
     }
 

@@ -219,7 +219,8 @@ impl Printer {
         to: &Path,
     ) -> Result<(), Error> {
         let failed = |source| Error::io("write", to, source);
-        let texts = rows.columns.iter().map(|(_, ty)| *ty == Type::Text).collect();
+        let texts =
+            rows.columns.iter().map(|(_, ty)| *ty == Type::Text || ty.is_compound()).collect();
         let mut out = Guarded {
             out,
             formulas: (format == RowFormat::Csv).then(|| FormulaGuard::new(texts)),

@@ -28,6 +28,9 @@ impl Evaluation<'_> {
             Op::Call(Function::Cast { .. } | Function::ReadTime, _) if is_time => {
                 SqlState::INVALID_TIME
             }
+            Op::Call(Function::Cast { .. }, _) if of.types[0] == Type::Json => {
+                SqlState::INVALID_ARGUMENT
+            }
             Op::Call(Function::Cast { .. }, _) if !is_number() => SqlState::INVALID_TEXT,
             _ if is_time => SqlState::TIME_OVERFLOW,
             Op::Call(

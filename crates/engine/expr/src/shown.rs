@@ -94,7 +94,12 @@ impl Program {
             ),
         };
         out.extend_from_slice(before.as_bytes());
-        for (at, operand) in op.operands().into_iter().enumerate() {
+        for (at, operand) in op
+            .operands()
+            .into_iter()
+            .take(if between.is_empty() { 1 } else { usize::MAX })
+            .enumerate()
+        {
             out.extend(between.bytes().filter(|_| at > 0));
             self.show((operand, before.len() <= 1), name, out);
         }

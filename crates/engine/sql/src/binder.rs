@@ -25,6 +25,7 @@ mod origins;
 mod parameters;
 mod percentile;
 mod query;
+mod records;
 mod recursion;
 mod schema;
 mod scope;
@@ -113,6 +114,8 @@ struct Binder<'c> {
     /// The view whose query is being bound.
     inside: Option<&'c NamedQuery>,
     found: Findings,
+    /// For each use of a table with a primary key: the columns of the key, and all columns.
+    keyed: Vec<[Vec<ColumnId>; 2]>,
     /// The queries of `WITH RECURSIVE` that are being bound.
     open: Vec<OpenQuery>,
 }
@@ -137,6 +140,7 @@ impl<'c> Binder<'c> {
             catalog,
             is_view: false,
             inside: None,
+            keyed: Vec::new(),
             open: Vec::new(),
             plan,
             reads,

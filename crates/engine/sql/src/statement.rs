@@ -389,7 +389,9 @@ impl<'s> Reader<'s> {
     }
 
     fn statement(&mut self) -> Result<Statement, Problem> {
-        Ok(if self.is_at_query() {
+        Ok(if let Some(insert) = self.insert_behind_with()? {
+            Statement::Insert(insert)
+        } else if self.is_at_query() {
             Statement::Query(self.query()?)
         } else if self.takes(&[Keyword::EXPLAIN]) {
             Statement::Explain { analyze: self.takes(&[Keyword::ANALYZE]), query: self.query()? }

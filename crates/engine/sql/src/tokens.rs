@@ -24,6 +24,11 @@ pub(crate) fn join_literals(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithS
             Token::Placeholder(sign) if sign == "?" && follows_value(&joined) => {
                 next.token = Token::Question
             }
+            Token::Word(word)
+                if matches!(word.keyword, Keyword::SELECT | Keyword::WITH | Keyword::VALUES) =>
+            {
+                drop_hint(&mut joined)
+            }
             Token::RParen if take_qualified_operator(&mut joined) => continue,
             // `X'1F'` is longer by a character.
             Token::HexStringLiteral(digits)
@@ -104,6 +109,20 @@ fn follows_value(before: &[TokenWithSpan]) -> bool {
                 | Token::Placeholder(_)
         ),
     })
+}
+
+/// Makes `AS (` of `AS [NOT] MATERIALIZED (`. That hint changes no result.
+fn drop_hint(before: &mut Vec<TokenWithSpan>) {
+    let mut back =
+        before.iter().enumerate().rev().filter(|(_, of)| !matches!(of.token, Token::Whitespace(_)));
+    let is = |of: &TokenWithSpan, keyword| matches!(&of.token, Token::Word(word) if word.keyword == keyword);
+    if let Some((end, _)) = back.next().filter(|(_, of)| of.token == Token::LParen)
+        && back.next().is_some_and(|(_, of)| is(of, Keyword::MATERIALIZED))
+        && let Some((start, _)) =
+            back.find(|(_, of)| !is(of, Keyword::NOT)).filter(|(_, of)| is(of, Keyword::AS))
+    {
+        before.drain(start + 1..end);
+    }
 }
 
 /// Makes `~` of `OPERATOR(pg_catalog.~`.

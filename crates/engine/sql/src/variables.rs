@@ -46,6 +46,8 @@ static VARIABLES: &[Variable] = &[
     fixed("jit", "off"),
     fixed("lc_collate", "C"),
     fixed("lc_ctype", "C.UTF-8"),
+    // No statement waits for a lock.
+    free("lock_timeout", "0", timeout),
     fixed("max_identifier_length", "100"),
     fixed("max_index_keys", "1024"),
     free("search_path", "public", search_path),
@@ -81,7 +83,10 @@ fn search_path(path: &str) -> Checked {
 }
 
 fn zone(name: &str) -> Checked {
-    TimeZone::get(name)
+    // Java calls a zone without a place `GMT-02:00`. Both names count hours to the west.
+    let hours =
+        name.strip_prefix("GMT").and_then(|offset| offset.strip_suffix(":00")?.parse::<i8>().ok());
+    TimeZone::get(&hours.map_or(name.to_owned(), |hours| format!("Etc/GMT{hours:+}")))
         .ok()
         .and_then(|zone| zone.iana_name().map(str::to_owned))
         .ok_or("a name such as 'Europe/Madrid'")

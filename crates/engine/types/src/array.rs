@@ -2,6 +2,7 @@
 
 use crate::column_type::Type;
 pub use crate::item::Item;
+use crate::item::PARTS;
 use crate::ordered;
 use crate::wire::Cell;
 use crate::zoned::TimeZone;
@@ -67,6 +68,7 @@ pub fn split(text: &[u8]) -> Option<Vec<Option<Vec<u8>>>> {
     let (mut rest, mut items) =
         (text.trim_ascii().strip_prefix(b"{")?.trim_ascii_start(), Vec::new());
     while rest != b"}" {
+        (items.len() < PARTS).then_some(())?;
         if !items.is_empty() {
             rest = rest.strip_prefix(b",")?.trim_ascii_start();
         }

@@ -48,6 +48,17 @@ impl Type {
         }
     }
 
+    /// What a value takes of [`PARTS`](crate::PARTS).
+    pub fn parts(self, bytes: &[u8]) -> usize {
+        match self {
+            Self::Json => json::Stored::of(bytes).map_or(0, json::Stored::parts),
+            Self::Array(element) => array::items(bytes)
+                .map(|item| 1 + item.map_or(0, |item| Self::from(element).parts(item.bytes())))
+                .sum(),
+            _ => 0,
+        }
+    }
+
     /// Whether equal values can have other bytes, as `1 day` and `24 hours`, or `1.0` and `1` in JSON.
     pub fn has_spellings(self) -> bool {
         matches!(self.element().unwrap_or(self), Self::Interval | Self::Json)

@@ -5,6 +5,11 @@ use std::borrow::Cow;
 use crate::numeric::Numeric;
 use crate::wire::Cell;
 
+/// Most items and JSON values that are taken apart at once. Each then takes some 50 bytes.
+pub const PARTS: usize = 1 << 21;
+/// The map of a JSON object takes as much as so many of them.
+pub const OBJECT_PARTS: usize = 16;
+
 /// A value that is not null.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Item<'a> {

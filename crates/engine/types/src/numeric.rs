@@ -79,6 +79,20 @@ impl Numeric {
         self.mantissa.signum128()
     }
 
+    /// A whole power, with the digits of a quotient.
+    pub fn raised(self, exponent: i64) -> Option<Self> {
+        let one = Self::of_decimal(1, 0);
+        let power = (0..u64::BITS).rev().try_fold(one, |power, bit| {
+            let square = power.times_approximately(power)?;
+            if exponent.unsigned_abs() >> bit & 1 == 0 {
+                Some(square)
+            } else {
+                square.times_approximately(self)
+            }
+        })?;
+        if exponent < 0 { one.divided(power) } else { Some(power) }
+    }
+
     pub fn negated(self) -> Self {
         Self { mantissa: -self.mantissa, ..self }
     }

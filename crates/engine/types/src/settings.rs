@@ -28,9 +28,11 @@ pub enum Choice {
     LocalTimestamp,
     /// Too long a text for a `varchar(n)` column is an error.
     StrictLength,
+    /// `CREATE TABLE AS` copies declared digits and lengths, and `INSERT` may leave out any last columns.
+    Columns,
     /// `count(*)` is called `count`, and an alias without quotes is in lower case.
     ShortNames,
-    /// `substr`, `trim`, `regexp_matches`, `extract` and `round` are those of PostgreSQL.
+    /// `substr`, `trim`, `regexp_matches`, `extract`, `round`, `power` and casts are those of PostgreSQL.
     Functions,
 }
 

@@ -17,7 +17,7 @@ use crate::error::Error;
 use crate::kind::Kind;
 use crate::port::Port;
 use crate::shared::Listed;
-use crate::system::{Entry, Schema, Shape, Shapes};
+use crate::system::{Entry, Layout, Schema, Shape, Shapes};
 use crate::tables::definition_of;
 use crate::views::named::{NamedStream, NamedView};
 
@@ -93,7 +93,9 @@ impl Backend {
                     },
                 };
                 let Some(shape) = all.checked(key, shape)? else { continue };
-                let is_short = object.owner == me || namesakes.get(&object.name) == Some(&1);
+                let is_short = object.owner == me
+                    || namesakes.get(&object.name) == Some(&1)
+                        && Layout::named(&object.name).is_none();
                 let name = if is_short { object.name.clone() } else { object.full_name() };
                 all.by_id.insert(
                     id,

@@ -93,9 +93,12 @@ impl Session {
         cascade: bool,
     ) -> Result<Answer, Error> {
         let (mut dropped, mut gone) = (Vec::new(), Vec::new());
-        for name in names {
-            if kind == ObjectKind::Table && self.drop_temporary(name).await? {
-                dropped.push(name.as_str());
+        // A repeated name must not reach the table that a temporary one has hidden.
+        let hiding =
+            Vec::from_iter(names.iter().map(|name| self.backend.temporary().named(name).is_some()));
+        for (name, is_temporary) in names.iter().zip(hiding) {
+            if kind == ObjectKind::Table && is_temporary {
+                dropped.extend(self.drop_temporary(name).await?.then_some(name.as_str()));
                 continue;
             }
             let found = self.backend.resolve(name).await?.filter(|of| of.kind == kind);

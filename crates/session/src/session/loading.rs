@@ -25,6 +25,11 @@ impl Session {
         let NewTable { name, if_not_exists, replaces, query, constraints, temporary } = new;
         let has_room = match temporary {
             Some(_) => self.make_temporary_room(turn, name, *if_not_exists, *replaces)?,
+            None if *replaces && self.backend.temporary().named(name).is_some() => {
+                return Err(Error::BadInput(format!(
+                    "'{name}' is a temporary table; write CREATE OR REPLACE TEMP TABLE, or drop it before you replace the stored one"
+                )));
+            }
             None => {
                 self.make_room(turn, ObjectKind::Table, name, *if_not_exists, *replaces).await?
             }

@@ -17,6 +17,7 @@ use crate::files::Files;
 use crate::kind::Kind;
 use crate::listener::Event;
 use crate::sources::{EVENTS_OF, Sources, StreamSource, view_name};
+use crate::system::Layout;
 use crate::tables::Table;
 use crate::views::named::OpenView;
 
@@ -136,8 +137,14 @@ impl Session {
         lookup: Lookup,
         sources: &mut Sources,
     ) -> Result<bool, Error> {
-        Ok(self.add_made(turn, name, lookup, sources).await?
-            || Box::pin(self.add_system(turn, name, sources)).await?)
+        // Only what the caller owns hides a system relation.
+        if let Some(layout) = Layout::named(name)
+            && (name.contains('.')
+                || self.backend.kind_of(&format!("{}:{name}", self.backend.me())).await?.is_none())
+        {
+            return Box::pin(self.add_system(turn, (name, layout), sources)).await.map(|()| true);
+        }
+        self.add_made(turn, name, lookup, sources).await
     }
 
     /// The same for what users have made.

@@ -148,12 +148,13 @@ fn of_table(table: &Table, settings: &Settings) -> String {
             .as_ref()
             .map(|value| format!(" DEFAULT {value}"))
             .unwrap_or_default();
-        let zone = if of.ty == Type::Timestamp && settings.has(Choice::LocalTimestamp) {
-            "tz"
-        } else {
-            ""
-        };
-        format!("{} {}{zone}{not_null}{default}", quoted(&of.name), of.type_name())
+        let mut ty = of.type_name();
+        if of.ty.element().unwrap_or(of.ty) == Type::Timestamp
+            && settings.has(Choice::LocalTimestamp)
+        {
+            ty.insert_str("timestamp".len(), "tz");
+        }
+        format!("{} {ty}{not_null}{default}", quoted(&of.name))
     };
     let mut items = Vec::from_iter(table.stored().visible().map(column));
     items.extend((!table.key().is_empty()).then(|| format!("PRIMARY KEY ({})", list(table.key()))));

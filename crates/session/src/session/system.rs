@@ -14,21 +14,20 @@ use crate::sources::Sources;
 use crate::system::{Contents, Inventory, Known, Layout, Packed, Schema, Sheet, contents_of};
 
 impl Session {
-    /// Adds the system relation with a name to the sources. Returns whether there is one.
+    /// Adds a system relation to the sources, under a name.
     pub(super) async fn add_system(
         &mut self,
         turn: Turn<'_>,
-        name: &str,
+        (name, layout): (&str, &'static Layout),
         sources: &mut Sources,
-    ) -> Result<bool, Error> {
-        let Some(layout) = Layout::named(name) else { return Ok(false) };
+    ) -> Result<(), Error> {
         self.backend.require_catalog().await?;
         let Packed { table, blocks } = self.packed(turn, layout, sources).await?;
         self.backend.keep_private(blocks);
         sources.catalog.stored.insert(name.to_owned(), table);
         sources.full_names.insert(name.to_owned(), layout.full_name());
         sources.has_private = true;
-        Ok(true)
+        Ok(())
     }
 
     /// Gives the sources the context. A query that has it already needs the objects in it.

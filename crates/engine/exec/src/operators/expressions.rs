@@ -4,9 +4,9 @@ use std::rc::Rc;
 
 use cortado_expr::{Evaluation, NodeId, Op, Program, fuel};
 use cortado_logical::{ColumnId, Scalars};
-use cortado_types::Field;
 use cortado_types::batch::{Batch, Column, ERROR, Values};
 use cortado_types::budget::mebi;
+use cortado_types::{Field, PARTS, SqlState};
 
 use crate::chunk::{COPY_BYTES, Chunk, ROW_BYTES, Vector};
 use crate::error::FinalError;
@@ -116,7 +116,7 @@ impl Expressions {
                 1 => {
                     let row = self.example(&chunk, 0, self.reads.iter().copied());
                     return Err(FinalError::Query(format!(
-                        "the texts that the query makes of one row are too long{row}; the limit is {}: use fewer \
+                        "the texts that the query makes of one row are too long{row}; the limit is {}, and {PARTS} items of arrays, JSON or a series of times: use fewer \
                          columns, or shorten them with left(x, n)", mebi(self.text_bytes)
                     )));
                 }
@@ -166,11 +166,16 @@ impl Expressions {
             if let Op::Column(at) = self.program.nodes[node].op { Some(at) } else { None }
         };
         let code = of.evaluation.fault(node, row);
+        let cause = match code {
+            SqlState::DIVISION_BY_ZERO => "divides by zero",
+            SqlState::INVALID_TEXT | SqlState::INVALID_TIME => "converts what can't be converted",
+            SqlState::OUT_OF_RANGE => "makes a value that is too large",
+            _ => "has an argument that is invalid or out of range",
+        };
         let row =
             self.example(of.chunk, row, self.program.below([node]).into_iter().filter_map(column));
         Err(FinalError::Query(code.tag(format!(
-            "{} can't be computed{row}: it divides by zero, converts what can't be converted, or makes a value that is \
-             too large; let 'where', 'case', 'nullif' or 'try_cast' leave such rows out",
+            "{} can't be computed{row}: it {cause}; let 'where', 'case', 'nullif' or 'try_cast' leave such rows out",
             self.shown(node)))))
     }
 

@@ -1,6 +1,6 @@
 //! Compiles calls by the entries of the registry.
 
-use cortado_types::Type;
+use cortado_types::{Choice, Type};
 use sqlparser::ast::{Expr, Function as Call};
 
 use super::{Compiled, Compiler};
@@ -23,7 +23,10 @@ const UNSUPPORTED: &str = "group_concat list listagg";
 impl Compiler<'_> {
     pub(super) fn function(&mut self, call: &Call) -> Compiled {
         let name = &*call.name.to_string().to_ascii_lowercase();
-        let name = name.strip_prefix("pg_catalog.").unwrap_or(name);
+        let name = name
+            .strip_prefix("pg_catalog.")
+            .filter(|_| self.program.is_corrected())
+            .unwrap_or(name);
         if VOLATILE.split(' ').any(|volatile| volatile == name) {
             return Err(self.volatile(name));
         }
@@ -47,6 +50,11 @@ impl Compiler<'_> {
     fn scalar(&mut self, scalar: Scalar, name: &str, args: &[&Expr]) -> Compiled {
         if scalar.is_newer() {
             self.only_in_sql(&format!("'{name}'"))?;
+        }
+        if let ("power", [base, exponent], true) =
+            (scalar.name(), args, self.program.has(Choice::Functions))
+        {
+            return self.raised(base, exponent);
         }
         let entry = scalar.entry();
         let takes = match entry.form {

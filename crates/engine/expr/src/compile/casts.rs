@@ -2,7 +2,7 @@
 
 use cortado_types::decimal::MAX_DIGITS;
 use cortado_types::wire::Cell;
-use cortado_types::{Choice, ColumnType, Element, Type, calendar};
+use cortado_types::{Choice, ColumnType, Element, SqlState, Type, calendar};
 use sqlparser::ast::{DataType, Expr, TimezoneInfo, TypedString};
 
 use super::choices::is_null;
@@ -63,6 +63,12 @@ impl Compiler<'_> {
             Some((Type::LocalTimestamp, declared)) if !self.program.is_corrected() => {
                 Ok((Type::Timestamp, declared))
             }
+            None if name.contains("serial") => {
+                self.program.remarks.code = Some(SqlState::UNSUPPORTED);
+                Err(format!(
+                    "{ty} is not supported, since there are no sequences; use bigint or uuid, and give each row its id"
+                ))
+            }
             target => target.ok_or_else(|| {
                 format!("'{ty}' is no type that a value can be cast to; expected {TYPES}")
             }),
@@ -118,6 +124,11 @@ impl Compiler<'_> {
         let node = self.infer(node, to);
         if self.is_query() && self.program.nodes[node].op == Op::Null {
             return Ok(self.null(to));
+        }
+        let node = if lenient { node } else { self.in_iso(node, to) };
+        if to.is_timestamp() && digits < MAX_DIGITS {
+            let time = self.convert_within(node, to, MAX_DIGITS, lenient)?;
+            return Ok(self.rounded_time(time, digits));
         }
         let from = self.ty(node);
         if from.is_compound() || to.is_compound() {
@@ -210,6 +221,12 @@ impl Compiler<'_> {
     }
 
     fn converted(&mut self, node: NodeId, to: Type, digits: u8, lenient: bool) -> NodeId {
+        if to == Type::Text
+            && matches!(self.ty(node), Type::Float | Type::Time | Type::LocalTimestamp)
+            && self.program.has(Choice::Functions)
+        {
+            return self.kernel("postgres_text", &[node]);
+        }
         let is_zoned = matches!(
             (self.ty(node), to),
             (Type::Text, Type::Timestamp)
@@ -244,7 +261,7 @@ impl Compiler<'_> {
         let (to, declared) = self.target(&literal.data_type)?;
         let text = literal.value.value.clone().into_string().ok_or_else(wrong)?;
         let node = self.text_literal(&text);
-        if let Some(value) = self.literal_as(node, to)? {
+        if let Some(value) = self.literal_as(node, to)?.filter(|_| declared == Declared::Type) {
             return Ok(value);
         }
         self.newer(&literal.to_string());

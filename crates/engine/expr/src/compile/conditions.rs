@@ -56,18 +56,14 @@ impl Compiler<'_> {
             }
             _ => {
                 let (left, right) = self.unify(left, right, "compared")?;
-                Ok((self.comparison_key(left)?, self.comparison_key(right)?))
+                Ok((self.comparison_key(left), self.comparison_key(right)))
             }
         }
     }
 
     /// A value whose bytes are equal wherever these values are, and in their order.
-    pub fn comparison_key(&mut self, node: NodeId) -> Compiled {
-        if self.ty(node).has_spellings() {
-            self.invoke("comparison_key", &[node])
-        } else {
-            Ok(node)
-        }
+    pub fn comparison_key(&mut self, node: NodeId) -> NodeId {
+        if self.ty(node).has_spellings() { self.kernel("comparison_key", &[node]) } else { node }
     }
 
     /// A literal midnight as its day if the other value is a date, so that no row's date has to be converted.

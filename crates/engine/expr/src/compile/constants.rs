@@ -4,7 +4,7 @@
 
 use cortado_types::wire::Cell;
 use cortado_types::zoned::TimeZone;
-use cortado_types::{SqlState, Type};
+use cortado_types::{Choice, SqlState, Type, instant, respelled};
 use sqlparser::ast::Expr;
 
 use super::{Compiled, Compiler};
@@ -61,6 +61,7 @@ impl Compiler<'_> {
         node: NodeId,
         wanted: Type,
     ) -> Result<Option<NodeId>, String> {
+        let node = self.in_iso(node, wanted);
         let (&Op::Text(start, end), Type::Text) = (&self.program.nodes[node].op, self.ty(node))
         else {
             return Ok(None);
@@ -81,6 +82,26 @@ impl Compiler<'_> {
             return self.convert(node, wanted).map(Some);
         }
         Ok(Some(self.node(Op::Number(value), wanted, &[], false)))
+    }
+
+    /// A literal for a day or a time in the spelling that casts read. Any other node stays as it is.
+    pub fn in_iso(&mut self, node: NodeId, wanted: Type) -> NodeId {
+        if self.program.is_corrected()
+            && (wanted.is_timestamp() || matches!(wanted, Type::Date | Type::Time))
+            && let (Some(Cell::Text(text)), Type::Text) =
+                (self.program.literal(node), self.ty(node))
+            && let Some((None, _)) = wanted.literal(text)
+            && let Some(mut iso) = respelled(&String::from_utf8_lossy(text))
+        {
+            if wanted == Type::Date
+                && self.program.has(Choice::Functions)
+                && instant::parse(iso.as_bytes()).is_some()
+            {
+                iso.truncate("2024-01-31".len());
+            }
+            return self.text_literal(&iso);
+        }
+        node
     }
 
     fn compound_literal(&mut self, text: &[u8], wanted: Type) -> Compiled {

@@ -4,7 +4,7 @@ use cortado_types::{Context, SqlState, Type, instant};
 use sqlparser::ast::Expr;
 
 use super::{Compiled, Compiler};
-use crate::call::exactly;
+use crate::call::{exactly, whole_literal};
 use crate::program::Op;
 
 impl Compiler<'_> {
@@ -26,6 +26,11 @@ impl Compiler<'_> {
     }
 
     pub(crate) fn now(&mut self, name: &str, args: &[&Expr], ty: Type) -> Compiled {
+        if let ([digits], true) = (args, ty.is_timestamp())
+            && let Some(digits @ 0..=6) = whole_literal(digits)
+        {
+            return self.now(name, &[], ty).map(|now| self.rounded_time(now, digits as u8));
+        }
         exactly::<0>(name, args)?;
         let now = instant::from_nanos(i128::from(self.context(name)?.now_us) * 1_000)
             .ok_or("the clock is wrong")?;

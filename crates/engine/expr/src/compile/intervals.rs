@@ -88,7 +88,11 @@ impl Compiler<'_> {
     pub(super) fn interval_part(&mut self, name: &str, part: Part, node: NodeId) -> Compiled {
         let node = self.convert(node, Interval)?;
         let scale = match part {
-            Part::Epoch => return self.invoke_as(name, "interval_epoch", &[node]),
+            Part::Epoch => {
+                return self
+                    .invoke_as(name, "interval_epoch", &[node])
+                    .and_then(|seconds| self.shown_epoch(seconds, Interval));
+            }
             Part::Clock(ClockPart::Second) => 6,
             Part::Clock(ClockPart::Millisecond) => 3,
             _ if unit::unit(name).is_some_and(|unit| unit != Unit::Week) => 0,

@@ -4,7 +4,8 @@ use cortado_types::{Choice, MAX_SCALE, Type, number};
 use sqlparser::ast::{CeilFloorKind, DateTimeField, Expr};
 
 use super::{Compiled, Compiler};
-use crate::call::optional;
+use crate::call::{optional, whole_literal};
+use crate::constant::Constant;
 use crate::function::{FloatFunction, Function, Rounding};
 use crate::program::{Arithmetic, NodeId, Op};
 
@@ -49,10 +50,14 @@ impl Compiler<'_> {
     /// Compiles `x ^ y`.
     pub(crate) fn raised(&mut self, base: &Expr, exponent: &Expr) -> Compiled {
         self.only_in_sql("operator '^'").map_err(|why| why + "; write power(x, y)")?;
-        let operands = [
-            self.typed_argument("^", base, Type::Float)?,
-            self.typed_argument("^", exponent, Type::Float)?,
-        ];
+        let (base, exponent) = (self.numeric("power", base)?, self.numeric("power", exponent)?);
+        if !matches!(self.ty(base), Type::Int | Type::Float)
+            && self.ty(exponent) == Type::Int
+            && self.program.has(Choice::Functions)
+        {
+            return self.invoke("numeric_power", &[base, exponent]);
+        }
+        let operands = [self.float(base)?, self.float(exponent)?];
         Ok(self.kernel("power", &operands))
     }
 
@@ -98,7 +103,23 @@ impl Compiler<'_> {
     /// Compiles `round(x)`, `round(x, digits)` and the same with `trunc`.
     pub(crate) fn round(&mut self, name: &str, rounding: Rounding, args: &[&Expr]) -> Compiled {
         let ([value], [digits]) = optional(name, args)?;
-        let digits = digits.map_or(Ok(Some(0)), |digits| self.known_whole(digits, name))?;
+        let digits = match digits
+            .filter(|digits| self.program.is_corrected() && whole_literal(digits).is_none())
+        {
+            Some(digits) => {
+                let digits = self.whole(name, digits)?;
+                match self.program.constant(&self.program.nodes[digits]) {
+                    Some(Constant::Number(digits)) => Some(digits as i64),
+                    Some(_) => None,
+                    None => {
+                        return self.numeric(name, value).and_then(|node| {
+                            self.invoke(&format!("{name}_by_row"), &[node, digits])
+                        });
+                    }
+                }
+            }
+            None => digits.map_or(Ok(Some(0)), |digits| self.known_whole(digits, name))?,
+        };
         let node = self.numeric(name, value)?;
         let node = self.divisible(node);
         match digits {
@@ -109,8 +130,22 @@ impl Compiler<'_> {
             {
                 Ok(self.kernel("rint", &[node]))
             }
-            Some(digits) => self.rounded(rounding, node, digits),
+            Some(digits) => {
+                self.rounded(rounding, node, digits).and_then(|node| self.padded(node, digits))
+            }
             None => Ok(self.null(self.ty(node))),
+        }
+    }
+
+    /// In PostgreSQL, a rounded number shows all the digits that were asked for.
+    fn padded(&mut self, node: NodeId, digits: i64) -> Compiled {
+        match (self.ty(node).shown_scale(), u8::try_from(digits)) {
+            (Some(own), Ok(digits @ ..=MAX_SCALE))
+                if own < digits && self.program.has(Choice::Functions) =>
+            {
+                self.convert(node, Type::Numeric(digits))
+            }
+            _ => Ok(node),
         }
     }
 

@@ -8,7 +8,7 @@ use sqlparser::ast::Expr;
 
 use super::{Compiled, Compiler};
 use crate::call::{exactly, optional};
-use crate::function::{ClockPart, Function, Interval, Unit};
+use crate::function::{ClockPart, Function, Interval, Rounding, Unit};
 use crate::program::{Arithmetic, DatePart, NodeId, Op};
 use crate::remarks::Correction;
 use crate::time_pattern;
@@ -48,10 +48,11 @@ impl Compiler<'_> {
                     self.clock_part(if scale > 0 { ClockPart::Microsecond } else { part }, node);
                 Ok(self.call(Function::Relabel, Type::Decimal(scale), &[number], false))
             }
-            (Part::Epoch, Date | Timestamp | LocalTimestamp) => {
+            (Part::Epoch, ty @ (Date | Timestamp | LocalTimestamp)) => {
                 let node = self.as_local(node);
                 let op = Op::Call(Function::Epoch, [node].into());
-                Ok(self.node(op, Type::Decimal(EPOCH_SCALE), &[node], false))
+                let seconds = self.node(op, Type::Decimal(EPOCH_SCALE), &[node], false);
+                self.shown_epoch(seconds, ty)
             }
             (_, ty) => wrong(ty),
         }
@@ -264,6 +265,28 @@ impl Compiler<'_> {
         let start = self.call(Function::Bin(nanos), self.ty(operands[0]), &operands, true);
         let shift = Function::Shift(Interval { nanos, ..Interval::default() });
         [start, self.call(shift, self.ty(start), &[start], true)]
+    }
+
+    /// A timestamp whose seconds have so many fractional digits.
+    pub(super) fn rounded_time(&mut self, time: NodeId, digits: u8) -> NodeId {
+        let width = 10_i128.pow((EPOCH_SCALE - digits).into());
+        let later = self.call(
+            Function::Shift(Interval { nanos: width / 2, ..Interval::default() }),
+            self.ty(time),
+            &[time],
+            true,
+        );
+        let origin = self.program.apply(Op::Number(BIN_ORIGIN), Timestamp);
+        self.call(Function::Bin(width), self.ty(time), &[later, origin], true)
+    }
+
+    /// Seconds with the digits that the dialect has for this type.
+    pub(super) fn shown_epoch(&mut self, seconds: NodeId, of: Type) -> Compiled {
+        if self.program.has(Choice::Functions) {
+            self.rounded(Rounding::Floor, seconds, if of == Date { 0 } else { 6 })
+        } else {
+            Ok(seconds)
+        }
     }
 
     /// Compiles `to_timestamp(seconds)`.

@@ -17,7 +17,7 @@ pub enum Declared {
     Nothing,
     /// The type itself.
     Type,
-    /// A decimal with at most so many digits.
+    /// A decimal with at most so many digits, or a timestamp with so many fractional ones.
     Digits(u8),
     /// A text with at most so many characters.
     Length(u32),
@@ -43,17 +43,26 @@ impl Declared {
                 ExactNumberInfo::Precision(digits) => decimal(digits, 0),
                 ExactNumberInfo::PrecisionAndScale(digits, scale) => decimal(digits, scale),
             },
-            DataType::Varchar(Some(length)) | DataType::CharacterVarying(Some(length)) => {
+            DataType::Varchar(Some(length))
+            | DataType::CharacterVarying(Some(length))
+            | DataType::Char(Some(length))
+            | DataType::Character(Some(length)) => {
                 let CharacterLength::IntegerLength { length, unit: None } = *length else {
                     return None;
                 };
                 Some((Type::Text, Self::Length(length.try_into().ok()?)))
             }
+            DataType::Timestamp(Some(digits @ 0..=6), zone) => Some((
+                Self::under(&DataType::Timestamp(None, *zone), settings)?.0,
+                Self::Digits(*digits as u8),
+            )),
             DataType::HugeInt => decimal(MAX_DIGITS.into(), 0),
             DataType::Float(_) => Some((Type::Float, Self::Type)),
-            DataType::Array(ArrayElemTypeDef::SquareBracket(item, _)) => {
-                let (item, declared) =
-                    Self::under(item, settings).filter(|(_, of)| !matches!(of, Self::Length(_)))?;
+            DataType::Array(
+                ArrayElemTypeDef::SquareBracket(item, _) | ArrayElemTypeDef::Qualified(item, _),
+            ) => {
+                let (item, declared) = Self::under(item, settings)
+                    .filter(|(ty, of)| *of == Self::Type || ty.is_number())?;
                 Some((Type::array_of(item)?, declared))
             }
             other => {
@@ -81,6 +90,7 @@ impl Declared {
         match (self, ty) {
             (_, Type::Array(item)) => self.name(item.into()) + "[]",
             (Self::Digits(digits), Type::Decimal(scale)) => format!("decimal({digits}, {scale})"),
+            (Self::Digits(digits), _) if ty.is_timestamp() => format!("timestamp({digits})"),
             (Self::Length(length), _) => format!("varchar({length})"),
             _ => format!("{ty:#}"),
         }
@@ -95,6 +105,10 @@ pub(super) fn plain_name(name: &DataType) -> String {
 /// Whether rules 2 know the name of a type.
 pub(super) fn is_of_rules_2(name: &DataType, ty: Type) -> bool {
     !ty.is_compound()
+        && !matches!(
+            name,
+            DataType::Char(_) | DataType::Character(_) | DataType::Timestamp(Some(_), _)
+        )
         && (!matches!(name, DataType::Custom(..))
             || Type::named(&name.to_string().to_lowercase()).is_some())
 }

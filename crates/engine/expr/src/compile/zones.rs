@@ -22,6 +22,7 @@ impl Compiler<'_> {
             let Some(name) = self.known_zone(zone)? else { return Ok(self.null(Type::Timestamp)) };
             (self.argument(written, Type::Timestamp)?, self.text_literal(&name))
         };
+        let time = if self.program.has(Choice::Functions) { self.as_timestamp(time) } else { time };
         let (function, ty) = match self.ty(time) {
             Type::LocalTimestamp if self.program.corrects(Correction::LocalTime) => {
                 (Function::FromZone, Type::Timestamp)

@@ -4,12 +4,9 @@ use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
 use cortado_types::wire::Cell;
-use cortado_types::{Item, Type, array};
+use cortado_types::{Item, PARTS, Type, array};
 
-use super::rowwise::{Computed, Row, or_null, value};
-
-/// No row has room for a longer value, so a function that multiplies its input stops here.
-pub(super) const LONGEST: usize = 32 << 20;
+use super::rowwise::{Computed, LONGEST, Row, or_null, value};
 
 /// That of the first argument.
 fn element(row: &Row<'_>) -> Type {
@@ -101,10 +98,13 @@ pub(crate) fn to_text<'a>(row: &Row<'a>) -> Computed<'a> {
 pub(crate) fn of_text<'a>(row: &Row<'a>) -> Computed<'a> {
     let parts = match (row.text(0), row.text(1)) {
         ("", _) => Vec::new(),
-        (text, _) if row.cell(1).is_none() => text.split_inclusive(|_| true).collect(),
+        (text, _) if row.cell(1).is_none() => {
+            text.split_inclusive(|_| true).take(PARTS + 1).collect()
+        }
         (text, "") => vec![text],
-        (text, separator) => text.split(separator).collect(),
+        (text, separator) => text.split(separator).take(PARTS + 1).collect(),
     };
+    (parts.len() <= PARTS).then_some(())?;
     value(array::of(
         parts
             .into_iter()

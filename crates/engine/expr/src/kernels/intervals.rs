@@ -5,8 +5,7 @@ use cortado_types::wire::Cell;
 use cortado_types::zoned::TimeZone;
 use cortado_types::{Type, array};
 
-use super::arrays::LONGEST;
-use super::rowwise::{Computed, Row, value};
+use super::rowwise::{Computed, LONGEST, Row, value};
 use crate::function::Unit;
 use crate::unit;
 

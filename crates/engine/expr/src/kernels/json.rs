@@ -1,6 +1,6 @@
 //! Functions of JSON.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cortado_types::json::{Json, Key, Stored};
 use cortado_types::wire::Cell;
@@ -8,7 +8,7 @@ use cortado_types::zoned::TimeZone;
 use cortado_types::{Item, Type, array};
 
 use super::characters;
-use super::rowwise::{Computed, Row, or_null, value};
+use super::rowwise::{Computed, LONGEST, Row, or_null, value};
 
 fn key(bytes: &[u8]) -> Key {
     Key(characters(bytes).to_owned())
@@ -65,35 +65,71 @@ pub(crate) fn found_text(part: Option<Stored<'_>>) -> Computed<'static> {
     or_null(part.and_then(Stored::to_json).and_then(Json::into_text))
 }
 
-/// Whether a text is a key, a string in the array, or the string itself.
-pub(crate) fn has(json: &Json, wanted: &[u8]) -> bool {
+/// The keys of an object, the strings in an array, or the string itself.
+pub(crate) fn names(json: Json) -> BTreeSet<Item<'static>> {
+    let string = |json| if let Json::String(text) = json { Some(text.into()) } else { None };
     match json {
-        Json::Object(members) => members.contains_key(&key(wanted)),
-        Json::Array(items) => items.iter().any(|item| item.is_scalar() && has(item, wanted)),
-        _ => matches!(json, Json::String(text) if text.as_bytes() == wanted),
+        Json::Object(members) => members.into_keys().map(|key| key.0.into()).collect(),
+        Json::Array(items) => items.into_iter().filter_map(string).collect(),
+        scalar => string(scalar).into_iter().collect(),
     }
 }
 
-pub(crate) fn contains(whole: &Json, part: &Json) -> bool {
-    match whole {
-        Json::Array(items) if part.is_scalar() => items.iter().any(|item| covers(item, part)),
-        _ => covers(whole, part),
-    }
+/// `None` after too many steps: each array or object in one array is tried against each in the other.
+pub(crate) fn contains(whole: &Json, part: Json) -> Option<bool> {
+    const STEPS: usize = 1 << 24;
+    let part = if part.is_scalar() && matches!(whole, Json::Array(_)) {
+        Json::Array(vec![part])
+    } else {
+        part
+    };
+    let mut steps = STEPS;
+    Some(covers(whole, &part, &mut steps)).filter(|_| steps > 0)
 }
 
-fn covers(whole: &Json, part: &Json) -> bool {
+fn covers(whole: &Json, part: &Json, steps: &mut usize) -> bool {
+    *steps = steps.saturating_sub(if let Json::Array(items) = whole { 1 + items.len() } else { 1 });
     match (whole, part) {
+        _ if *steps == 0 => false,
         (Json::Object(all), Json::Object(some)) => {
-            some.iter().all(|(key, part)| all.get(key).is_some_and(|own| covers(own, part)))
+            some.iter().all(|(key, part)| all.get(key).is_some_and(|own| covers(own, part, steps)))
         }
         (Json::Array(all), Json::Array(some)) => {
-            some.iter().all(|part| all.iter().any(|own| covers(own, part)))
+            let scalars = BTreeSet::from_iter(all.iter().filter_map(scalar_key));
+            *steps = steps.saturating_sub(some.len());
+            some.iter().all(|part| {
+                scalar_key(part).map_or_else(
+                    || all.iter().any(|own| covers(own, part, steps)),
+                    |key| scalars.contains(&key),
+                )
+            })
         }
-        (Json::Number(one, _), Json::Number(other, _)) => Item::from(*one) == Item::from(*other),
-        (Json::String(one), Json::String(other)) => one == other,
-        (Json::Bool(one), Json::Bool(other)) => one == other,
-        pair => matches!(pair, (Json::Null, Json::Null)),
+        _ => part.is_scalar() && scalar_key(whole) == scalar_key(part),
     }
+}
+
+/// Its kind and its value.
+fn scalar_key(json: &Json) -> Option<(u8, Item<'_>)> {
+    match json {
+        Json::Null => Some((0, false.into())),
+        Json::Bool(truth) => Some((1, (*truth).into())),
+        Json::Number(number, _) => Some((2, (*number).into())),
+        Json::String(text) => Some((3, text.as_str().into())),
+        Json::Array(_) | Json::Object(_) => None,
+    }
+}
+
+pub(crate) fn pretty<'a>(row: &Row<'a>) -> Computed<'a> {
+    fn blanks(json: &Json, own: usize) -> usize {
+        own + match json {
+            Json::Array(items) => items.iter().map(|item| blanks(item, own + 4)).sum(),
+            Json::Object(members) => members.values().map(|item| blanks(item, own + 4)).sum(),
+            _ => 0,
+        }
+    }
+    let mut text = Vec::new();
+    row.json(0).filter(|json| blanks(json, 0) <= LONGEST)?.write(Some(0), &mut text);
+    value(text)
 }
 
 pub(crate) fn concatenated(left: Json, right: Json) -> Json {
@@ -112,16 +148,15 @@ pub(crate) fn without<'k>(
     mut json: Json,
     keys: impl IntoIterator<Item = Item<'k>>,
 ) -> Computed<'static> {
-    for wanted in keys {
-        match &mut json {
-            Json::Object(members) => drop(members.remove(&key(wanted.bytes()))),
-            Json::Array(items) => {
-                items.retain(|item| !(item.is_scalar() && has(item, wanted.bytes())))
-            }
-            _ => {}
+    let keys = BTreeSet::from_iter(keys.into_iter().map(|own| key(own.bytes()).0));
+    match &mut json {
+        Json::Object(members) => members.retain(|key, _| !keys.contains(&key.0)),
+        Json::Array(items) => {
+            items.retain(|item| !matches!(item, Json::String(text) if keys.contains(text)))
         }
+        _ => return None,
     }
-    value(json.encode().filter(|_| !json.is_scalar())?)
+    value(json.encode()?)
 }
 
 /// What happens at the end of a path.

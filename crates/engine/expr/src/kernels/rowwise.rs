@@ -7,12 +7,15 @@ use cortado_types::interval::Interval;
 use cortado_types::json::{Json, Stored};
 use cortado_types::wire::Cell;
 use cortado_types::zoned::TimeZone;
-use cortado_types::{Item, Numeric, Type, array, float};
+use cortado_types::{Item, Numeric, OBJECT_PARTS, PARTS, Type, array, float};
 
 use super::{characters, numerics, worst};
 use crate::arena::{Full, StringArena};
 use crate::arguments::Arguments;
 use crate::matcher::Matcher;
+
+/// No row has room for a longer value, so a function that multiplies its input stops here.
+pub(super) const LONGEST: usize = 32 << 20;
 
 /// A value or null; `None` is an error.
 pub(crate) type Computed<'a> = Option<Option<Item<'a>>>;
@@ -37,6 +40,15 @@ pub(crate) struct Row<'a> {
 impl<'a> Row<'a> {
     pub(crate) fn types(&self) -> &[Type] {
         &self.of.types
+    }
+
+    /// A function may copy all its arguments, and take them apart.
+    fn check_size(&self) -> Result<(), Full> {
+        let all = || self.types().iter().enumerate().map(|(at, ty)| (ty, self.bytes(at)));
+        let bytes: usize = all().map(|(_, bytes)| bytes.len()).sum();
+        let fits = bytes < PARTS / OBJECT_PARTS
+            || bytes <= LONGEST && all().map(|(ty, bytes)| ty.parts(bytes)).sum::<usize>() <= PARTS;
+        if fits { Ok(()) } else { Err(Full) }
     }
 
     /// `None` for an argument that is null or missing.
@@ -129,6 +141,7 @@ impl<'a> Arguments<'a> {
             {
                 continue;
             }
+            of.check_size()?;
             *state = VALUE;
             match compute(&of) {
                 None => *state = ERROR,

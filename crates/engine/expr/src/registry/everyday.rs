@@ -1,13 +1,16 @@
 //! PostgreSQL's functions of numbers, texts and patterns that the first language lacks.
 
+use cortado_types::Choice;
 use cortado_types::Type::{
-    Date, Decimal, Float, LocalTimestamp, Numeric, Text, Time, Timestamp, Uuid,
+    Date, Decimal, Float, LocalTimestamp, Numeric, Quotient, Text, Time, Timestamp, Uuid,
 };
 use cortado_types::float::pack;
 
 use super::entry::{Entry, bound, kernel, rowwise};
 use crate::aggregate::packed;
 use crate::call::exactly;
+use crate::function::Rounding;
+use crate::kernels::casts;
 use crate::kernels::numbers::exact;
 use crate::kernels::rowwise::value;
 use crate::kernels::searches::groups;
@@ -37,6 +40,23 @@ pub(super) static ENTRIES: &[Entry] = &[
     rowwise("factorial", &[INT], Of(Decimal(0)), |r| value(exact::factorial(r.number(0))?))
         .fallible(),
     rowwise("trim_scale", &[Number], Of(Numeric(0)), |r| value(r.numeric(0)?)),
+    rowwise("round_by_row", &[Number, INT], Of(Numeric(0)), |r| {
+        value(r.numeric(0)?.rounded(Rounding::Nearest, i16::try_from(r.number(1)).ok()?.into())?)
+    })
+    .fallible()
+    .internal(),
+    rowwise("trunc_by_row", &[Number, INT], Of(Numeric(0)), |r| {
+        value(r.numeric(0)?.rounded(Rounding::TowardZero, i16::try_from(r.number(1)).ok()?.into())?)
+    })
+    .fallible()
+    .internal(),
+    rowwise("numeric_power", &[Number, INT], Of(Quotient(Choice::QUOTIENT_SCALE)), |r| {
+        value(r.numeric(0)?.raised(r.narrow(1))?)
+    })
+    .fallible()
+    .internal(),
+    kernel("postgres_text", &[], Text, |a, out| a.rowwise(1, out, |r| casts::compound(r, Text, 0)))
+        .internal(),
     rowwise("pg_size_pretty", &[INT], TEXT, |r| value(exact::size(r.number(0)))),
     rowwise("pi", &[], FLOAT, |_| value(pack(std::f64::consts::PI)?)),
     kernel("cbrt", &[Float], Float, |a, _| Ok(a.floats(libm::cbrt))),

@@ -7,7 +7,9 @@ use std::mem;
 use cortado_expr::{Compiler, Correction, Names, NodeId, Op, Program, fuel};
 use cortado_logical::{ColumnId, SortKey};
 use cortado_types::{SqlState, Type};
-use sqlparser::ast::{Expr, FunctionArguments, Ident, NamedWindowDefinition, Spanned};
+use sqlparser::ast::{
+    BinaryOperator, Expr, FunctionArguments, Ident, NamedWindowDefinition, Spanned,
+};
 
 use super::Binder;
 use super::error::{Binding, code_of, mismatch, unsupported, wrong};
@@ -165,7 +167,10 @@ impl<'b, 'c> Block<'b, 'c> {
 
     /// A constant number that is at least `least`.
     pub(super) fn at_least(&mut self, least: i64, expr: &Expr) -> Binding<i64> {
-        let number = self.whole(expr)?.filter(|number| *number >= least);
+        let number = self
+            .whole(expr)?
+            .or(self.binder.only_describes().then_some(least))
+            .filter(|number| *number >= least);
         number.ok_or_else(|| wrong(format!("'{expr}' must be at least {least}"), expr.span()))
     }
 
@@ -253,10 +258,60 @@ impl<'b, 'c> Block<'b, 'c> {
         }
     }
 
+    /// Whether a column or an alias has this name.
+    fn has_name(&self, name: &str) -> bool {
+        let columns = Env::Tables(self.scope, self.outer)
+            .scopes()
+            .flat_map(|scope| &scope.0)
+            .map(|of| &of.name);
+        columns
+            .chain(self.aliases.iter().map(|(alias, _)| &alias.value))
+            .any(|own| own.eq_ignore_ascii_case(name))
+    }
+
+    /// What an expression stands for, if that depends on the names in scope.
+    fn rewritten(&mut self, expr: &Expr) -> Binding<Option<Expr>> {
+        match expr {
+            Expr::Function(call) => self.without_record(call),
+            // A name may end with `@`, so the tokenizer cuts `data@>$1` behind that sign.
+            Expr::BinaryOp { left, op: BinaryOperator::Gt, right } => {
+                let parts = match &**left {
+                    Expr::Identifier(name) => std::slice::from_ref(name),
+                    Expr::CompoundIdentifier(parts) => parts,
+                    _ => return Ok(None),
+                };
+                let Some((last, table)) = parts.split_last() else { return Ok(None) };
+                let Some(name) =
+                    last.value.strip_suffix('@').filter(|_| last.quote_style.is_none())
+                else {
+                    return Ok(None);
+                };
+                let (env, name) =
+                    (Env::Tables(self.scope, self.outer), Ident::with_span(last.span, name));
+                let is_operator = env.find(table.last(), last)?.is_none()
+                    && env.find(table.last(), &name)?.is_some();
+                let left = if table.is_empty() {
+                    Expr::Identifier(name)
+                } else {
+                    Expr::CompoundIdentifier([table, &[name]].concat())
+                };
+                Ok(is_operator.then(|| Expr::BinaryOp {
+                    left: left.into(),
+                    op: BinaryOperator::AtArrow,
+                    right: right.clone(),
+                }))
+            }
+            _ => Ok(None),
+        }
+    }
+
     /// The node of an expression that the compiler can't make.
     fn own(&mut self, expr: &Expr) -> Binding<Option<NodeId>> {
         self.binder.used.terms += 1;
         self.binder.check_limits(sqlparser::tokenizer::Span::empty())?;
+        if let Some(other) = self.rewritten(expr)? {
+            return self.value(&other).map(Some);
+        }
         if self.binder.is_corrected() {
             for bind in [Self::set_value, Self::grouping_bits, Self::array_of_rows] {
                 if let Some(node) = bind(self, expr)? {
@@ -270,11 +325,7 @@ impl<'b, 'c> Block<'b, 'c> {
             Expr::Value(value) => return self.binder.parameter(value),
             Expr::Function(function)
                 if function.args == FunctionArguments::None
-                    && self
-                        .scope
-                        .0
-                        .iter()
-                        .any(|of| of.name.eq_ignore_ascii_case(&function.name.to_string())) =>
+                    && self.has_name(&function.name.to_string()) =>
             {
                 return Err(wrong(
                     format!(

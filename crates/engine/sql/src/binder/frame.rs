@@ -2,7 +2,7 @@
 
 use cortado_logical::{Bound, Frame, FrameUnit, SortKey};
 use cortado_types::wire::Cell;
-use cortado_types::{Choice, Numeric};
+use cortado_types::{Choice, Numeric, Type};
 use sqlparser::ast::{
     BinaryOperator, Expr, Ident, NamedWindowDefinition, NamedWindowExpr, OrderByExpr, Spanned,
     WindowFrame, WindowFrameBound, WindowFrameUnits, WindowSpec, WindowType,
@@ -65,7 +65,8 @@ impl Block<'_, '_> {
         let (mut over, keys) =
             (Over::ALL, keys_of(parts.order, self.binder.has(Choice::GreatNulls))?);
         for expr in parts.partition {
-            over.partition.push(self.value(expr)?);
+            over.partition
+                .push(self.value(expr).map(|node| self.binder.compiler().comparison_key(node))?);
         }
         for (expr, key) in &keys {
             over.order.push(SortKey { column: self.value(expr)?, ..*key });
@@ -74,7 +75,7 @@ impl Block<'_, '_> {
             if !keys.is_empty() {
                 over.frame = Frame { unit: FrameUnit::Groups, end: Bound::Offset(0), ..over.frame };
             }
-            return Ok(over);
+            return self.widen(&mut over).map(|()| over).map_err(|why| wrong(why, at));
         };
         let end_bound = end_bound.as_ref().unwrap_or(&WindowFrameBound::CurrentRow);
         if *start_bound == WindowFrameBound::Following(None)
@@ -131,15 +132,30 @@ impl Block<'_, '_> {
         self.value(&moved).map(Bound::Value)
     }
 
-    /// Gives the key and the bounds of `RANGE` one type: a date that is moved by hours is a timestamp.
+    /// Makes the keys comparable, and gives the bounds of `RANGE` their type: a date that is moved by hours is a timestamp.
     fn widen(&mut self, Over { order, frame, .. }: &mut Over) -> Result<(), String> {
+        if !matches!((frame.start, frame.end), (Bound::Value(_), _) | (_, Bound::Value(_))) {
+            order
+                .iter_mut()
+                .for_each(|key| key.column = self.binder.compiler().comparison_key(key.column));
+            return Ok(());
+        }
         let bounds = [&mut frame.start, &mut frame.end].into_iter();
         let bounds =
             bounds.filter_map(|of| if let Bound::Value(node) = of { Some(node) } else { None });
         let nodes: Vec<_> = bounds.chain(order.first_mut().map(|key| &mut key.column)).collect();
         let ty = self.binder.common_type(&nodes.iter().map(|node| **node).collect::<Vec<_>>())?;
+        if ty == Type::Time {
+            return Err(
+                "RANGE with a distance is not supported over a time of day; order by x::interval"
+                    .to_owned(),
+            );
+        }
         for node in nodes {
-            *node = self.binder.converted(*node, ty)?;
+            *node = self
+                .binder
+                .converted(*node, ty)
+                .map(|node| self.binder.compiler().comparison_key(node))?;
         }
         Ok(())
     }

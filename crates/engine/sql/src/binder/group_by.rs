@@ -52,6 +52,23 @@ impl Block<'_, '_> {
         Ok((!list.is_empty()).then_some(keys))
     }
 
+    /// Adds the named columns of each table whose primary key is among the keys. They split no group.
+    pub(super) fn add_determined(&mut self, keys: &mut Vec<NodeId>) {
+        let ([only], scalars) = (&mut self.grouping.sets.all[..], &mut self.binder.plan.scalars)
+        else {
+            return;
+        };
+        let grouped = Vec::from_iter(keys.iter().filter_map(|key| scalars.as_column(*key)));
+        for [_, all] in
+            self.binder.keyed.iter().filter(|[key, _]| key.iter().all(|id| grouped.contains(id)))
+        {
+            let named = self.bare.iter().filter(|read| all.contains(&read.column));
+            keys.extend(
+                named.map(|read| scalars.read(read.column)).filter(|node| only.insert(*node)),
+            );
+        }
+    }
+
     /// The sets of one element of `GROUP BY` or `GROUPING SETS`.
     fn key_sets(&mut self, element: &[Expr], items: &mut [Item<'_>]) -> Binding<KeySets> {
         let [expr] = element else { return Ok(vec![self.key_list(element, items)?]) };

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cortado_expr::{Declared, NodeId};
 use cortado_logical::StoredColumn;
-use cortado_types::{SqlState, Type};
+use cortado_types::{Choice, Settings, SqlState, Type};
 use sqlparser::ast::{Expr, Ident, Query, SelectItem, SetExpr};
 use sqlparser::tokenizer::Span;
 
@@ -14,6 +14,7 @@ use super::error::{Binding, coded, mismatch, refuse, unknown, wrong};
 use super::expression::Block;
 use super::scope::{Column, Env, Rows, Scope, matching};
 use crate::Target;
+use crate::lineage::declarations;
 use crate::syntax;
 
 impl Binder<'_> {
@@ -25,10 +26,20 @@ impl Binder<'_> {
             self.inserted = given.iter().copied().cloned().collect();
         }
         let rows = self.query(query, &Env::Root)?;
+        let sources = self
+            .has(Choice::Columns)
+            .then(|| declarations(&self.plan, &rows.relation))
+            .unwrap_or_default();
         let new = |Column { name, id, .. }: &Column| {
             let ty = self.plan.scalars.column_type(*id);
+            let copied =
+                sources.get(id).filter(|(own, _)| *own == ty).and_then(|(_, declared)| *declared);
             StoredColumn {
-                declared: self.is_corrected().then(|| declared(query, name, ty)),
+                declared: self.is_corrected().then(|| {
+                    declared(query, name, ty, &self.catalog.settings)
+                        .or(copied)
+                        .unwrap_or(Declared::Nothing)
+                }),
                 ..StoredColumn::new(name, ty)
             }
         };
@@ -111,8 +122,10 @@ impl Binder<'_> {
             return self.first_values(rows);
         }
         let (mut places, at) = (places(target)?, Span::empty());
-        // As in PostgreSQL, rows may leave out the last columns. Here these need defaults, so that no value is forgotten.
-        let has_default = |place: &mut usize| target.columns[*place].constraints.default.is_some();
+        // As in PostgreSQL, rows may leave out the last columns. In the dialect `cortado` these need defaults, so that no value is forgotten.
+        let has_default = |place: &mut usize| {
+            target.columns[*place].constraints.default.is_some() || self.has(Choice::Columns)
+        };
         while target.given.is_empty()
             && places.len() > rows.columns.len()
             && places.pop_if(has_default).is_some()
@@ -199,17 +212,17 @@ impl Binder<'_> {
 }
 
 /// What a cast in the list of a query says about its column.
-fn declared(query: &Query, name: &str, ty: Type) -> Declared {
+fn declared(query: &Query, name: &str, ty: Type, settings: &Settings) -> Option<Declared> {
     let mut items = query.body.as_select().into_iter().flat_map(|select| &select.projection);
     let cast = items.find_map(|item| match item {
         SelectItem::ExprWithAlias { expr: Expr::Cast { data_type, .. }, alias }
             if alias.value == name =>
         {
-            Declared::of(data_type)
+            Declared::under(data_type, settings)
         }
         _ => None,
     });
-    cast.filter(|(named, _)| *named == ty).map_or(Declared::Nothing, |(_, declared)| declared)
+    cast.filter(|(named, _)| *named == ty).map(|(_, declared)| declared)
 }
 
 /// A warning, if a column of the query has the name of one column of the table, and goes into another.

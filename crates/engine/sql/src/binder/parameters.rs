@@ -33,6 +33,11 @@ impl Binder<'_> {
         if self.parameters.is_empty() { Ok(query) } else { Ok(syntax::query(tokens, language)?) }
     }
 
+    /// Whether some parameters have no values yet, so that no plan is made.
+    pub(super) fn only_describes(&self) -> bool {
+        self.catalog.parameters.contains(&Parameter::Open)
+    }
+
     /// The node of a parameter that no token stands for.
     pub(super) fn parameter(&mut self, value: &ValueWithSpan) -> Binding<Option<NodeId>> {
         let Value::Placeholder(name) = &value.value else { return Ok(None) };

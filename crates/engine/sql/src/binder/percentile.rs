@@ -90,6 +90,17 @@ impl Block<'_, '_> {
         /// More digits than any count of rows has.
         const SCALE: u8 = 18;
         let fraction = self.value(expr)?;
+        let fraction = self.binder.compiler().infer(fraction, Type::Float);
+        let fraction = match (self.binder.ty(fraction), self.binder.plan.scalars.op(fraction)) {
+            (_, Op::Null) if self.binder.only_describes() => {
+                self.binder.constant(5, Type::Decimal(1))
+            }
+            (Type::Float, _) if self.binder.is_corrected() => self
+                .binder
+                .converted(fraction, Type::Numeric(0))
+                .map_err(|why| wrong(why, expr.span()))?,
+            _ => fraction,
+        };
         let mut node = fraction;
         // The ratio for `2 / 3` lies on the side that picks the same values.
         if self.binder.ty(node).is_numeric() {

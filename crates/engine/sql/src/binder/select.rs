@@ -86,7 +86,14 @@ impl Binder<'_> {
             _ => &[],
         };
         let per = per.iter().map(|expr| block.place(&mut items, width, expr));
-        let per = per.collect::<Binding<Vec<_>>>()?;
+        let mut per = per.collect::<Binding<Vec<_>>>()?;
+        for place in order.iter_mut().map(|key| &mut key.column).chain(&mut per) {
+            let node = block.binder.compiler().comparison_key(items[*place].node);
+            if node != items[*place].node {
+                *place = items.len();
+                items.push(Item { name: "order".to_owned(), node, ..Item::default() });
+            }
+        }
         // PostgreSQL makes the sets before or after it, depending on the order.
         let is_unclear = !per.is_empty() && !block.sets.order().is_empty();
         refuse(
@@ -97,6 +104,7 @@ impl Binder<'_> {
             block.order_sets(&mut items, &mut order);
         }
         block.grouping.sets.check(keys.as_deref().unwrap_or_default())?;
+        keys.iter_mut().for_each(|keys| block.add_determined(keys));
         let mut rows = block.stack(relation, keys, Results { items, having, qualify })?;
         let ids = rows.ids();
         rows.columns.truncate(width);

@@ -49,7 +49,10 @@ impl Binder<'_> {
             let value = |(at, expr)| match inserted.get(at) {
                 Some(column) if is_default(expr) => block.binder.default_of(column),
                 Some(column) => {
-                    block.value(expr).map(|node| block.binder.compiler().infer(node, column.ty))
+                    let node = block
+                        .value(expr)
+                        .map(|node| block.binder.compiler().in_iso(node, column.ty))?;
+                    Ok(block.binder.compiler().infer(node, column.ty))
                 }
                 None => block.value(expr),
             };

@@ -2,7 +2,7 @@
 
 use cortado_expr::{Comparison, Op};
 use cortado_logical::{
-    ColumnId, HIDDEN, Join, JoinKind, LOAD_COLUMN, ROW_COLUMN, Relation, StoredTable, Table,
+    ColumnId, HIDDEN, Join, JoinKind, LOAD_COLUMN, ROW_COLUMN, Relation, StoredTable, Table, key_of,
 };
 use cortado_types::{SqlState, Type};
 use sqlparser::ast::Ident;
@@ -35,6 +35,11 @@ impl<'c> Binder<'c> {
         scope: &mut Scope,
     ) -> Relation {
         scope.0.retain(|entry| !entry.name.starts_with(HIDDEN));
+        let key = Vec::from_iter(key_of(&stored.columns).into_iter().map(|at| columns[at].0));
+        self.keyed.extend(
+            (!key.is_empty() && !self.is_view)
+                .then(|| [key, columns.iter().map(|(id, _)| *id).collect()]),
+        );
         if stored.masks.is_empty() && !stored.shows_ids {
             return Relation::Stored { table, columns };
         }

@@ -24,8 +24,12 @@ struct Test<'q> {
 }
 
 impl<'q> Test<'q> {
-    fn of(expr: &'q Expr) -> Binding<Option<Self>> {
-        let values = |expr: &'q Expr| row_fields(expr).unwrap_or_else(|| vec![expr]);
+    fn of(expr: &'q Expr, is_corrected: bool) -> Binding<Option<Self>> {
+        let values = |expr: &'q Expr| {
+            row_fields(expr)
+                .filter(|_| is_corrected || matches!(expr, Expr::Tuple(_)))
+                .unwrap_or_else(|| vec![expr])
+        };
         let (query, values, op, negated) = match expr {
             Expr::Exists { subquery, negated } => {
                 (subquery, Vec::new(), Comparison::Equal, *negated)
@@ -97,7 +101,9 @@ impl Block<'_, '_> {
             negated ^= matches!(inner, Expr::UnaryOp { .. });
             inner = next;
         }
-        let Some(test) = Test::of(inner)?.filter(|test| test.op == Comparison::Equal) else {
+        let Some(test) = Test::of(inner, self.binder.is_corrected())?
+            .filter(|test| test.op == Comparison::Equal)
+        else {
             return self.condition(expr).map(Some);
         };
         let (values, negated) = (self.compared(&test)?, negated ^ test.negated);
@@ -116,7 +122,7 @@ impl Block<'_, '_> {
             self.joins.push(joined);
             return Ok(Some(self.binder.read(columns[0].id)));
         }
-        let Some(test) = Test::of(expr)? else { return Ok(None) };
+        let Some(test) = Test::of(expr, self.binder.is_corrected())? else { return Ok(None) };
         let values = self.compared(&test)?;
         let node = if test.op == Comparison::Equal {
             let mark = self.binder.plan.scalars.declare("subquery", Type::Bool);

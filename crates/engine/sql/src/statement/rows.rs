@@ -5,15 +5,17 @@ use sqlparser::ast::{
     self, GroupByExpr, SelectItem, SetExpr, TableFactor, TransactionAccessMode, TransactionMode,
 };
 use sqlparser::keywords::Keyword::{
-    ABORT, AS, BEGIN, BY, COMMIT, CONFLICT, DEFAULT, DELETE, DO, END, FROM, INSERT, INTO, NAME,
-    NOTHING, NoKeyword, ON, RELEASE, RETURNING, ROLLBACK, SAVEPOINT, SELECT, SET, START, TABLE, TO,
-    TRANSACTION, TRUNCATE, UPDATE, USING, VALUES, WHERE, WORK,
+    ABORT, AS, BEGIN, BY, CASCADE, COMMIT, CONFLICT, CONSTRAINT, DEFAULT, DELETE, DO, END, FROM,
+    IDENTITY, INSERT, INTO, NAME, NOTHING, NoKeyword, ON, RECURSIVE, RELEASE, RESTART, RETURNING,
+    ROLLBACK, SAVEPOINT, SELECT, SET, START, TABLE, TO, TRANSACTION, TRUNCATE, UPDATE, USING,
+    VALUES, WHERE, WITH, WORK,
 };
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 
 use super::{Problem, Reader, Statement};
 use crate::changes::{Assignment, Change, Insert, OnConflict, Returning, WholeRows};
+use crate::query::Query;
 use crate::syntax::catalog_key;
 
 impl Reader<'_> {
@@ -27,7 +29,11 @@ impl Reader<'_> {
             Statement::Change(self.update_or_delete(false)?)
         } else if self.takes(&[TRUNCATE]) {
             self.takes(&[TABLE]);
-            Statement::Truncate(self.several(|reader| reader.table_name())?)
+            let names = self.several(|reader| reader.table_name())?;
+            // There are neither sequences nor foreign keys.
+            self.takes(&[RESTART, IDENTITY]);
+            self.takes(&[CASCADE]);
+            Statement::Truncate(names)
         } else {
             return self.about_transactions();
         };
@@ -135,7 +141,44 @@ impl Reader<'_> {
         })
     }
 
+    /// `WITH … INSERT`, as an `INSERT` whose query has that `WITH`.
+    pub(super) fn insert_behind_with(&mut self) -> Result<Option<Insert>, Problem> {
+        let start = self.here();
+        let before_change = |parser: &mut Parser<'_>| {
+            parser.expect_keyword_is(WITH)?;
+            let _ = parser.parse_keyword(RECURSIVE);
+            parser.parse_comma_separated(Parser::parse_cte)?;
+            parser.expect_one_of_keywords(&[INSERT, UPDATE, DELETE]).map(|_| parser.prev_token())
+        };
+        if !self.parser.peek_keyword(WITH) || self.parser.maybe_parse(before_change)?.is_none() {
+            return Ok(None);
+        }
+        self.refuse(
+            &[UPDATE, DELETE],
+            "behind WITH, only INSERT can stand; write the query in FROM, USING or WHERE",
+        )?;
+        let with =
+            self.script.text.get(self.script.between(start, self.here())).unwrap_or_default();
+        self.parser.expect_keywords(&[INSERT, INTO])?;
+        let insert = self.insert()?;
+        let conflict = insert.on_conflict.iter().flat_map(|of| {
+            of.assignments.iter().map(|to| &to.value).chain([&of.condition]).flatten()
+        });
+        if conflict
+            .chain(insert.returning.iter().map(|of| &of.items))
+            .any(|text| text.to_lowercase().contains("select"))
+        {
+            return Err(Problem::Unsupported("behind WITH, ON CONFLICT and RETURNING can't have subqueries; write INSERT INTO … WITH".to_owned(), start));
+        }
+        let query = insert.query.map(|rows| Query::generated(format!("{with}({}\n)", rows.text)));
+        Ok(Some(Insert { query, whole_rows: None, ..insert }))
+    }
+
     fn on_conflict(&mut self) -> Result<OnConflict, Problem> {
+        if self.takes(&[ON]) {
+            self.refuse(&[CONSTRAINT], "name the columns of the key, as in ON CONFLICT (id)")?;
+            return self.expected("CONSTRAINT");
+        }
         let key = self.column_names()?;
         if self.takes(&[DO, NOTHING]) {
             return Ok(OnConflict { key, assignments: Vec::new(), condition: None });
@@ -161,12 +204,35 @@ impl Reader<'_> {
 
     fn assignments(&mut self) -> Result<Vec<Assignment>, Problem> {
         self.parser.expect_keyword_is(SET)?;
-        self.several(|reader| {
-            let column = reader.parser.parse_identifier()?.value;
-            reader.parser.expect_token(&Token::Eq)?;
-            let value = if reader.takes(&[DEFAULT]) { None } else { Some(reader.new_value()?) };
-            Ok(Assignment { column, value })
-        })
+        Ok(self.several(Self::assignment)?.concat())
+    }
+
+    /// `a = 1`, or `(a, b) = (1, 2)`.
+    fn assignment(&mut self) -> Result<Vec<Assignment>, Problem> {
+        let (at, mut columns, mut values) = (self.here(), self.column_names()?, Vec::new());
+        let mut value = |reader: &mut Self| {
+            reader
+                .refuse(&[SELECT], "give each column its own subquery, or write UPDATE … FROM")?;
+            values.push(if reader.takes(&[DEFAULT]) { None } else { Some(reader.new_value()?) });
+            Ok(())
+        };
+        let is_row = !columns.is_empty();
+        if !is_row {
+            columns.push(self.parser.parse_identifier()?.value);
+        }
+        self.parser.expect_token(&Token::Eq)?;
+        if is_row { self.list(value) } else { value(self) }?;
+        if columns.len() != values.len() {
+            return Err(Problem::Other(
+                format!("SET names {} columns for {} values", columns.len(), values.len()),
+                at,
+            ));
+        }
+        Ok(columns
+            .into_iter()
+            .zip(values)
+            .map(|(column, value)| Assignment { column, value })
+            .collect())
     }
 
     /// The value of an assignment. It becomes an item of a `SELECT`, where a set would drop or repeat the row.

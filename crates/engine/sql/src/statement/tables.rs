@@ -4,9 +4,9 @@ use cortado_logical::Constraints;
 use cortado_protocol::catalog::ObjectKind;
 use sqlparser::keywords::Keyword::{
     self, ADD, ALTER, ANALYZE, AS, CASCADE, CHECK, COLLATE, COLUMN, COMMIT, CONSTRAINT, CREATE,
-    DEFAULT, DELETE, DROP, EXISTS, FOREIGN, FULL, GENERATED, IF, KEY, LOCAL, MATERIALIZED, NOT,
-    NULL, ON, OR, PRESERVE, PRIMARY, REFERENCES, RENAME, REPLACE, RESTRICT, ROWS, SET, SHOW,
-    STREAM, TABLE, TABLES, TEMP, TEMPORARY, TO, TYPE, UNIQUE, VACUUM, VIEW,
+    DATA, DEFAULT, DELETE, DROP, EXISTS, FOREIGN, FULL, GENERATED, IF, KEY, LOCAL, MATERIALIZED,
+    NO, NOT, NULL, ON, OR, PRESERVE, PRIMARY, REFERENCES, RENAME, REPLACE, RESTRICT, ROWS, SET,
+    SHOW, STREAM, TABLE, TABLES, TEMP, TEMPORARY, TO, TYPE, UNIQUE, VACUUM, VIEW, WITH,
 };
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
@@ -100,7 +100,18 @@ impl Reader<'_> {
         let temporary = (is_temporary || schema == catalog::TEMPORARY).then(|| self.on_commit());
         let (query, constraints) = match listed {
             Some(listed) => listed,
-            None if self.takes(&[AS]) => (self.query()?, Vec::new()),
+            None if self.takes(&[AS]) => {
+                let query = self.query()?;
+                let is_empty = !self.takes(&[WITH, DATA]) && self.takes(&[WITH, NO, DATA]);
+                (
+                    if is_empty {
+                        without_rows(&format!("* FROM ({}\n)", query.text))
+                    } else {
+                        query
+                    },
+                    Vec::new(),
+                )
+            }
             None => return self.expected("AS or a list of columns"),
         };
         Ok(NewTable { name, if_not_exists, replaces, query, constraints, temporary })

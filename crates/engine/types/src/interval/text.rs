@@ -29,7 +29,7 @@ const UNITS: [(&str, [i128; 3]); 13] = [
 
 impl Interval {
     pub fn parse(text: &str) -> Option<Self> {
-        let text = text.trim().to_ascii_lowercase();
+        let text = text.trim().to_ascii_lowercase().replace("- ", "-").replace("+ ", "+");
         if let Some(iso) = text.strip_prefix('p') {
             let (days, clock) = iso.split_once('t').unwrap_or((iso, ""));
             let is_iso = !iso.contains([' ', ':']) && iso.ends_with(char::is_alphabetic);

@@ -4,7 +4,7 @@
 //! like a string. Behind the whole value, each number has one byte with its scale.
 
 use super::tree::{DEPTH, Json, Key};
-use crate::item::Item;
+use crate::item::{Item, OBJECT_PARTS};
 use crate::numeric::Numeric;
 use crate::ordered::{put_number, put_text, skip_text, take_number, take_text};
 
@@ -69,12 +69,17 @@ pub struct Stored<'a> {
 
 impl<'a> Stored<'a> {
     pub fn of(bytes: &'a [u8]) -> Option<Self> {
-        let (value, scales) = bytes.split_at(measure(bytes)?.0);
+        let (value, scales) = bytes.split_at(measure(bytes)?.bytes);
         Some(Self { value, scales })
     }
 
     pub(crate) fn key(self) -> &'a [u8] {
         self.value
+    }
+
+    /// What its tree takes of [`PARTS`](crate::PARTS).
+    pub fn parts(self) -> usize {
+        measure(self.value).map_or(0, |size| size.parts)
     }
 
     /// What `jsonb_typeof` gives.
@@ -123,7 +128,7 @@ impl<'a> Stored<'a> {
     }
 
     fn take(&mut self) -> Option<Self> {
-        let (bytes, numbers) = measure(self.value)?;
+        let Size { bytes, numbers, .. } = measure(self.value)?;
         Some(Self {
             value: self.value.split_off(..bytes)?,
             scales: self.scales.split_off(..numbers)?,
@@ -159,9 +164,15 @@ impl<'a> Stored<'a> {
     }
 }
 
-/// How many bytes and how many numbers the first value has.
-fn measure(bytes: &[u8]) -> Option<(usize, usize)> {
-    let (mut rest, mut numbers, mut pending) = (bytes, 0, 1_u64);
+struct Size {
+    bytes: usize,
+    numbers: usize,
+    parts: usize,
+}
+
+/// That of the first value.
+fn measure(bytes: &[u8]) -> Option<Size> {
+    let (mut rest, mut numbers, mut parts, mut pending) = (bytes, 0, 0, 1_u64);
     while pending > 0 {
         pending -= 1;
         match *rest.split_off_first()? {
@@ -171,10 +182,11 @@ fn measure(bytes: &[u8]) -> Option<(usize, usize)> {
             }
             kind @ (ARRAY | OBJECT) => {
                 let count = u64::from(u32::try_from(take_number(&mut rest)?).ok()?);
+                parts += count as usize + if kind == OBJECT { OBJECT_PARTS } else { 0 };
                 pending += if kind == OBJECT { 2 * count } else { count };
             }
             _ => {}
         }
     }
-    Some((bytes.len() - rest.len(), numbers))
+    Some(Size { bytes: bytes.len() - rest.len(), numbers, parts })
 }

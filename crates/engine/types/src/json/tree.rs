@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use serde_json::value::RawValue;
 
+use crate::item::{OBJECT_PARTS, PARTS};
 use crate::numeric::Numeric;
 
 /// Most arrays and objects within each other.
@@ -38,8 +39,9 @@ impl PartialOrd for Key {
 }
 
 impl Json {
-    /// `None` if it is no JSON, is too deep, or has a number that no numeric holds.
+    /// `None` if it is no JSON, is too deep or too large, or has a number that no numeric holds.
     pub fn parse(text: &[u8]) -> Option<Self> {
+        (text.len() < PARTS / OBJECT_PARTS || parts_in(text) <= PARTS).then_some(())?;
         Self::of_raw(serde_json::from_slice(text).ok()?, DEPTH)
     }
 
@@ -102,6 +104,21 @@ impl Json {
     pub fn is_scalar(&self) -> bool {
         !matches!(self, Self::Array(_) | Self::Object(_))
     }
+}
+
+/// About what [`Stored::parts`](super::Stored::parts) will give.
+fn parts_in(text: &[u8]) -> usize {
+    let (mut bytes, mut is_quoted, mut parts) = (text.iter(), false, 0);
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'\\' => drop(bytes.next()),
+            b'"' => is_quoted = !is_quoted,
+            b',' | b'[' if !is_quoted => parts += 1,
+            b'{' if !is_quoted => parts += 1 + OBJECT_PARTS,
+            _ => {}
+        }
+    }
+    parts
 }
 
 fn write_string(text: &str, out: &mut Vec<u8>) {

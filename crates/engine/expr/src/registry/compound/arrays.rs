@@ -1,10 +1,10 @@
 //! The functions of arrays.
 
-use cortado_types::array;
+use cortado_types::{Type, array};
 
 use crate::kernels::arrays;
 use crate::kernels::rowwise::{or_null, value};
-use crate::registry::entry::{Entry, rowwise};
+use crate::registry::entry::{Entry, kernel, rowwise};
 use crate::signature::Param::{Array, Item, Zone};
 use crate::signature::{BOOL, INT, INTS, TEXT, TEXTS};
 
@@ -66,5 +66,8 @@ pub(super) static ENTRIES: &[Entry] = &[
         .internal(),
     rowwise("array_has_any", &[Array, Array], BOOL, |r| value(arrays::shared(r).contains(&true)))
         .internal(),
-    rowwise("comparison_key", &[Item], TEXT, |r| value(r.types()[0].key(r.cell(0)?))).internal(),
+    kernel("comparison_key", &[], Type::Text, |a, out| {
+        a.rowwise(1, out, |r| value(r.types()[0].key(r.cell(0)?)))
+    })
+    .internal(),
 ];

@@ -13,7 +13,7 @@ const JSON: Param = Of(Type::Json);
 const JSONS: Param = Of(Type::Array(Element::Json));
 
 pub(super) static ENTRIES: &[Entry] = &[
-    rowwise("to_jsonb to_json array_to_json", &[Zone, Item], JSON, |r| {
+    rowwise("to_jsonb to_json array_to_json row_to_json", &[Zone, Item], JSON, |r| {
         value(json::of(r.types()[1], r.cell(1), r.zone(0))?.encode()?)
     })
     .fallible(),
@@ -58,19 +58,15 @@ pub(super) static ENTRIES: &[Entry] = &[
     rowwise("jsonb_strip_nulls json_strip_nulls", &[JSON], JSON, |r| {
         value(json::without_nulls(r.json(0)?).encode()?)
     }),
-    rowwise("jsonb_pretty", &[JSON], TEXT, |r| {
-        let mut text = Vec::new();
-        r.json(0)?.write(Some(0), &mut text);
-        value(text)
+    rowwise("jsonb_pretty", &[JSON], TEXT, json::pretty).fallible(),
+    rowwise("jsonb_exists", &[JSON, TEXT], BOOL, |r| {
+        value(json::names(r.json(0)?).contains(&r.bytes(1).into()))
     }),
-    rowwise("jsonb_exists", &[JSON, TEXT], BOOL, |r| value(json::has(&r.json(0)?, r.bytes(1)))),
     rowwise("jsonb_exists_any", &[JSON, TEXTS], BOOL, |r| {
-        r.json(0)
-            .and_then(|own| value(r.items(1).flatten().any(|key| json::has(&own, key.bytes()))))
+        value(!json::names(r.json(0)?).is_disjoint(&r.items(1).flatten().collect()))
     }),
     rowwise("jsonb_exists_all", &[JSON, TEXTS], BOOL, |r| {
-        r.json(0)
-            .and_then(|own| value(r.items(1).flatten().all(|key| json::has(&own, key.bytes()))))
+        value(json::names(r.json(0)?).is_superset(&r.items(1).flatten().collect()))
     }),
     // Operators.
     rowwise("jsonb_object_field", &[JSON, TEXT], JSON, |r| found(r.stored(0)?.member(r.bytes(1))))
@@ -94,8 +90,9 @@ pub(super) static ENTRIES: &[Entry] = &[
     })
     .internal(),
     rowwise("jsonb_contains", &[JSON, JSON], BOOL, |r| {
-        value(json::contains(&r.json(0)?, &r.json(1)?))
+        value(json::contains(&r.json(0)?, r.json(1)?)?)
     })
+    .fallible()
     .internal(),
     rowwise("jsonb_concat", &[JSON, JSON], JSON, |r| {
         value(json::concatenated(r.json(0)?, r.json(1)?).encode()?)

@@ -90,7 +90,7 @@ impl Block<'_, '_> {
         let keys = rows.order.strip_suffix(&[SortKey::ascending(value)]).unwrap_or(&rows.order);
         let mut operands = vec![value];
         for key in keys {
-            operands.push(key.column);
+            operands.push(self.binder.compiler().comparison_key(key.column));
             let flags = [key.descending, key.nulls_first];
             operands.extend(flags.map(|flag| self.binder.constant(flag.into(), Type::Bool)));
         }
@@ -128,7 +128,6 @@ impl Block<'_, '_> {
     fn json_object(&mut self, key: NodeId, value: NodeId, mut rows: Collected<'_>) -> Compiled {
         // So both arrays have the same order.
         rows.order.extend([key, value].map(SortKey::ascending));
-        let key = self.binder.converted(key, Type::Text)?;
         let (keys, values) = (self.collected(key, &rows)?, self.for_json(value, &rows)?);
         self.binder.compiler().json_object_of(keys, values)
     }

@@ -1,0 +1,75 @@
+//! Whole rows as arguments: `to_jsonb(t)`, `json_agg(t)` and `count(DISTINCT (a, b))`. JSON holds them.
+
+use cortado_expr::row_fields;
+use sqlparser::ast::{Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident};
+
+use super::call::simple_name;
+use super::error::Binding;
+use super::expression::Block;
+use super::scope::Env;
+use crate::query::quoted;
+use crate::syntax;
+
+impl Block<'_, '_> {
+    /// The call with JSON in the place of its row, if it has one.
+    pub(super) fn without_record(&mut self, call: &Function) -> Binding<Option<Expr>> {
+        let (Some(name), FunctionArguments::List(list), true) =
+            (simple_name(&call.name), &call.args, self.binder.is_corrected())
+        else {
+            return Ok(None);
+        };
+        let [FunctionArg::Unnamed(arg)] = &list.args[..] else { return Ok(None) };
+        let json = match (&*name.value.to_lowercase(), arg) {
+            ("count", FunctionArgExpr::Expr(row)) => match row_fields(row) {
+                Some(fields) => Some(with_arguments(
+                    syntax::expression("jsonb_build_array()")?,
+                    fields.into_iter().cloned(),
+                )),
+                None => None,
+            },
+            ("to_json" | "to_jsonb" | "row_to_json" | "json_agg" | "jsonb_agg", _) => match arg {
+                FunctionArgExpr::Expr(Expr::Identifier(table))
+                    if Env::Tables(self.scope, self.outer).find(None, table)?.is_none() =>
+                {
+                    self.object_of(table)?
+                }
+                FunctionArgExpr::QualifiedWildcard(table) => {
+                    simple_name(table).map_or(Ok(None), |table| self.object_of(table))?
+                }
+                _ => None,
+            },
+            _ => None,
+        };
+        Ok(json.map(|json| with_arguments(Expr::Function(call.clone()), [json])))
+    }
+
+    /// A row of nulls is null, like the one that an outer join adds.
+    fn object_of(&mut self, table: &Ident) -> Binding<Option<Expr>> {
+        let columns = self.scope.of(Some(table));
+        if columns.is_empty() {
+            return Ok(None);
+        }
+        self.binder.found.has_wildcard = true;
+        let values = Vec::from_iter(
+            columns.iter().map(|of| format!("{}.{}", quoted(&of.table), quoted(&of.name))),
+        );
+        let members = columns
+            .iter()
+            .zip(&values)
+            .map(|(of, value)| format!("'{}', {value}", of.name.replace('\'', "''")));
+        let (row, members) = (values.join(", "), Vec::from_iter(members).join(", "));
+        Ok(Some(syntax::expression(&format!(
+            "CASE WHEN NOT ROW({row}) IS NULL THEN jsonb_build_object({members}) END"
+        ))?))
+    }
+}
+
+fn with_arguments(mut call: Expr, arguments: impl IntoIterator<Item = Expr>) -> Expr {
+    if let Expr::Function(Function { args: FunctionArguments::List(list), .. }) = &mut call {
+        list.args = arguments
+            .into_iter()
+            .map(|arg| FunctionArg::Unnamed(FunctionArgExpr::Expr(arg)))
+            .collect();
+    }
+    call
+}
