@@ -60,7 +60,7 @@ if [[ " $* " == *" --meters "* ]]; then
     "$python" -c 'import chdb, duckdb' 2>/dev/null || "$python" -m pip install -q chdb==4.6.0 duckdb==2.0.1
 elif [[ " $* " == *" --port "* ]]; then
     script=bench/port.py
-    "$python" -c 'import psycopg' 2>/dev/null || "$python" -m pip install -q 'psycopg[binary]==3.3.11'
+    "$python" -c 'import duckdb, psycopg' 2>/dev/null || "$python" -m pip install -q duckdb==2.0.1 'psycopg[binary]==3.3.11'
 elif [[ " $* " != *" --events "* ]] && ! "$python" -c 'import duckdb, polars' 2>/dev/null; then
     "$python" -m pip install -q duckdb==2.0.1 polars==2.2.0
 fi
