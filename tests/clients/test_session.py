@@ -88,3 +88,31 @@ def test_more_definitions_than_one_list_has(url: str) -> None:
         assert connection.execute(count).fetchall() == [(8_000,)]
         connection.execute("ALTER TABLE wide7 DROP COLUMN c1")
         assert connection.execute(count).fetchall() == [(7_999,)]
+
+
+def test_copy_rounds_and_reads_zones_like_a_cast(alike: Alike) -> None:
+    def use(url: str) -> Iterator[object]:
+        with psycopg.connect(url) as connection:
+            connection.execute("CREATE TABLE t (a numeric(5, 2), b timestamptz, c timestamp(0), d float8, e boolean)")
+            connection.execute("SET TIME ZONE 'Europe/Berlin'")
+            with connection.cursor().copy("COPY t (b, A, c, d, e) FROM STDIN CSV") as copy:
+                copy.write("2025-10-26 02:30,1.005,2025-01-01 10:00:00.5+05,.5,t\n2025-1-5 9:00Z,-1e2,,1e-7,\n")
+            yield connection.execute("SELECT a, b::text, c, d, e FROM t ORDER BY a").fetchall()
+            for value in ["1000", "1e50"]:
+                with (
+                    pytest.raises(psycopg.errors.NumericValueOutOfRange),
+                    connection.transaction(),
+                    connection.cursor().copy("COPY t (a) FROM STDIN") as copy,
+                ):
+                    copy.write_row([value])
+
+    alike(use)
+
+
+def test_copy_stores_nothing_in_a_column_that_is_replaced_meanwhile(url: str) -> None:
+    with psycopg.connect(url, autocommit=True) as first, psycopg.connect(url, autocommit=True) as second:
+        first.execute("CREATE TABLE t (a numeric(5, 1))")
+        with pytest.raises(psycopg.errors.SerializationFailure), first.cursor().copy("COPY t FROM STDIN") as copy:
+            copy.write_row(["1.25"])
+            second.execute("CREATE OR REPLACE TABLE t (a numeric(5, 2))")
+        assert first.execute("SELECT count(*) FROM t").fetchall() == [(0,)]

@@ -27,6 +27,7 @@ pub(crate) mod ranges;
 mod recount;
 mod rows;
 mod rules;
+mod text_rows;
 mod window;
 
 pub use cortado_exec::chunk::{EventChunk, EventRows, VisitEvents};
@@ -42,4 +43,5 @@ pub use self::merger::Merger;
 pub use self::page::{pack_chunks, pack_pages};
 pub use self::recount::Events;
 pub use self::rows::Having;
+pub use self::text_rows::TextRows;
 pub use counter::Counter;

@@ -58,6 +58,14 @@ impl Codec {
         Self { ty: carrier(ty).0, is_binary }
     }
 
+    /// Whether the engine's texts are those of PostgreSQL.
+    pub(crate) const fn keeps_text(self) -> bool {
+        matches!(
+            self.ty,
+            Type::Text | Type::Int | Type::Numeric(_) | Type::Date | Type::Uuid | Type::Json
+        )
+    }
+
     /// Appends a value of a result. Times lose what is below a microsecond.
     pub(crate) fn write(
         self,
@@ -154,6 +162,10 @@ fn write_text(ty: Type, value: &[u8], zone: &TimeZone, out: &mut Vec<u8>) -> Opt
         Type::Bool => out.extend(value.first()),
         Type::Float => out.extend(postgres::float_text(parsed(value)?).bytes()),
         Type::Time => zoned::write_clock(coarse(parse_time(value)?), out),
+        Type::Timestamp if value.len() == "2024-01-31 10:06:50".len() && *zone == TimeZone::UTC => {
+            out.extend_from_slice(value);
+            out.extend_from_slice(b"+00");
+        }
         Type::Timestamp => {
             let (day, nanos) = instant::parts(instant::parse(value)?);
             zoned::write(instant::from_parts(day, coarse(nanos))?, zone, out);

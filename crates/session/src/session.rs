@@ -60,13 +60,13 @@ use crate::answer::Answer;
 use crate::backend::{Backend, Saved};
 use crate::files::{Options, Seen};
 use crate::finder::{Finder, OwnFiles};
+use crate::input::Input;
 use crate::job::Job;
 use crate::listener::{Event, Listener};
 use crate::pipes::Pipes;
 use crate::port::Port;
 use crate::remote::Remote;
 use crate::requests::Reply;
-use crate::rows::Rows;
 use crate::script::Script;
 use crate::shared::Shared;
 use crate::staging::Staging;
@@ -94,7 +94,7 @@ pub struct Session {
     /// Whether its caller carries the rows of `COPY`.
     is_served: bool,
     /// The rows for the present `COPY … FROM STDIN`.
-    input: Option<Arc<Rows>>,
+    input: Option<Input>,
     /// The columns of the tables, streams and views that statements have named.
     stored_columns: BTreeSet<String>,
     /// Whether more scripts may follow, so that an option which names nothing so far is no mistake.
@@ -153,7 +153,7 @@ struct Ran {
     at: usize,
     parameters: Vec<Parameter>,
     variables: Variables,
-    input: Option<Arc<Rows>>,
+    input: Option<Input>,
     intake: Intake,
     /// JSON, or a hash of its rows.
     answer: serde_json::Value,

@@ -6,7 +6,9 @@ pub(crate) fn put_number(out: &mut Vec<u8>, number: i128) {
     let magnitude = if number < 0 { !number } else { number };
     let len = (i128::BITS - magnitude.leading_zeros()).div_ceil(8) as u8;
     out.push(if number < 0 { 0x7f - len } else { 0x80 + len });
-    out.extend_from_slice(&number.to_be_bytes()[usize::from(16 - len)..]);
+    // A copy of a fixed length needs no call.
+    out.extend_from_slice(&number.wrapping_shl(8 * u32::from(16 - len)).to_be_bytes());
+    out.truncate(out.len() - usize::from(16 - len));
 }
 
 /// Appends the text with each byte raised by one, and a zero. UTF-8 has no byte 255.

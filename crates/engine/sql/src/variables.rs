@@ -195,7 +195,7 @@ impl Variables {
     /// The zone.
     #[must_use]
     pub fn zone(&self) -> TimeZone {
-        TimeZone::get(self.get("TimeZone")).unwrap_or(TimeZone::UTC)
+        self.settings().zone.and_then(|name| TimeZone::get(&name).ok()).unwrap_or(TimeZone::UTC)
     }
 
     /// What they mean for a query.

@@ -11,7 +11,7 @@ use cortado_types::{Field, Tally};
 use serde::{Deserialize, Serialize};
 
 /// A block of a copy ends once it has so many bytes.
-const BLOCK_BYTES: usize = 384 << 10;
+pub(super) const BLOCK_BYTES: usize = 384 << 10;
 
 /// A chunk as bytes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -82,14 +82,7 @@ pub fn pack_chunks(
     mut keep: impl FnMut(Tally, Bytes) -> Result<(), FinalError>,
 ) -> Result<(), FinalError> {
     let mut pack = |chunk: Chunk| {
-        let vectors = chunk
-            .vectors
-            .iter()
-            .zip(columns)
-            .map(|(vector, of)| Some((Vector::clone(vector), of.ty)));
-        let too_wide = || FinalError::Query("a row is too wide for the nodes".to_owned());
-        let (tally, block) = stored::pack(chunk.rows, vectors).ok_or_else(too_wide)?;
-        keep(tally, stored::owned_by(block, owner))
+        block_of(&chunk, columns, owner).and_then(|(tally, block)| keep(tally, block))
     };
     let mut rows = Builder::new(columns);
     read(&mut |chunk| {
@@ -103,6 +96,18 @@ pub fn pack_chunks(
         Ok(())
     })?;
     rows.emit_rest(&mut pack)
+}
+
+pub(super) fn block_of(
+    chunk: &Chunk,
+    columns: &[Field],
+    owner: u64,
+) -> Result<(Tally, Bytes), FinalError> {
+    let vectors =
+        chunk.vectors.iter().zip(columns).map(|(vector, of)| Some((Vector::clone(vector), of.ty)));
+    let too_wide = || FinalError::Query("a row is too wide for the nodes".to_owned());
+    let (tally, block) = stored::pack(chunk.rows, vectors).ok_or_else(too_wide)?;
+    Ok((tally, stored::owned_by(block, owner)))
 }
 
 fn for_each_chunk(

@@ -33,6 +33,9 @@ pub fn to_utc(zone: &TimeZone, day: i64, nanos: i64) -> Option<(i64, i64)> {
 
 /// Reads an instant. A text without an offset is a time of the zone.
 pub fn parse(text: &[u8], zone: &TimeZone) -> Option<i64> {
+    if *zone == TimeZone::UTC {
+        return instant::parse(text);
+    }
     let (day, nanos) = instant::parts(instant::parse(text)?);
     let (day, nanos) =
         if instant::offset_in(text).is_some() { (day, nanos) } else { to_utc(zone, day, nanos)? };

@@ -1,7 +1,7 @@
 //! Carries the rows of `COPY` from and to the client.
 
 use cortado_engine::sql::{CopyFormat, CopyOptions, SqlState};
-use cortado_session::{Rows, RowsWriter, Script};
+use cortado_session::{InputWriter, Rows, Script};
 use pgwire::messages::PgWireFrontendMessage as Frontend;
 use pgwire::messages::copy::{
     CopyDone, CopyInResponse, CopyOutResponse, MESSAGE_TYPE_BYTE_COPY_DATA,
@@ -17,7 +17,7 @@ use crate::wire::{HEAD_BYTES, IDLE_TIME, PIECE_BYTES};
 struct Received<'o> {
     reader: Reader<'o>,
     columns: Vec<(String, Codec)>,
-    rows: RowsWriter,
+    rows: InputWriter,
     count: u64,
 }
 
@@ -50,7 +50,9 @@ impl Received<'_> {
                     read.map_err(|why| why.at(format_args!("row {number}, column '{name}'")))?,
                 );
             }
-            self.rows.push(&values)?;
+            self.rows
+                .push(&values)
+                .map_err(|why| Failure::from(why).at(format_args!("row {number}")))?;
             self.count = number;
         }
     }
@@ -69,12 +71,12 @@ impl Connection {
         options: &CopyOptions,
     ) -> Result<(), Failure> {
         self.host.make_room(PIECE_BYTES).await?;
-        let columns = Box::pin(self.session.description(script, at)).await?.columns;
+        let (columns, rows) = Box::pin(self.session.new_input(script, at)).await?;
         let (width, is_binary) = (columns.len(), options.format == CopyFormat::Binary);
         let mut received = Received {
             reader: Reader::new(options),
             columns: with_codecs(columns, is_binary),
-            rows: self.session.new_input(width)?,
+            rows,
             count: 0,
         };
         self.wire.send(&CopyInResponse::new(
@@ -107,8 +109,7 @@ impl Connection {
                 _ => return Err(Failure::violation("expected the rows of COPY")),
             }
         }
-        self.session.feed(received.rows.finish()?);
-        Ok(())
+        Ok(self.session.feed(received.rows)?)
     }
 
     /// Each row is one message, and the head of the binary format goes with the first.
@@ -149,6 +150,8 @@ impl Connection {
             for (at, (value, (_, codec))) in row.fields().zip(&columns).enumerate() {
                 if is_binary {
                     codec.write_field(value, &zone, &mut bytes)?;
+                } else if codec.keeps_text() {
+                    write(at, value, &mut bytes);
                 } else {
                     text.clear();
                     let written =

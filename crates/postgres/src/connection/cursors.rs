@@ -27,7 +27,7 @@ impl Connection {
     pub(super) async fn fetch(&mut self, name: &str, most: u64) -> Result<Rows, Failure> {
         let columns = self.portal(name)?.columns.clone();
         let (mut fetched, left) =
-            (self.session.new_input(columns.len())?, self.rows_of(name).await?);
+            (self.session.new_rows(columns.len())?, self.rows_of(name).await?);
         for _ in 0..most {
             let Some(row) = left.read()? else { break };
             let text = |value| String::from_utf8_lossy(value).into_owned();

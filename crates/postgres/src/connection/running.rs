@@ -143,7 +143,7 @@ impl Connection {
             }
             (_, Answer::Rows(rows)) => return Ok(Some(rows)),
             (_, Answer::Plan(stages)) => {
-                let mut lines = self.session.new_input(1)?;
+                let mut lines = self.session.new_rows(1)?;
                 for (number, stage) in stages.iter().enumerate() {
                     let figures =
                         [(stage.rows, "rows"), (stage.millis, "ms")].map(|(count, unit)| {

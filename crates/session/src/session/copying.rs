@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cortado_engine::sql::{self, FileTable, Prepared, Query, StoredColumn, ViewTable};
-use cortado_engine::view::{pack_chunks, pack_pages};
+use cortado_engine::view::pack_pages;
 use cortado_engine::{Block, Field, FinalError, Spool, Tally};
 use cortado_protocol::client_key;
 use cortado_protocol::part::{Part, PartKind};
@@ -14,9 +14,9 @@ use cortado_protocol::part::{Part, PartKind};
 use super::queries::{Ready, prepare_again};
 use super::{PLAN, Session, Turn, columns_of, unrounded};
 use crate::blocking::blocking;
+use crate::input::Copied;
 use crate::job::Job;
 use crate::local::scratch::TemporaryFiles;
-use crate::rows::Rows;
 use crate::sources::Sources;
 use crate::staging::{self, Staging};
 use crate::tables::Table;
@@ -62,22 +62,21 @@ impl Session {
         .await
     }
 
-    /// The same for rows that the session has.
-    pub(super) async fn pack_rows(&mut self, name: &str, rows: Arc<Rows>) -> Result<Table, Error> {
-        let fields =
-            Vec::from_iter(rows.columns.iter().cloned().map(|(name, ty)| Field { name, ty }));
-        let unread = |error: Error| FinalError::Query(error.to_string());
-        self.pack(name, &fields, self.backend.me(), move |fields, key, keep| {
-            pack_chunks(
-                |take| {
-                    rows.chunks()
-                        .map_err(unread)?
-                        .try_for_each(|chunk| take(chunk.map_err(unread)?))
-                },
-                fields,
-                key,
-                keep,
-            )
+    /// The same for the rows of a `COPY`. The list of its columns may have a name twice.
+    pub(super) async fn pack_input(
+        &mut self,
+        name: &str,
+        copied: Arc<Copied>,
+    ) -> Result<Table, Error> {
+        let fields = Vec::from_iter(
+            copied
+                .fields
+                .iter()
+                .zip(1..)
+                .map(|(of, at)| Field { name: format!("#{at}"), ty: of.ty }),
+        );
+        self.pack(name, &fields, self.backend.me(), move |_, _, keep| {
+            copied.blocks.iter().try_for_each(|(tally, block)| keep(*tally, block.read()?))
         })
         .await
     }

@@ -17,6 +17,7 @@ use super::returning::refuse_returning;
 use super::{NewEvents, PLAN, Session, Turn, unrounded};
 use crate::answer::Answer;
 use crate::blocking::blocking;
+use crate::input::Input;
 use crate::kind::Kind;
 use crate::listener::Event;
 use crate::rows::Rows;
@@ -91,7 +92,7 @@ impl Session {
             return Err(Error::coded(SqlState::UNSUPPORTED, "an event needs VALUES or a query"));
         }
         let copy = self.as_copy(insert, &changed.schema).await?;
-        let mut results = Vec::from_iter(self.input.clone());
+        let mut results = Vec::from_iter(self.input.clone().map(Input::into_events).transpose()?);
         let queries = copy.as_ref().map_or(insert.queries(), std::slice::from_ref);
         for query in if results.is_empty() { queries } else { &[] } {
             let work = if query.is_list() && !insert.by_name {

@@ -88,6 +88,7 @@ impl Session {
         insert: &Insert,
     ) -> Result<Answer, Error> {
         let mut table = self.target(turn, &insert.name, Stripes::NONE).await?;
+        self.input.as_ref().map_or(Ok(()), |input| input.check(&table, &insert.columns))?;
         let conflict = conflict_of(&table, insert)?;
         let (given, query) = match &insert.query {
             None => (

@@ -14,6 +14,7 @@ use cortado_stream::{hidden_columns, implied_columns};
 use super::{Lookup, Session, Turn};
 use crate::Error;
 use crate::files::Files;
+use crate::input::Input;
 use crate::kind::Kind;
 use crate::listener::Event;
 use crate::sources::{EVENTS_OF, Sources, StreamSource, view_name};
@@ -158,11 +159,11 @@ impl Session {
         if let Some(at) = AtSnapshot::of(name) {
             return Box::pin(self.add_member(turn, at, sources)).await.map(|()| true);
         }
-        if let Some(rows) = self.input.clone().filter(|_| name == INPUT) {
+        if let Some(Input::Blocks(rows)) = self.input.clone().filter(|_| name == INPUT) {
             sources
                 .catalog
                 .stored
-                .insert(name.to_owned(), Box::pin(self.pack_rows(name, rows)).await?.stored());
+                .insert(name.to_owned(), Box::pin(self.pack_input(name, rows)).await?.stored());
             return Ok(true);
         }
         if name.starts_with(TEMPORARY)

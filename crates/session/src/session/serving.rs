@@ -1,17 +1,20 @@
 //! What the PostgreSQL port needs beside running statements: their types beforehand, and a way in for values and rows.
 
-use std::sync::Arc;
-
 use cortado_engine::Type;
 use cortado_engine::sql::{
     self, Change, Constraints, Description, Insert, Parameter, Query, SqlState, Statement,
     StoredColumn, Target, Work, quoted,
 };
+use cortado_protocol::catalog::Stripes;
+use cortado_protocol::client_key;
 
 use super::{Lookup, Session, Turn, not_planned, work_of};
 use crate::answer::{Answer, Stage};
 use crate::error::Error;
-use crate::rows::{Rows, RowsWriter};
+use crate::input::{InputWriter, fields_for};
+use crate::kind::Kind;
+use crate::local::scratch::TemporaryFiles;
+use crate::rows::RowsWriter;
 use crate::script::Script;
 
 impl Session {
@@ -30,13 +33,48 @@ impl Session {
     ///
     /// # Errors
     /// If no temporary file can be made.
-    pub fn new_input(&self, width: usize) -> Result<RowsWriter, Error> {
+    pub fn new_rows(&self, width: usize) -> Result<RowsWriter, Error> {
         RowsWriter::new(&self.options.temporary, width, self.backend.port())
     }
 
-    /// Takes the rows for the next statement, a `COPY … FROM STDIN`.
-    pub fn feed(&mut self, rows: Rows) {
-        self.input = Some(Arc::new(rows));
+    /// The columns that a `COPY … FROM STDIN` carries, and the writer for its rows.
+    ///
+    /// # Errors
+    /// Like [`Session::execute`].
+    pub async fn new_input(
+        &mut self,
+        script: &Script,
+        at: usize,
+    ) -> Result<(Vec<(String, Type)>, InputWriter), Error> {
+        let columns = self.description(script, at).await?.columns;
+        let writer = self.input_writer(Turn::new(script, at, &()), columns.len()).await;
+        self.end_unless_in_block();
+        Ok((columns, writer?))
+    }
+
+    async fn input_writer(&mut self, turn: Turn<'_>, width: usize) -> Result<InputWriter, Error> {
+        if let Some(Statement::CopyIn(insert, _)) = turn.statement()
+            && self.backend.kind_of(&insert.name).await? == Some(Kind::Table)
+        {
+            let fields =
+                fields_for(&self.target(turn, &insert.name, Stripes::NONE).await?, &insert.columns);
+            let scratch = TemporaryFiles::new(&self.options.temporary, self.backend.port());
+            return Ok(InputWriter::of_blocks(
+                fields,
+                self.variables.zone(),
+                client_key(&self.backend.me()),
+                scratch,
+            ));
+        }
+        self.new_rows(width).map(InputWriter::of_events)
+    }
+
+    /// Takes these rows for the next statement.
+    ///
+    /// # Errors
+    /// If the disk has no room.
+    pub fn feed(&mut self, rows: InputWriter) -> Result<(), Error> {
+        rows.finish().map(|input| self.input = Some(input))
     }
 
     /// Describes a statement, and changes nothing. The columns of `COPY` are those that it carries.

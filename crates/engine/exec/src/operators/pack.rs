@@ -100,6 +100,15 @@ impl Packer<'_> {
             *any |= (0..chunk.rows).any(|row| flag.cell(row) == Some(Cell::Number(1)));
         }
         let bounds = Bounds::from_iter(stored.iter().map(|vector| {
+            if let Some(numbers) = vector.plain() {
+                let bound = |number: i64| bound_of(Cell::Number(number.into()));
+                return numbers
+                    .iter()
+                    .copied()
+                    .min()
+                    .map(bound)
+                    .zip(numbers.iter().copied().max().map(bound));
+            }
             let values = || (0..chunk.rows).filter_map(|row| vector.cell(row));
             values().min().map(bound_of).zip(values().max().map(bound_of))
         }));

@@ -1,0 +1,145 @@
+//! The rows of `COPY … FROM STDIN`. A table gets them as blocks, whose numbers and times are read as they arrive.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use cortado_engine::sql::{Declared, SqlState, StoredColumn};
+use cortado_engine::view::TextRows;
+use cortado_engine::zoned::TimeZone;
+use cortado_engine::{Block, Field, Spool, Tally, Type};
+
+use crate::error::Error;
+use crate::local::{self, scratch::TemporaryFiles};
+use crate::rows::{Rows, RowsWriter};
+use crate::tables::Table;
+
+#[derive(Clone)]
+pub(crate) enum Input {
+    Events(Arc<Rows>),
+    Blocks(Arc<Copied>),
+}
+
+pub(crate) struct Copied {
+    pub(crate) fields: Vec<Field>,
+    pub(crate) blocks: Vec<(Tally, Block)>,
+}
+
+impl Input {
+    pub(crate) fn into_events(self) -> Result<Arc<Rows>, Error> {
+        if let Self::Events(rows) = self { Ok(rows) } else { Err(changed()) }
+    }
+
+    /// Checks that the rows were read for such columns.
+    pub(crate) fn check(&self, table: &Table, given: &[String]) -> Result<(), Error> {
+        if matches!(self, Self::Blocks(copied) if copied.fields == fields_for(table, given)) {
+            Ok(())
+        } else {
+            Err(changed())
+        }
+    }
+}
+
+fn changed() -> Error {
+    Error::Ended(SqlState::SERIALIZATION.tag(
+        "the target's columns have changed during the COPY; nothing was stored, so run it again",
+    ))
+}
+
+/// The types in which values travel to some columns, or to all. A column that would widen gets texts.
+pub(crate) fn fields_for(table: &Table, given: &[String]) -> Vec<Field> {
+    let all = || table.columns.iter().filter(|of| !of.is_dropped());
+    let find = |name: &String| {
+        all()
+            .filter(|of| of.name.to_lowercase() == name.to_lowercase())
+            .max_by_key(|of| of.name == *name)
+    };
+    let field = |of: &StoredColumn| {
+        let is_declared = matches!(of.declared, Some(Declared::Type | Declared::Digits(_)));
+        Field {
+            name: of.name.clone(),
+            ty: if is_declared && !of.ty.is_bytes() { of.ty } else { Type::Text },
+        }
+    };
+    if given.is_empty() {
+        all().map(field).collect()
+    } else {
+        given.iter().filter_map(find).map(field).collect()
+    }
+}
+
+/// Takes any number of rows for a `COPY`.
+pub struct InputWriter(Writer);
+
+enum Writer {
+    Events(RowsWriter),
+    Blocks(Packer),
+}
+
+struct Packer {
+    open: TextRows,
+    done: Copied,
+    owner: u64,
+    spool: Spool,
+    scratch: TemporaryFiles,
+}
+
+impl InputWriter {
+    pub(crate) const fn of_events(rows: RowsWriter) -> Self {
+        Self(Writer::Events(rows))
+    }
+
+    pub(crate) fn of_blocks(
+        fields: Vec<Field>,
+        zone: TimeZone,
+        owner: u64,
+        scratch: TemporaryFiles,
+    ) -> Self {
+        let (open, done) =
+            (TextRows::new(fields.clone(), zone), Copied { fields, blocks: Vec::new() });
+        Self(Writer::Blocks(Packer { open, done, owner, spool: Spool::default(), scratch }))
+    }
+
+    /// Adds a row with a text for each column.
+    ///
+    /// # Errors
+    /// If a value is beyond its column, or the disk has no room.
+    pub fn push(&mut self, row: &[Option<Cow<'_, str>>]) -> Result<(), Error> {
+        match &mut self.0 {
+            Writer::Events(rows) => rows.push(row),
+            Writer::Blocks(packer) if row.len() != packer.done.fields.len() => Err(changed()),
+            Writer::Blocks(packer) => match packer.open.push(row) {
+                Ok(false) => Ok(()),
+                Ok(true) => packer.flush(),
+                Err(at) => {
+                    let (value, name) =
+                        (row[at].as_deref().unwrap_or_default(), &packer.done.fields[at].name);
+                    Err(Error::coded(
+                        SqlState::OUT_OF_RANGE,
+                        format!("'{value:.80}' is out of range for the column '{name}'"),
+                    ))
+                }
+            },
+        }
+    }
+
+    pub(crate) fn finish(self) -> Result<Input, Error> {
+        match self.0 {
+            Writer::Events(rows) => rows.finish().map(|rows| Input::Events(rows.into())),
+            Writer::Blocks(mut packer) => {
+                packer.flush().map(|()| Input::Blocks(packer.done.into()))
+            }
+        }
+    }
+}
+
+impl Packer {
+    fn flush(&mut self) -> Result<(), Error> {
+        let Some((tally, bytes)) = self.open.take(self.owner).map_err(local::failed)? else {
+            return Ok(());
+        };
+        let block = Block::from(bytes);
+        self.spool.evict(&self.scratch, &block).map_err(|error| local::failed(error.into()))?;
+        self.done.blocks.push((tally, block));
+        Ok(())
+    }
+}
