@@ -1,4 +1,4 @@
-//! Evaluates an operator's expressions over chunks.
+//! Evaluates an operator's expressions over chunks. Views store the words of its errors, so the rules fix them.
 
 use std::rc::Rc;
 
@@ -6,7 +6,7 @@ use cortado_expr::{Evaluation, NodeId, Op, Program, fuel};
 use cortado_logical::{ColumnId, Scalars};
 use cortado_types::batch::{Batch, Column, ERROR, Values};
 use cortado_types::budget::mebi;
-use cortado_types::{Field, PARTS, SqlState};
+use cortado_types::{Field, PARTS};
 
 use crate::chunk::{COPY_BYTES, Chunk, ROW_BYTES, Vector};
 use crate::error::FinalError;
@@ -115,9 +115,12 @@ impl Expressions {
                 _ if is_done => {}
                 1 => {
                     let row = self.example(&chunk, 0, self.reads.iter().copied());
+                    let has_parts = self.program.nodes.iter().any(|node| node.ty.ty.is_compound());
+                    let parts = format!(". Arrays, JSON and series of times may have {PARTS} items");
+                    let parts = if has_parts { &*parts } else { "" };
                     return Err(FinalError::Query(format!(
-                        "the texts that the query makes of one row are too long{row}; the limit is {}, and {PARTS} items of arrays, JSON or a series of times: use fewer \
-                         columns, or shorten them with left(x, n)", mebi(self.text_bytes)
+                        "the texts that the query makes of one row are too long{row}; the limit is {}: use fewer \
+                         columns, or shorten them with left(x, n){parts}", mebi(self.text_bytes)
                     )));
                 }
                 rows => self.in_parts((start, &chunk), rows.div_ceil(2), visit)?,
@@ -166,16 +169,11 @@ impl Expressions {
             if let Op::Column(at) = self.program.nodes[node].op { Some(at) } else { None }
         };
         let code = of.evaluation.fault(node, row);
-        let cause = match code {
-            SqlState::DIVISION_BY_ZERO => "divides by zero",
-            SqlState::INVALID_TEXT | SqlState::INVALID_TIME => "converts what can't be converted",
-            SqlState::OUT_OF_RANGE => "makes a value that is too large",
-            _ => "has an argument that is invalid or out of range",
-        };
         let row =
             self.example(of.chunk, row, self.program.below([node]).into_iter().filter_map(column));
         Err(FinalError::Query(code.tag(format!(
-            "{} can't be computed{row}: it {cause}; let 'where', 'case', 'nullif' or 'try_cast' leave such rows out",
+            "{} can't be computed{row}: it divides by zero, converts what can't be converted, or makes a value that is \
+             too large; let 'where', 'case', 'nullif' or 'try_cast' leave such rows out",
             self.shown(node)))))
     }
 
