@@ -64,7 +64,7 @@ def main() -> None:
     for file in files:
         peer.read_parquet(str(file)).create_view(file.stem)
     # DuckDB divides in floats, where 23 / 40 lies just below 0.575.
-    peer.execute("CREATE MACRO round(x, digits) AS system.main.round(x::DECIMAL(38, 12), digits)")
+    peer.execute("CREATE MACRO round(x, digits := 0) AS system.main.round(x::DECIMAL(38, 12), digits)")
     cluster = Cluster(arguments.bin.resolve() / "cortado", work / "cluster-tpcds", NODES, ("--reviver", "none"))
     print(f"scale {arguments.scale:g}, {NODES} nodes; the messages of the load are in {cluster.log}")
     with cluster:

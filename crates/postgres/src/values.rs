@@ -58,12 +58,9 @@ impl Codec {
         Self { ty: carrier(ty).0, is_binary }
     }
 
-    /// Whether the engine's texts are those of PostgreSQL.
-    pub(crate) const fn keeps_text(self) -> bool {
-        matches!(
-            self.ty,
-            Type::Text | Type::Int | Type::Numeric(_) | Type::Date | Type::Uuid | Type::Json
-        )
+    /// Whether its texts need no quotes between the usual delimiters.
+    pub(crate) const fn is_bare(self) -> bool {
+        self.ty.is_number() || !self.ty.is_bytes()
     }
 
     /// Appends a value of a result. Times lose what is below a microsecond.

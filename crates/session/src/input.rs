@@ -99,6 +99,33 @@ impl InputWriter {
         Self(Writer::Blocks(Packer { open, done, owner, spool: Spool::default(), scratch }))
     }
 
+    /// Adds a row whose values need no other spelling, and says whether it has. `is_plain` checks the values that stay texts.
+    ///
+    /// # Errors
+    /// If the disk has no room.
+    pub fn try_push<'t>(
+        &mut self,
+        row: impl ExactSizeIterator<Item = Option<&'t [u8]>> + Clone,
+        is_plain: impl Fn(usize, &[u8]) -> bool,
+    ) -> Result<bool, Error> {
+        let Writer::Blocks(packer) = &mut self.0 else { return Ok(false) };
+        // The reader of floats also takes the spellings of spreadsheets.
+        let mut unread = row
+            .clone()
+            .zip(&packer.done.fields)
+            .enumerate()
+            .filter(|(_, (_, of))| matches!(of.ty, Type::Text | Type::Float));
+        if row.len() != packer.done.fields.len()
+            || !unread.all(|(at, (text, _))| text.is_none_or(|text| is_plain(at, text)))
+        {
+            return Ok(false);
+        }
+        match packer.open.push(row) {
+            Ok(true) => packer.flush().map(|()| true),
+            added => Ok(added.is_ok()),
+        }
+    }
+
     /// Adds a row with a text for each column.
     ///
     /// # Errors
@@ -107,18 +134,20 @@ impl InputWriter {
         match &mut self.0 {
             Writer::Events(rows) => rows.push(row),
             Writer::Blocks(packer) if row.len() != packer.done.fields.len() => Err(changed()),
-            Writer::Blocks(packer) => match packer.open.push(row) {
-                Ok(false) => Ok(()),
-                Ok(true) => packer.flush(),
-                Err(at) => {
-                    let (value, name) =
-                        (row[at].as_deref().unwrap_or_default(), &packer.done.fields[at].name);
-                    Err(Error::coded(
-                        SqlState::OUT_OF_RANGE,
-                        format!("'{value:.80}' is out of range for the column '{name}'"),
-                    ))
+            Writer::Blocks(packer) => {
+                match packer.open.push(row.iter().map(|text| text.as_deref().map(str::as_bytes))) {
+                    Ok(false) => Ok(()),
+                    Ok(true) => packer.flush(),
+                    Err(at) => {
+                        let (value, name) =
+                            (row[at].as_deref().unwrap_or_default(), &packer.done.fields[at].name);
+                        Err(Error::coded(
+                            SqlState::OUT_OF_RANGE,
+                            format!("'{value:.80}' is out of range for the column '{name}'"),
+                        ))
+                    }
                 }
-            },
+            }
         }
     }
 

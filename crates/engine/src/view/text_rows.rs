@@ -1,7 +1,5 @@
 //! Packs rows of texts into the blocks of a copy while they arrive.
 
-use std::borrow::Cow;
-
 use bytes::Bytes;
 use cortado_exec::chunk::Builder;
 use cortado_exec::error::FinalError;
@@ -16,33 +14,43 @@ pub struct TextRows {
     columns: Vec<Field>,
     zone: TimeZone,
     rows: Builder,
+    /// Those of the row that is being added.
+    numbers: Vec<i128>,
 }
 
 impl TextRows {
     /// An instant without an offset is a time of the zone.
     #[must_use]
     pub fn new(columns: Vec<Field>, zone: TimeZone) -> Self {
-        Self { rows: Builder::new(&columns), columns, zone }
+        Self { rows: Builder::new(&columns), numbers: vec![0; columns.len()], columns, zone }
     }
 
-    /// Adds a row. Returns whether the block is full.
+    /// Adds a row whose texts are UTF-8. Returns whether the block is full.
     ///
     /// # Errors
-    /// The place of a value that its column can't hold. The rows are of no use then.
-    pub fn push(&mut self, texts: &[Option<Cow<'_, str>>]) -> Result<bool, usize> {
-        let mut misfit = None;
-        self.rows.push(texts.iter().zip(&self.columns).enumerate().map(|(at, (text, column))| {
-            let text = text.as_ref()?.as_bytes();
-            if column.ty == Type::Text {
-                return Some(Cell::Text(text));
-            }
+    /// The place of a value that its column can't hold. The row is not added then.
+    pub fn push<'t>(
+        &mut self,
+        texts: impl Iterator<Item = Option<&'t [u8]>> + Clone,
+    ) -> Result<bool, usize> {
+        let all = texts.zip(&self.columns).enumerate();
+        for (at, (text, column)) in all.clone() {
+            let Some(text) = text.filter(|_| column.ty != Type::Text) else { continue };
             let Some(Item::Number(number)) = column.ty.read(text, &self.zone) else {
-                misfit = Some(at);
-                return None;
+                return Err(at);
             };
-            Some(Cell::Number(number))
+            self.numbers[at] = number;
+        }
+        self.rows.push(all.map(|(at, (text, column))| {
+            text.map(|text| {
+                if column.ty == Type::Text {
+                    Cell::Text(text)
+                } else {
+                    Cell::Number(self.numbers[at])
+                }
+            })
         }));
-        misfit.map_or(Ok(self.rows.bytes() >= BLOCK_BYTES), Err)
+        Ok(self.rows.bytes() >= BLOCK_BYTES)
     }
 
     /// Moves its rows into a block of this owner, if it has any.

@@ -75,7 +75,7 @@ impl Column {
     }
 
     /// The value of a row that has one.
-    #[inline]
+    #[inline(always)]
     pub fn cell<'a>(&self, row: usize, texts: Texts<'a>) -> Cell<'a> {
         match &self.values {
             Values::Numbers(values) => Cell::Number(i128::from(values[row])),

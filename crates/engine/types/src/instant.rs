@@ -183,10 +183,10 @@ impl Days {
             self.text = *date;
             self.start = fine_start(self.day);
         }
-        // Nearly all times are written like `2024-01-01 10:06:50`.
+        // Nearly all times are written like `2024-01-01 10:06:50`, in UTC.
         if let (Some(start), None, [b' ' | b'T', time @ ..]) = (self.start, zone, rest)
-            && let Ok(usual) = time.try_into()
-            && let Some(nanos) = calendar::parse_clock(usual)
+            && let Some((usual, b"" | b"Z" | b"+00" | b"+00:00")) = time.split_first_chunk()
+            && let Some(nanos) = calendar::parse_clock(*usual)
         {
             return Some(start + nanos);
         }

@@ -179,30 +179,19 @@ fn push_digit(value: i64, digit: u8) -> Result<i64, NumberError> {
 
 /// Appends a mantissa as a decimal with exactly `scale` fractional digits.
 pub fn write_decimal(value: i128, scale: u8, out: &mut Vec<u8>) {
-    let mut digits = [b'0'; 64];
-    let mut at = digits.len();
-    let mut wide = value.unsigned_abs();
-    while wide > u128::from(u64::MAX) {
-        at -= 1;
-        digits[at] = b'0' + (wide % 10) as u8;
-        wide /= 10;
-    }
+    out.extend((value < 0).then_some(b'-'));
+    let (mut rest, scale, start) = (value.unsigned_abs(), usize::from(scale), out.len());
     // Divisions of 64 bits are much faster.
-    let mut rest = wide as u64;
-    let least = usize::from(scale) + 1;
-    while rest > 0 || digits.len() - at < least {
-        at -= 1;
-        digits[at] = b'0' + (rest % 10) as u8;
-        rest /= 10;
-    }
-    if value < 0 {
-        out.push(b'-');
-    }
-    let point = digits.len() - usize::from(scale);
-    out.extend_from_slice(&digits[at..point]);
-    if scale > 0 {
-        out.push(b'.');
-        out.extend_from_slice(&digits[point..]);
+    let log = u64::try_from(rest).map_or_else(|_| rest.ilog10(), |narrow| narrow.max(1).ilog10());
+    // A copy of a fixed length needs no call.
+    out.extend_from_slice(&[b'.'; 64]);
+    out.truncate(start + 1 + scale.max(log as usize) + usize::from(scale > 0));
+    for (place, digit) in out[start..].iter_mut().rev().enumerate() {
+        if place != scale || scale == 0 {
+            let tenth =
+                u64::try_from(rest).map_or_else(|_| rest / 10, |narrow| (narrow / 10).into());
+            (*digit, rest) = (b'0' + (rest - 10 * tenth) as u8, tenth);
+        }
     }
 }
 

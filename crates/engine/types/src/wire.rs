@@ -135,7 +135,7 @@ pub enum Cell<'a> {
 
 impl Cell<'_> {
     /// Appends the value.
-    #[inline]
+    #[inline(always)]
     pub fn put(self, out: &mut Vec<u8>) {
         match self {
             Self::Number(number) => put_int(out, number),
@@ -283,7 +283,7 @@ impl<'a> Reader<'a> {
     }
 
     /// A value that is not null.
-    #[inline]
+    #[inline(always)]
     pub fn cell(&mut self, is_bytes: bool) -> Result<Cell<'a>, DeltaError> {
         if !is_bytes {
             return Ok(Cell::Number(self.int()?));

@@ -1,5 +1,7 @@
 //! Carries the rows of `COPY` from and to the client.
 
+use std::borrow::Cow;
+
 use cortado_engine::sql::{CopyFormat, CopyOptions, SqlState};
 use cortado_session::{InputWriter, Rows, Script};
 use pgwire::messages::PgWireFrontendMessage as Frontend;
@@ -19,6 +21,7 @@ struct Received<'o> {
     columns: Vec<(String, Codec)>,
     rows: InputWriter,
     count: u64,
+    is_binary: bool,
 }
 
 impl Received<'_> {
@@ -43,6 +46,11 @@ impl Received<'_> {
                     row.values().len()
                 )));
             }
+            self.count = number;
+            let is_plain = |at: usize, value: &[u8]| matches!(self.columns[at].1.read(value), Ok(Cow::Borrowed(text)) if text.len() == value.len());
+            if !self.is_binary && self.rows.try_push(row.values(), is_plain)? {
+                continue;
+            }
             let mut values = Vec::with_capacity(self.columns.len());
             for (value, (name, codec)) in row.values().zip(&self.columns) {
                 let read = value.map(|value| codec.read(value)).transpose();
@@ -53,7 +61,6 @@ impl Received<'_> {
             self.rows
                 .push(&values)
                 .map_err(|why| Failure::from(why).at(format_args!("row {number}")))?;
-            self.count = number;
         }
     }
 }
@@ -78,6 +85,7 @@ impl Connection {
             columns: with_codecs(columns, is_binary),
             rows,
             count: 0,
+            is_binary,
         };
         self.wire.send(&CopyInResponse::new(
             is_binary.into(),
@@ -127,9 +135,13 @@ impl Connection {
             (with_codecs(rows.columns.clone(), is_binary), rows.into_reader()?);
         let (mut bytes, mut text) =
             (if is_binary { BINARY_HEAD.to_vec() } else { Vec::new() }, Vec::new());
+        let is_usual = b",;|\t".contains(&options.delimiter)
+            && options.quote == b'"'
+            && matches!(&*options.null, "" | "\\N");
+        let end = |at: usize| if at + 1 == width { b'\n' } else { options.delimiter };
         let write = |at: usize, value: Option<&[u8]>, out: &mut Vec<u8>| {
             write_value(options, value, out);
-            out.push(if at + 1 == width { b'\n' } else { options.delimiter });
+            out.push(end(at));
         };
         self.wire.send(&CopyOutResponse::new(
             is_binary.into(),
@@ -150,8 +162,9 @@ impl Connection {
             for (at, (value, (_, codec))) in row.fields().zip(&columns).enumerate() {
                 if is_binary {
                     codec.write_field(value, &zone, &mut bytes)?;
-                } else if codec.keeps_text() {
-                    write(at, value, &mut bytes);
+                } else if let Some(value) = value.filter(|_| is_usual && codec.is_bare()) {
+                    codec.write(value, &zone, &mut bytes)?;
+                    bytes.push(end(at));
                 } else {
                     text.clear();
                     let written =

@@ -16,7 +16,7 @@ pub(crate) struct Row {
 }
 
 impl Row {
-    pub(crate) fn values(&self) -> impl ExactSizeIterator<Item = Option<&[u8]>> {
+    pub(crate) fn values(&self) -> impl ExactSizeIterator<Item = Option<&[u8]>> + Clone {
         self.values.iter().map(|place| place.clone().map(|place| &self.bytes[place]))
     }
 
@@ -68,7 +68,8 @@ impl<'o> Reader<'o> {
                 _ if self.has_ended => return Err("more data follows the mark of the end"),
                 true if self.has_head => head(&self.unread)?,
                 true => tuple(&self.unread, &mut self.row),
-                false => line(self.options, &self.unread, is_last, &mut self.row),
+                false => plain_line(self.options, &self.unread, &mut self.row)
+                    .or_else(|| line(self.options, &self.unread, is_last, &mut self.row)),
             };
             let Some((bytes, ending)) = cut else {
                 self.wanted = 2 * self.unread.len();
@@ -116,6 +117,19 @@ fn tuple(bytes: &[u8], row: &mut Row) -> Cut {
         row.end_value(start, is_null);
     }
     Some((bytes.len() - rest.len(), ""))
+}
+
+/// Most lines end in a line feed, and have neither quotes nor escapes.
+fn plain_line(options: &CopyOptions, bytes: &[u8], row: &mut Row) -> Cut {
+    let special = if options.format == CopyFormat::Csv { options.quote } else { b'\\' };
+    let end = memchr::memchr3(b'\n', b'\r', special, bytes).filter(|end| bytes[*end] == b'\n')?;
+    row.bytes.extend_from_slice(&bytes[..end]);
+    let mut start = 0;
+    for value in bytes[..end].split(|byte| *byte == options.delimiter) {
+        row.values.push((value != options.null.as_bytes()).then_some(start..start + value.len()));
+        start += value.len() + 1;
+    }
+    Some((end, "\n"))
 }
 
 fn line(options: &CopyOptions, bytes: &[u8], is_last: bool, row: &mut Row) -> Cut {

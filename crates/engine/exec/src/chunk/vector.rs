@@ -60,7 +60,7 @@ impl Vector {
     }
 
     /// The value of a row; `None` if it is null.
-    #[inline]
+    #[inline(always)]
     pub fn cell(&self, row: usize) -> Option<Cell<'_>> {
         (self.column.state(row) == VALUE).then(|| self.column.cell(row, self.texts()))
     }

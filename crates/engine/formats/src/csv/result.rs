@@ -34,7 +34,7 @@ enum State {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ResultRow {
     bytes: Vec<u8>,
-    /// Where each field ends in `bytes`, and whether it had quotes.
+    /// Where each field ends in `bytes`, and whether it had quotes. Its separator follows it.
     ends: Vec<(usize, bool)>,
 }
 
@@ -43,7 +43,7 @@ impl ResultRow {
     #[must_use]
     pub fn get(&self, column: usize) -> Option<&[u8]> {
         let (end, is_quoted) = *self.ends.get(column)?;
-        let start = column.checked_sub(1).map_or(0, |before| self.ends[before].0);
+        let start = column.checked_sub(1).map_or(0, |before| self.ends[before].0 + 1);
         (is_quoted || start < end).then(|| &self.bytes[start..end])
     }
 
@@ -93,6 +93,16 @@ impl ResultRows {
             if self.state == State::BeforeRow {
                 bytes.clear();
                 ends.clear();
+                if let Some(end) =
+                    memchr::memchr2(b'\n', b'"', piece).filter(|end| piece[*end] == b'\n')
+                {
+                    let line;
+                    (line, *piece) = piece.split_at(end + 1);
+                    bytes.extend_from_slice(line);
+                    ends.extend((0..end).filter(|at| line[*at] == b',').map(|at| (at, false)));
+                    ends.push((end, false));
+                    return true;
+                }
                 self.state = State::Plain;
             }
             let special = match self.state {
@@ -111,6 +121,7 @@ impl ResultRows {
                 }
                 (Some(separator), state) => {
                     ends.push((bytes.len(), state == State::Closed));
+                    bytes.push(*separator);
                     if *separator == b'\n' {
                         self.state = State::BeforeRow;
                         return true;

@@ -26,14 +26,14 @@ impl Binder<'_> {
             self.inserted = given.iter().copied().cloned().collect();
         }
         let rows = self.query(query, &Env::Root)?;
-        let sources = self
-            .has(Choice::Columns)
-            .then(|| declarations(&self.plan, &rows.relation))
-            .unwrap_or_default();
+        let sources = self.has(Choice::Columns).then(|| declarations(&self.plan, &rows.relation));
         let new = |Column { name, id, .. }: &Column| {
             let ty = self.plan.scalars.column_type(*id);
-            let copied =
-                sources.get(id).filter(|(own, _)| *own == ty).and_then(|(_, declared)| *declared);
+            let copied = sources
+                .as_ref()
+                .and_then(|all| all.get(id))
+                .filter(|(own, _)| *own == ty)
+                .and_then(|(_, declared)| *declared);
             StoredColumn {
                 declared: self.is_corrected().then(|| {
                     declared(query, name, ty, &self.catalog.settings)
