@@ -8,7 +8,6 @@ use cortado_engine::sql::{Parameter, SqlState};
 use cortado_engine::zoned::{self, TimeZone};
 use cortado_engine::{
     Interval, Numeric, Type, array, instant, parse_date, parse_time, postgres, respelled,
-    write_date,
 };
 use uuid::Uuid;
 
@@ -169,9 +168,7 @@ fn write_text(ty: Type, value: &[u8], zone: &TimeZone, out: &mut Vec<u8>) -> Opt
         }
         Type::LocalTimestamp => {
             let (day, nanos) = instant::parts(instant::parse(value)?);
-            write_date(day, out);
-            out.push(b' ');
-            zoned::write_clock(coarse(nanos), out);
+            zoned::write_local(instant::from_parts(day, coarse(nanos))?, out);
         }
         _ => out.extend_from_slice(value),
     }

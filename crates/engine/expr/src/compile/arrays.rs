@@ -24,11 +24,6 @@ impl Compiler<'_> {
         self.invoke_as("ARRAY", "array_of", &nodes)
     }
 
-    /// The texts of an array with a separator between them.
-    pub fn joined_items(&mut self, array: NodeId, separator: NodeId) -> Compiled {
-        self.invoke("array_to_string", &[array, separator])
-    }
-
     /// Compiles `a[1]`, `t.a[2:3]`, `j['key']` and `(record).field`.
     pub(super) fn access(&mut self, root: &Expr, mut chain: &[AccessExpr]) -> Compiled {
         self.only_in_sql("a subscript or field access")?;

@@ -78,11 +78,6 @@ impl Compiler<'_> {
         Ok(self.call(Function::FromZone, Type::Timestamp, &[local, zone], true))
     }
 
-    /// Compiles `timezone(zone, x)`.
-    pub(crate) fn zone_call(&mut self, [zone, time]: [&Expr; 2]) -> Compiled {
-        self.in_zone(time, zone)
-    }
-
     /// Compiles `a // b`, the quotient without its fraction.
     pub(crate) fn quotient(&mut self, name: &str, [left, right]: [&Expr; 2]) -> Compiled {
         self.newer(name);

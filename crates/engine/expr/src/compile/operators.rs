@@ -164,11 +164,6 @@ impl Compiler<'_> {
     pub fn json_of(&mut self, node: NodeId) -> Compiled {
         if self.ty(node) == Json { Ok(node) } else { self.invoke("to_jsonb", &[node]) }
     }
-
-    /// The object with the keys of one array and the values of another.
-    pub fn json_object_of(&mut self, keys: NodeId, values: NodeId) -> Compiled {
-        self.invoke("jsonb_object_of", &[keys, values])
-    }
 }
 
 /// The function that joins two values, unless both become texts.

@@ -3,7 +3,7 @@
 use cortado_types::Type::{self, LocalTimestamp, Timestamp};
 
 use super::Compiler;
-use crate::function::{Function, Interval};
+use crate::function::Function;
 use crate::program::{NodeId, Op};
 
 impl Compiler<'_> {
@@ -36,20 +36,8 @@ impl Compiler<'_> {
                 self.call(Function::TruncateIn(unit), ty, &[first, zone], true)
             }
             Op::Call(Function::Shift(by), _) if has_instant && (by.months, by.days) != (0, 0) => {
-                let local = self.moved_to(LocalTimestamp, first);
-                let local = self.call(
-                    Function::Shift(Interval { nanos: 0, ..by }),
-                    LocalTimestamp,
-                    &[local],
-                    true,
-                );
-                let instant = self.moved_to(Timestamp, local);
-                self.call(
-                    Function::Shift(Interval { months: 0, days: 0, ..by }),
-                    ty,
-                    &[instant],
-                    true,
-                )
+                let by = self.program.bytes(&by.encode()?, Type::Interval);
+                self.invoke("timestamp_plus", &[first, by]).ok()?
             }
             _ => return None,
         })

@@ -132,6 +132,10 @@ impl Compiler<'_> {
         if from != to && !fits {
             return Err(format!("'{name}' can't be applied to {from:#}; expected {to:#}"));
         }
+        if (from, to) == (Type::Numeric(0), Type::Int) {
+            // A cast would round a fraction away.
+            return self.invoke_as(name, "whole_number", &[node]);
+        }
         let node = self.infer(node, to);
         self.literal_as(node, to)?
             .map_or_else(|| if from == to { Ok(node) } else { self.convert(node, to) }, Ok)

@@ -302,12 +302,9 @@ impl Compiler<'_> {
         let Some(pattern) = self.known_text(pattern, "pattern")? else {
             return Ok(self.null(Type::Text));
         };
-        if let Some(field) = time_pattern::misread_field(&pattern).filter(|_| name == "to_char")
-            && self.program.corrects(Correction::Pattern)
-        {
-            return Err(format!(
-                "the field {field} of to_char is not supported; compute it with extract"
-            ));
+        if name == "to_char" && time_pattern::misread_field(&pattern).is_some() {
+            // Only the first language comes here with `to_char`.
+            self.program.remarks.corrections.insert(Correction::Pattern);
         }
         let translate =
             if name == "to_char" { time_pattern::of_to_char } else { time_pattern::of_strftime };

@@ -11,7 +11,7 @@ use crate::program::{NodeId, Op};
 use crate::remarks::Correction;
 
 impl Compiler<'_> {
-    pub(super) fn in_zone(&mut self, written: &Expr, zone: &Expr) -> Compiled {
+    pub(crate) fn in_zone(&mut self, written: &Expr, zone: &Expr) -> Compiled {
         self.newer("at time zone");
         let (time, zone) = if self.program.is_corrected() {
             (

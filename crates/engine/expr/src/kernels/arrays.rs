@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 use cortado_types::wire::Cell;
 use cortado_types::{Item, PARTS, Type, array};
 
-use super::rowwise::{Computed, LONGEST, Row, or_null, value};
+use super::rowwise::{Computed, Row, or_null, value};
+use super::texts::RESULT_BYTES;
 
 /// That of the first argument.
 fn element(row: &Row<'_>) -> Type {
@@ -44,7 +45,7 @@ pub(crate) fn remove<'a>(row: &Row<'a>) -> Computed<'a> {
 }
 
 pub(crate) fn replace<'a>(row: &Row<'a>) -> Computed<'a> {
-    (row.items(0).count() * row.bytes(2).len() <= LONGEST).then_some(())?;
+    (row.items(0).count() * row.bytes(2).len() <= RESULT_BYTES).then_some(())?;
     value(array::of(row.items(0).map(|item| {
         if is_wanted(row, item.as_ref()) { row.cell(2).map(Item::from) } else { item }
     })))
@@ -89,7 +90,7 @@ pub(crate) fn to_text<'a>(row: &Row<'a>) -> Computed<'a> {
             Some(item) => ty.write_item(item.cell(), row.zone(0), &mut text),
             None => text.extend_from_slice(row.bytes(3)),
         }
-        (text.len() <= LONGEST).then_some(())?;
+        (text.len() <= RESULT_BYTES).then_some(())?;
     }
     value(text)
 }

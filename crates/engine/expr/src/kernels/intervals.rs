@@ -5,7 +5,8 @@ use cortado_types::wire::Cell;
 use cortado_types::zoned::TimeZone;
 use cortado_types::{Type, array};
 
-use super::rowwise::{Computed, LONGEST, Row, value};
+use super::rowwise::{Computed, Row, value};
+use super::texts::RESULT_BYTES;
 use crate::function::Unit;
 use crate::unit;
 
@@ -65,7 +66,7 @@ pub(crate) fn series<'a>(row: &Row<'a>) -> Computed<'a> {
     let (direction, mut next) =
         (Some(step.length().cmp(&0)).filter(|of| of.is_ne())?, Some(row.narrow(1)));
     while let Some(time) =
-        next.filter(|time| time.cmp(&row.narrow(2)) != direction && times.len() <= LONGEST)
+        next.filter(|time| time.cmp(&row.narrow(2)) != direction && times.len() <= RESULT_BYTES)
     {
         array::push(Some(Cell::Number(time.into())), &mut times);
         next = step.after_in(time, &zone);

@@ -8,7 +8,8 @@ use cortado_types::zoned::TimeZone;
 use cortado_types::{Item, Type, array};
 
 use super::characters;
-use super::rowwise::{Computed, LONGEST, Row, or_null, value};
+use super::rowwise::{Computed, Row, or_null, value};
+use super::texts::RESULT_BYTES;
 
 fn key(bytes: &[u8]) -> Key {
     Key(characters(bytes).to_owned())
@@ -128,7 +129,7 @@ pub(crate) fn pretty<'a>(row: &Row<'a>) -> Computed<'a> {
         }
     }
     let mut text = Vec::new();
-    row.json(0).filter(|json| blanks(json, 0) <= LONGEST)?.write(Some(0), &mut text);
+    row.json(0).filter(|json| blanks(json, 0) <= RESULT_BYTES)?.write(Some(0), &mut text);
     value(text)
 }
 

@@ -9,13 +9,11 @@ use cortado_types::wire::Cell;
 use cortado_types::zoned::TimeZone;
 use cortado_types::{Item, Numeric, OBJECT_PARTS, PARTS, Type, array, float};
 
+use super::texts::RESULT_BYTES;
 use super::{characters, numerics, worst};
 use crate::arena::{Full, StringArena};
 use crate::arguments::Arguments;
 use crate::matcher::Matcher;
-
-/// No row has room for a longer value, so a function that multiplies its input stops here.
-pub(super) const LONGEST: usize = 32 << 20;
 
 /// A value or null; `None` is an error.
 pub(crate) type Computed<'a> = Option<Option<Item<'a>>>;
@@ -47,7 +45,8 @@ impl<'a> Row<'a> {
         let all = || self.types().iter().enumerate().map(|(at, ty)| (ty, self.bytes(at)));
         let bytes: usize = all().map(|(_, bytes)| bytes.len()).sum();
         let fits = bytes < PARTS / OBJECT_PARTS
-            || bytes <= LONGEST && all().map(|(ty, bytes)| ty.parts(bytes)).sum::<usize>() <= PARTS;
+            || bytes <= RESULT_BYTES
+                && all().map(|(ty, bytes)| ty.parts(bytes)).sum::<usize>() <= PARTS;
         if fits { Ok(()) } else { Err(Full) }
     }
 

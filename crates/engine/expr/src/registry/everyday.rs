@@ -35,6 +35,9 @@ pub(super) static ENTRIES: &[Entry] = &[
     .internal(),
     rowwise("width_bucket", &[Number, Number, Number, INT], INT, |r| value(exact::bucket(r)?))
         .fallible(),
+    rowwise("whole_number", &[Number], INT, |r| value(exact::whole(r.numeric(0)?)?))
+        .fallible()
+        .internal(),
     rowwise("gcd", &[INT; 2], INT, |r| value(exact::gcd(r.number(0), r.number(1))?)).fallible(),
     rowwise("lcm", &[INT; 2], INT, |r| value(exact::lcm(r.number(0), r.number(1))?)).fallible(),
     rowwise("factorial", &[INT], Of(Decimal(0)), |r| value(exact::factorial(r.number(0))?))
@@ -135,7 +138,9 @@ pub(super) static ENTRIES: &[Entry] = &[
     })
     .fallible(),
     bound("make_timestamptz", |c, name, args| c.made_instant(name, args)),
-    bound("timezone", |c, name, args| c.zone_call(exactly(name, args)?)),
+    bound("timezone", |c, name, args| {
+        exactly(name, args).and_then(|[zone, time]| c.in_zone(time, zone))
+    }),
     // The arguments of aggregates.
     kernel("list_entry", &[], Text, |a, out| a.rowwise(0, out, packed::entry)).internal(),
     kernel("float_pair", &[Float; 2], Uuid, |a, out| a.rowwise(2, out, |r| value(packed::pair(r))))

@@ -4,7 +4,9 @@
 mod lists;
 mod summaries;
 
-use cortado_expr::{AggregateKind, Comparison, NodeId, Op, RowOrder, Selection, Statistic};
+use cortado_expr::{
+    AggregateKind, Comparison, NodeId, Op, RowOrder, Selection, Statistic, row_fields,
+};
 use cortado_logical::{Bound, Frame, SortKey, WindowFunction};
 use cortado_types::{ColumnType, SqlState, Type};
 use sqlparser::ast::Expr;
@@ -143,6 +145,9 @@ impl Block<'_, '_> {
             Form::List(list) => return self.list(list, call, filter, over),
             Form::Mode => return self.mode(call, filter, over),
             Form::Paired(kind) => (kind, self.pair(call)?),
+            Form::Plain(kind @ AggregateKind::Count) => {
+                (kind, self.counted(call.exactly::<1>()?[0])?)
+            }
             Form::Plain(kind) | Form::By(kind) => (kind, self.value(call.exactly::<1>()?[0])?),
             Form::Truth(kind) => (kind, self.condition(call.exactly::<1>()?[0])?),
             Form::CountIf => {
@@ -173,6 +178,15 @@ impl Block<'_, '_> {
             _ => {}
         }
         Ok(self.reduce(kind, Some(value), over))
+    }
+
+    /// The argument of `count`, which may be a row. Equal ones get equal bytes.
+    fn counted(&mut self, arg: &Expr) -> Binding<NodeId> {
+        let Some(fields) = row_fields(arg).filter(|_| self.binder.is_corrected()) else {
+            return self.value(arg).map(|node| self.binder.compiler().comparison_key(node));
+        };
+        let fields = fields.into_iter().map(|of| self.counted(of)).collect::<Binding<Vec<_>>>()?;
+        Ok(self.binder.compiler().kernel("row_key", &fields))
     }
 
     /// An argument, which is null in the rows that `FILTER` leaves out.

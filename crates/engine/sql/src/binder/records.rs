@@ -1,7 +1,8 @@
-//! Whole rows as arguments: `to_jsonb(t)`, `json_agg(t)` and `count(DISTINCT (a, b))`. JSON holds them.
+//! Whole rows as arguments: `to_jsonb(t)` and `json_agg(t)`.
 
-use cortado_expr::row_fields;
-use sqlparser::ast::{Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident};
+use sqlparser::ast::{
+    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, Ident,
+};
 
 use super::call::simple_name;
 use super::error::Binding;
@@ -19,28 +20,24 @@ impl Block<'_, '_> {
             return Ok(None);
         };
         let [FunctionArg::Unnamed(arg)] = &list.args[..] else { return Ok(None) };
-        let json = match (&*name.value.to_lowercase(), arg) {
-            ("count", FunctionArgExpr::Expr(row)) => match row_fields(row) {
-                Some(fields) => Some(with_arguments(
-                    syntax::expression("jsonb_build_array()")?,
-                    fields.into_iter().cloned(),
-                )),
-                None => None,
-            },
-            ("to_json" | "to_jsonb" | "row_to_json" | "json_agg" | "jsonb_agg", _) => match arg {
-                FunctionArgExpr::Expr(Expr::Identifier(table))
-                    if Env::Tables(self.scope, self.outer).find(None, table)?.is_none() =>
-                {
-                    self.object_of(table)?
-                }
-                FunctionArgExpr::QualifiedWildcard(table) => {
-                    simple_name(table).map_or(Ok(None), |table| self.object_of(table))?
-                }
-                _ => None,
-            },
+        let takers = ["to_json", "to_jsonb", "row_to_json", "json_agg", "jsonb_agg"];
+        let json = match arg {
+            _ if !takers.contains(&&*name.value.to_lowercase()) => None,
+            FunctionArgExpr::Expr(Expr::Identifier(table))
+                if Env::Tables(self.scope, self.outer).find(None, table)?.is_none() =>
+            {
+                self.object_of(table)?
+            }
+            FunctionArgExpr::QualifiedWildcard(table) => {
+                simple_name(table).map_or(Ok(None), |table| self.object_of(table))?
+            }
             _ => None,
         };
-        Ok(json.map(|json| with_arguments(Expr::Function(call.clone()), [json])))
+        Ok(json.map(|json| {
+            let args = vec![FunctionArg::Unnamed(FunctionArgExpr::Expr(json))];
+            let args = FunctionArguments::List(FunctionArgumentList { args, ..list.clone() });
+            Expr::Function(Function { args, ..call.clone() })
+        }))
     }
 
     /// A row of nulls is null, like the one that an outer join adds.
@@ -62,14 +59,4 @@ impl Block<'_, '_> {
             "CASE WHEN NOT ROW({row}) IS NULL THEN jsonb_build_object({members}) END"
         ))?))
     }
-}
-
-fn with_arguments(mut call: Expr, arguments: impl IntoIterator<Item = Expr>) -> Expr {
-    if let Expr::Function(Function { args: FunctionArguments::List(list), .. }) = &mut call {
-        list.args = arguments
-            .into_iter()
-            .map(|arg| FunctionArg::Unnamed(FunctionArgExpr::Expr(arg)))
-            .collect();
-    }
-    call
 }

@@ -43,7 +43,8 @@ pub(super) static ENTRIES: &[Entry] = &[
         .fallible(),
     rowwise("string_to_array", &[TEXT, TEXT, TEXT], TEXTS, arrays::of_text)
         .optional(1)
-        .nulls_from(1),
+        .nulls_from(1)
+        .fallible(),
     rowwise("parse_ident", &[TEXT], TEXTS, |r| {
         value(array::of(arrays::identifiers(r.text(0))?.into_iter().map(Some)))
     })
@@ -66,6 +67,10 @@ pub(super) static ENTRIES: &[Entry] = &[
         .internal(),
     rowwise("array_has_any", &[Array, Array], BOOL, |r| value(arrays::shared(r).contains(&true)))
         .internal(),
+    kernel("row_key", &[], Type::Text, |a, out| {
+        a.rowwise(0, out, |r| value(array::of(r.cells(0))))
+    })
+    .internal(),
     kernel("comparison_key", &[], Type::Text, |a, out| {
         a.rowwise(1, out, |r| value(r.types()[0].key(r.cell(0)?)))
     })

@@ -115,7 +115,7 @@ impl Block<'_, '_> {
         let filter = rows.filter.map_or(has_text, |filter| scalars.only_if(filter, has_text));
         let separator = self.binder.compiler().or_empty(separator);
         let texts = self.collected(text, &Collected { filter: Some(filter), ..rows })?;
-        self.binder.compiler().joined_items(texts, separator)
+        self.binder.compiler().invoke("array_to_string", &[texts, separator])
     }
 
     /// Like [`Self::collected`], but it takes arrays, too.
@@ -129,6 +129,6 @@ impl Block<'_, '_> {
         // So both arrays have the same order.
         rows.order.extend([key, value].map(SortKey::ascending));
         let (keys, values) = (self.collected(key, &rows)?, self.for_json(value, &rows)?);
-        self.binder.compiler().json_object_of(keys, values)
+        self.binder.compiler().invoke("jsonb_object_of", &[keys, values])
     }
 }
