@@ -63,6 +63,7 @@ impl Codec {
     }
 
     /// Appends a value of a result. Times lose what is below a microsecond.
+    #[inline]
     pub(crate) fn write(
         self,
         value: &[u8],
@@ -71,6 +72,9 @@ impl Codec {
     ) -> Result<(), Failure> {
         let written = if self.is_binary {
             write_binary(self.ty, value, out)
+        } else if matches!(self.ty, Type::Int | Type::Numeric(_) | Type::Text) {
+            out.extend_from_slice(value);
+            Some(())
         } else {
             write_text(self.ty, value, zone, out)
         };

@@ -167,7 +167,7 @@ impl Packer {
             return Ok(());
         };
         let block = Block::from(bytes);
-        self.spool.evict(&self.scratch, &block).map_err(|error| local::failed(error.into()))?;
+        self.scratch.evict(&self.spool, &block)?;
         self.done.blocks.push((tally, block));
         Ok(())
     }

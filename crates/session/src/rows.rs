@@ -113,9 +113,10 @@ impl Rows {
     pub fn into_reader(self) -> Result<RowsReader, Error> {
         let file: Box<dyn BufRead + Send> = match &self.file {
             Csv::Memory(bytes) => Box::new(io::Cursor::new(bytes.clone())),
-            Csv::File(file) => {
-                Box::new(BufReader::new(file.reopen().map_err(|source| self.unreadable(source))?))
-            }
+            Csv::File(file) => Box::new(BufReader::with_capacity(
+                64 << 10,
+                file.reopen().map_err(|source| self.unreadable(source))?,
+            )),
         };
         let mut reader = RowsReader { file, rows: ResultRows::default() };
         reader.read()?;

@@ -2,7 +2,17 @@
 //! keys of several columns can follow each other, and inverted bytes give the descending order.
 
 /// Appends a byte for the sign and the length, and then the significant bytes.
+#[inline(always)]
 pub(crate) fn put_number(out: &mut Vec<u8>, number: i128) {
+    let Ok(number) = u64::try_from(number) else { return put_any_number(out, number) };
+    let unused = number.leading_zeros() / 8;
+    let mut bytes = [0x88 - unused as u8; 9];
+    bytes[1..].copy_from_slice(&number.wrapping_shl(8 * unused).to_be_bytes());
+    out.extend_from_slice(&bytes);
+    out.truncate(out.len() - unused as usize);
+}
+
+fn put_any_number(out: &mut Vec<u8>, number: i128) {
     let magnitude = if number < 0 { !number } else { number };
     let len = (i128::BITS - magnitude.leading_zeros()).div_ceil(8) as u8;
     out.push(if number < 0 { 0x7f - len } else { 0x80 + len });

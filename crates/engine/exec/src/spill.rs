@@ -16,6 +16,6 @@ pub use cursor::Cursor;
 pub use run::{Block, Run};
 pub use scratch::{MemoryScratch, Scratch, ScratchError, ScratchFile};
 pub(crate) use sort::Merge;
-pub use sort::{Sorter, put_record};
+pub use sort::Sorter;
 pub(crate) use space::Writer;
 pub use space::{Space, Spool};

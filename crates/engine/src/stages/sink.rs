@@ -70,7 +70,7 @@ impl Sink {
         put_bytes(&mut section, bytes);
         let (tally, run) = self.made.entry((to, partition)).or_default();
         tally.add(entries, &section);
-        run.push(space.keep(&section)?);
+        run.push(space.keep(section)?);
         Ok(())
     }
 

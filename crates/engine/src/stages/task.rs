@@ -15,7 +15,7 @@ use cortado_exec::operators::recursion::Rounds;
 use cortado_exec::operators::top::top;
 use cortado_exec::operators::window::window;
 use cortado_exec::sections::slot_of;
-use cortado_exec::spill::{Space, put_record};
+use cortado_exec::spill::Space;
 use cortado_logical::Side;
 use cortado_protocol::{META_SLOT, Slot, SlotSet};
 use cortado_types::{Field, Tally};
@@ -73,12 +73,9 @@ impl Task<'_> {
             Sends::Broadcast(operator) => return scatter(operator, &[], SlotSet::one(META_SLOT)),
             Sends::Keys(_) => return Ok(()),
             Sends::Lines(operator, lines) => {
-                let (mut sorted, mut record) =
-                    (lines.sort(&mut |emit| run(operator, emit), space)?, Vec::new());
-                while let Some((key, line)) = sorted.peek() {
-                    record.clear();
-                    put_record(&mut record, key, line);
-                    sink.put(address(Slot(0)), 1, &record, space)?;
+                let mut sorted = lines.sort(&mut |emit| run(operator, emit), space)?;
+                while let Some(record) = sorted.peek_encoded() {
+                    sink.put(address(Slot(0)), 1, record, space)?;
                     sorted.advance()?;
                 }
                 return Ok(());

@@ -167,6 +167,7 @@ pub(crate) fn parse_year_half(field: &[u8]) -> Option<i64> {
 // Writing to a vector can't fail, so the results of `write!` are dropped below.
 
 /// Appends at least so many digits. Each row of a result may have times, for which `write!` is slow.
+#[inline(always)]
 fn write_padded<const WIDTH: usize>(number: i64, out: &mut Vec<u8>) {
     let (mut digits, mut rest) = ([0; WIDTH], number.cast_unsigned());
     for digit in digits.iter_mut().rev() {

@@ -1,7 +1,7 @@
 //! Reads decimals in any spelling: exponents, up to 38 digits, decimal comma, groups of thousands.
 //! Columns use it for what the fast paths of [`crate::number`] do not read.
 
-use crate::number::{NumberError, Spelling, power_of_ten, unusual_negative};
+use crate::number::{NumberError, Spelling, parse_decimal, power_of_ten, unusual_negative};
 
 /// Most digits of a decimal: the whole ones and the fractional ones together.
 pub const MAX_DIGITS: u8 = 38;
@@ -55,7 +55,9 @@ fn without_noise(field: &[u8], scale: u8, spelling: Spelling) -> Option<String> 
 /// Like [`parse`] with all digits and a decimal point; more fractional digits than `scale` are rounded,
 /// halves away from zero.
 pub fn parse_rounded(field: &[u8], scale: u8) -> Result<i128, NumberError> {
-    read(field, scale, MAX_DIGITS, Spelling::PLAIN, true)
+    parse_decimal(field, scale)
+        .map(i128::from)
+        .or_else(|_| read(field, scale, MAX_DIGITS, Spelling::PLAIN, true))
 }
 
 fn read(

@@ -179,19 +179,23 @@ fn push_digit(value: i64, digit: u8) -> Result<i64, NumberError> {
 
 /// Appends a mantissa as a decimal with exactly `scale` fractional digits.
 pub fn write_decimal(value: i128, scale: u8, out: &mut Vec<u8>) {
-    out.extend((value < 0).then_some(b'-'));
-    let (mut rest, scale, start) = (value.unsigned_abs(), usize::from(scale), out.len());
+    if value < 0 {
+        out.push(b'-');
+    }
+    let (mut wide, scale, start) = (value.unsigned_abs(), usize::from(scale), out.len());
     // Divisions of 64 bits are much faster.
-    let log = u64::try_from(rest).map_or_else(|_| rest.ilog10(), |narrow| narrow.max(1).ilog10());
+    let log = u64::try_from(wide).map_or_else(|_| wide.ilog10(), |narrow| narrow.max(1).ilog10());
     // A copy of a fixed length needs no call.
     out.extend_from_slice(&[b'.'; 64]);
-    out.truncate(start + 1 + scale.max(log as usize) + usize::from(scale > 0));
-    for (place, digit) in out[start..].iter_mut().rev().enumerate() {
-        if place != scale || scale == 0 {
-            let tenth =
-                u64::try_from(rest).map_or_else(|_| rest / 10, |narrow| (narrow / 10).into());
-            (*digit, rest) = (b'0' + (rest - 10 * tenth) as u8, tenth);
+    let whole = 1 + (log as usize).saturating_sub(scale);
+    out.truncate(start + whole + usize::from(scale > 0) + scale);
+    let (whole, fraction) = out[start..].split_at_mut(whole);
+    let digits = whole.iter_mut().chain(fraction.get_mut(1..).unwrap_or_default()).rev();
+    match u64::try_from(wide) {
+        Ok(mut rest) => {
+            digits.for_each(|digit| (*digit, rest) = (b'0' + (rest % 10) as u8, rest / 10))
         }
+        Err(_) => digits.for_each(|digit| (*digit, wide) = (b'0' + (wide % 10) as u8, wide / 10)),
     }
 }
 

@@ -138,6 +138,7 @@ impl Connection {
         let is_usual = b",;|\t".contains(&options.delimiter)
             && options.quote == b'"'
             && matches!(&*options.null, "" | "\\N");
+        let are_bare = Vec::from_iter(columns.iter().map(|(_, codec)| is_usual && codec.is_bare()));
         let end = |at: usize| if at + 1 == width { b'\n' } else { options.delimiter };
         let write = |at: usize, value: Option<&[u8]>, out: &mut Vec<u8>| {
             write_value(options, value, out);
@@ -153,7 +154,7 @@ impl Connection {
                 .iter()
                 .enumerate()
                 .for_each(|(at, (name, _))| write(at, Some(name.as_bytes()), &mut bytes));
-            self.send_data(&mut bytes).await?;
+            self.send_data(&mut bytes)?;
         }
         while let Some(row) = rows.read()? {
             if is_binary {
@@ -162,7 +163,7 @@ impl Connection {
             for (at, (value, (_, codec))) in row.fields().zip(&columns).enumerate() {
                 if is_binary {
                     codec.write_field(value, &zone, &mut bytes)?;
-                } else if let Some(value) = value.filter(|_| is_usual && codec.is_bare()) {
+                } else if let Some(value) = value.filter(|_| are_bare[at]) {
                     codec.write(value, &zone, &mut bytes)?;
                     bytes.push(end(at));
                 } else {
@@ -172,18 +173,19 @@ impl Connection {
                     write(at, written.map(|()| &*text), &mut bytes);
                 }
             }
-            self.send_data(&mut bytes).await?;
+            self.send_data(&mut bytes)?;
+            self.flush_if_full().await?;
         }
         if is_binary {
             bytes.extend(BINARY_END);
-            self.send_data(&mut bytes).await?;
+            self.send_data(&mut bytes)?;
         }
         self.wire.send(&CopyDone::new())
     }
 
-    async fn send_data(&mut self, bytes: &mut Vec<u8>) -> Result<(), Failure> {
+    fn send_data(&mut self, bytes: &mut Vec<u8>) -> Result<(), Failure> {
         self.wire.send_row(MESSAGE_TYPE_BYTE_COPY_DATA, bytes)?;
         bytes.clear();
-        self.flush_if_full().await
+        Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! The rows that only a session has: those of its temporary tables, and of the system relations that it reads.
+//! The rows that only a session has: those of its temporary tables, of a `COPY`, and of the system relations that it reads.
 //!
 //! They lie in its memory and in files without names, so they end with the process. The nodes get copies in parts that no
 //! table lists, which go with the transaction's lease.

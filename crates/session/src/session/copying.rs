@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cortado_engine::sql::{self, FileTable, Prepared, Query, StoredColumn, ViewTable};
 use cortado_engine::view::pack_pages;
-use cortado_engine::{Block, Field, FinalError, Spool, Tally};
+use cortado_engine::{Block, FinalError, Spool, Tally};
 use cortado_protocol::client_key;
 use cortado_protocol::part::{Part, PartKind};
 
@@ -25,9 +25,6 @@ use crate::{Error, local};
 
 /// The name under which the user's files appear beside the rows of views.
 const FILES: &str = "files";
-
-/// Takes a block.
-type Keep<'k> = &'k mut dyn FnMut(Tally, Bytes) -> Result<(), FinalError>;
 
 impl Session {
     /// The plan of a transient query that reads copies of its views.
@@ -56,59 +53,49 @@ impl Session {
         owner: String,
         pages: Pages,
     ) -> Result<Table, Error> {
-        self.pack(&view.name, &view.columns, owner, move |fields, key, keep| {
-            pack_pages(&pages.blocks, fields, key, keep)
-        })
-        .await
-    }
-
-    /// The same for the rows of a `COPY`. The list of its columns may have a name twice.
-    pub(super) async fn pack_input(
-        &mut self,
-        name: &str,
-        copied: Arc<Copied>,
-    ) -> Result<Table, Error> {
-        let fields = Vec::from_iter(
-            copied
-                .fields
-                .iter()
-                .zip(1..)
-                .map(|(of, at)| Field { name: format!("#{at}"), ty: of.ty }),
-        );
-        self.pack(name, &fields, self.backend.me(), move |_, _, keep| {
-            copied.blocks.iter().try_for_each(|(tally, block)| keep(*tally, block.read()?))
-        })
-        .await
-    }
-
-    async fn pack(
-        &mut self,
-        name: &str,
-        columns: &[Field],
-        owner: String,
-        write: impl FnOnce(&[Field], u64, Keep<'_>) -> Result<(), FinalError> + Send + 'static,
-    ) -> Result<Table, Error> {
         let (id, slots) =
             (self.backend.new_id().await?.with(PartKind::Rows), self.backend.terms().await?.0);
-        let fields = columns.to_vec();
+        let fields = view.columns.clone();
         let (scratch, key) =
             (TemporaryFiles::new(&self.options.temporary, self.backend.port()), client_key(&owner));
         let mut part = Part { id, slots, width: fields.len() as u16, ..Part::default() };
         let packed = blocking(move || {
             let (mut blocks, spool) = (BTreeMap::new(), Spool::default());
-            let mut keep = |tally: Tally, bytes| -> Result<(), FinalError> {
+            let mut keep = |tally: Tally, bytes: Bytes| -> Result<(), FinalError> {
                 let block = Block::from(bytes);
                 spool.evict(&scratch, &block)?;
                 local::add_block(&mut part, &mut blocks, tally, block);
                 Ok(())
             };
-            write(&fields, key, &mut keep).map_err(local::failed)?;
+            pack_pages(&pages.blocks, &fields, key, &mut keep).map_err(local::failed)?;
             Ok((part, blocks))
         });
         let (part, blocks) = packed.await?;
         self.backend.keep([(id, blocks)].into()).await?;
-        let columns = columns.iter().map(|of| StoredColumn::new(&of.name, of.ty)).collect();
-        let mut table = Table { name: name.to_owned(), owner, columns, ..Table::default() };
+        let columns = view.columns.iter().map(|of| StoredColumn::new(&of.name, of.ty)).collect();
+        let mut table = Table { name: view.name.clone(), owner, columns, ..Table::default() };
+        table.append(part);
+        Ok(table)
+    }
+
+    /// The rows of a `COPY` as a table that only this session has.
+    pub(super) async fn input_table(
+        &mut self,
+        name: &str,
+        copied: &Copied,
+    ) -> Result<Table, Error> {
+        let (id, width) = (self.backend.new_id().await?.with(PartKind::Rows), copied.fields.len());
+        let mut part = Part { id, slots: local::SLOTS, width: width as u16, ..Part::default() };
+        let mut blocks = BTreeMap::new();
+        for (tally, block) in &copied.blocks {
+            local::add_block(&mut part, &mut blocks, *tally, block.clone());
+        }
+        self.backend.keep_private([(id, blocks)].into());
+        // The list of the columns may have a name twice.
+        let columns = copied.fields.iter().zip(1..);
+        let columns = columns.map(|(of, at)| StoredColumn::new(format!("#{at}"), of.ty)).collect();
+        let mut table =
+            Table { name: name.to_owned(), owner: self.backend.me(), columns, ..Table::default() };
         table.append(part);
         Ok(table)
     }

@@ -163,7 +163,8 @@ impl Session {
             sources
                 .catalog
                 .stored
-                .insert(name.to_owned(), Box::pin(self.pack_input(name, rows)).await?.stored());
+                .insert(name.to_owned(), self.input_table(name, &rows).await?.stored());
+            sources.has_private = true;
             return Ok(true);
         }
         if name.starts_with(TEMPORARY)

@@ -104,7 +104,11 @@ impl Builder {
     /// Appends a row that [`Chunk::put_row`] wrote.
     pub(crate) fn push_row(&mut self, reader: &mut Reader<'_>) -> Result<(), DeltaError> {
         for to in &mut self.columns {
-            let cell = reader.present()?.then(|| reader.cell(to.ty.is_bytes())).transpose()?;
+            let cell = match to.column.values {
+                _ if !reader.present()? => None,
+                Values::Texts(_) => Some(reader.cell(true)?),
+                _ => Some(Cell::Number(reader.int()?)),
+            };
             to.push(self.rows, cell);
         }
         self.rows += 1;

@@ -135,7 +135,7 @@ impl Packer<'_> {
                 .reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)));
         }
         self.packed.tally.merge(tally);
-        self.packed.blocks.push(space.keep(&block)?);
+        self.packed.blocks.push(space.keep(&*block)?);
         Ok(())
     }
 

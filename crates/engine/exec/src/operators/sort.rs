@@ -89,7 +89,9 @@ impl Lines {
     #[inline]
     fn write_line(&self, chunk: &Chunk, row: usize, line: &mut Vec<u8>) {
         for (at, (field, column)) in self.select.iter().enumerate() {
-            line.extend((at > 0).then_some(b','));
+            if at > 0 {
+                line.push(b',');
+            }
             match chunk.vectors[*column].cell(row) {
                 None => {}
                 Some(Cell::Text(text)) if field.ty.plain() == Type::Text => {

@@ -18,11 +18,17 @@ const HEAD_BYTES: usize = 64 << 20;
 
 /// A record in a sorter's buffer.
 struct Buffered {
-    /// The first bytes of the key, which decide most comparisons.
     rank: u64,
     start: u32,
     key_end: u32,
     end: u32,
+}
+
+/// The first bytes of a key, which decide most comparisons.
+#[inline]
+fn rank(key: &[u8]) -> u64 {
+    let padded = || std::array::from_fn(|at| key.get(at).copied().unwrap_or(0));
+    u64::from_be_bytes(key.first_chunk().copied().unwrap_or_else(padded))
 }
 
 /// Collects records, and spills them as sorted runs.
@@ -48,14 +54,12 @@ impl Sorter {
         value: &[u8],
     ) -> Result<(), ScratchError> {
         self.longest = self.longest.max(key.len() + value.len());
-        let mut first = [0; 8];
-        first.iter_mut().zip(key).for_each(|(to, from)| *to = *from);
         let start = self.bytes.len() as u32;
         self.bytes.extend_from_slice(key);
         let key_end = self.bytes.len() as u32;
         self.bytes.extend_from_slice(value);
         let end = self.bytes.len() as u32;
-        self.records.push(Buffered { rank: u64::from_be_bytes(first), start, key_end, end });
+        self.records.push(Buffered { rank: rank(key), start, key_end, end });
         // The buffers may have twice this capacity, and their operator needs memory too.
         if self.bytes.len() + size_of_val(&self.records[..]) > space.working() / 4 {
             self.flush(space)?;
@@ -68,11 +72,14 @@ impl Sorter {
         let (bytes, mut records) =
             (std::mem::take(&mut self.bytes), std::mem::take(&mut self.records));
         let key = |record: &Buffered| &bytes[record.start as usize..record.key_end as usize];
-        records.sort_unstable_by(|a, b| a.rank.cmp(&b.rank).then_with(|| key(a).cmp(key(b))));
+        // This sort finds the runs in its input, such as the blocks of a table.
+        records.sort_by(|a, b| a.rank.cmp(&b.rank).then_with(|| key(a).cmp(key(b))));
         let mut run = Writer::default();
         for record in &records {
-            let value = &bytes[record.key_end as usize..record.end as usize];
-            write_record(&mut run, space, key(record), value)?;
+            put_uint(&mut run.buffer, (record.key_end - record.start).into());
+            put_uint(&mut run.buffer, (record.end - record.key_end).into());
+            run.buffer.extend_from_slice(&bytes[record.start as usize..record.end as usize]);
+            run.wrote(space)?;
         }
         if !records.is_empty() {
             self.runs.push_back(run.finish(space)?);
@@ -80,7 +87,7 @@ impl Sorter {
         Ok(())
     }
 
-    /// Adds a run of records that [`put_record`] wrote in order. None has more than `longest` bytes.
+    /// Adds a run of the records of [`Merge::peek_encoded`]. None has more than `longest` bytes.
     pub fn push_run(&mut self, run: Run, longest: usize) {
         self.longest = self.longest.max(longest);
         self.runs.push_back(run);
@@ -93,32 +100,15 @@ impl Sorter {
         while self.runs.len() > fan_in {
             let count = fan_in.min(self.runs.len() - fan_in + 1);
             let (mut merge, mut run) = (Merge::new(self.runs.drain(..count))?, Writer::default());
-            while let Some((key, value)) = merge.peek() {
-                write_record(&mut run, space, key, value)?;
+            while let Some(record) = merge.peek_encoded() {
+                run.buffer.extend_from_slice(record);
+                run.wrote(space)?;
                 merge.advance()?;
             }
             self.runs.push_back(run.finish(space)?);
         }
         Merge::new(self.runs.into_iter())
     }
-}
-
-/// Appends a record of a sorted run.
-pub fn put_record(out: &mut Vec<u8>, key: &[u8], value: &[u8]) {
-    put_uint(out, key.len() as u64);
-    put_uint(out, value.len() as u64);
-    out.extend_from_slice(key);
-    out.extend_from_slice(value);
-}
-
-fn write_record(
-    run: &mut Writer,
-    space: &Space<'_>,
-    key: &[u8],
-    value: &[u8],
-) -> Result<(), ScratchError> {
-    put_record(&mut run.buffer, key, value);
-    run.wrote(space)
 }
 
 /// The records of several sorted runs, in order.
@@ -128,7 +118,8 @@ impl Merge {
     fn new(runs: impl Iterator<Item = Run>) -> Result<Self, FinalError> {
         let mut heads = BinaryHeap::new();
         for run in runs {
-            let mut head = Box::new(Head { cursor: Cursor::new(run), key: 0, value: 0 });
+            let mut head =
+                Box::new(Head { cursor: Cursor::new(run), rank: 0, size: 0, key: 0, value: 0 });
             if head.advance()? {
                 heads.push(head);
             }
@@ -139,6 +130,11 @@ impl Merge {
     /// The key and the value of the current record; `None` at the end.
     pub fn peek(&self) -> Option<(&[u8], &[u8])> {
         self.0.peek().map(|head| head.record())
+    }
+
+    /// The current record as its run has it.
+    pub fn peek_encoded(&self) -> Option<&[u8]> {
+        self.0.peek().map(|head| head.cursor.behind(head.size))
     }
 
     pub fn advance(&mut self) -> Result<(), FinalError> {
@@ -154,6 +150,8 @@ impl Merge {
 /// A run and the lengths in its current record. The smallest key is the greatest head.
 struct Head {
     cursor: Cursor,
+    rank: u64,
+    size: usize,
     key: usize,
     value: usize,
 }
@@ -164,10 +162,13 @@ impl Head {
         if self.cursor.is_empty() {
             return Ok(false);
         }
-        (_, (self.key, self.value)) = self.cursor.record(|reader| {
+        let whole;
+        (whole, (self.key, self.value)) = self.cursor.record(|reader| {
             let (key, value) = (reader.uint()?, reader.uint()?);
             Ok((reader.take(key)?.len(), reader.take(value)?.len()))
         })?;
+        self.size = whole.len();
+        self.rank = rank(self.record().0);
         Ok(true)
     }
 
@@ -178,7 +179,7 @@ impl Head {
 
 impl Ord for Head {
     fn cmp(&self, other: &Self) -> Ordering {
-        other.record().0.cmp(self.record().0)
+        other.rank.cmp(&self.rank).then_with(|| other.record().0.cmp(self.record().0))
     }
 }
 

@@ -1,10 +1,10 @@
 //! The memory and the scratch files of one task.
 
+use std::borrow::Cow;
 use std::cell::Cell;
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use bytes::Bytes;
 use cortado_protocol::content_hash;
 use cortado_protocol::limits::CHUNK_BYTES;
 
@@ -100,16 +100,18 @@ impl<'a> Space<'a> {
     }
 
     /// Keeps bytes in memory while there is room, and then in a file.
-    pub fn keep(&self, bytes: &[u8]) -> Result<Block, ScratchError> {
+    pub fn keep<'b>(&self, bytes: impl Into<Cow<'b, [u8]>>) -> Result<Block, ScratchError> {
         self.between()?;
-        let place = match (self.resident.get().checked_sub(bytes.len()), self.scratch) {
-            (None, Some(scratch)) => self.spool.write(scratch, bytes)?,
+        let bytes = bytes.into();
+        let len = bytes.len();
+        let place = match (self.resident.get().checked_sub(len), self.scratch) {
+            (None, Some(scratch)) => self.spool.write(scratch, &bytes)?,
             (left, _) => {
                 self.resident.set(left.unwrap_or(0));
-                Place::Memory(Bytes::copy_from_slice(bytes))
+                Place::Memory(bytes.into_owned().into())
             }
         };
-        Ok(Block::new(place, bytes.len()))
+        Ok(Block::new(place, len))
     }
 }
 

@@ -41,6 +41,7 @@ pub struct ResultRow {
 impl ResultRow {
     /// The value of a column; `None` if it is null, or if there is no such column.
     #[must_use]
+    #[inline]
     pub fn get(&self, column: usize) -> Option<&[u8]> {
         let (end, is_quoted) = *self.ends.get(column)?;
         let start = column.checked_sub(1).map_or(0, |before| self.ends[before].0 + 1);
@@ -99,7 +100,7 @@ impl ResultRows {
                     let line;
                     (line, *piece) = piece.split_at(end + 1);
                     bytes.extend_from_slice(line);
-                    ends.extend((0..end).filter(|at| line[*at] == b',').map(|at| (at, false)));
+                    ends.extend(memchr::memchr_iter(b',', line).map(|at| (at, false)));
                     ends.push((end, false));
                     return true;
                 }

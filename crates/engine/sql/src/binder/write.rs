@@ -85,6 +85,9 @@ impl Binder<'_> {
                 given.iter().zip(&ids[selected..]).map(|(by, id)| SortKey { column: *id, ..*by }),
             );
             rows.order = rows.total_order();
+            // New rows all have the same load.
+            rows.order
+                .retain(|by| by.column != ids[width] || !matches!(write.origin, Origin::New(_)));
         }
         Ok(rows)
     }
