@@ -14,7 +14,7 @@ mod sums;
 use std::cmp::Ordering;
 
 use cortado_expr::{Aggregate, Outcome, State};
-use cortado_types::batch::{Column, Texts, VALUE};
+use cortado_types::batch::{Column, Texts, VALUE, Values};
 use cortado_types::wire::{Cell, DeltaError, Reader, put_int, put_too_large, put_uint, signed};
 use cortado_types::{ColumnType, Numeric, Type, float, number};
 
@@ -174,6 +174,15 @@ impl Accumulator {
         order: Option<&Column>,
         texts: Texts<'_>,
     ) {
+        if let (States::Sums(sums), Values::Numbers(values)) = (&mut self.states, &column.values) {
+            // A branch for nulls could not be predicted.
+            for (&row, &group) in rows.iter().zip(groups) {
+                let has_value = column.state(row as usize) == VALUE;
+                sums.add(group as usize, 0, (values[row as usize] * i64::from(has_value)).into());
+                self.counts[group as usize] += u64::from(has_value);
+            }
+            return;
+        }
         let order = order.unwrap_or(column);
         for (&row, &group) in rows.iter().zip(groups) {
             let (row, group) = (row as usize, group as usize);

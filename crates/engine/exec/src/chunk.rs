@@ -2,6 +2,7 @@
 //! "MonetDB/X100", CIDR 2005).
 
 mod builder;
+mod encoded;
 mod encoding;
 mod events;
 mod keys;
@@ -11,6 +12,7 @@ mod vector;
 mod width;
 
 pub use self::builder::Builder;
+pub(crate) use self::encoded::Encoded;
 pub(crate) use self::encoding::Coding;
 pub use self::events::{EventChunk, EventRows, VisitEvents};
 pub(crate) use self::rows::Feed;

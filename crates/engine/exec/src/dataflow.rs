@@ -8,6 +8,7 @@ use cortado_types::{ColumnType, Field};
 
 use crate::fold::Grouping;
 use crate::operators::expressions::Expressions;
+use crate::operators::grouping_sets::GroupingSets;
 use crate::operators::join::HashJoin;
 use crate::operators::recursion::Rounds;
 use crate::operators::sort::Lines;
@@ -107,6 +108,10 @@ pub enum Sends {
     Groups(Operator, Arc<Grouping>, Expressions),
     /// The same for the groups to which the batches of these scans were mapped.
     MappedGroups(Vec<usize>, Arc<Grouping>),
+    /// The same for the groups of several sets of keys.
+    GroupingSets(Operator, Arc<Grouping>, GroupingSets),
+    /// The groups of this exchange once more. Its fragment does the work.
+    Same(usize),
     /// Sorted lines, to the merge.
     Lines(Operator, Lines),
 }
@@ -206,6 +211,24 @@ impl Operator {
             Does::Union(inputs) => inputs,
             Does::Recursive(inputs, _) | Does::LocalJoin { inputs, .. } => &inputs[..],
             _ => &[],
+        }
+    }
+
+    /// The column of its inputs that one of its columns copies. `None` unless a filter by that column can go below the
+    /// operator, which must not hide an error.
+    pub fn source_of(&self, column: usize) -> Option<usize> {
+        match &self.does {
+            Does::Filter(.., expressions) | Does::Project(.., expressions)
+                if expressions.can_fail() =>
+            {
+                None
+            }
+            Does::Pick(_, kept) | Does::Filter(_, kept, _) | Does::Project(_, kept, _) => {
+                kept.get(column).copied()
+            }
+            Does::Stored { .. } | Does::Bloom(..) | Does::Union(_) => Some(column),
+            Does::BroadcastJoin { join, built: (side, _), .. } => join.source_of(*side, column),
+            _ => None,
         }
     }
 

@@ -67,6 +67,24 @@ impl<'g> Fold<'g> {
         Ok(())
     }
 
+    /// Visits the encoded key and states of each group, and forgets them.
+    pub(crate) fn drain_each(
+        &mut self,
+        mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), FinalError>,
+    ) -> Result<(), FinalError> {
+        let (Groups { keys, states, .. }, mut encoded) = (self.take(), Vec::new());
+        (0..keys.len()).try_for_each(|group| {
+            encoded.clear();
+            states.all.iter().for_each(|state| state.encode(group, &mut encoded));
+            visit(keys.encoded.get(group), &encoded)
+        })
+    }
+
+    /// The number of groups in memory.
+    pub(crate) fn len(&self) -> usize {
+        self.groups.keys.len()
+    }
+
     fn take(&mut self) -> Groups {
         std::mem::replace(&mut self.groups, Groups::new(self.grouping))
     }

@@ -204,6 +204,7 @@ fn by_hash(rows: &[u32], hashes: &[u64], equal: impl Fn(u32, u32) -> bool) -> Gr
     Groups { of_row, first_row }
 }
 
+#[inline(always)]
 fn equal_values(key: &Column, a: u32, b: u32, texts: Texts<'_>) -> bool {
     let (a, b) = (a as usize, b as usize);
     if key.state(a) != key.state(b) {
@@ -215,7 +216,7 @@ fn equal_values(key: &Column, a: u32, b: u32, texts: Texts<'_>) -> bool {
     match &key.values {
         Values::Numbers(values) => values[a] == values[b],
         Values::Wide(values) => values[a] == values[b],
-        Values::Texts(spans) => texts.get(spans[a]) == texts.get(spans[b]),
+        Values::Texts(spans) => spans[a] == spans[b] || texts.get(spans[a]) == texts.get(spans[b]),
     }
 }
 
@@ -235,7 +236,10 @@ fn hash_rows(rows: &[u32], keys: &[&Column], texts: Texts<'_>) -> Vec<u64> {
                 (_, state) if state != VALUE => u64::from(state) << 62 | 0x5bd1,
                 (Values::Numbers(values), _) => values[row] as u64,
                 (Values::Wide(values), _) => values[row] as u64 ^ (values[row] >> 64) as u64,
-                (Values::Texts(spans), _) => content_hash(texts.get(spans[row])),
+                (Values::Texts(spans), _) => match (spans[row].1 - spans[row].0) as usize {
+                    len @ ..16 => hash_words(&first_bytes(texts.onwards(spans[row]), len)),
+                    _ => content_hash(texts.get(spans[row])),
+                },
             };
             *hash = mix(*hash ^ value);
         }

@@ -1,5 +1,6 @@
 //! Lowers a logical plan to a dataflow: puts exchanges where an operator needs rows together, and cuts the trees there.
 
+mod aggregates;
 mod flow;
 mod joins;
 mod leaves;
@@ -7,13 +8,11 @@ mod lowering;
 mod recursion;
 mod text_memory;
 
-use std::sync::Arc;
-
-use cortado_expr::{Aggregate, NodeId, fuel};
+use cortado_expr::{NodeId, fuel};
 use cortado_logical::{
     ColumnId, Expansion, Logical, Output, Relation, Scalars, SortKey, Table, Top, Window,
 };
-use cortado_types::{ColumnType, Field, Type};
+use cortado_types::Field;
 
 pub use self::flow::lost_column;
 use self::flow::{Flow, Reads};
@@ -21,7 +20,6 @@ pub use self::lowering::Mapped;
 pub(crate) use self::lowering::Uploads;
 use self::lowering::{Lowering, Needed};
 use crate::dataflow::{Dataflow, Does, Kind, Operator, Sends};
-use crate::fold::Grouping;
 use crate::operators::sort::Lines;
 
 /// The dataflow of a plan that has no files and no dependent joins left. See `Lines::marks_empty`.
@@ -30,9 +28,10 @@ pub fn lower(
     uploads: Uploads<'_>,
     marks_empty: bool,
 ) -> Result<Dataflow, String> {
-    let Logical { scalars, tables, outputs, .. } = plan;
+    let Logical { scalars, tables, outputs, shared, .. } = plan;
+    let shared = shared.iter().map(|groups| (groups, None)).collect();
     let (dataflow, blooms, recursions) = Default::default();
-    let mut lowering = Lowering { scalars, tables, uploads, dataflow, blooms, recursions };
+    let mut lowering = Lowering { scalars, tables, uploads, dataflow, blooms, recursions, shared };
     let lines = outputs.iter().map(|output| lowering.output(output, marks_empty));
     let lines = lines.collect::<Result<Vec<_>, _>>()?;
     lowering.dataflow.add_merge(lines.into_iter());
@@ -47,9 +46,9 @@ pub fn lower_fragment(
     scalars: &mut Scalars,
     tables: &[Table],
 ) -> Result<(Operator, Dataflow), String> {
-    let (dataflow, blooms, recursions) = Default::default();
+    let (dataflow, blooms, recursions, shared) = Default::default();
     let uploads = &|_| (Vec::new(), Mapped::Rows(Vec::new()));
-    let mut lowering = Lowering { scalars, tables, uploads, dataflow, blooms, recursions };
+    let mut lowering = Lowering { scalars, tables, uploads, dataflow, blooms, recursions, shared };
     let flow = lowering
         .lower(relation, &columns.iter().copied().collect())?
         .pick(lowering.scalars, columns)?;
@@ -133,10 +132,7 @@ impl Lowering<'_> {
                 )?;
                 self.project(flow, &columns)
             }
-            Relation::Aggregate { input, keys, aggregates } => {
-                let aggregates = aggregates.iter().copied().filter(|(id, _)| needed.contains(id));
-                self.aggregate(input, keys, aggregates.collect())
-            }
+            Relation::Aggregate { .. } => self.aggregate(relation, needed),
             Relation::Join(join) => self.join(join, needed),
             Relation::Bloom { input, number, keys } => self.bloom(input, (*number, keys), needed),
             Relation::Window { input, window } => self.window(input, window),
@@ -160,39 +156,6 @@ impl Lowering<'_> {
                 Ok(self.union(of(columns), inputs))
             }
         }
-    }
-
-    fn aggregate(
-        &mut self,
-        input: &Relation,
-        keys: &[(ColumnId, NodeId)],
-        mut aggregates: Vec<(ColumnId, Aggregate)>,
-    ) -> Result<Flow, String> {
-        if keys.is_empty() && aggregates.is_empty() {
-            aggregates.push((self.scalars.declare("count", Type::Int), Aggregate::count()));
-        }
-        let arguments = aggregates.iter().flat_map(|(_, aggregate)| aggregate.arguments());
-        let nodes: Vec<_> = keys.iter().map(|(_, node)| *node).chain(arguments).collect();
-        let flow = self.lower(input, &self.scalars.columns_of(nodes.iter().copied()))?;
-        let expressions = self.expressions(&nodes, &flow.columns)?;
-        let root = |node| {
-            nodes.iter().position(|other| *other == node).map_or(node, |at| expressions.roots[at])
-        };
-        let grouping = Arc::new(Grouping {
-            keys: keys
-                .iter()
-                .map(|(_, node)| ColumnType { ty: self.scalars.ty(*node), nullable: true })
-                .collect(),
-            aggregates: aggregates.iter().map(|(_, aggregate)| aggregate.over(root)).collect(),
-        });
-        let columns = keys.iter().map(|(id, _)| *id).chain(aggregates.iter().map(|(id, _)| *id));
-        if self.is_local() {
-            let does = |input| Does::LocalGroups(input, grouping, expressions);
-            return Ok(flow.then(self.scalars, columns.collect(), does));
-        }
-        let sends = Sends::Groups(flow.operator, Arc::clone(&grouping), expressions);
-        let exchange = self.dataflow.add_fragment(sends, flow.reads)?;
-        Ok(self.complete((exchange, grouping), (0..aggregates.len()).collect(), columns.collect()))
     }
 
     fn expand(

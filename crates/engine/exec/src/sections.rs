@@ -14,6 +14,8 @@ use crate::partial::{Grouped, Partial};
 
 /// Groups whose entries are written together, column by column.
 const RUN: usize = 64;
+/// Bytes that hold most entries.
+const ENTRY_ROOM: usize = 120;
 /// Most bytes of texts that aggregates may copy from one batch.
 const KEPT_BYTES: usize = 256 << 20;
 
@@ -35,7 +37,17 @@ impl Sections {
         Self { slots: (0..slots).map(slot).collect(), bytes: 0 }
     }
 
-    /// Appends an entry with its key to the open section of the key's slot.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Makes room for so many more bytes in the open sections together.
+    fn reserve(&mut self, bytes: usize) {
+        let share = bytes.min(ENTRY_BYTES) / self.slots.len();
+        self.slots.iter_mut().for_each(|(_, section, _)| section.reserve(share + share / 4));
+    }
+
+    /// Appends an entry with its key to the open section of the key's slot, also if that makes the sections full.
     pub fn put(&mut self, key: &[u8], rest: impl FnOnce(&mut Vec<u8>)) -> Result<(), Full> {
         self.put_in(self.slot(key), |section| {
             section.extend_from_slice(key);
@@ -128,7 +140,8 @@ pub fn put_groups(
     let groups = group_rows(rows, keys, texts);
     let grouped = Grouped::new(rows, &groups.of_row, groups.first_row.len());
     let states = grouped.aggregates(aggregates, evaluation);
-    let mut entries = vec![Vec::new(); RUN.min(groups.first_row.len())];
+    let mut entries =
+        Vec::from_iter(groups.first_row.iter().take(RUN).map(|_| Vec::with_capacity(ENTRY_ROOM)));
     let mut slots = Vec::new();
     for (run, rows) in groups.first_row.chunks(RUN).enumerate() {
         let entries = &mut entries[..rows.len()];
@@ -144,6 +157,10 @@ pub fn put_groups(
             if matches!(state, Partial::Any(_)) {
                 check_size(entries)?;
             }
+        }
+        if run == 0 {
+            let bytes = entries.iter().map(Vec::len).min().unwrap_or(0);
+            sections.reserve(bytes * RUN * (groups.first_row.len() / RUN));
         }
         for (entry, slot) in entries.iter_mut().zip(slots.drain(..)) {
             sections.put_in(slot, |section| section.append(entry))?;

@@ -6,9 +6,11 @@
 
 pub mod cached;
 mod fixed_point;
+pub mod lazy;
 
 use std::mem::discriminant;
 use std::ops::{Deref, Range};
+use std::rc::Rc;
 
 use bytes::Bytes;
 use cortado_protocol::limits::ENTRY_BYTES;
@@ -18,6 +20,7 @@ use cortado_types::wire::Cell;
 use cortado_types::{Tally, Type};
 use serde::{Deserialize, Serialize};
 
+use self::lazy::LazyVector;
 use crate::chunk::{Chunk, Coding, Vector};
 use crate::error::FinalError;
 
@@ -196,6 +199,10 @@ impl<'p> StoredBatch<'p> {
     pub fn column(&self, column: usize, ty: Type) -> Result<Vector, FinalError> {
         self.head.decode(self.parts, column, ty)
     }
+
+    pub fn lazy_column(&self, column: usize, ty: Type) -> Result<LazyVector, FinalError> {
+        self.head.load(self.parts, column, ty)
+    }
 }
 
 impl Deref for StoredBatch<'_> {
@@ -272,6 +279,10 @@ impl Head {
     }
 
     fn decode(&self, parts: Parts<'_>, column: usize, ty: Type) -> Result<Vector, FinalError> {
+        Ok(Rc::unwrap_or_clone(self.load(parts, column, ty)?.decode(None)?))
+    }
+
+    fn load(&self, parts: Parts<'_>, column: usize, ty: Type) -> Result<LazyVector, FinalError> {
         let read = || {
             let Described { len, hash, .. } = *self.content.columns.get(column)?;
             let (mut bytes, len) = (parts(self.places[column].clone())?, len as usize);
@@ -282,17 +293,7 @@ impl Head {
             }
             (content_hash(&bytes) == hash).then_some(bytes)
         };
-        let (bytes, rows) = (read().ok_or(FinalError::Damaged)?, self.rows()?);
-        Ok(match ty {
-            Type::Numeric(scale) | Type::Quotient(scale) if Vector::has_numbers(&bytes) => {
-                fixed_point::numerics(
-                    Vector::decode(&bytes, Type::Decimal(scale), rows)?,
-                    scale,
-                    rows,
-                )
-            }
-            _ => Vector::decode(&bytes, ty, rows)?,
-        })
+        Ok(LazyVector::Encoded(read().ok_or(FinalError::Damaged)?, ty, self.rows()?))
     }
 }
 

@@ -40,6 +40,8 @@ pub struct Logical {
     /// The tables that [`Relation::Stored`] names.
     pub tables: Vec<Table>,
     pub outputs: Vec<Output>,
+    /// The aggregations that stand in the outputs several times, with the same ids. Each is computed once.
+    pub shared: Vec<Relation>,
 }
 
 /// A file pattern that a plan reads.

@@ -2,6 +2,8 @@
 //!
 //! Invariant: estimates choose only the order of joins, broadcasts and Bloom filters. They change neither the result
 //! nor the rows for which an expression that can fail is computed.
+//!
+//! Nodes of different releases must plan version 1 of SQL alike, so a new rule or estimate applies only from version 2 on.
 
 mod bloom_filters;
 mod broadcast;
@@ -17,6 +19,7 @@ mod order_joins;
 mod prune_columns;
 mod pull_conditions;
 mod push_filters;
+mod share_groups;
 mod tree;
 
 use cortado_logical::{Logical, Relation, Scalars};
@@ -28,10 +31,10 @@ use crate::SqlError;
 
 /// Applies all rules. It recurses as deep as the plan is.
 pub fn optimize(plan: &mut Logical) -> Result<(), SqlError> {
-    let Logical { scalars, files, tables, outputs } = plan;
+    let Logical { scalars, files, tables, outputs, shared } = plan;
     let statistics = Statistics { files, tables };
     let (mut room, mut blooms) = (domain::MOST_COPIED, 0);
-    for output in outputs {
+    for output in &mut *outputs {
         let selected = output.select.iter().map(|(_, column)| *column);
         let needed: Columns = selected.chain(output.order.iter().map(|key| key.column)).collect();
         let relation = &mut output.relation;
@@ -45,7 +48,10 @@ pub fn optimize(plan: &mut Logical) -> Result<(), SqlError> {
         check_fuel()?;
         bloom_filters::apply(relation, scalars, statistics, &mut blooms);
     }
-    Ok(())
+    if scalars.program.is_corrected() {
+        *shared = share_groups::apply(outputs, scalars);
+    }
+    check_fuel()
 }
 
 /// Applies only rules that use no estimates: the joins keep their order.

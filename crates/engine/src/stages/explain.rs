@@ -3,6 +3,7 @@
 use cortado_exec::dataflow::{Dataflow, Does, Operator, Sends};
 use cortado_exec::fold::Grouping;
 use cortado_exec::operators::expressions::Expressions;
+use cortado_exec::operators::grouping_sets::GroupingSets;
 use cortado_exec::operators::join::HashJoin;
 use cortado_logical::{JoinKind, SortKey};
 use cortado_types::Field;
@@ -52,6 +53,11 @@ fn sends<'s>(plan: &Plan, sends: &'s Sends) -> (String, Option<&'s Operator>) {
         Sends::Groups(operator, grouping, expressions) => {
             (groups(grouping, &expressions.roots, &|node| expressions.shown(node)), Some(operator))
         }
+        Sends::GroupingSets(operator, _, GroupingSets { finest, expressions, sets }) => {
+            let finest = groups(finest, &expressions.roots, &|node| expressions.shown(node));
+            (format!("{finest}, and then by {} sets of these keys", sets.len()), Some(operator))
+        }
+        Sends::Same(exchange) => (format!("the same as #{}", exchange + 1), None),
         Sends::MappedGroups(scans, _) => (list(scans.iter().map(|scan| mapped(plan, *scan))), None),
         Sends::Lines(operator, lines) => {
             (format!("sort by {}", order(&operator.fields, &lines.order)), Some(operator))

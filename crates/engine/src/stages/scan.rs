@@ -1,13 +1,15 @@
 //! Reads the batches of a scan, and counts them.
 
+use std::cmp::Ordering;
 use std::ops::Range;
-use std::rc::Rc;
 
 use bytes::Bytes;
-use cortado_exec::chunk::{Builder, CHUNK_ROWS, Chunk, Emit, Vector};
+use cortado_exec::chunk::{Builder, CHUNK_ROWS, Emit, Vector};
 use cortado_exec::dataflow::{Scan, Source};
 use cortado_exec::error::FinalError;
+use cortado_exec::operators::pushdown::{LazyChunk, Pushdown};
 use cortado_exec::spill::Space;
+use cortado_exec::stored::lazy::LazyVector;
 use cortado_exec::stored::{Head, StoredBatch, in_memory};
 use cortado_logical::Load;
 use cortado_protocol::Slot;
@@ -19,6 +21,9 @@ use super::batches::{Batches, Held};
 use crate::delta::{Section, check_table, section};
 use crate::plan::Plan;
 use crate::whole;
+
+/// Reads the column that a block has in a place.
+type ReadColumn<'r> = &'r dyn Fn(usize, Type) -> Result<LazyVector, FinalError>;
 
 /// A scan in one task. Each of its functions returns what it has read.
 pub(super) struct Scanner<'s> {
@@ -92,28 +97,36 @@ impl Scanner<'_> {
         Ok(tally)
     }
 
-    /// Emits some columns of a stored table, but no batch that is outside of the scan's spans.
+    /// Emits the rows of a stored table that pass. It reads no batch that is outside of the scan's spans.
     pub(super) fn columns(
         &self,
-        columns: &[usize],
-        fields: &[Field],
+        (columns, fields): (&[usize], &[Field]),
+        mut pushdown: Pushdown<'_>,
         emit: Emit<'_>,
     ) -> Result<Tally, FinalError> {
         let mut tally = Tally::default();
         for source in &self.scan.sources {
             let Source::Load { load, owner } = source else { continue };
-            let spans = self.scan.spans_in(load);
+            let mut spans = self.scan.spans_in(load);
+            let placed = |at: usize| load.place(columns[at], self.scan.columns);
+            spans.extend(pushdown.predicates().filter_map(|of| of.moved(placed)?.span()));
+            let mut passing = |number, head: &Head, rows: Range<usize>, read: ReadColumn<'_>| {
+                let column = |at: usize| match self.place(load, head, columns[at]) {
+                    Some(place) => read(place, fields[at].ty),
+                    None => {
+                        Ok(self.implied((load, number), &rows, columns[at], fields[at].ty).into())
+                    }
+                };
+                let chunk = pushdown.apply(&LazyChunk::new(rows.len(), columns.len(), &column));
+                chunk.inspect(|_| tally.merge(head.tally))
+            };
             self.batches.for_each(*source, &mut |held| {
                 self.space.between()?;
-                let (read, chunk) = match held {
+                let chunk = match held {
                     Held::Parts(number, parts) => {
                         let batch = StoredBatch::open(parts)?;
                         let rows = self.rows_of(&batch, *owner, &spans)?;
-                        let read = |place, ty| batch.column(place, ty);
-                        (
-                            batch.tally,
-                            self.chunk((load, number), &batch, rows, (columns, fields), read)?,
-                        )
+                        passing(number, &batch, rows, &|place, ty| batch.lazy_column(place, ty))?
                     }
                     Held::Cached(number, block) => {
                         let mut rows = self.rows_of(block, *owner, &spans)?;
@@ -126,21 +139,12 @@ impl Scanner<'_> {
                                 }
                             }
                         }
-                        let read = |place, ty| block.column(place, ty, rows.clone());
-                        (
-                            block.tally,
-                            self.chunk(
-                                (load, number),
-                                block,
-                                rows.clone(),
-                                (columns, fields),
-                                read,
-                            )?,
-                        )
+                        let read =
+                            |place, ty| block.column(place, ty, rows.clone()).map(Into::into);
+                        passing(number, block, rows.clone(), &read)?
                     }
                     Held::Partition(..) | Held::Whole(_) => return Err(FinalError::Damaged),
                 };
-                tally.merge(read);
                 chunk.emit_by(4 * CHUNK_ROWS, emit)
             })?;
         }
@@ -163,27 +167,21 @@ impl Scanner<'_> {
         load.place(column, self.scan.columns).filter(|at| *at < head.width())
     }
 
-    /// Some rows of the block with a number. `read` gives these rows of the columns that it stores.
-    fn chunk(
+    /// Some rows of a column that the block with a number does not store: a newer column, the load, or the ids.
+    fn implied(
         &self,
         (load, number): (&Load, u64),
-        head: &Head,
-        rows: Range<usize>,
-        (columns, fields): (&[usize], &[Field]),
-        read: impl Fn(usize, Type) -> Result<Vector, FinalError>,
-    ) -> Result<Chunk, FinalError> {
-        let mut chunk = Chunk { rows: rows.len(), vectors: Vec::new() };
-        for (column, field) in columns.iter().zip(fields).filter(|_| !rows.is_empty()) {
-            chunk.vectors.push(Rc::new(match self.place(load, head, *column) {
-                Some(place) => read(place, field.ty)?,
-                None if *column < self.scan.columns => Vector::nulls(field.ty, rows.len()),
-                None if *column == self.scan.columns => {
-                    Vector::repeated(load.job.to_string(), rows.len())
-                }
-                None => row_ids(load.first_row(number).wrapping_add(rows.start as u64), rows.len()),
-            }));
+        rows: &Range<usize>,
+        column: usize,
+        ty: Type,
+    ) -> Vector {
+        match column.cmp(&self.scan.columns) {
+            Ordering::Less => Vector::nulls(ty, rows.len()),
+            Ordering::Equal => Vector::repeated(load.job.to_string(), rows.len()),
+            Ordering::Greater => {
+                row_ids(load.first_row(number).wrapping_add(rows.start as u64), rows.len())
+            }
         }
-        Ok(chunk)
     }
 
     /// Emits a row for each batch and column of a load: the column's place, and the ends of its range.

@@ -9,8 +9,11 @@ use cortado_exec::error::FinalError;
 use cortado_exec::operators::aggregate::{Combiner, complete, in_one_task, of_nothing};
 use cortado_exec::operators::bloom::Bloom;
 use cortado_exec::operators::expand::expand;
+use cortado_exec::operators::expressions::Expressions;
 use cortado_exec::operators::filter::passing;
+use cortado_exec::operators::key_set::KeySet;
 use cortado_exec::operators::project::{project, values};
+use cortado_exec::operators::pushdown::{Predicate, Pushdown};
 use cortado_exec::operators::recursion::Rounds;
 use cortado_exec::operators::top::top;
 use cortado_exec::operators::window::window;
@@ -66,12 +69,12 @@ impl Task<'_> {
             })?;
             scatter.finish(sink, space)
         };
-        let (grouping, mut send) = match &fragment.sends {
+        let grouping = match &fragment.sends {
             Sends::Hashed(operator, keys) => {
                 return scatter(operator, keys, SlotSet::first(partitions));
             }
             Sends::Broadcast(operator) => return scatter(operator, &[], SlotSet::one(META_SLOT)),
-            Sends::Keys(_) => return Ok(()),
+            Sends::Keys(_) | Sends::Same(_) => return Ok(()),
             Sends::Lines(operator, lines) => {
                 let mut sorted = lines.sort(&mut |emit| run(operator, emit), space)?;
                 while let Some(record) = sorted.peek_encoded() {
@@ -80,11 +83,18 @@ impl Task<'_> {
                 }
                 return Ok(());
             }
-            Sends::Groups(_, grouping, _) | Sends::MappedGroups(_, grouping) => {
-                (grouping, |partition, entries, list: &[u8]| {
-                    sink.put(address(partition), entries, list, space)
-                })
-            }
+            Sends::Groups(_, grouping, _)
+            | Sends::GroupingSets(_, grouping, _)
+            | Sends::MappedGroups(_, grouping) => grouping,
+        };
+        let all = self.stages.dataflow().fragments.iter().enumerate();
+        let readers = Vec::from_iter(all.filter(|(at, of)| {
+            *at == exchange || matches!(of.sends, Sends::Same(first) if first == exchange)
+        }));
+        let mut send = |partition, entries, list: &[u8]| {
+            readers
+                .iter()
+                .try_for_each(|(at, of)| sink.put((of.to, partition, *at), entries, list, space))
         };
         let mut combiner = Combiner::new(grouping, partitions, space, &mut send);
         if self.stages.float_sums {
@@ -92,6 +102,8 @@ impl Task<'_> {
         }
         if let Sends::Groups(operator, _, expressions) = &fragment.sends {
             run(operator, &mut |chunk| combiner.add_rows(expressions, &chunk))?;
+        } else if let Sends::GroupingSets(operator, _, sets) = &fragment.sends {
+            sets.run(&mut |emit| run(operator, emit), &mut combiner, space)?;
         } else if let Sends::MappedGroups(scans, _) = &fragment.sends {
             let mut add = |partition, entries, list| combiner.add_list(partition, entries, list);
             scans
@@ -137,7 +149,20 @@ impl Task<'_> {
     }
 
     fn run(&self, operator: &Operator, emit: Emit<'_>) -> Result<(), FinalError> {
+        self.run_with(operator, &[], emit)
+    }
+
+    /// The operator may leave out the rows that fail a hint.
+    fn run_with(
+        &self,
+        operator: &Operator,
+        hints: &[Predicate<'_>],
+        emit: Emit<'_>,
+    ) -> Result<(), FinalError> {
         let (Operator { fields, does }, space) = (operator, self.space);
+        let hints = &Vec::from_iter(
+            hints.iter().filter_map(|of| of.moved(|at| operator.source_of(at))),
+        )[..];
         let emit: Emit<'_> = &mut |chunk| chunk.check_width().and_then(|()| emit(chunk));
         let memory = (self.join_memory.get(), space);
         match does {
@@ -145,7 +170,10 @@ impl Task<'_> {
             Does::Values(_) => Ok(()),
             Does::Rows { scan } => self.scan(*scan, |of| of.named(fields, emit)),
             Does::Stored { scan, columns } => {
-                self.scan(*scan, |of| of.columns(columns, fields, emit))
+                let all = Vec::from_iter(0..columns.len());
+                self.scan(*scan, |of| {
+                    of.columns((columns, fields), Pushdown::new(hints, &all), emit)
+                })
             }
             Does::Mapped { scan, types } => self.scan(*scan, |of| of.rows(types, emit)),
             Does::Loaded { scan } => self.scan(*scan, |of| of.ranges(emit)),
@@ -170,28 +198,32 @@ impl Task<'_> {
                 }
                 complete((grouping, aggregates), lists, space, emit)
             }
-            Does::Pick(input, columns) => self.run(input, &mut |chunk| emit(chunk.pick(columns))),
-            Does::Filter(input, kept, conditions) => self.run(input, &mut |chunk| {
-                let rows = passing(conditions, &chunk)?;
-                if rows.is_empty() { Ok(()) } else { emit(chunk.pick(kept).select(&rows)) }
-            }),
+            Does::Pick(input, columns) => {
+                self.run_with(input, hints, &mut |chunk| emit(chunk.pick(columns)))
+            }
+            Does::Filter(input, kept, conditions) => {
+                self.filter(input, (kept, conditions), hints.to_vec(), emit)
+            }
             Does::Bloom(input, keys, exchange) => {
                 let sent = self.take(*exchange, META_SLOT).chunks.into_iter();
                 let bloom = Bloom::new(&sent.map(|(_, hashes)| hashes).collect::<Vec<_>>())?;
-                self.run(input, &mut |chunk| {
+                let hints = [hints, &[Predicate::of_bloom(keys, &bloom)]].concat();
+                self.run_with(input, &hints, &mut |chunk| {
                     let rows = bloom.passing(&chunk, keys);
                     if rows.is_empty() { Ok(()) } else { emit(chunk.select(&rows)) }
                 })
             }
             Does::Project(input, kept, computed) => {
-                self.run(input, &mut |chunk| project((kept, computed), &chunk, emit))
+                self.run_with(input, hints, &mut |chunk| project((kept, computed), &chunk, emit))
             }
-            Does::BroadcastJoin { join, built: (side, exchange), probing } => join.run(
-                (*side, &self.take(*exchange, META_SLOT)),
-                &mut |emit| self.run(probing, emit),
-                memory,
-                emit,
-            ),
+            Does::BroadcastJoin { join, built: (side, exchange), probing } => {
+                let mut probe = |keys: Option<&KeySet>, emit: Emit<'_>| {
+                    let own =
+                        keys.map(|keys| Predicate::of_keys(join.input(side.other()).keys[0], keys));
+                    self.run_with(probing, &[own.as_slice(), hints].concat(), emit)
+                };
+                join.run((*side, &self.take(*exchange, META_SLOT)), &mut probe, memory, emit)
+            }
             Does::PartitionedJoin { join, left, right } => {
                 self.partitions.iter().try_for_each(|partition| {
                     let (left, right) = (self.take(*left, partition), self.take(*right, partition));
@@ -202,7 +234,7 @@ impl Task<'_> {
                     let fields = &join.input(side.other()).fields;
                     join.run(
                         (side, &built),
-                        &mut |emit| probing.emit(fields, space, emit),
+                        &mut |_, emit| probing.emit(fields, space, emit),
                         memory,
                         emit,
                     )
@@ -214,7 +246,9 @@ impl Task<'_> {
             Does::Top(input, best) => {
                 top(best, fields, &mut |emit| self.run(input, emit), space, emit)
             }
-            Does::Union(inputs) => inputs.iter().try_for_each(|input| self.run(input, emit)),
+            Does::Union(inputs) => {
+                inputs.iter().try_for_each(|input| self.run_with(input, hints, emit))
+            }
             Does::Expand(input, kept, expansion) => {
                 self.run(input, &mut |chunk| expand((kept, expansion), fields, &chunk, space, emit))
             }
@@ -227,12 +261,33 @@ impl Task<'_> {
             Does::LocalJoin { join, built, inputs } => {
                 let mut rows = Spooled::default();
                 self.run(&inputs[0], &mut |chunk| rows.push(&chunk, space))?;
-                join.run((*built, &rows), &mut |emit| self.run(&inputs[1], emit), memory, emit)
+                join.run((*built, &rows), &mut |_, emit| self.run(&inputs[1], emit), memory, emit)
             }
             Does::LocalGroups(input, grouping, expressions) => {
                 in_one_task((grouping, expressions), &mut |emit| self.run(input, emit), space, emit)
             }
         }
+    }
+
+    /// A scan takes over the conditions that can't fail.
+    fn filter(
+        &self,
+        input: &Operator,
+        (kept, conditions): (&[usize], &Expressions),
+        mut predicates: Vec<Predicate<'_>>,
+        emit: Emit<'_>,
+    ) -> Result<(), FinalError> {
+        if let Does::Stored { scan, columns } = &input.does {
+            predicates.extend(Predicate::of_conditions(conditions));
+            if !conditions.can_fail() {
+                let pushdown = Pushdown::new(&predicates, kept);
+                return self.scan(*scan, |of| of.columns((columns, &input.fields), pushdown, emit));
+            }
+        }
+        self.run_with(input, &predicates, &mut |chunk| {
+            let rows = passing(conditions, &chunk)?;
+            if rows.is_empty() { Ok(()) } else { emit(chunk.pick(kept).select(&rows)) }
+        })
     }
 
     fn recurse(

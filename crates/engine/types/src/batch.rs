@@ -106,7 +106,7 @@ impl Column {
         };
         let mut states =
             if self.states.is_empty() { Vec::new() } else { gather(&self.states, rows) };
-        if states.iter().all(|state| *state == VALUE) {
+        if states.iter().fold(VALUE, |any, state| any | state) == VALUE {
             states.clear();
         }
         Self { values, states }

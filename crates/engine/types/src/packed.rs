@@ -26,22 +26,81 @@ pub fn put_numbers(out: &mut Vec<u8>, numbers: &[i64]) {
 }
 
 pub fn numbers(reader: &mut Reader<'_>, count: usize) -> Result<Vec<i64>, DeltaError> {
-    fn read<const WIDTH: usize>(bytes: &[u8], least: i64) -> Vec<i64> {
-        let number = |bytes: &[u8; WIDTH]| {
-            let mut word = [0; 8];
-            word[..WIDTH].copy_from_slice(bytes);
-            least.wrapping_add(i64::from_le_bytes(word))
-        };
-        bytes.as_chunks::<WIDTH>().0.iter().map(number).collect()
+    Ok(PackedNumbers::read(reader, count)?.map(None, |number| number))
+}
+
+/// Some rows in ascending order; `None` stands for all.
+pub type Selection<'s> = Option<&'s [u32]>;
+
+/// A list whose numbers are read where they lie.
+#[derive(Clone, Copy)]
+pub struct PackedNumbers<'b> {
+    least: i64,
+    width: u8,
+    count: usize,
+    bytes: &'b [u8],
+}
+
+/// Evaluates `$body` with an iterator over the selected rows and their numbers. Each width gets loops of its own.
+macro_rules! with_rows {
+    ($list:ident, $rows:ident, |$all:ident| $body:expr) => {
+        match $list.width {
+            0 => with_rows!(@ vec![[0_u8; 0]; $list.count], $list, $rows, $all, $body),
+            1 => with_rows!(@ $list.bytes.as_chunks::<1>().0, $list, $rows, $all, $body),
+            2 => with_rows!(@ $list.bytes.as_chunks::<2>().0, $list, $rows, $all, $body),
+            4 => with_rows!(@ $list.bytes.as_chunks::<4>().0, $list, $rows, $all, $body),
+            _ => with_rows!(@ $list.bytes.as_chunks::<8>().0, $list, $rows, $all, $body),
+        }
+    };
+    (@ $items:expr, $list:ident, $rows:ident, $all:ident, $body:expr) => {{
+        let (items, least) = (&$items[..], $list.least);
+        if let Some(rows) = $rows {
+            let $all = rows.iter().map(move |row| (*row, unpack(least, items[*row as usize])));
+            $body
+        } else {
+            let $all = items.iter().enumerate().map(move |(row, item)| (row as u32, unpack(least, *item)));
+            $body
+        }
+    }};
+}
+
+#[inline(always)]
+fn unpack<const WIDTH: usize>(least: i64, distance: [u8; WIDTH]) -> i64 {
+    let mut word = [0; 8];
+    word[..WIDTH].copy_from_slice(&distance);
+    least.wrapping_add(i64::from_le_bytes(word))
+}
+
+impl<'b> PackedNumbers<'b> {
+    pub fn read(reader: &mut Reader<'b>, count: usize) -> Result<Self, DeltaError> {
+        let (least, width) = (reader.int64()?, reader.byte()?);
+        let bytes = reader.take(count as u64 * u64::from(width))?;
+        match width {
+            0 | 1 | 2 | 4 | 8 => Ok(Self { least, width, count, bytes }),
+            _ => Err(DeltaError::Malformed("width of numbers")),
+        }
     }
-    let (least, width) = (reader.int64()?, reader.byte()?);
-    let bytes = reader.take(count as u64 * u64::from(width))?;
-    Ok(match width {
-        0 => vec![least; count],
-        1 => read::<1>(bytes, least),
-        2 => read::<2>(bytes, least),
-        4 => read::<4>(bytes, least),
-        8 => read::<8>(bytes, least),
-        _ => return Err(DeltaError::Malformed("width of numbers")),
-    })
+
+    /// Two numbers between which all lie, if the width tells.
+    pub fn bounds(self) -> Option<[i64; 2]> {
+        let span = 1_i64.checked_shl(8 * u32::from(self.width))? - 1;
+        Some([self.least, self.least.checked_add(span)?])
+    }
+
+    #[inline]
+    pub fn map<T>(self, rows: Selection<'_>, mut make: impl FnMut(i64) -> T) -> Vec<T> {
+        with_rows!(self, rows, |all| all.map(move |(_, number)| make(number)).collect())
+    }
+
+    /// Those of the rows whose numbers pass.
+    #[inline]
+    pub fn select(self, rows: Selection<'_>, passes: impl Fn(i64) -> bool) -> Vec<u32> {
+        let (mut passed, mut count) = (vec![0; rows.map_or(self.count, <[u32]>::len) + 1], 0);
+        with_rows!(self, rows, |all| for (row, number) in all {
+            passed[count] = row;
+            count += usize::from(passes(number));
+        });
+        passed.truncate(count);
+        passed
+    }
 }

@@ -18,7 +18,7 @@ pub struct Builder {
     rows: usize,
 }
 
-/// A column whose states end at its last null.
+/// A column whose states may end before its values.
 struct Growing {
     ty: Type,
     column: Column,
@@ -55,9 +55,14 @@ impl Builder {
 
     fn extend(&mut self, chunk: &Chunk, rows: impl ExactSizeIterator<Item = usize> + Clone) {
         for (to, from) in self.columns.iter_mut().zip(&chunk.vectors) {
-            match (&mut to.column.values, from.plain()) {
-                (Values::Numbers(all), Some(values)) => {
-                    all.extend(rows.clone().map(|row| values[row]))
+            let Column { values, states } = &from.column;
+            match (&mut to.column.values, values) {
+                (Values::Numbers(all), Values::Numbers(values)) => {
+                    all.extend(rows.clone().map(|row| values[row]));
+                    if !states.is_empty() && rows.clone().any(|row| states[row] != VALUE) {
+                        to.column.states.resize(self.rows, VALUE);
+                        to.column.states.extend(rows.clone().map(|row| states[row]));
+                    }
                 }
                 _ => (self.rows..)
                     .zip(rows.clone())

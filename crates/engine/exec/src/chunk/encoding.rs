@@ -8,24 +8,17 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use cortado_protocol::content_hash;
-use cortado_types::batch::{Column, Span, VALUE, Values};
-use cortado_types::packed::{numbers, put_numbers};
+use cortado_types::batch::{VALUE, Values};
+use cortado_types::packed::put_numbers;
 use cortado_types::wire::{Cell, DeltaError, Reader, put_bytes, put_uint};
 use cortado_types::{Field, Type};
 use hashbrown::HashTable;
 
-use super::builder::checked;
+use super::encoded::{DAMAGED, DICTIONARY, Encoded, HAS_NULLS, NUMBERS, TEXTS, WIDE};
 use super::{Chunk, Vector};
 
-const NUMBERS: u8 = 0;
-const WIDE: u8 = 1;
-const TEXTS: u8 = 2;
-const DICTIONARY: u8 = 3;
-/// Added to the form.
-const HAS_NULLS: u8 = 0x80;
 /// Most values of an encoded chunk. Equal ones take no bytes, so only this bounds the memory of its reader.
 const VALUES: u64 = 1 << 23;
-const DAMAGED: DeltaError = DeltaError::Malformed("column");
 
 /// How much time an encoding is worth.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,38 +84,7 @@ impl Vector {
 
     /// Reads so many rows. The texts stay in `bytes`.
     pub(crate) fn decode(bytes: &Bytes, ty: Type, rows: usize) -> Result<Self, DeltaError> {
-        let mut reader = Reader(bytes);
-        let (form, mut states) = (reader.byte()?, Vec::new());
-        if form & HAS_NULLS != 0 {
-            let bits = reader.take(rows.div_ceil(8) as u64)?;
-            states.extend((0..rows).map(|row| bits[row / 8] >> (row % 8) & 1));
-        }
-        let (values, texts) = match (form & !HAS_NULLS, ty) {
-            (TEXTS, _) if ty.is_bytes() => {
-                let (spans, texts) = texts(&mut reader, rows)?;
-                (Values::Texts(spans), texts)
-            }
-            (DICTIONARY, _) if ty.is_bytes() => {
-                let count = reader.uint()?.min(rows as u64) as usize;
-                let (entries, texts) = texts(&mut reader, count)?;
-                let codes = numbers(&mut reader, rows)?;
-                if codes.iter().fold(false, |wrong, code| wrong | (*code as u64 >= count as u64)) {
-                    return Err(DAMAGED);
-                }
-                (Values::Texts(codes.iter().map(|code| entries[*code as usize]).collect()), texts)
-            }
-            _ if ty.is_bytes() => return Err(DAMAGED),
-            (NUMBERS, _) => (Values::Numbers(within(ty, numbers(&mut reader, rows)?)?), &[][..]),
-            (WIDE, _) if ty == Type::Int || ty.has(i128::MAX) => {
-                let values = reader.take(16 * rows as u64)?.as_chunks().0;
-                (Values::Wide(values.iter().copied().map(i128::from_le_bytes).collect()), &[][..])
-            }
-            _ => return Err(DAMAGED),
-        };
-        if !reader.is_empty() {
-            return Err(DAMAGED);
-        }
-        Ok(Self { column: Column { values, states }, texts: bytes.slice_ref(texts) })
+        Encoded::read(bytes, ty, rows)?.decode(None)
     }
 }
 
@@ -167,17 +129,6 @@ fn filled<'v, T: Copy + Default>(values: &'v [T], states: &[u8]) -> Cow<'v, [T]>
         .collect()
 }
 
-fn within(ty: Type, values: Vec<i64>) -> Result<Vec<i64>, DeltaError> {
-    if !ty.is_number()
-        && let Some(&first) = values.first()
-    {
-        let (least, most) =
-            values.iter().fold((first, first), |(least, most), n| (least.min(*n), most.max(*n)));
-        checked(ty, least.into()).and(checked(ty, most.into()))?;
-    }
-    Ok(values)
-}
-
 /// The different texts and the code of each row, if a text is in four rows on average.
 fn dictionary<'t>(texts: &[&'t [u8]]) -> Option<(Vec<&'t [u8]>, Vec<i64>)> {
     let (mut table, mut entries) = (HashTable::<u32>::new(), Vec::<&[u8]>::new());
@@ -199,17 +150,6 @@ fn put_texts(out: &mut Vec<u8>, texts: &[&[u8]]) {
     put_numbers(out, &texts.iter().map(|text| text.len() as i64).collect::<Vec<_>>());
     put_uint(out, texts.iter().map(|text| text.len() as u64).sum());
     texts.iter().for_each(|text| out.extend_from_slice(text));
-}
-
-fn texts<'b>(reader: &mut Reader<'b>, count: usize) -> Result<(Vec<Span>, &'b [u8]), DeltaError> {
-    let (lengths, texts, mut end) = (numbers(reader, count)?, reader.bytes()?, 0_u64);
-    let span = |length: &i64| {
-        let start = end;
-        end += u64::from(*length as u32);
-        (start as u32, end as u32)
-    };
-    let spans = lengths.iter().map(span).collect();
-    if end == texts.len() as u64 { Ok((spans, texts)) } else { Err(DAMAGED) }
 }
 
 #[cfg(test)]
@@ -238,6 +178,9 @@ mod tests {
                     vector.encode(coding, &mut bytes);
                     let read = Vector::decode(&bytes.clone().into(), ty, rows).unwrap();
                     prop_assert!((0..rows).all(|row| read.cell(row) == vector.cell(row)));
+                    let some = Vec::from_iter((0..rows as u32).filter(|row| damage.0 >> row & 1 == 1));
+                    let read = Encoded::read(&bytes.clone().into(), ty, rows).unwrap().decode(Some(&some)).unwrap();
+                    prop_assert!(some.iter().enumerate().all(|(at, row)| read.cell(at) == vector.cell(*row as usize)));
                     let at = damage.0 % bytes.len();
                     bytes[at] ^= damage.1;
                     if let Ok(read) = Vector::decode(&bytes.into(), ty, rows) {

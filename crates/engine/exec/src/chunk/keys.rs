@@ -2,6 +2,7 @@
 
 use cortado_logical::SortKey;
 use cortado_protocol::content_hash;
+use cortado_types::batch::{Column, VALUE, Values};
 use cortado_types::wire::Cell;
 
 use super::Chunk;
@@ -9,6 +10,9 @@ use super::width::check_encoded;
 use crate::error::FinalError;
 use crate::group::mix;
 use crate::sort_key;
+
+/// What a null adds to a hash.
+const OF_NULL: u64 = 0x5bd1_e995_5bd1_e995;
 
 impl Chunk {
     /// A hash of each row's values in these columns. It is the same on every node, since it decides partitions.
@@ -22,9 +26,15 @@ impl Chunk {
                     .for_each(|(hash, value)| *hash = mix(*hash ^ *value as u64));
                 continue;
             }
+            if let Column { values: Values::Numbers(values), states } = &vector.column {
+                for ((hash, value), state) in hashes.iter_mut().zip(values).zip(states) {
+                    *hash = mix(*hash ^ if *state == VALUE { *value as u64 } else { OF_NULL });
+                }
+                continue;
+            }
             for (row, hash) in hashes.iter_mut().enumerate() {
                 let value = match vector.cell(row) {
-                    None => 0x5bd1_e995_5bd1_e995,
+                    None => OF_NULL,
                     Some(Cell::Text(text)) => content_hash(text),
                     Some(Cell::Number(number)) => i64::try_from(number).map_or_else(
                         |_| number as u64 ^ mix((number >> 64) as u64),

@@ -1,8 +1,11 @@
 //! A fragment that is being built, and the dataflow that takes it when it ends at an exchange.
 
+use std::sync::Arc;
+
 use cortado_logical::{ColumnId, Scalars};
 
 use crate::dataflow::{Dataflow, Does, Fragment, Kind, Operator, Scan, Sends, Step};
+use crate::fold::Grouping;
 use crate::operators::expressions::fields;
 
 /// Most stages of a job. Their numbers have eight bits.
@@ -111,6 +114,21 @@ impl Dataflow {
         let stage = self.fragments.last().map_or(0, |fragment| fragment.stage);
         self.fragments.push(Fragment { stage, to: stage, sends: Sends::Keys(keys) });
         self.fragments.len() - 1
+    }
+
+    /// Lets the fragment of an exchange also send its groups to a new one. Returns that, and what the groups are.
+    pub(super) fn add_same(&mut self, exchange: usize) -> Option<(usize, Arc<Grouping>)> {
+        let Fragment {
+            stage,
+            sends: Sends::Groups(_, ref grouping, _) | Sends::GroupingSets(_, ref grouping, _),
+            ..
+        } = self.fragments[exchange]
+        else {
+            return None;
+        };
+        let grouping = Arc::clone(grouping);
+        self.fragments.push(Fragment { stage, to: stage, sends: Sends::Same(exchange) });
+        Some((self.fragments.len() - 1, grouping))
     }
 
     /// Adds the merge of these exchanges.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cortado_expr::NodeId;
-use cortado_logical::{ColumnId, Scalars, Table, Upload};
+use cortado_logical::{ColumnId, Relation, Scalars, Table, Upload};
 use cortado_types::ColumnType;
 
 use super::flow::{Flow, Reads, lost_column};
@@ -35,6 +35,8 @@ pub(super) struct Lowering<'l> {
     /// The recursions around the operator that is being lowered, with their numbers and columns. Inside of one, all
     /// rows are in one task.
     pub(super) recursions: Vec<(usize, Vec<ColumnId>)>,
+    /// The aggregations that stand in the plan several times, with their exchanges once they are lowered.
+    pub(super) shared: Vec<(&'l Relation, Option<usize>)>,
 }
 
 impl Lowering<'_> {

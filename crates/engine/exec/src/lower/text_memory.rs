@@ -16,8 +16,9 @@ pub(super) fn divide(dataflow: &mut Dataflow) {
             Sends::Hashed(operator, _)
             | Sends::Broadcast(operator)
             | Sends::Groups(operator, ..)
+            | Sends::GroupingSets(operator, ..)
             | Sends::Lines(operator, _) => Some(operator),
-            Sends::Keys(_) | Sends::MappedGroups(..) => None,
+            Sends::Keys(_) | Sends::Same(_) | Sends::MappedGroups(..) => None,
         });
     let (mut open, mut makers): (Vec<_>, Vec<&mut [Expressions]>) =
         (operators.collect(), Vec::new());

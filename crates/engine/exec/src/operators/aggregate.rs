@@ -17,6 +17,8 @@ use crate::spill::{Run, ScratchError, Space};
 const WAITING_BYTES: usize = 16 << 20;
 /// Most memory of combined groups. One group is one record, and records have a limit.
 const COMBINED_BYTES: usize = 256 << 20;
+/// So many entries tell whether combining pays.
+const SAMPLE: u64 = 512;
 
 /// Takes a list of groups of a partition, with its number of entries.
 pub(crate) type Send<'s> = &'s mut dyn FnMut(Slot, u64, &[u8]) -> Result<(), ScratchError>;
@@ -48,25 +50,19 @@ impl<'c> Combiner<'c> {
 
     /// Adds rows. The first expressions are the keys, and the grouping's aggregates name the others.
     pub fn add_rows(&mut self, expressions: &Expressions, chunk: &Chunk) -> Result<(), FinalError> {
-        let Grouping { keys: types, aggregates } = self.grouping;
-        expressions.evaluate(chunk, &mut |of| {
-            expressions
-                .roots
-                .iter()
-                .try_for_each(|node| expressions.check(&of, *node, |_| true))?;
-            let keys =
-                expressions.roots[..types.len()].iter().map(|node| of.evaluation.column(*node));
-            let (keys, rows): (Vec<_>, Vec<_>) =
-                (keys.collect(), (0..of.chunk.rows as u32).collect());
-            let mut sections = Sections::new(self.groups.len(), 0);
-            if put_groups(&rows, &keys, types, aggregates, of.evaluation, &mut sections).is_err() {
-                return Ok(false);
-            }
-            sections.into_open().try_for_each(|(partition, entries, list)| {
-                self.add_list(partition, entries, list)
-            })?;
-            Ok(true)
+        lists_of(chunk, (self.grouping, expressions), self.partitions(), &mut |lists| {
+            self.add_lists(lists)
         })
+    }
+
+    pub(super) fn partitions(&self) -> usize {
+        self.groups.len()
+    }
+
+    pub(super) fn add_lists(&mut self, lists: Sections) -> Result<(), FinalError> {
+        lists
+            .into_open()
+            .try_for_each(|(partition, entries, list)| self.add_list(partition, entries, list))
     }
 
     /// Adds encoded groups of a partition.
@@ -91,10 +87,23 @@ impl<'c> Combiner<'c> {
     }
 
     /// Combines partition by partition: the state of one fits the processor's caches, that of all does not.
+    ///
+    /// The first partitions are a sample of the keys. If they hardly shrink, the lists of the others leave as they are.
     fn combine(&mut self) -> Result<(), FinalError> {
         self.waiting_bytes = 0;
-        for (fold, waiting) in self.groups.iter_mut().filter(|(_, waiting)| !waiting.is_empty()) {
-            fold.merge(&std::mem::take(waiting))?;
+        let (mut sampled, mut new) = (0, 0);
+        for (partition, (fold, waiting)) in (0..=u8::MAX).map(Slot).zip(&mut self.groups) {
+            let lists = std::mem::take(waiting);
+            if sampled >= SAMPLE && 3 * new > 2 * sampled {
+                lists
+                    .iter()
+                    .try_for_each(|(entries, list)| (self.send)(partition, *entries, list))?;
+            } else if !lists.is_empty() {
+                let before = fold.len();
+                fold.merge(&lists)?;
+                sampled += lists.iter().map(|(entries, _)| entries).sum::<u64>();
+                new += (fold.len() - before) as u64;
+            }
         }
         self.space.between()?;
         Ok(())
@@ -111,6 +120,25 @@ impl<'c> Combiner<'c> {
         self.combine()?;
         Ok(self.drain()?)
     }
+}
+
+/// Groups the rows of a chunk, and visits the lists of so many partitions.
+pub(super) fn lists_of(
+    chunk: &Chunk,
+    (Grouping { keys: types, aggregates }, expressions): (&Grouping, &Expressions),
+    partitions: usize,
+    visit: &mut dyn FnMut(Sections) -> Result<(), FinalError>,
+) -> Result<(), FinalError> {
+    expressions.evaluate(chunk, &mut |of| {
+        expressions.roots.iter().try_for_each(|node| expressions.check(&of, *node, |_| true))?;
+        let keys = expressions.roots[..types.len()].iter().map(|node| of.evaluation.column(*node));
+        let (keys, rows): (Vec<_>, Vec<_>) = (keys.collect(), (0..of.chunk.rows as u32).collect());
+        let mut sections = Sections::new(partitions, 0);
+        if put_groups(&rows, &keys, types, aggregates, of.evaluation, &mut sections).is_err() {
+            return Ok(false);
+        }
+        visit(sections).map(|()| true)
+    })
 }
 
 /// The second half: emits the keys and these aggregates of each group. One partition at a time is in memory.

@@ -76,6 +76,43 @@ impl Expressions {
         })
     }
 
+    pub fn can_fail(&self) -> bool {
+        self.roots.iter().any(|root| self.program.nodes[*root].fallible)
+    }
+
+    /// The columns that an expression reads, in ascending order.
+    pub(crate) fn columns_of(&self, root: NodeId) -> Vec<usize> {
+        let mut columns = Vec::from_iter(self.columns_below(root));
+        columns.sort_unstable();
+        columns
+    }
+
+    fn columns_below(&self, root: NodeId) -> impl Iterator<Item = usize> {
+        self.program.below([root]).into_iter().filter_map(|node| {
+            match self.program.nodes[node].op {
+                Op::Column(at) => Some(at),
+                _ => None,
+            }
+        })
+    }
+
+    /// Some of the expressions, for chunks that have only the [columns](Self::columns_of) which they read.
+    pub(crate) fn only(&self, roots: &[NodeId], columns: &[usize]) -> Self {
+        let mut program = Program::default();
+        let import = |root: &NodeId| {
+            let root = program
+                .import(&self.program, *root, |at| columns.partition_point(|other| *other < at));
+            program.root(root)
+        };
+        Self {
+            roots: roots.iter().map(import).collect(),
+            program,
+            fields: columns.iter().map(|at| self.fields[*at].clone()).collect(),
+            reads: (0..columns.len()).collect(),
+            text_bytes: self.text_bytes,
+        }
+    }
+
     /// Whether a function in it gives a text.
     pub(crate) fn makes_texts(&self) -> bool {
         self.program.nodes.iter().any(|node| {
@@ -165,12 +202,8 @@ impl Expressions {
         let Some(row) = memchr::memchr_iter(ERROR, states).find(|row| counts(*row)) else {
             return Ok(());
         };
-        let column = |node: NodeId| {
-            if let Op::Column(at) = self.program.nodes[node].op { Some(at) } else { None }
-        };
         let code = of.evaluation.fault(node, row);
-        let row =
-            self.example(of.chunk, row, self.program.below([node]).into_iter().filter_map(column));
+        let row = self.example(of.chunk, row, self.columns_below(node));
         Err(FinalError::Query(code.tag(format!(
             "{} can't be computed{row}: it divides by zero, converts what can't be converted, or makes a value that is \
              too large; let 'where', 'case', 'nullif' or 'try_cast' leave such rows out",

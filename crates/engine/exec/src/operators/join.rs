@@ -12,7 +12,8 @@ use cortado_types::SqlState;
 use self::table::{ROW_BYTES, Table, Then};
 use super::expressions::{Expressions, example};
 use super::filter::passing;
-use crate::chunk::{Builder, CHUNK_ROWS, Chunk, Emit, Feed, Spooled, Vector, rows_where};
+use super::key_set::KeySet;
+use crate::chunk::{Builder, CHUNK_ROWS, Chunk, Emit, Spooled, Vector, rows_where};
 use crate::error::FinalError;
 use crate::spill::Space;
 
@@ -37,6 +38,9 @@ pub struct Input {
     pub kept: Vec<usize>,
 }
 
+/// Makes the probing rows, once. It may leave out those whose first key is not in the set.
+type Probing<'p> = &'p mut dyn FnMut(Option<&KeySet>, Emit<'_>) -> Result<(), FinalError>;
+
 /// How many matches each row has, up to 255.
 type Matches = Vec<u8>;
 
@@ -45,22 +49,34 @@ impl HashJoin {
         if side == Side::Left { &self.left } else { &self.right }
     }
 
+    /// The column of the probing side that a column of the join copies. `None` unless rows of that side can be left out
+    /// without another effect.
+    pub(crate) fn source_of(&self, built: Side, column: usize) -> Option<usize> {
+        let can_fail =
+            self.kind == JoinKind::Single || self.conditions.iter().any(Expressions::can_fail);
+        let before = if built == Side::Left { self.left.kept.len() } else { 0 };
+        let source = self.input(built.other()).kept.get(column.checked_sub(before)?);
+        source.copied().filter(|_| !can_fail && !self.kind.tracks(built))
+    }
+
     /// Joins the rows of the `built` side with those of the other one. A table takes about so much memory.
     pub fn run(
         &self,
         (built, rows): (Side, &Spooled),
-        probing: Feed<'_>,
+        probing: Probing<'_>,
         (memory, space): (usize, &Space<'_>),
         emit: Emit<'_>,
     ) -> Result<(), FinalError> {
         let (other, mut next) = (built.other(), 0);
         let mut prober = self.next_table((built, rows), &mut next, memory)?;
         if next == rows.chunks.len() {
-            probing(&mut |chunk| prober.join(chunk, space, emit))?;
+            let needs_match = !self.kind.tracks(other) || self.kind == JoinKind::Semi;
+            let keys = prober.table.key_set.clone().filter(|_| needs_match);
+            probing(keys.as_deref(), &mut |chunk| prober.join(chunk, space, emit))?;
             return prober.finish(emit);
         }
         let mut spooled = Spooled::default();
-        probing(&mut |chunk| spooled.push(&chunk, space))?;
+        probing(None, &mut |chunk| spooled.push(&chunk, space))?;
         let mut all: Vec<Matches> = Vec::new();
         loop {
             let (is_last, mut at) = (next == rows.chunks.len(), 0);
@@ -200,11 +216,14 @@ impl Prober<'_> {
                 Ok(if is_first { Then::NextMatch } else { Then::NextRow })
             });
         }
+        let only_matches = table.only_matches(chunk, &other.keys);
+        let is_unique = only_matches.is_some();
         let pairs = |columns: [&[usize]; 2], [found, rows]: &[Vec<u32>; 2]| {
+            let probing = chunk.pick(columns[1]);
             side_by_side(
                 *built,
                 table.rows.pick(columns[0]).gather(found),
-                chunk.pick(columns[1]).gather(rows),
+                if is_unique { probing.select(rows) } else { probing.gather(rows) },
             )
         };
         let mut flush = |places: &mut [Vec<u32>; 2]| {
@@ -228,6 +247,9 @@ impl Prober<'_> {
             places.iter_mut().for_each(Vec::clear);
             Ok::<_, FinalError>(())
         };
+        if let Some(mut places) = only_matches {
+            return flush(&mut places);
+        }
         let mut places = [Vec::with_capacity(chunk.rows), Vec::with_capacity(chunk.rows)];
         table.probe((chunk, &other.keys), |row, found| {
             places[0].push(found);

@@ -143,7 +143,7 @@ impl Seen {
         let mut new = Spooled::default();
         self.except.run(
             (Side::Left, &unsure),
-            &mut |emit| self.others.emit(&self.except.right.fields, space, emit),
+            &mut |_, emit| self.others.emit(&self.except.right.fields, space, emit),
             (self.join_memory, space),
             &mut |chunk| new.push(&chunk, space).and_then(|()| emit(chunk)),
         )?;

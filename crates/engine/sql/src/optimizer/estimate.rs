@@ -188,6 +188,15 @@ impl Estimate {
                 Op::And(left, right) => shares[left] * shares[right],
                 Op::Or(left, right) => shares[left] + shares[right] - shares[left] * shares[right],
                 Op::Not(inner) => 1.0 - shares[inner],
+                // A condition that has moved into a branch of a union may compare two literals.
+                Op::Compare(Comparison::Equal, left, right)
+                    if scalars.program.is_corrected()
+                        && [left, right]
+                            .iter()
+                            .all(|of| scalars.program.literal(**of).is_some()) =>
+                {
+                    f64::from(left == right)
+                }
                 Op::Compare(Comparison::Equal, value, _) => equal(*value),
                 Op::Compare(Comparison::NotEqual, value, _) => 1.0 - equal(*value),
                 Op::Call(Function::In, list) => (equal(list[0]) * (list.len() - 1) as f64).min(1.0),

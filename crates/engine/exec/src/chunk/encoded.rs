@@ -1,0 +1,181 @@
+//! Reads the [bytes of a vector](super::encoding). It tests rows where they lie, and decodes only those that are wanted.
+
+use bytes::Bytes;
+use cortado_types::Type;
+use cortado_types::batch::{Column, NULL, Span, VALUE, Values};
+use cortado_types::packed::{PackedNumbers, Selection};
+use cortado_types::wire::{DeltaError, Reader};
+
+use super::builder::checked;
+use super::vector::Vector;
+
+pub(super) const NUMBERS: u8 = 0;
+pub(super) const WIDE: u8 = 1;
+pub(super) const TEXTS: u8 = 2;
+pub(super) const DICTIONARY: u8 = 3;
+/// Added to the form.
+pub(super) const HAS_NULLS: u8 = 0x80;
+pub(super) const DAMAGED: DeltaError = DeltaError::Malformed("column");
+
+/// A vector whose parts are found, but not decoded.
+pub(crate) struct Encoded<'b> {
+    bytes: &'b Bytes,
+    ty: Type,
+    count: usize,
+    /// A bit for each row, or nothing.
+    nulls: &'b [u8],
+    form: Form<'b>,
+}
+
+enum Form<'b> {
+    Numbers(PackedNumbers<'b>),
+    Wide(&'b [[u8; 16]]),
+    Texts(Vec<Span>, &'b [u8]),
+    /// The entries, their bytes, and the codes.
+    Dictionary(Vec<Span>, &'b [u8], PackedNumbers<'b>),
+}
+
+impl<'b> Encoded<'b> {
+    pub(crate) fn read(bytes: &'b Bytes, ty: Type, count: usize) -> Result<Self, DeltaError> {
+        let mut reader = Reader(bytes);
+        let form = reader.byte()?;
+        let nulls =
+            reader.take(if form & HAS_NULLS == 0 { 0 } else { count.div_ceil(8) as u64 })?;
+        let form = match (form & !HAS_NULLS, ty.is_bytes()) {
+            (TEXTS, true) => {
+                texts(&mut reader, count).map(|(spans, all)| Form::Texts(spans, all))?
+            }
+            (DICTIONARY, true) => {
+                let entries = reader.uint()?.min(count as u64) as usize;
+                let (entries, all) = texts(&mut reader, entries)?;
+                Form::Dictionary(entries, all, PackedNumbers::read(&mut reader, count)?)
+            }
+            (NUMBERS, false) => Form::Numbers(PackedNumbers::read(&mut reader, count)?),
+            (WIDE, false) if ty == Type::Int || ty.has(i128::MAX) => {
+                Form::Wide(reader.take(16 * count as u64)?.as_chunks().0)
+            }
+            _ => return Err(DAMAGED),
+        };
+        if reader.is_empty() { Ok(Self { bytes, ty, count, nulls, form }) } else { Err(DAMAGED) }
+    }
+
+    pub(crate) fn decode(self, rows: Selection<'_>) -> Result<Vector, DeltaError> {
+        let states = self.states(rows);
+        let (values, texts) = match self.form {
+            Form::Numbers(numbers) => (Values::Numbers(within(self.ty, numbers, rows)?), &[][..]),
+            Form::Wide(all) => {
+                let all = all.iter().copied().map(i128::from_le_bytes).collect();
+                (Values::Wide(selected(all, rows)), &[][..])
+            }
+            Form::Texts(spans, texts) => (Values::Texts(selected(spans, rows)), texts),
+            Form::Dictionary(entries, texts, codes) => {
+                let mut is_intact = true;
+                let spans = codes.map(rows, |code| {
+                    entries.get(code as usize).copied().unwrap_or_else(|| {
+                        is_intact = false;
+                        (0, 0)
+                    })
+                });
+                (is_intact.then_some(Values::Texts(spans)).ok_or(DAMAGED)?, texts)
+            }
+        };
+        Ok(Vector { column: Column { values, states }, texts: self.bytes.slice_ref(texts) })
+    }
+
+    /// Those of the rows whose numbers pass; `None` unless the vector has numbers of 64 bits.
+    pub(crate) fn select(
+        &self,
+        rows: Selection<'_>,
+        passes: impl Fn(i64) -> bool,
+    ) -> Option<Vec<u32>> {
+        let Form::Numbers(numbers) = self.form else { return None };
+        Some(self.without_nulls(numbers.select(rows, passes)))
+    }
+
+    /// The different texts and then a null, if the vector has a dictionary.
+    pub(crate) fn entries(&self) -> Option<Vector> {
+        let Form::Dictionary(entries, texts, _) = &self.form else { return None };
+        let values = Values::Texts([&entries[..], &[(0, 0)]].concat());
+        let states = std::iter::repeat_n(VALUE, entries.len()).chain([NULL]).collect();
+        Some(Vector { column: Column { values, states }, texts: self.bytes.slice_ref(texts) })
+    }
+
+    /// Those of the rows that have one of these [entries](Self::entries); `None` if null is among them.
+    pub(crate) fn select_entries(&self, rows: Selection<'_>, wanted: &[u32]) -> Option<Vec<u32>> {
+        let Form::Dictionary(entries, _, codes) = &self.form else { return None };
+        let mut passes = vec![false; entries.len()];
+        for entry in wanted {
+            *passes.get_mut(*entry as usize)? = true;
+        }
+        // An unknown code passes, so that decoding reports it.
+        Some(
+            self.without_nulls(
+                codes.select(rows, |code| *passes.get(code as usize).unwrap_or(&true)),
+            ),
+        )
+    }
+
+    #[inline]
+    fn state(&self, row: u32) -> u8 {
+        self.nulls[row as usize / 8] >> (row % 8) & 1
+    }
+
+    fn without_nulls(&self, mut rows: Vec<u32>) -> Vec<u32> {
+        if !self.nulls.is_empty() {
+            rows.retain(|row| self.state(*row) == VALUE);
+        }
+        rows
+    }
+
+    fn states(&self, rows: Selection<'_>) -> Vec<u8> {
+        const ONES: u64 = u64::from_le_bytes([1; 8]);
+        if let Some(rows) = rows.filter(|_| !self.nulls.is_empty()) {
+            let states = Vec::from_iter(rows.iter().map(|row| self.state(*row)));
+            return if states.contains(&NULL) { states } else { Vec::new() };
+        }
+        // Each byte of the word keeps one bit, and a carry moves that bit to the byte's top.
+        let spread = |bits: &u8| {
+            let own = (u64::from(*bits) * ONES) & 0x8040_2010_0804_0201;
+            ((own + 0x7f * ONES) >> 7 & ONES).to_le_bytes()
+        };
+        let mut states = Vec::from_iter(self.nulls.iter().map(spread)).into_flattened();
+        states.truncate(self.count);
+        states
+    }
+}
+
+fn selected<T: Copy>(all: Vec<T>, rows: Selection<'_>) -> Vec<T> {
+    match rows {
+        Some(rows) => rows.iter().map(|row| all[*row as usize]).collect(),
+        None => all,
+    }
+}
+
+/// The numbers of some rows, if the type has them all.
+fn within(
+    ty: Type,
+    numbers: PackedNumbers<'_>,
+    rows: Selection<'_>,
+) -> Result<Vec<i64>, DeltaError> {
+    let values = numbers.map(rows, |number| number);
+    let must_fit =
+        numbers.bounds().is_some_and(|ends| ends.iter().all(|end| ty.has((*end).into())));
+    if !(ty.is_number() || must_fit)
+        && let Some(&first) = values.first()
+    {
+        let (least, most) =
+            values.iter().fold((first, first), |(least, most), n| (least.min(*n), most.max(*n)));
+        checked(ty, least.into()).and(checked(ty, most.into()))?;
+    }
+    Ok(values)
+}
+
+fn texts<'b>(reader: &mut Reader<'b>, count: usize) -> Result<(Vec<Span>, &'b [u8]), DeltaError> {
+    let (lengths, texts, mut end) = (PackedNumbers::read(reader, count)?, reader.bytes()?, 0_u64);
+    let spans = lengths.map(None, |length| {
+        let start = end;
+        end += u64::from(length as u32);
+        (start as u32, end as u32)
+    });
+    if end == texts.len() as u64 { Ok((spans, texts)) } else { Err(DAMAGED) }
+}
