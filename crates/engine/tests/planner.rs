@@ -117,3 +117,15 @@ fn a_statement_beyond_a_limit_is_refused_with_that_limit() {
         assert!(error.contains(told), "{error}");
     }
 }
+
+#[test]
+fn equal_aggregations_and_grouping_sets_read_their_rows_once() {
+    let with = "WITH t AS (SELECT sale_shop, sum(sale_n) AS n FROM sale GROUP BY 1)";
+    check(&format!("{with} FROM t WHERE n = (SELECT max(n) FROM t)"), &["the same as #1"], &[]);
+    check(&format!("{with} FROM t WHERE sale_shop = 1 UNION ALL FROM t"), &[], &["the same as"]);
+    check(
+        "SELECT count(*) FROM sale GROUP BY CUBE (sale_shop, sale_n)",
+        &["by 4 sets"],
+        &["expand"],
+    );
+}

@@ -59,14 +59,21 @@ impl Builder {
             match (&mut to.column.values, values) {
                 (Values::Numbers(all), Values::Numbers(values)) => {
                     all.extend(rows.clone().map(|row| values[row]));
-                    if !states.is_empty() && rows.clone().any(|row| states[row] != VALUE) {
-                        to.column.states.resize(self.rows, VALUE);
-                        to.column.states.extend(rows.clone().map(|row| states[row]));
-                    }
                 }
-                _ => (self.rows..)
-                    .zip(rows.clone())
-                    .for_each(|(at, row)| to.push(at, from.cell(row))),
+                (Values::Texts(all), Values::Texts(_)) => {
+                    all.reserve(rows.len());
+                    from.copy_texts(rows.clone(), &mut to.texts, |span| all.push(span));
+                }
+                _ => {
+                    (self.rows..)
+                        .zip(rows.clone())
+                        .for_each(|(at, row)| to.push(at, from.cell(row)));
+                    continue;
+                }
+            }
+            if !states.is_empty() && rows.clone().any(|row| states[row] != VALUE) {
+                to.column.states.resize(self.rows, VALUE);
+                to.column.states.extend(rows.clone().map(|row| states[row]));
             }
         }
         self.rows += rows.len();

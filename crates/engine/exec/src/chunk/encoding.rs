@@ -60,18 +60,20 @@ impl Vector {
             Values::Texts(spans) => {
                 let text =
                     |row| if let Some(Cell::Text(text)) = self.cell(row) { text } else { &[][..] };
-                let texts: Vec<_> = (0..spans.len()).map(text).collect();
-                if let Some((entries, codes)) =
-                    (coding == Coding::Compact).then(|| dictionary(&texts)).flatten()
+                let texts = (0..spans.len()).map(text);
+                if coding == Coding::Compact
+                    && let Some((entries, codes)) = dictionary(texts.clone())
                 {
                     out[form] |= DICTIONARY;
                     put_uint(out, entries.len() as u64);
-                    put_texts(out, &entries);
+                    put_lengths(out, entries.iter().copied());
+                    entries.iter().for_each(|text| out.extend_from_slice(text));
                     put_numbers(out, &codes);
                     return Some(entries.len());
                 }
                 out[form] |= TEXTS;
-                put_texts(out, &texts);
+                put_lengths(out, texts);
+                self.copy_texts(0..spans.len(), out, drop);
             }
         }
         None
@@ -130,26 +132,30 @@ fn filled<'v, T: Copy + Default>(values: &'v [T], states: &[u8]) -> Cow<'v, [T]>
 }
 
 /// The different texts and the code of each row, if a text is in four rows on average.
-fn dictionary<'t>(texts: &[&'t [u8]]) -> Option<(Vec<&'t [u8]>, Vec<i64>)> {
+fn dictionary<'t>(
+    texts: impl ExactSizeIterator<Item = &'t [u8]>,
+) -> Option<(Vec<&'t [u8]>, Vec<i64>)> {
+    let rows = texts.len();
     let (mut table, mut entries) = (HashTable::<u32>::new(), Vec::<&[u8]>::new());
-    let code = |text: &&'t [u8]| {
-        let same = |code: &u32| entries[*code as usize] == *text;
+    let code = |text: &'t [u8]| {
+        let same = |code: &u32| entries[*code as usize] == text;
         let entry =
             table.entry(content_hash(text), same, |code| content_hash(entries[*code as usize]));
         let code = *entry.or_insert(entries.len() as u32).get();
         if code as usize == entries.len() {
             entries.push(text);
         }
-        (4 * entries.len() <= texts.len()).then_some(i64::from(code))
+        (4 * entries.len() <= rows).then_some(i64::from(code))
     };
-    let codes = texts.iter().map(code).collect::<Option<_>>()?;
+    let codes = texts.map(code).collect::<Option<_>>()?;
     Some((entries, codes))
 }
 
-fn put_texts(out: &mut Vec<u8>, texts: &[&[u8]]) {
-    put_numbers(out, &texts.iter().map(|text| text.len() as i64).collect::<Vec<_>>());
-    put_uint(out, texts.iter().map(|text| text.len() as u64).sum());
-    texts.iter().for_each(|text| out.extend_from_slice(text));
+/// What comes before the bytes of some texts.
+fn put_lengths<'t>(out: &mut Vec<u8>, texts: impl Iterator<Item = &'t [u8]>) {
+    let lengths = Vec::from_iter(texts.map(|text| text.len() as i64));
+    put_numbers(out, &lengths);
+    put_uint(out, lengths.iter().sum::<i64>() as u64);
 }
 
 #[cfg(test)]

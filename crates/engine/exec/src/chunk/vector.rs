@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use cortado_types::Type;
-use cortado_types::batch::{Column, NULL, Texts, VALUE, Values};
+use cortado_types::batch::{Column, NULL, Span, Texts, VALUE, Values};
 use cortado_types::wire::Cell;
 
 /// See the module's description. Its states are values and nulls. A null has some value, which means nothing.
@@ -71,6 +71,31 @@ impl Vector {
             Column { values: Values::Numbers(values), states } if states.is_empty() => Some(values),
             _ => None,
         }
+    }
+
+    /// Appends the texts of some rows, and visits their new spans. That of a null is empty. Texts that follow each
+    /// other are copied together.
+    #[inline]
+    pub(super) fn copy_texts(
+        &self,
+        rows: impl Iterator<Item = usize>,
+        out: &mut Vec<u8>,
+        mut visit: impl FnMut(Span),
+    ) {
+        let Values::Texts(spans) = &self.column.values else { return };
+        let (mut run, mut at) = ((0, 0), out.len() as u32);
+        for row in rows {
+            let (start, end) =
+                if self.column.state(row) == VALUE { spans[row] } else { (run.1, run.1) };
+            if start != run.1 {
+                out.extend_from_slice(self.texts().get(run));
+                run.0 = start;
+            }
+            run.1 = end;
+            visit((at, at + (end - start)));
+            at += end - start;
+        }
+        out.extend_from_slice(self.texts().get(run));
     }
 
     /// These of its rows, in this order.

@@ -35,7 +35,13 @@ pub fn top(
             key.clear();
             chunk.put_sort_key(&per, row, &mut key)?;
             let group = key.len();
-            chunk.put_sort_key(&top.by, row, &mut key)?;
+            // The first column excludes most rows.
+            let (first, others) = top.by.split_at(top.by.len().min(1));
+            chunk.put_sort_key(first, row, &mut key)?;
+            if !others.is_empty() && best.excludes(&key, group) {
+                continue;
+            }
+            chunk.put_sort_key(others, row, &mut key)?;
             let rank = key.len();
             if best.excludes(&key, group) {
                 continue;

@@ -100,7 +100,7 @@ impl ResultRows {
                     let line;
                     (line, *piece) = piece.split_at(end + 1);
                     bytes.extend_from_slice(line);
-                    ends.extend(memchr::memchr_iter(b',', line).map(|at| (at, false)));
+                    ends.extend((0..end).filter(|at| line[*at] == b',').map(|at| (at, false)));
                     ends.push((end, false));
                     return true;
                 }

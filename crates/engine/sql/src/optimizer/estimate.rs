@@ -12,6 +12,8 @@ use super::tree::as_key;
 const EQUAL: f64 = 0.05;
 /// The share of rows that pass any other condition of which nothing is known.
 const OTHER: f64 = 0.4;
+/// A condition on groups mostly looks for the unusual ones, so only this part of its share passes.
+const HAVING: f64 = 0.2;
 /// The size of a set of which nothing is known, and the rounds of a recursion.
 const SEVERAL: f64 = 10.0;
 /// No estimate is greater, so that products stay finite.
@@ -71,8 +73,11 @@ impl Statistics<'_> {
                 estimate = Estimate { rows, origins: columns.iter().map(origin).collect() };
             }
             Relation::Upload { .. } | Relation::Bloom { .. } | Relation::Window { .. } => {}
-            Relation::Filter { conditions, .. } => {
-                estimate.rows *= estimate.share(conditions, scalars)
+            Relation::Filter { input, conditions } => {
+                let is_having =
+                    scalars.program.is_corrected() && matches!(**input, Relation::Aggregate { .. });
+                estimate.rows *=
+                    estimate.share(conditions, scalars) * if is_having { HAVING } else { 1.0 };
             }
             Relation::Project { columns, .. } => {
                 estimate.origins = estimate.passed(columns, scalars)

@@ -77,6 +77,9 @@ impl Table {
 
     /// The rows of the table and of the chunk that match, if it is plain that no key is in the table twice.
     pub(super) fn only_matches(&self, chunk: &Chunk, keys: &[usize]) -> Option<[Vec<u32>; 2]> {
+        if keys.is_empty() && self.rows.rows == 1 {
+            return Some([vec![0; chunk.rows], (0..chunk.rows as u32).collect()]);
+        }
         let set = self.key_set.as_ref().filter(|set| set.len() == self.rows.rows)?;
         let (rows, values) = members(set, &chunk.vectors[keys[0]].column);
         let found = rows.iter().map(|row| self.heads[set.rank(values[*row as usize])] as u32 - 1);
