@@ -4,8 +4,11 @@
 //! A node counts up in a state file while it writes, and announces each count once it is on disk. A folder that was
 //! put back from a copy lacks the count that the peers have heard last. Counts belong to a boot, so such a folder
 //! can't catch up by further writes.
+//!
+//! A few *witnesses* hear each count at once. The other peers hear it ahead of their next message, at the latest a ping, so
+//! the counts cost a node the same in a cluster of any size.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -18,6 +21,8 @@ use crate::facts::Facts;
 const SAVE_EVERY: Duration = Duration::from_secs(1);
 /// Runs whose marks are kept.
 const RUNS: usize = 16;
+/// So many peers, the next ones by name, are witnesses.
+const WITNESSES: usize = 4;
 
 /// The marks of this node and of its peers.
 #[derive(Default)]
@@ -29,7 +34,9 @@ pub(crate) struct Standings {
     heard: BTreeMap<NodeId, DiskMark>,
     /// The peers that were sent the present standing, each with the losses of its link at that time.
     told: BTreeMap<NodeId, u64>,
-    /// The same for the present map.
+    /// Those of them that lack only the last count.
+    behind: BTreeSet<NodeId>,
+    /// Like `told`, for the present map.
     told_map: BTreeMap<NodeId, u64>,
     has_written: bool,
     has_heard_news: bool,
@@ -78,10 +85,13 @@ impl Standings {
     /// The file is on disk.
     pub(crate) fn saved(&mut self) {
         self.is_saving = false;
-        if self.saved != self.own {
-            self.saved.clone_from(&self.own);
+        let boot = |marks: &[DiskMark]| marks.last().map(|mark| mark.boot);
+        if boot(&self.saved) != boot(&self.own) {
             self.changed();
+        } else if self.saved != self.own {
+            self.behind = self.told.keys().copied().collect();
         }
+        self.saved.clone_from(&self.own);
     }
 
     /// All peers have to hear this node's standing again.
@@ -101,6 +111,15 @@ impl Standings {
         self.told_map.remove(&peer);
     }
 
+    /// The peers that can't wait for this node's next message to hear its standing. `losses` are those of [`Self::due`].
+    pub(crate) fn urgent(&self, facts: &Facts, losses: impl Fn(NodeId) -> u64) -> Vec<NodeId> {
+        let mut peers = Vec::from_iter(facts.others());
+        peers.sort_by_key(|peer| (!facts.peers.is_linked(*peer), *peer < facts.config.node));
+        let others = peers.split_off(peers.len().min(WITNESSES));
+        peers.extend(others.into_iter().filter(|peer| self.told.get(peer) != Some(&losses(*peer))));
+        peers
+    }
+
     /// This node's standing, if the peer has to be sent it. Its link has dropped messages `losses` times.
     pub(crate) fn due(&mut self, facts: &Facts, peer: NodeId, losses: u64) -> Option<Standing> {
         let is_too_old = |node| {
@@ -111,9 +130,10 @@ impl Standings {
         };
         let is_known =
             || facts.has_protocol_24() && !is_too_old(peer) && !is_too_old(facts.config.node);
-        if self.told.get(&peer) == Some(&losses) || !is_known() {
+        if self.told.get(&peer) == Some(&losses) && !self.behind.contains(&peer) || !is_known() {
             return None;
         }
+        self.behind.remove(&peer);
         self.told.insert(peer, losses);
         let lacks_map = facts.map.epoch > 0 && self.told_map.insert(peer, losses) != Some(losses);
         Some(Standing {
@@ -158,6 +178,27 @@ mod tests {
         assert!(after(&[]) && after(&[(5, 2)]) && after(&[(5, 2), (6, 99)]));
         assert!(after(&[(4, 9), (6, 9)]), "the copy is older than that run");
         assert!(!after(&Vec::from_iter((6..).zip([0; RUNS]))), "that run is forgotten");
+    }
+
+    #[test]
+    fn only_witnesses_hear_a_count_unasked_and_all_peers_hear_other_news() {
+        let mut facts = facts_of(&["a", "b", "c", "d", "e", "f", "g"]);
+        facts.agreement.fix(24);
+        let mut standings = Standings::default();
+        for expected in [6, WITNESSES] {
+            facts.now += SAVE_EVERY;
+            standings.wrote();
+            assert!(standings.tick(&facts));
+            standings.saved();
+            let peers = standings.urgent(&facts, |_| 0).into_iter();
+            assert_eq!(peers.filter_map(|peer| standings.due(&facts, peer, 0)).count(), expected);
+        }
+        assert_eq!(
+            standings.due(&facts, node("g"), 0).unwrap().marks,
+            [DiskMark { boot: 1, count: 1 }]
+        );
+        standings.changed();
+        assert_eq!(standings.urgent(&facts, |_| 0).len(), 6);
     }
 
     #[test]

@@ -91,9 +91,9 @@ impl Core {
         })
     }
 
-    /// Sends this node's standing to the peers that lack it.
+    /// Sends this node's standing to the peers that lack it, and can't wait.
     pub(super) fn spread_standing(&mut self) {
-        for peer in self.facts.others() {
+        for peer in self.standings.urgent(&self.facts, |peer| self.links.losses(peer)) {
             if let Some(standing) = self.standings.due(&self.facts, peer, self.links.losses(peer)) {
                 self.out.send(peer, PeerMessage::Standing(standing));
             }
