@@ -159,7 +159,7 @@ pub fn put_groups(
             }
         }
         if run == 0 {
-            let bytes = entries.iter().map(Vec::len).min().unwrap_or(0);
+            let bytes = entries.iter().map(Vec::len).fold(ENTRY_ROOM, usize::min);
             sections.reserve(bytes * RUN * (groups.first_row.len() / RUN));
         }
         for (entry, slot) in entries.iter_mut().zip(slots.drain(..)) {

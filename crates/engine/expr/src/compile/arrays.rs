@@ -48,6 +48,12 @@ impl Compiler<'_> {
         chain.iter().try_fold(root, |node, step| self.step(node, step))
     }
 
+    /// As in PostgreSQL, a subscript is rounded.
+    fn subscript(&mut self, place: &Expr) -> Compiled {
+        let place = self.expression(place)?;
+        if self.ty(place).is_numeric() { self.convert(place, Type::Int) } else { Ok(place) }
+    }
+
     fn step(&mut self, node: NodeId, step: &AccessExpr) -> Compiled {
         match (self.ty(node), step) {
             (Type::Json, AccessExpr::Subscript(Subscript::Index { index })) => {
@@ -55,7 +61,7 @@ impl Compiler<'_> {
                 self.invoke("jsonb_extract_path", &[node, key])
             }
             (Type::Array(_), AccessExpr::Subscript(Subscript::Index { index })) => {
-                let place = self.expression(index)?;
+                let place = self.subscript(index)?;
                 self.invoke_as("[]", "array_item", &[node, place])
             }
             (
@@ -64,7 +70,7 @@ impl Compiler<'_> {
             ) => {
                 let [first, last] =
                     [(lower_bound, 1), (upper_bound, i64::MAX)].map(|(given, end)| match given {
-                        Some(place) => self.expression(place),
+                        Some(place) => self.subscript(place),
                         None => Ok(self.integer(end)),
                     });
                 self.invoke_as("[:]", "array_slice", &[node, first?, last?])

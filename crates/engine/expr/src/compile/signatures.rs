@@ -133,12 +133,19 @@ impl Compiler<'_> {
             return Err(format!("'{name}' can't be applied to {from:#}; expected {to:#}"));
         }
         if (from, to) == (Type::Numeric(0), Type::Int) {
-            // A cast would round a fraction away.
-            return self.invoke_as(name, "whole_number", &[node]);
+            return self.whole_number(name, node);
         }
         let node = self.infer(node, to);
         self.literal_as(node, to)?
             .map_or_else(|| if from == to { Ok(node) } else { self.convert(node, to) }, Ok)
+    }
+
+    /// A number that shows no fraction, as an integer. A numeric may still have one, which a cast would round away.
+    pub(super) fn whole_number(&mut self, name: &str, node: NodeId) -> Compiled {
+        match self.ty(node) {
+            Type::Numeric(_) => self.invoke_as(name, "whole_number", &[node]),
+            _ => self.convert(node, Type::Int),
+        }
     }
 
     /// A value that stands in the expression.

@@ -34,7 +34,7 @@ impl Compiler<'_> {
             // Such as a sum of whole numbers.
             Type::Decimal(0) | Type::Numeric(0) => {
                 self.newer("a decimal in the place of an int");
-                self.convert(node, Type::Int)
+                self.whole_number(name, node)
             }
             ty => Err(format!("'{name}' takes whole numbers here, and '{expr}' is {ty:#}")),
         }
