@@ -3,6 +3,7 @@
 import filecmp
 import os
 import re
+import shlex
 import shutil
 import statistics
 import subprocess
@@ -11,12 +12,14 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import queries
 import tpch
 from cluster import Cluster, measured
 
 SCRIPTS = Path(__file__).resolve().parent.parent / "scripts"
-MEASURES = "idle work quota containers parquet groups sort"
+MEASURES = "idle work quota quota_sql quota_streams containers parquet groups sort"
 IDLE_SECONDS = 30
+STREAMS, EVENTS = 12, 15_000
 # Three nodes of this budget spill.
 MEMORY_MIB = 64
 TABLE = "name = 'spill'\n[tables.x]\nfiles = 'x.csv'\ncolumns = { k = 'text', n = 'int' }\n"
@@ -79,15 +82,45 @@ class Scale:
             medians = in_turns(self.runs, lambda: used(few), lambda: used(many))
         return "the nodes' work for the coffee job, 3 nodes and 24", "CPU seconds", *medians
 
-    def quota(self) -> Row:
+    def with_quota(self, unit: str, timed: str, setup: str = ":") -> Row:
+        """How often a minute 3 hosts and 12 run a command of the shell, after an untimed one."""
+
         def speed(hosts: int) -> float:
-            timed = ["bash", "-c", 'TIMEFORMAT=%R; { time "$@" >/dev/null 2>&1; } 2>&1', "-", *self.job]
+            script = f"set -e; TIMEFORMAT=%R; ({setup}) &>/dev/null; {{ time {{ ({timed}) &>/dev/null; }}; }} 2>&1"
             variables = os.environ | {"BIN": str(self.cortado.parent), "CPU_PERCENT": "5", "LC_ALL": "C"}
-            command = [str(SCRIPTS / "hosts.sh"), str(hosts), *timed]
+            command = [str(SCRIPTS / "hosts.sh"), str(hosts), "bash", "-c", script]
             return 60 / float(subprocess.run(command, env=variables, check=True, stdout=subprocess.PIPE).stdout)
 
         medians = in_turns(min(self.runs, 3), lambda: speed(3), lambda: speed(12))
-        return "hosts with 5 % of a core each, 3 and 12", "coffee jobs a minute", *medians
+        return "hosts with 5 % of a core each, 3 and 12", f"{unit} a minute", *medians
+
+    def shell(self, *arguments: object) -> str:
+        return shlex.join(map(str, [self.cortado, *arguments]))
+
+    def quota(self) -> Row:
+        return self.with_quota("coffee jobs", shlex.join(self.job))
+
+    def quota_sql(self) -> Row:
+        load = "".join(f"CREATE TABLE {name} AS FROM '{name}.parquet';" for name in queries.TABLES)
+        setup = self.shell("sql", load, "--data", queries.dataset(self.folder, "1"))
+        script = "".join(f"\n{file.read_text()}" for file in sorted(queries.PLANS.glob("tpch/*.sql")))
+        return self.with_quota("runs of TPC-H", self.shell("sql", script), setup)
+
+    def quota_streams(self) -> Row:
+        file = self.folder / "events-scale.ndjson"
+        line = '{"id": "e%d", "time": "2025-10-07T09:15:00Z", "customer": "c%d", "tokens": 1}\n'
+        file.write_text("".join(line % (n, n % 1000) for n in range(EVENTS)))
+        setup, timed = "", ""
+        for n in range(STREAMS):
+            setup += f"""
+                CREATE STREAM s{n} (id text, time timestamp, customer text, tokens bigint, PRIMARY KEY (id))
+                  WITH (time = 'time');
+                CREATE MATERIALIZED VIEW v{n} AS SELECT customer, sum(tokens) AS tokens FROM s{n} GROUP BY ALL;"""
+            publish = self.shell("events", "publish", "--stream", f"s{n}", "--from", file)
+            total = self.shell("sql", f"SELECT sum(tokens) FROM v{n}")
+            timed += f"({publish}; {total} | grep -x {EVENTS}) & all+=($!); "
+        timed += 'for one in "${all[@]}"; do wait "$one"; done'
+        return self.with_quota(f"times {STREAMS * EVENTS:,} events", timed, self.shell("sql", setup))
 
     def containers(self) -> Row:
         with self.cluster(5) as local, self.compose() as profile:
