@@ -97,8 +97,9 @@ fn a_bounded_rank_is_a_top() {
 
 #[test]
 fn a_guarded_subquery_does_not_copy_the_earlier_ones() {
-    let item = "CASE WHEN shop_n <> 0 THEN (SELECT 1 // shop_n) END";
-    let stages = plan(&format!("SELECT {} FROM shop", [item; 20].join(", "))).unwrap().explain();
+    let item = |n| format!("CASE WHEN shop_n > {n} THEN (SELECT 1 // shop_n) END");
+    let items = Vec::from_iter((0..20).map(item));
+    let stages = plan(&format!("SELECT {} FROM shop", items.join(", "))).unwrap().explain();
     assert_eq!(stages.concat().matches("scan shop").count(), 21);
 }
 
@@ -121,8 +122,16 @@ fn a_statement_beyond_a_limit_is_refused_with_that_limit() {
 #[test]
 fn equal_aggregations_and_grouping_sets_read_their_rows_once() {
     let with = "WITH t AS (SELECT sale_shop, sum(sale_n) AS n FROM sale GROUP BY 1)";
-    check(&format!("{with} FROM t WHERE n = (SELECT max(n) FROM t)"), &["the same as #1"], &[]);
-    check(&format!("{with} FROM t WHERE sale_shop = 1 UNION ALL FROM t"), &[], &["the same as"]);
+    check(
+        &format!("{with} SELECT * FROM t WHERE n = (SELECT max(n) FROM t)"),
+        &["the same as #1"],
+        &[],
+    );
+    check(
+        &format!("{with} SELECT * FROM t WHERE sale_shop = 1 UNION ALL FROM t"),
+        &[],
+        &["the same as"],
+    );
     check(
         "SELECT count(*) FROM sale GROUP BY CUBE (sale_shop, sale_n)",
         &["by 4 sets"],

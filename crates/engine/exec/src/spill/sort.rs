@@ -87,7 +87,7 @@ impl Sorter {
         Ok(())
     }
 
-    /// Adds a run of the records of [`Merge::peek_encoded`]. None has more than `longest` bytes.
+    /// Adds a run of the records of `Merge::peek_encoded`. None has more than `longest` bytes.
     pub fn push_run(&mut self, run: Run, longest: usize) {
         self.longest = self.longest.max(longest);
         self.runs.push_back(run);
