@@ -13,6 +13,7 @@ use crate::leader::Leader;
 use crate::log::Log;
 use crate::message::{Entry, Epoch, Held, Message, Outgoing, Position, Raft, Snapshot};
 use crate::seat::{Seat, hash};
+use crate::state::State;
 use crate::view::View;
 
 /// The least time between two heartbeats.
@@ -27,6 +28,8 @@ pub(crate) struct Group {
     pub(crate) log: Log,
     me: NodeId,
     leading: Option<Leader>,
+    /// The last term that this process has led.
+    led: Option<u64>,
     /// The last leader, and when it was heard.
     followed: Option<(NodeId, Duration)>,
     /// The index that this leader has applied.
@@ -42,7 +45,18 @@ pub(crate) struct Group {
 impl Group {
     pub(crate) fn new(me: NodeId, epoch: Epoch, log: Log) -> Self {
         let (leading, followed, leaders_index, timer, supporters, seats) = Default::default();
-        Self { epoch, log, me, leading, followed, leaders_index, timer, supporters, seats }
+        Self {
+            epoch,
+            log,
+            me,
+            leading,
+            led: None,
+            followed,
+            leaders_index,
+            timer,
+            supporters,
+            seats,
+        }
     }
 
     pub(crate) fn leader(&self, now: Duration) -> Option<NodeId> {
@@ -60,6 +74,15 @@ impl Group {
             epoch: self.epoch,
             last: self.log.last(),
             seats: [applied.seats.clone()].into_iter().chain(later).collect(),
+        }
+    }
+
+    /// The state after the entries that may have taken effect, if no majority can do without this node. A change takes
+    /// effect at its leader first, or else with an entry of a later term.
+    pub(crate) fn possible_state(&self) -> State {
+        match self.led == Some(self.log.last().term) {
+            true => self.log.state_before_last_term(),
+            false => self.log.stored().into_last_state(),
         }
     }
 
@@ -129,7 +152,7 @@ impl Group {
     fn lead(&mut self, view: &View, durable: Position) {
         if self.leading.is_none() {
             tracing::info!(term = self.log.term(), "this node leads the catalog");
-            (self.followed, self.timer) = (None, None);
+            (self.followed, self.timer, self.led) = (None, None, Some(self.log.term()));
         }
         let leader = self.leading.get_or_insert_with(|| Leader::new(view.now));
         leader.hears(view.now, self.me, self.log.seat());

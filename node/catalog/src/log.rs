@@ -105,6 +105,14 @@ impl Log {
             .map_or_else(Vec::new, |rest| self.entries(&rest))
     }
 
+    /// The state after all entries, but for those of the last term that are not applied.
+    pub(crate) fn state_before_last_term(&self) -> State {
+        let mut stored = self.stored();
+        let begin = stored.entries.iter().rposition(|entry| matches!(entry, Entry::Term(_)));
+        stored.entries.truncate(begin.unwrap_or(0));
+        stored.into_last_state()
+    }
+
     /// Whether the entry with this index changes the state.
     pub(crate) fn is_change(&self, index: u64) -> bool {
         self.raft.log().entries().get_entry(LogIndex::new(index)) == Some(LogEntry::Command)

@@ -31,7 +31,7 @@ impl Replica {
             .filter(|_| self.stranger(view).is_none() && self.storage.durable == self.version())?;
         let is_needed =
             group.held().seats.iter().all(|seats| seats.need(|seat| seat == self.seat()));
-        is_needed.then(|| group.log.stored().into_last_state())
+        is_needed.then(|| group.possible_state())
     }
 
     /// Whether it waits for a founding or an election, so that its timers matter.

@@ -103,6 +103,12 @@ impl Cluster {
         self.nodes[node].replica.as_ref()?.status(&self.view(node))
     }
 
+    /// The tables that a node shows without a leader.
+    pub(crate) fn read_alone(&self, node: usize) -> Option<BTreeSet<JobId>> {
+        let state = self.nodes[node].replica.as_ref()?.state_without_leader(&self.view(node))?;
+        Some(state.loads().map(|(load, _)| load).collect())
+    }
+
     pub(crate) fn leader(&self) -> usize {
         (0..self.nodes.len())
             .find(|node| self.status(*node).and_then(|of| of.leader) == Some(name(*node)))

@@ -47,6 +47,8 @@ fn storm(seed: u64) {
         }
         let pause = [5, 50, 1_000][cluster.rng.random_range(0..3)];
         cluster.run(pause);
+        let alone = cluster.read_alone(node).filter(|_| lost.is_none());
+        assert!(alone.is_none_or(|tables| tables.is_superset(&cluster.shown)));
     }
     (cluster.cut, cluster.loss) = Default::default();
     for node in 0..cluster.nodes.len() {
@@ -94,6 +96,18 @@ fn a_node_that_returns_from_a_cut_deposes_nobody_and_catches_up() {
     cluster.cut.clear();
     assert!(cluster.answers(away, false, SOON));
     assert_eq!(cluster.leader(), leader);
+}
+
+#[test]
+fn two_voters_that_are_cut_apart_both_leave_out_a_later_change() {
+    let mut cluster = running(1, 2);
+    let leader = cluster.leader();
+    cluster.cut.extend([(0, 1), (1, 0)]);
+    assert!(!cluster.answers(leader, true, EVER));
+    assert!(cluster.status(leader).unwrap().lag > 0);
+    for node in 0..2 {
+        assert_eq!(cluster.read_alone(node).unwrap(), cluster.shown);
+    }
 }
 
 /// Node 2 misses a commit. Then node 1 loses it, and node 0 is away.
