@@ -376,10 +376,24 @@ impl Accumulator {
         if let States::Lists(lists) = &self.states { lists.check(group) } else { Ok(()) }
     }
 
-    /// Appends the result of a group as a value of the aggregate's type.
-    pub fn finish(&self, group: usize, ty: ColumnType, out: &mut Vec<u8>) {
+    /// The result of a group; `None` is null.
+    #[inline]
+    pub(crate) fn value<'r>(
+        &'r self,
+        group: usize,
+        buffer: &'r mut Vec<u8>,
+    ) -> Result<Option<Cell<'r>>, FinalError> {
+        self.check(group)?;
+        buffer.clear();
+        let result =
+            self.has_result(group).then(|| self.result(group, buffer).ok_or(DeltaError::TooLarge));
+        Ok(result.transpose()?)
+    }
+
+    #[inline]
+    fn has_result(&self, group: usize) -> bool {
         let count = self.counts[group];
-        let has_result = match self.outcome {
+        match self.outcome {
             Outcome::Count => true,
             Outcome::State | Outcome::Mean => count > 0,
             // A sample of one value has no variance.
@@ -387,7 +401,12 @@ impl Accumulator {
             Outcome::Paired(statistic) => {
                 matches!(&self.states, States::Pairs(pairs) if pairs.ratio(group, count, statistic).is_defined())
             }
-        };
+        }
+    }
+
+    /// Appends the result of a group as a value of the aggregate's type.
+    pub fn finish(&self, group: usize, ty: ColumnType, out: &mut Vec<u8>) {
+        let has_result = self.has_result(group);
         if ty.nullable {
             out.push(u8::from(has_result));
             if !has_result {

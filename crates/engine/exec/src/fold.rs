@@ -5,12 +5,12 @@ mod keys;
 mod spilled;
 mod states;
 
-use cortado_types::ColumnType;
 use cortado_types::wire::{DeltaError, Reader};
 
 pub use self::groups::Grouping;
 use self::groups::Groups;
 use self::states::Pending;
+use crate::chunk::{Builder, Emit};
 use crate::error::FinalError;
 use crate::spill::{ScratchError, Sorter, Space};
 
@@ -54,24 +54,25 @@ impl<'g> Fold<'g> {
         &mut self,
         mut visit: impl FnMut(u64, &[u8]) -> Result<(), ScratchError>,
     ) -> Result<(), ScratchError> {
-        let (Groups { keys, states, .. }, mut list, mut entries) = (self.take(), Vec::new(), 0);
-        for group in 0..keys.len() {
-            list.extend_from_slice(keys.encoded.get(group));
-            states.all.iter().for_each(|state| state.encode(group, &mut list));
+        let (mut list, mut entries) = (Vec::new(), 0);
+        self.drain_each(|key, states| {
+            list.extend_from_slice(key);
+            list.extend_from_slice(states);
             entries += 1;
-            if list.len() >= LIST_BYTES || group + 1 == keys.len() {
+            if list.len() >= LIST_BYTES {
                 visit(std::mem::take(&mut entries), &list)?;
                 list.clear();
             }
-        }
-        Ok(())
+            Ok::<_, ScratchError>(())
+        })?;
+        if entries > 0 { visit(entries, &list) } else { Ok(()) }
     }
 
     /// Visits the encoded key and states of each group, and forgets them.
-    pub(crate) fn drain_each(
+    pub(crate) fn drain_each<E>(
         &mut self,
-        mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), FinalError>,
-    ) -> Result<(), FinalError> {
+        mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), E>,
+    ) -> Result<(), E> {
         let (Groups { keys, states, .. }, mut encoded) = (self.take(), Vec::new());
         (0..keys.len()).try_for_each(|group| {
             encoded.clear();
@@ -99,23 +100,23 @@ impl<'g> Fold<'g> {
         spilled::put_groups(&self.take(), &mut self.spilled, space)
     }
 
-    /// The groups are complete: visits each as an encoded row of its keys and these aggregates, which can be null.
+    /// The groups are complete: appends the keys and these aggregates of each, and emits the chunks that get full.
     pub(crate) fn finish(
         mut self,
         aggregates: &[usize],
         space: &Space<'_>,
-        mut visit: impl FnMut(&[u8]) -> Result<(), FinalError>,
+        builder: &mut Builder,
+        emit: Emit<'_>,
     ) -> Result<(), FinalError> {
-        let (grouping, mut row) = (self.grouping, Vec::new());
-        let mut rows = |groups: &Groups| {
-            (0..groups.keys.len()).try_for_each(|group| {
-                groups.keys.encoded.get(group).clone_into(&mut row);
-                for at in aggregates {
-                    let ty = ColumnType { nullable: true, ..grouping.aggregates[*at].output };
-                    groups.states.all[*at].check(group)?;
-                    groups.states.all[*at].finish(group, ty, &mut row);
+        let mut buffer = Vec::new();
+        let mut rows = |Groups { keys, states, .. }: &Groups| {
+            let mut reader = keys.encoded.reader();
+            (0..keys.len()).try_for_each(|group| {
+                builder.push_encoded(&keys.types, &mut reader)?;
+                for (column, at) in (keys.types.len()..).zip(aggregates) {
+                    builder.complete_row(column, states.all[*at].value(group, &mut buffer)?)?;
                 }
-                visit(&row)
+                builder.emit_full(emit)
             })
         };
         if self.spilled.is_empty() {

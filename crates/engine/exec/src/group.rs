@@ -2,7 +2,7 @@
 //! calls it.
 
 use cortado_protocol::content_hash;
-use cortado_types::batch::{Column, Texts, VALUE, Values};
+use cortado_types::batch::{Column, Texts, VALUE, Values, gather};
 use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 
@@ -10,6 +10,8 @@ use hashbrown::hash_table::Entry;
 const PLACES: i64 = 8;
 /// The last byte of a null among short texts, where these have their lengths.
 const NO_TEXT: u64 = 0xff << 56;
+/// So many rows tell whether a search for runs pays.
+const SAMPLE: usize = 128;
 /// Marks a place without a group.
 const NONE: u32 = u32::MAX;
 
@@ -34,6 +36,10 @@ pub fn group_rows(rows: &[u32], keys: &[&Column], texts: Texts<'_>) -> Groups {
         2 => return by_words::<2>(rows, keys, &widths, texts),
         _ => {}
     }
+    if let Some(runs) = runs(rows, keys) {
+        let Groups { of_row, first_row } = group_rows(&runs.first_row, keys, texts);
+        return Groups { of_row: gather(&of_row, &runs.of_row), first_row };
+    }
     let hashes = hash_rows(rows, keys, texts);
     match numbers {
         Some(numbers) => by_hash(rows, &hashes, |a, b| {
@@ -43,6 +49,38 @@ pub fn group_rows(rows: &[u32], keys: &[&Column], texts: Texts<'_>) -> Groups {
             by_hash(rows, &hashes, |a, b| keys.iter().all(|key| equal_values(key, a, b, texts)))
         }
     }
+}
+
+/// The runs of rows that have the same numbers and the same places of texts, as behind a join; `None` unless these halve
+/// the rows.
+fn runs(rows: &[u32], keys: &[&Column]) -> Option<Groups> {
+    fn mark<T: PartialEq>(values: &[T], rows: &[u32], begins: &mut [u32]) {
+        for ((begins, before), row) in begins[1..].iter_mut().zip(rows).zip(&rows[1..]) {
+            *begins |= u32::from(values[*before as usize] != values[*row as usize]);
+        }
+    }
+    let beginnings = |rows: &[u32]| {
+        let mut begins = vec![0; rows.len()];
+        *begins.first_mut()? = 1;
+        for key in keys {
+            match &key.values {
+                Values::Numbers(values) => mark(values, rows, &mut begins),
+                Values::Wide(values) => mark(values, rows, &mut begins),
+                Values::Texts(spans) => mark(spans, rows, &mut begins),
+            }
+            if !key.states.is_empty() {
+                mark(&key.states, rows, &mut begins);
+            }
+        }
+        (begins.iter().sum::<u32>() as usize <= rows.len() / 2).then_some(begins)
+    };
+    beginnings(&rows[..rows.len().min(SAMPLE)])?;
+    let (mut of_row, mut first_row) = (beginnings(rows)?, Vec::new());
+    for (run, row) in of_row.iter_mut().zip(rows) {
+        first_row.extend((*run == 1).then_some(row));
+        *run = first_row.len() as u32 - 1;
+    }
+    Some(Groups { of_row, first_row })
 }
 
 /// The numbers of a key column, if it has one in each of these rows.
@@ -276,7 +314,9 @@ mod tests {
             bytes in proptest::collection::vec(prop_oneof![9 => Just(0u8), 1 => 1..17u8], 40),
             rows in proptest::collection::vec(any::<[(u8, u8); 2]>(), 1..200),
             longest in proptest::collection::vec(0..18u32, 1..3),
+            repeats in 1..5_usize,
         ) {
+            let rows = Vec::from_iter(rows.into_iter().flat_map(|row| std::iter::repeat_n(row, repeats)));
             let column = |(at, longest): (usize, &u32)| {
                 let span = |(start, len): (u8, u8)| {
                     let start = u32::from(start % 23 + start / 128 * 40);

@@ -4,7 +4,7 @@
 use num_bigint::{BigInt, BigUint, Sign};
 
 /// Bits that decide how a result of 53 bits is rounded, beside whether anything follows them.
-const ENOUGH: u64 = 64;
+const ENOUGH: u64 = 60;
 /// Exponent of the least float.
 const LEAST: i64 = -1_074;
 
@@ -24,7 +24,7 @@ pub(crate) fn root(numerator: &BigUint, denominator: &BigUint, exponent: i64) ->
     let more = more + (exponent - more).rem_euclid(2);
     let (digits, rest) = divide(numerator, denominator, more)?;
     // The rest of the quotient is less than one, so the whole part of the root does not have it.
-    let root = digits.sqrt();
+    let root = u128::try_from(&digits).map_or_else(|_| digits.sqrt(), |small| small.isqrt().into());
     let rest = rest || &root * &root != digits;
     round(&root, rest, (exponent - more) / 2)
 }

@@ -16,6 +16,8 @@ use crate::partial::{Grouped, Partial};
 const RUN: usize = 64;
 /// Bytes that hold most entries.
 const ENTRY_ROOM: usize = 120;
+/// Most memory that empty sections keep.
+const REUSED_BYTES: usize = 1 << 20;
 /// Most bytes of texts that aggregates may copy from one batch.
 const KEPT_BYTES: usize = 256 << 20;
 
@@ -23,6 +25,7 @@ const KEPT_BYTES: usize = 256 << 20;
 pub struct Full;
 
 /// An open section for every slot.
+#[derive(Default)]
 pub struct Sections {
     slots: Vec<(Vec<u8>, Vec<u8>, u64)>,
     /// Bytes in all sections.
@@ -87,10 +90,21 @@ impl Sections {
     }
 
     /// The open sections that have entries, with their slots and their numbers of entries.
-    pub(crate) fn into_open(self) -> impl Iterator<Item = (Slot, u64, Bytes)> {
+    pub(crate) fn open(&self) -> impl Iterator<Item = (Slot, u64, &[u8])> {
         let slots =
-            (0..=u8::MAX).map(Slot).zip(self.slots).filter(|(_, (.., entries))| *entries > 0);
-        slots.map(|(slot, (_, section, entries))| (slot, entries, section.into()))
+            (0..=u8::MAX).map(Slot).zip(&self.slots).filter(|(_, (.., entries))| *entries > 0);
+        slots.map(|(slot, (_, section, entries))| (slot, *entries, &section[..]))
+    }
+
+    /// Empties sections that were never closed. They keep some of their memory.
+    pub(crate) fn clear(&mut self) {
+        let share = REUSED_BYTES / self.slots.len();
+        for (_, section, entries) in &mut self.slots {
+            section.clear();
+            section.shrink_to(share);
+            *entries = 0;
+        }
+        self.bytes = 0;
     }
 
     pub fn finish(self) -> Vec<(Slot, Bytes)> {

@@ -1,6 +1,7 @@
 //! Builds nodes from nodes, and copies expressions within a program or into another one. The planner calls it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::sync::{Arc, OnceLock};
 
 use cortado_types::{ColumnType, Type};
@@ -10,7 +11,7 @@ use crate::aggregate::{Aggregate, AggregateKind};
 use crate::fuel;
 use crate::function::Function;
 use crate::matcher::Matcher;
-use crate::program::{Node, NodeId, Op, Program};
+use crate::program::{Comparison, Node, NodeId, Op, Program};
 
 /// A node that is being copied.
 struct Original {
@@ -110,6 +111,35 @@ impl Program {
             }
         }
         found
+    }
+
+    /// The columns that these expressions read.
+    pub fn columns_below(
+        &self,
+        roots: impl IntoIterator<Item = NodeId>,
+    ) -> impl Iterator<Item = usize> {
+        self.below(roots).into_iter().filter_map(|node| match self.nodes[node].op {
+            Op::Column(column) => Some(column),
+            _ => None,
+        })
+    }
+
+    /// The column that a condition compares with a number, and exactly the values that pass.
+    pub fn range(&self, condition: NodeId) -> Option<(usize, RangeInclusive<i128>)> {
+        let Op::Compare(comparison, left, right) = self.nodes[condition].op else { return None };
+        let (column, number, is_left) = match (&self.nodes[left].op, &self.nodes[right].op) {
+            (Op::Column(column), Op::Number(number)) => (*column, *number, true),
+            (Op::Number(number), Op::Column(column)) => (*column, *number, false),
+            _ => return None,
+        };
+        let gap = i128::from(matches!(comparison, Comparison::Less | Comparison::Greater));
+        let is_below = matches!(comparison, Comparison::Less | Comparison::LessEqual) == is_left;
+        match comparison {
+            Comparison::NotEqual => None,
+            Comparison::Equal => Some((column, number..=number)),
+            _ if is_below => Some((column, i128::MIN..=number.checked_sub(gap)?)),
+            _ => Some((column, number.checked_add(gap)?..=i128::MAX)),
+        }
     }
 
     /// The expression with other nodes of the same types in the place of some columns.

@@ -211,6 +211,11 @@ impl JoinKind {
         matches!(self, Self::Inner | Self::Left | Self::Full | Self::Single)
     }
 
+    /// Whether a row of this side has no effect without a match.
+    pub const fn needs_match(self, side: Side) -> bool {
+        !self.tracks(side) || matches!(self, Self::Semi)
+    }
+
     /// Whether the result depends on how many matches a row of this side has in all.
     pub const fn tracks(self, side: Side) -> bool {
         match side {

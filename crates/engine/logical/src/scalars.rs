@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cortado_expr::{Aggregate, Comparison, Function, NodeId, Op, Outcome, Program, fuel};
+use cortado_expr::{Aggregate, Function, NodeId, Op, Outcome, Program, fuel};
 use cortado_types::{ColumnType, Type};
 use serde::{Deserialize, Serialize};
 
@@ -68,7 +68,7 @@ impl Scalars {
 
     /// The columns that these expressions read.
     pub fn columns_of(&self, nodes: impl IntoIterator<Item = NodeId>) -> BTreeSet<ColumnId> {
-        self.program.below(nodes).into_iter().filter_map(|node| self.as_column(node)).collect()
+        self.program.columns_below(nodes).collect()
     }
 
     /// Adds a condition.
@@ -103,22 +103,8 @@ impl Scalars {
 
     /// A range with all numbers of a column for which a condition holds, cut to 64 bits.
     pub fn range(&self, condition: NodeId) -> Option<(ColumnId, (i64, i64))> {
-        let Op::Compare(comparison, left, right) = *self.op(condition) else { return None };
-        let (column, number, is_left) = match (self.op(left), self.op(right)) {
-            (Op::Column(column), Op::Number(number)) => (*column, *number, true),
-            (Op::Number(number), Op::Column(column)) => (*column, *number, false),
-            _ => return None,
-        };
-        let moved =
-            |by: i128| number.saturating_add(by).clamp(i64::MIN.into(), i64::MAX.into()) as i64;
-        let gap = i128::from(matches!(comparison, Comparison::Less | Comparison::Greater));
-        let is_below = matches!(comparison, Comparison::Less | Comparison::LessEqual) == is_left;
-        match comparison {
-            Comparison::NotEqual => None,
-            Comparison::Equal => Some((column, (moved(0), moved(0)))),
-            _ if is_below => Some((column, (i64::MIN, moved(-gap)))),
-            _ => Some((column, (moved(gap), i64::MAX))),
-        }
+        let cut = |end: &i128| (*end).clamp(i64::MIN.into(), i64::MAX.into()) as i64;
+        self.program.range(condition).map(|(column, of)| (column, (cut(of.start()), cut(of.end()))))
     }
 
     /// The conditions that `and` combines to this one.

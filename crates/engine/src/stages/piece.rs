@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use cortado_exec::error::FinalError;
 use cortado_exec::spill::{Block, Cursor, Run};
 use cortado_protocol::stage::Exchanged;
@@ -66,6 +67,26 @@ impl Output {
             bytes: run.len(),
         };
         self.made.iter().map(size).collect()
+    }
+
+    /// Its bytes, for another node; `None` if its sections have more than `most`, or are not in memory.
+    #[must_use]
+    pub fn encode_within(&self, most: u64) -> Option<Bytes> {
+        if self.made.values().map(|(_, run)| run.len()).sum::<u64>() > most {
+            return None;
+        }
+        let made = self.made.iter().map(|(to, (tally, run))| Some((to, tally, run.in_memory()?)));
+        let made: Vec<_> = made.collect::<Option<_>>()?;
+        Some(frame::to_postcard(&(self.stage, self.covers, &self.scanned, made)))
+    }
+
+    /// Reads those bytes. The tasks that read its pieces check them.
+    #[must_use]
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        let (stage, covers, scanned, made): (_, _, _, Vec<(_, _, Bytes)>) =
+            frame::from_postcard(bytes).ok()?;
+        let made = made.into_iter().map(|(to, tally, sections)| (to, (tally, sections.into())));
+        Some(Self { stage, covers, scanned, made: made.collect() })
     }
 
     /// The blocks that hold it.
@@ -174,4 +195,21 @@ fn read_sections(
         sections.entry((number, partition)).or_default().push(received);
     }
     Ok(tally)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_small_output_gives_the_same_pieces_on_another_node() {
+        let (tally, covers) = (Tally { sections: 1, entries: 2, hash: 3 }, SlotSet::first(2));
+        let made = [((5, Slot(1)), (tally, b"rows".to_vec().into()))].into();
+        let output = Output { stage: 4, covers, scanned: vec![None, Some(tally)], made };
+        let bytes = output.encode_within(4).unwrap();
+        let piece = |output: &Output| output.piece(5, covers).read().unwrap();
+        assert_eq!(piece(&Output::decode(&bytes).unwrap()), piece(&output));
+        assert!(output.encode_within(3).is_none());
+        assert!((0..bytes.len()).all(|len| Output::decode(&bytes[..len]).is_none()));
+    }
 }

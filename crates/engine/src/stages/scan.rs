@@ -3,7 +3,6 @@
 use std::cmp::Ordering;
 use std::ops::Range;
 
-use bytes::Bytes;
 use cortado_exec::chunk::{Builder, CHUNK_ROWS, Emit, Vector};
 use cortado_exec::dataflow::{Scan, Source};
 use cortado_exec::error::FinalError;
@@ -37,7 +36,7 @@ impl Scanner<'_> {
     /// Visits its sections of an upload, each with its partition and its number of entries.
     pub(super) fn sections(
         &self,
-        visit: &mut dyn FnMut(Slot, u64, Bytes) -> Result<(), FinalError>,
+        mut visit: impl FnMut(Slot, u64, &[u8]) -> Result<(), FinalError>,
     ) -> Result<Tally, FinalError> {
         let mut tally = Tally::default();
         for source in &self.scan.sources {
@@ -56,8 +55,7 @@ impl Scanner<'_> {
                         check_table(self.plan, table, number)?;
                         if number == self.scan.section {
                             tally.add(entries, content);
-                            // A small part must not keep its whole batch in memory.
-                            visit(partition, entries, Bytes::copy_from_slice(content))?;
+                            visit(partition, entries, content)?;
                         }
                     }
                 }
@@ -70,8 +68,8 @@ impl Scanner<'_> {
     /// Emits the rows to which an upload was mapped.
     pub(super) fn rows(&self, types: &[ColumnType], emit: Emit<'_>) -> Result<Tally, FinalError> {
         let mut rows = Builder::of_types(types.iter().map(|column| column.ty));
-        let tally = self.sections(&mut |_, entries, content| {
-            let mut reader = Reader(&content);
+        let tally = self.sections(|_, entries, content| {
+            let mut reader = Reader(content);
             if entries > content.len() as u64 {
                 return Err(DeltaError::Truncated.into());
             }

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use cortado_exec::chunk::{Chunk, Emit, Spooled};
 use cortado_exec::dataflow::{Does, Fragment, Operator, Sends};
 use cortado_exec::error::FinalError;
+use cortado_exec::fold::Grouping;
 use cortado_exec::operators::aggregate::{Combiner, complete, in_one_task, of_nothing};
 use cortado_exec::operators::bloom::Bloom;
 use cortado_exec::operators::expand::expand;
@@ -69,24 +70,48 @@ impl Task<'_> {
             })?;
             scatter.finish(sink, space)
         };
-        let grouping = match &fragment.sends {
-            Sends::Hashed(operator, keys) => {
-                return scatter(operator, keys, SlotSet::first(partitions));
-            }
-            Sends::Broadcast(operator) => return scatter(operator, &[], SlotSet::one(META_SLOT)),
-            Sends::Keys(_) | Sends::Same(_) => return Ok(()),
+        match &fragment.sends {
+            Sends::Hashed(operator, keys) => scatter(operator, keys, SlotSet::first(partitions)),
+            Sends::Broadcast(operator) => scatter(operator, &[], SlotSet::one(META_SLOT)),
+            Sends::Keys(_) | Sends::Same(_) => Ok(()),
             Sends::Lines(operator, lines) => {
                 let mut sorted = lines.sort(&mut |emit| run(operator, emit), space)?;
                 while let Some(record) = sorted.peek_encoded() {
                     sink.put(address(Slot(0)), 1, record, space)?;
                     sorted.advance()?;
                 }
-                return Ok(());
+                Ok(())
             }
-            Sends::Groups(_, grouping, _)
-            | Sends::GroupingSets(_, grouping, _)
-            | Sends::MappedGroups(_, grouping) => grouping,
-        };
+            Sends::Groups(operator, grouping, expressions) => {
+                self.send_groups(exchange, grouping, sink, |combiner| {
+                    run(operator, &mut |chunk| combiner.add_rows(expressions, &chunk))
+                })
+            }
+            Sends::GroupingSets(operator, grouping, sets) => {
+                self.send_groups(exchange, grouping, sink, |combiner| {
+                    sets.run(&mut |emit| run(operator, emit), combiner, space)
+                })
+            }
+            Sends::MappedGroups(scans, grouping) => {
+                self.send_groups(exchange, grouping, sink, |combiner| {
+                    let mut add = |partition, entries, list: &[u8]| {
+                        combiner.add_list(partition, entries, list)
+                    };
+                    scans.iter().try_for_each(|scan| self.scan(*scan, |of| of.sections(&mut add)))
+                })
+            }
+        }
+    }
+
+    /// Sends the groups that `add` gives to a combiner, to their exchange and to those that repeat it.
+    fn send_groups(
+        &self,
+        exchange: usize,
+        grouping: &Grouping,
+        sink: &mut Sink,
+        add: impl FnOnce(&mut Combiner<'_>) -> Result<(), FinalError>,
+    ) -> Result<(), FinalError> {
+        let (space, partitions) = (self.space, self.stages.partitions);
         let all = self.stages.dataflow().fragments.iter().enumerate();
         let readers = Vec::from_iter(all.filter(|(at, of)| {
             *at == exchange || matches!(of.sends, Sends::Same(first) if first == exchange)
@@ -100,16 +125,7 @@ impl Task<'_> {
         if self.stages.float_sums {
             combiner.plant_float_sums();
         }
-        if let Sends::Groups(operator, _, expressions) = &fragment.sends {
-            run(operator, &mut |chunk| combiner.add_rows(expressions, &chunk))?;
-        } else if let Sends::GroupingSets(operator, _, sets) = &fragment.sends {
-            sets.run(&mut |emit| run(operator, emit), &mut combiner, space)?;
-        } else if let Sends::MappedGroups(scans, _) = &fragment.sends {
-            let mut add = |partition, entries, list| combiner.add_list(partition, entries, list);
-            scans
-                .iter()
-                .try_for_each(|scan| self.scan(*scan, |scanner| scanner.sections(&mut add)))?;
-        }
+        add(&mut combiner)?;
         combiner.finish()
     }
 

@@ -53,6 +53,11 @@ pub struct Column {
     pub states: Vec<u8>,
 }
 
+/// The values of some rows.
+pub fn gather<T: Copy>(values: &[T], rows: &[u32]) -> Vec<T> {
+    rows.iter().map(|row| values[*row as usize]).collect()
+}
+
 impl Column {
     /// A column without rows.
     pub fn new(ty: ColumnType) -> Self {
@@ -96,9 +101,6 @@ impl Column {
 
     /// These of its rows, in this order.
     pub fn gather(&self, rows: &[u32]) -> Self {
-        fn gather<T: Copy>(values: &[T], rows: &[u32]) -> Vec<T> {
-            rows.iter().map(|row| values[*row as usize]).collect()
-        }
         let values = match &self.values {
             Values::Numbers(values) => Values::Numbers(gather(values, rows)),
             Values::Wide(values) => Values::Wide(gather(values, rows)),

@@ -34,6 +34,7 @@ mod time_spelling;
 pub mod unit;
 mod value;
 mod value_reader;
+mod vectorized;
 pub mod wire;
 pub mod zoned;
 #[cfg(test)]
@@ -50,3 +51,4 @@ pub use time_reader::TimeReader;
 pub use time_spelling::respelled;
 pub use value::Value;
 pub use value_reader::ValueReader;
+pub use vectorized::vectorized;

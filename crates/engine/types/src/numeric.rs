@@ -184,11 +184,10 @@ impl Numeric {
     }
 
     fn digits(self) -> i32 {
-        let size = self.mantissa.saturating_abs();
-        match u64::try_from(size) {
-            Ok(small) => small.checked_ilog10().map_or(0, |log| log as i32 + 1),
-            Err(_) => POWERS.partition_point(|power| *power <= size) as i32,
-        }
+        let size = self.mantissa.unsigned_abs();
+        // 1233 / 4096 is the logarithm of two, so this is the number of digits, or one less.
+        let least = (((I256::BITS - size.leading_zeros()) * 1233) >> 12) as usize;
+        least as i32 + i32::from(POWERS.get(least).is_some_and(|power| size >= power.as_u256()))
     }
 
     /// The place of its first digit: 1 for ones, 0 for tenths.

@@ -1,6 +1,7 @@
 //! A packed list of numbers: the least one, a width of 0, 1, 2, 4 or 8 bytes, and each number's distance from the least
 //! one in that width.
 
+use crate::vectorized;
 use crate::wire::{DeltaError, Reader, put_int64};
 
 pub fn put_numbers(out: &mut Vec<u8>, numbers: &[i64]) {
@@ -8,13 +9,17 @@ pub fn put_numbers(out: &mut Vec<u8>, numbers: &[i64]) {
         out.push(WIDTH as u8);
         let start = out.len();
         out.resize(start + WIDTH * numbers.len(), 0);
-        for (to, number) in out[start..].as_chunks_mut::<WIDTH>().0.iter_mut().zip(numbers) {
-            to.copy_from_slice(&number.wrapping_sub(least).to_le_bytes()[..WIDTH]);
-        }
+        vectorized(
+            #[inline(always)]
+            || {
+                for (to, number) in out[start..].as_chunks_mut::<WIDTH>().0.iter_mut().zip(numbers)
+                {
+                    to.copy_from_slice(&number.wrapping_sub(least).to_le_bytes()[..WIDTH]);
+                }
+            },
+        );
     }
-    let first = numbers.first().copied().unwrap_or(0);
-    let (least, most) =
-        numbers.iter().fold((first, first), |(least, most), n| (least.min(*n), most.max(*n)));
+    let (least, most) = extremes(numbers).unwrap_or_default();
     put_int64(out, least);
     match most.abs_diff(least) {
         0 => out.push(0),
@@ -25,12 +30,27 @@ pub fn put_numbers(out: &mut Vec<u8>, numbers: &[i64]) {
     }
 }
 
+/// The least and the greatest one.
+pub fn extremes(numbers: &[i64]) -> Option<(i64, i64)> {
+    let first = *numbers.first()?;
+    vectorized(
+        #[inline(always)]
+        || {
+            let (mut least, mut most) = (first, first);
+            for number in numbers {
+                (least, most) = (least.min(*number), most.max(*number));
+            }
+            Some((least, most))
+        },
+    )
+}
+
 pub fn numbers(reader: &mut Reader<'_>, count: usize) -> Result<Vec<i64>, DeltaError> {
     Ok(PackedNumbers::read(reader, count)?.map(None, |number| number))
 }
 
 /// Some rows in ascending order; `None` stands for all.
-pub type Selection<'s> = Option<&'s [u32]>;
+pub type SomeRows<'s> = Option<&'s [u32]>;
 
 /// A list whose numbers are read where they lie.
 #[derive(Clone, Copy)]
@@ -88,19 +108,25 @@ impl<'b> PackedNumbers<'b> {
     }
 
     #[inline]
-    pub fn map<T>(self, rows: Selection<'_>, mut make: impl FnMut(i64) -> T) -> Vec<T> {
+    pub fn map<T>(self, rows: SomeRows<'_>, mut make: impl FnMut(i64) -> T) -> Vec<T> {
         with_rows!(self, rows, |all| all.map(move |(_, number)| make(number)).collect())
     }
 
     /// Those of the rows whose numbers pass.
     #[inline]
-    pub fn select(self, rows: Selection<'_>, passes: impl Fn(i64) -> bool) -> Vec<u32> {
-        let (mut passed, mut count) = (vec![0; rows.map_or(self.count, <[u32]>::len) + 1], 0);
-        with_rows!(self, rows, |all| for (row, number) in all {
-            passed[count] = row;
-            count += usize::from(passes(number));
-        });
-        passed.truncate(count);
-        passed
+    pub fn select(self, rows: SomeRows<'_>, passes: impl Fn(i64) -> bool) -> Vec<u32> {
+        vectorized(
+            #[inline(always)]
+            || {
+                let (mut passed, mut count) =
+                    (vec![0; rows.map_or(self.count, <[u32]>::len) + 1], 0);
+                with_rows!(self, rows, |all| for (row, number) in all {
+                    passed[count] = row;
+                    count += usize::from(passes(number));
+                });
+                passed.truncate(count);
+                passed
+            },
+        )
     }
 }

@@ -113,6 +113,21 @@ impl Builder {
         Ok(())
     }
 
+    /// Gives the last row its value in a column that it has left out.
+    #[inline]
+    pub(crate) fn complete_row(
+        &mut self,
+        column: usize,
+        cell: Option<Cell<'_>>,
+    ) -> Result<(), DeltaError> {
+        let to = &mut self.columns[column];
+        if let Some(Cell::Number(number)) = cell {
+            checked(to.ty, number)?;
+        }
+        to.push(self.rows - 1, cell);
+        Ok(())
+    }
+
     /// Appends a row that [`Chunk::put_row`] wrote.
     pub(crate) fn push_row(&mut self, reader: &mut Reader<'_>) -> Result<(), DeltaError> {
         for to in &mut self.columns {

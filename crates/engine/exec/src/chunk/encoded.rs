@@ -1,9 +1,11 @@
 //! Reads the [bytes of a vector](super::encoding). It tests rows where they lie, and decodes only those that are wanted.
 
+use std::cell::Cell;
+
 use bytes::Bytes;
 use cortado_types::Type;
-use cortado_types::batch::{Column, NULL, Span, VALUE, Values};
-use cortado_types::packed::{PackedNumbers, Selection};
+use cortado_types::batch::{Column, NULL, Span, VALUE, Values, gather};
+use cortado_types::packed::{PackedNumbers, SomeRows, extremes};
 use cortado_types::wire::{DeltaError, Reader};
 
 use super::builder::checked;
@@ -59,7 +61,7 @@ impl<'b> Encoded<'b> {
         if reader.is_empty() { Ok(Self { bytes, ty, count, nulls, form }) } else { Err(DAMAGED) }
     }
 
-    pub(crate) fn decode(self, rows: Selection<'_>) -> Result<Vector, DeltaError> {
+    pub(crate) fn decode(self, rows: SomeRows<'_>) -> Result<Vector, DeltaError> {
         let states = self.states(rows);
         let (values, texts) = match self.form {
             Form::Numbers(numbers) => (Values::Numbers(within(self.ty, numbers, rows)?), &[][..]),
@@ -82,14 +84,14 @@ impl<'b> Encoded<'b> {
         Ok(Vector { column: Column { values, states }, texts: self.bytes.slice_ref(texts) })
     }
 
-    /// Those of the rows whose numbers pass; `None` unless the vector has numbers of 64 bits.
+    /// Those of the rows whose numbers pass; `None` unless the vector has numbers of 64 bits that need no check.
     pub(crate) fn select(
         &self,
-        rows: Selection<'_>,
+        rows: SomeRows<'_>,
         passes: impl Fn(i64) -> bool,
     ) -> Option<Vec<u32>> {
         let Form::Numbers(numbers) = self.form else { return None };
-        Some(self.without_nulls(numbers.select(rows, passes)))
+        must_fit(self.ty, numbers).then(|| self.without_nulls(numbers.select(rows, passes)))
     }
 
     /// The different texts and then a null, if the vector has a dictionary.
@@ -100,19 +102,19 @@ impl<'b> Encoded<'b> {
         Some(Vector { column: Column { values, states }, texts: self.bytes.slice_ref(texts) })
     }
 
-    /// Those of the rows that have one of these [entries](Self::entries); `None` if null is among them.
-    pub(crate) fn select_entries(&self, rows: Selection<'_>, wanted: &[u32]) -> Option<Vec<u32>> {
+    /// Those of the rows that have one of these [entries](Self::entries); `None` if null is among them, or if a code
+    /// has no entry. Decoding reports that.
+    pub(crate) fn select_entries(&self, rows: SomeRows<'_>, wanted: &[u32]) -> Option<Vec<u32>> {
         let Form::Dictionary(entries, _, codes) = &self.form else { return None };
         let mut passes = vec![false; entries.len()];
         for entry in wanted {
             *passes.get_mut(*entry as usize)? = true;
         }
-        // An unknown code passes, so that decoding reports it.
-        Some(
-            self.without_nulls(
-                codes.select(rows, |code| *passes.get(code as usize).unwrap_or(&true)),
-            ),
-        )
+        let is_intact = Cell::new(true);
+        let passed = codes.select(rows, |code| {
+            passes.get(code as usize).copied().unwrap_or_else(|| is_intact.replace(false))
+        });
+        is_intact.get().then(|| self.without_nulls(passed))
     }
 
     #[inline]
@@ -127,7 +129,7 @@ impl<'b> Encoded<'b> {
         rows
     }
 
-    fn states(&self, rows: Selection<'_>) -> Vec<u8> {
+    fn states(&self, rows: SomeRows<'_>) -> Vec<u8> {
         const ONES: u64 = u64::from_le_bytes([1; 8]);
         if let Some(rows) = rows.filter(|_| !self.nulls.is_empty()) {
             let states = Vec::from_iter(rows.iter().map(|row| self.state(*row)));
@@ -144,27 +146,29 @@ impl<'b> Encoded<'b> {
     }
 }
 
-fn selected<T: Copy>(all: Vec<T>, rows: Selection<'_>) -> Vec<T> {
+fn selected<T: Copy>(all: Vec<T>, rows: SomeRows<'_>) -> Vec<T> {
     match rows {
-        Some(rows) => rows.iter().map(|row| all[*row as usize]).collect(),
+        Some(rows) => gather(&all, rows),
         None => all,
     }
+}
+
+/// Whether the type has every number that a list of this width can hold.
+fn must_fit(ty: Type, numbers: PackedNumbers<'_>) -> bool {
+    ty.is_number()
+        || numbers.bounds().is_some_and(|ends| ends.iter().all(|end| ty.has((*end).into())))
 }
 
 /// The numbers of some rows, if the type has them all.
 fn within(
     ty: Type,
     numbers: PackedNumbers<'_>,
-    rows: Selection<'_>,
+    rows: SomeRows<'_>,
 ) -> Result<Vec<i64>, DeltaError> {
     let values = numbers.map(rows, |number| number);
-    let must_fit =
-        numbers.bounds().is_some_and(|ends| ends.iter().all(|end| ty.has((*end).into())));
-    if !(ty.is_number() || must_fit)
-        && let Some(&first) = values.first()
+    if !must_fit(ty, numbers)
+        && let Some((least, most)) = extremes(&values)
     {
-        let (least, most) =
-            values.iter().fold((first, first), |(least, most), n| (least.min(*n), most.max(*n)));
         checked(ty, least.into()).and(checked(ty, most.into()))?;
     }
     Ok(values)
@@ -178,4 +182,28 @@ fn texts<'b>(reader: &mut Reader<'b>, count: usize) -> Result<(Vec<Span>, &'b [u
         (start as u32, end as u32)
     });
     if end == texts.len() as u64 { Ok((spans, texts)) } else { Err(DAMAGED) }
+}
+
+#[cfg(test)]
+mod tests {
+    use cortado_types::packed::put_numbers;
+
+    use super::*;
+
+    #[test]
+    fn a_filter_leaves_impossible_values_to_the_decoder_which_refuses_them() {
+        let (mut dates, mut texts) = (vec![NUMBERS], vec![DICTIONARY, 1]);
+        put_numbers(&mut dates, &[0, i64::MAX]);
+        put_numbers(&mut texts, &[1]);
+        texts.extend([1, b'a']);
+        put_numbers(&mut texts, &[0, 1]);
+        for (bytes, ty) in [(Bytes::from(dates), Type::Date), (texts.into(), Type::Text)] {
+            let encoded = Encoded::read(&bytes, ty, 2).unwrap();
+            assert_eq!(
+                (encoded.select(None, |_| true), encoded.select_entries(None, &[0])),
+                (None, None)
+            );
+            assert!(encoded.decode(None).is_err());
+        }
+    }
 }

@@ -3,6 +3,7 @@
 use std::rc::Rc;
 
 use cortado_types::batch::Values;
+use cortado_types::vectorized;
 
 use super::vector::Vector;
 use crate::error::FinalError;
@@ -68,11 +69,16 @@ impl Chunk {
 /// The rows for which `is_taken` holds. It has no branch, since none could be predicted.
 #[inline]
 pub fn rows_where(is_taken: impl ExactSizeIterator<Item = bool>) -> Vec<u32> {
-    let (mut rows, mut taken) = (vec![0; is_taken.len() + 1], 0);
-    for (row, is_taken) in is_taken.enumerate() {
-        rows[taken] = row as u32;
-        taken += usize::from(is_taken);
-    }
-    rows.truncate(taken);
-    rows
+    vectorized(
+        #[inline(always)]
+        || {
+            let (mut rows, mut taken) = (vec![0; is_taken.len() + 1], 0);
+            for (row, is_taken) in is_taken.enumerate() {
+                rows[taken] = row as u32;
+                taken += usize::from(is_taken);
+            }
+            rows.truncate(taken);
+            rows
+        },
+    )
 }

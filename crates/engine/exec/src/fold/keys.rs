@@ -24,6 +24,10 @@ impl Encoded {
         &self.bytes[start..self.ends[at]]
     }
 
+    pub(super) fn reader(&self) -> Reader<'_> {
+        Reader(&self.bytes)
+    }
+
     pub(super) fn push(&mut self, bytes: &[u8]) {
         self.bytes.extend_from_slice(bytes);
         self.ends.push(self.bytes.len());

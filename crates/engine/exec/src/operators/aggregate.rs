@@ -1,10 +1,9 @@
 //! Aggregation in two halves. Before the exchange, a task combines all its rows into groups with partial states, so a
 //! query with few keys sends almost nothing. Behind it, each partition's groups are completed.
 
-use bytes::Bytes;
 use cortado_expr::Outcome;
 use cortado_protocol::Slot;
-use cortado_types::wire::{Cell, DeltaError, Reader};
+use cortado_types::wire::{Cell, DeltaError};
 
 use super::expressions::Expressions;
 use crate::chunk::{Builder, Chunk, Emit, Feed};
@@ -20,6 +19,12 @@ const COMBINED_BYTES: usize = 256 << 20;
 /// So many entries tell whether combining pays.
 const SAMPLE: u64 = 512;
 
+/// Shorter lists of a partition are joined up to this length.
+const LIST_BYTES: usize = 16 << 10;
+
+/// Encoded groups, and their number.
+type List = (u64, Vec<u8>);
+
 /// Takes a list of groups of a partition, with its number of entries.
 pub(crate) type Send<'s> = &'s mut dyn FnMut(Slot, u64, &[u8]) -> Result<(), ScratchError>;
 
@@ -27,7 +32,9 @@ pub(crate) type Send<'s> = &'s mut dyn FnMut(Slot, u64, &[u8]) -> Result<(), Scr
 pub struct Combiner<'c> {
     grouping: &'c Grouping,
     /// By partition: the groups, and the lists that wait for them.
-    groups: Vec<(Fold<'c>, Vec<(u64, Bytes)>)>,
+    groups: Vec<(Fold<'c>, Vec<List>)>,
+    /// Takes the groups of each chunk.
+    sections: Sections,
     waiting_bytes: usize,
     space: &'c Space<'c>,
     send: Send<'c>,
@@ -41,7 +48,14 @@ impl<'c> Combiner<'c> {
         send: Send<'c>,
     ) -> Self {
         let groups = (0..partitions).map(|_| (Fold::new(grouping), Vec::new())).collect();
-        Self { grouping, groups, waiting_bytes: 0, space, send }
+        Self {
+            grouping,
+            groups,
+            sections: Sections::new(partitions, 0),
+            waiting_bytes: 0,
+            space,
+            send,
+        }
     }
 
     pub fn plant_float_sums(&mut self) {
@@ -50,18 +64,21 @@ impl<'c> Combiner<'c> {
 
     /// Adds rows. The first expressions are the keys, and the grouping's aggregates name the others.
     pub fn add_rows(&mut self, expressions: &Expressions, chunk: &Chunk) -> Result<(), FinalError> {
-        lists_of(chunk, (self.grouping, expressions), self.partitions(), &mut |lists| {
+        let mut sections = std::mem::take(&mut self.sections);
+        let added = lists_of(chunk, (self.grouping, expressions), &mut sections, &mut |lists| {
             self.add_lists(lists)
-        })
+        });
+        self.sections = sections;
+        added
     }
 
     pub(super) fn partitions(&self) -> usize {
         self.groups.len()
     }
 
-    pub(super) fn add_lists(&mut self, lists: Sections) -> Result<(), FinalError> {
+    pub(super) fn add_lists(&mut self, lists: &Sections) -> Result<(), FinalError> {
         lists
-            .into_open()
+            .open()
             .try_for_each(|(partition, entries, list)| self.add_list(partition, entries, list))
     }
 
@@ -70,11 +87,21 @@ impl<'c> Combiner<'c> {
         &mut self,
         partition: Slot,
         entries: u64,
-        list: Bytes,
+        list: &[u8],
     ) -> Result<(), FinalError> {
         let groups = self.groups.get_mut(usize::from(partition.0));
-        self.waiting_bytes += list.len() + size_of::<(u64, Bytes)>();
-        groups.ok_or(DeltaError::Malformed("unknown partition"))?.1.push((entries, list));
+        let waiting = &mut groups.ok_or(DeltaError::Malformed("unknown partition"))?.1;
+        let most = LIST_BYTES.min(self.space.block_bytes());
+        if let Some((count, last)) =
+            waiting.last_mut().filter(|(_, last)| last.len() + list.len() <= most)
+        {
+            *count = count.saturating_add(entries);
+            last.extend_from_slice(list);
+        } else {
+            waiting.push((entries, list.to_vec()));
+            self.waiting_bytes += size_of::<List>();
+        }
+        self.waiting_bytes += list.len();
         // States take several times the bytes of their lists.
         if self.waiting_bytes >= WAITING_BYTES.min(self.space.working() / 16) {
             self.combine()?;
@@ -122,19 +149,19 @@ impl<'c> Combiner<'c> {
     }
 }
 
-/// Groups the rows of a chunk, and visits the lists of so many partitions.
+/// Groups the rows of a chunk, and visits the lists of the partitions.
 pub(super) fn lists_of(
     chunk: &Chunk,
     (Grouping { keys: types, aggregates }, expressions): (&Grouping, &Expressions),
-    partitions: usize,
-    visit: &mut dyn FnMut(Sections) -> Result<(), FinalError>,
+    sections: &mut Sections,
+    visit: &mut dyn FnMut(&Sections) -> Result<(), FinalError>,
 ) -> Result<(), FinalError> {
     expressions.evaluate(chunk, &mut |of| {
         expressions.roots.iter().try_for_each(|node| expressions.check(&of, *node, |_| true))?;
         let keys = expressions.roots[..types.len()].iter().map(|node| of.evaluation.column(*node));
         let (keys, rows): (Vec<_>, Vec<_>) = (keys.collect(), (0..of.chunk.rows as u32).collect());
-        let mut sections = Sections::new(partitions, 0);
-        if put_groups(&rows, &keys, types, aggregates, of.evaluation, &mut sections).is_err() {
+        sections.clear();
+        if put_groups(&rows, &keys, types, aggregates, of.evaluation, sections).is_err() {
             return Ok(false);
         }
         visit(sections).map(|()| true)
@@ -148,8 +175,7 @@ pub fn complete(
     space: &Space<'_>,
     emit: Emit<'_>,
 ) -> Result<(), FinalError> {
-    let types = grouping.row(aggregates);
-    let mut rows = Builder::of_types(types.iter().map(|column| column.ty));
+    let mut rows = Builder::of_types(grouping.row(aggregates).iter().map(|column| column.ty));
     for lists in partitions {
         let mut fold = Fold::new(grouping);
         for (entries, list) in lists {
@@ -160,10 +186,7 @@ pub fn complete(
             }
             space.between()?;
         }
-        fold.finish(aggregates, space, |row| {
-            rows.push_encoded(&types, &mut Reader(row))?;
-            rows.emit_full(emit)
-        })?;
+        fold.finish(aggregates, space, &mut rows, emit)?;
     }
     rows.emit_rest(emit)
 }

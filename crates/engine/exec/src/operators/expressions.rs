@@ -82,18 +82,9 @@ impl Expressions {
 
     /// The columns that an expression reads, in ascending order.
     pub(crate) fn columns_of(&self, root: NodeId) -> Vec<usize> {
-        let mut columns = Vec::from_iter(self.columns_below(root));
+        let mut columns = Vec::from_iter(self.program.columns_below([root]));
         columns.sort_unstable();
         columns
-    }
-
-    fn columns_below(&self, root: NodeId) -> impl Iterator<Item = usize> {
-        self.program.below([root]).into_iter().filter_map(|node| {
-            match self.program.nodes[node].op {
-                Op::Column(at) => Some(at),
-                _ => None,
-            }
-        })
     }
 
     /// Some of the expressions, for chunks that have only the [columns](Self::columns_of) which they read.
@@ -203,7 +194,7 @@ impl Expressions {
             return Ok(());
         };
         let code = of.evaluation.fault(node, row);
-        let row = self.example(of.chunk, row, self.columns_below(node));
+        let row = self.example(of.chunk, row, self.program.columns_below([node]));
         Err(FinalError::Query(code.tag(format!(
             "{} can't be computed{row}: it divides by zero, converts what can't be converted, or makes a value that is \
              too large; let 'where', 'case', 'nullif' or 'try_cast' leave such rows out",

@@ -1,7 +1,10 @@
 //! The first half of an aggregation by several sets of keys. It groups the rows once, by all keys, and adds the states of
-//! each such group to one group of every set (Gray et al., "Data Cube", 1997, section 5).
+//! each such group to one group of every set (Gray et al., "Data Cube", 1997, section 5). Once no further set has a key, the
+//! groups merge without it. So each level of a rollup is made of the one before.
 
-use cortado_types::wire::{Reader, put_int64};
+use std::cmp::Reverse;
+
+use cortado_types::wire::{DeltaError, Reader, put_int64};
 
 use super::aggregate::{Combiner, lists_of};
 use super::expressions::Expressions;
@@ -31,54 +34,96 @@ impl GroupingSets {
         combiner: &mut Combiner<'_>,
         space: &Space<'_>,
     ) -> Result<(), FinalError> {
-        let mut fold = Fold::new(&self.finest);
+        let (mut fold, mut sections) = (Fold::new(&self.finest), Sections::new(1, 0));
         input(&mut |chunk| {
-            lists_of(&chunk, (&self.finest, &self.expressions), 1, &mut |lists| {
-                lists
-                    .into_open()
-                    .try_for_each(|(_, entries, list)| fold.merge(&[(entries, list)]))?;
-                let is_full = fold.bytes() > FINEST_BYTES.min(space.working() / 4);
+            lists_of(&chunk, (&self.finest, &self.expressions), &mut sections, &mut |lists| {
+                merge(&mut fold, lists)?;
+                let is_full = fold.bytes() > FINEST_BYTES.min(space.working() / 8);
                 if is_full { self.spread(&mut fold, combiner, space) } else { Ok(()) }
             })
         })?;
         self.spread(&mut fold, combiner, space)
     }
 
-    fn spread(
-        &self,
-        fold: &mut Fold<'_>,
+    /// Empties the fold into all sets, the largest ones first.
+    fn spread<'g>(
+        &'g self,
+        fold: &mut Fold<'g>,
         combiner: &mut Combiner<'_>,
         space: &Space<'_>,
     ) -> Result<(), FinalError> {
-        let partitions = combiner.partitions();
-        let (mut lists, mut key, mut values) =
-            (Sections::new(partitions, 0), Vec::new(), Vec::new());
-        fold.drain_each(|all, states| {
-            let mut reader = Reader(all);
-            values.clear();
-            for ty in &self.finest.keys {
-                let start = all.len() - reader.0.len();
-                values.push(start..start + reader.skip_values(&[*ty])?.len());
-            }
-            for (number, set) in (0..).zip(&self.sets) {
-                key.clear();
-                for (value, is_in_set) in values.iter().zip(set) {
-                    if *is_in_set {
-                        key.extend_from_slice(&all[value.clone()]);
-                    } else {
-                        key.push(0);
-                    }
-                }
-                key.push(1);
-                put_int64(&mut key, number);
-                let is_full = lists.put(&key, |list| list.extend_from_slice(states)).is_err();
-                if is_full || lists.bytes() >= space.block_bytes() {
-                    combiner
-                        .add_lists(std::mem::replace(&mut lists, Sections::new(partitions, 0)))?;
-                }
-            }
-            Ok(())
-        })?;
-        combiner.add_lists(lists)
+        let mut order = Vec::from_iter(0..self.sets.len());
+        order.sort_by_cached_key(|set| Reverse(self.sets[*set].iter().filter(|has| **has).count()));
+        // For each key, how many sets come before it is needed no more.
+        let needed = (0..self.finest.keys.len()).map(|key| {
+            order.iter().rposition(|set| self.sets[*set][key]).map_or(0, |last| last + 1)
+        });
+        let (needed, mut done) = (Vec::from_iter(needed), 0);
+        while done < order.len() {
+            let end =
+                needed.iter().copied().filter(|until| *until > done).min().unwrap_or(order.len());
+            let kept = Vec::from_iter(needed.iter().map(|until| *until > end));
+            let kept = (end < order.len()).then_some(&kept[..]);
+            *fold = self.spread_level(fold, (&order[done..end], kept), combiner, space)?;
+            done = end;
+        }
+        Ok(())
     }
+
+    /// Empties the fold into some sets. Returns its groups by the `kept` keys, if these are given.
+    fn spread_level(
+        &self,
+        fold: &mut Fold<'_>,
+        (sets, kept): (&[usize], Option<&[bool]>),
+        combiner: &mut Combiner<'_>,
+        space: &Space<'_>,
+    ) -> Result<Fold<'_>, FinalError> {
+        let [mut lists, mut rest] = [combiner.partitions(), 1].map(|slots| Sections::new(slots, 0));
+        let (mut coarser, mut key) = (Fold::new(&self.finest), Vec::new());
+        fold.drain_each(|all, states| {
+            let fills = |lists: &mut Sections, key: &[u8]| {
+                lists.put(key, |list| list.extend_from_slice(states)).is_err()
+                    || lists.bytes() >= space.block_bytes()
+            };
+            for &set in sets {
+                self.mask(all, &self.sets[set], &mut key)?;
+                key.push(1);
+                put_int64(&mut key, set as i64);
+                if fills(&mut lists, &key) {
+                    combiner.add_lists(&lists)?;
+                    lists.clear();
+                }
+            }
+            if let Some(kept) = kept {
+                self.mask(all, kept, &mut key)?;
+                if fills(&mut rest, &key) {
+                    merge(&mut coarser, &rest)?;
+                    rest.clear();
+                }
+            }
+            Ok::<_, FinalError>(())
+        })?;
+        merge(&mut coarser, &rest)?;
+        combiner.add_lists(&lists).map(|()| coarser)
+    }
+
+    /// Copies encoded keys, with nulls for those that are not kept.
+    fn mask(&self, all: &[u8], kept: &[bool], out: &mut Vec<u8>) -> Result<(), DeltaError> {
+        let (mut reader, mut types) = (Reader(all), &self.finest.keys[..]);
+        out.clear();
+        for run in kept.chunk_by(PartialEq::eq) {
+            let values = reader.skip_values(&types[..run.len()])?;
+            types = &types[run.len()..];
+            if run[0] {
+                out.extend_from_slice(values)
+            } else {
+                out.resize(out.len() + run.len(), 0)
+            }
+        }
+        Ok(())
+    }
+}
+
+fn merge(fold: &mut Fold<'_>, lists: &Sections) -> Result<(), DeltaError> {
+    lists.open().try_for_each(|(_, entries, list)| fold.merge(&[(entries, list)]))
 }

@@ -70,8 +70,7 @@ impl HashJoin {
         let (other, mut next) = (built.other(), 0);
         let mut prober = self.next_table((built, rows), &mut next, memory)?;
         if next == rows.chunks.len() {
-            let needs_match = !self.kind.tracks(other) || self.kind == JoinKind::Semi;
-            let keys = prober.table.key_set.clone().filter(|_| needs_match);
+            let keys = prober.table.key_set().filter(|_| self.kind.needs_match(other));
             probing(keys.as_deref(), &mut |chunk| prober.join(chunk, space, emit))?;
             return prober.finish(emit);
         }

@@ -4,6 +4,8 @@
 use std::ops::RangeInclusive;
 
 use cortado_types::batch::{Column, VALUE, Values};
+use cortado_types::packed::extremes;
+use cortado_types::vectorized;
 
 /// The range may have so many numbers for each key, and [`FREE_RANGE`] more. A number takes two bits.
 const RANGE_PER_KEY: u64 = 96;
@@ -29,7 +31,11 @@ impl KeySet {
         let keys = || {
             (0..).zip(values).filter(|(row, _)| column.state(*row) == VALUE).map(|(_, key)| *key)
         };
-        let (least, most) = keys().min().zip(keys().max()).unwrap_or((1, 0));
+        let (least, most) = match column.states.is_empty() {
+            true => extremes(values),
+            false => keys().min().zip(keys().max()),
+        }
+        .unwrap_or((1, 0));
         if most.abs_diff(least) > FREE_RANGE + RANGE_PER_KEY * values.len() as u64 {
             return None;
         }
@@ -37,12 +43,16 @@ impl KeySet {
         for at in keys().map(|key| key.abs_diff(least)) {
             words[at as usize / 32] |= 1 << (at % 32);
         }
-        let mut count = 0;
-        let before = words.iter().map(|word| {
-            count += word.count_ones();
-            count - word.count_ones()
-        });
-        Some(Self { least, most, before: before.collect(), words })
+        let (mut before, mut count) = (words.clone(), 0);
+        vectorized(
+            #[inline(always)]
+            || {
+                for word in &mut before {
+                    count += std::mem::replace(word, count).count_ones();
+                }
+            },
+        );
+        Some(Self { least, most, words, before })
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -60,12 +70,20 @@ impl KeySet {
         self.words[(at / 32).min(self.words.len() as u64 - 1) as usize] >> (at % 32) & 1 != 0
     }
 
-    /// How many keys are less than one that it contains.
-    #[inline(always)]
-    pub(crate) fn rank(&self, key: i64) -> usize {
-        let at = key.wrapping_sub(self.least) as usize;
-        (self.before[at / 32] + (self.words[at / 32] & !(u32::MAX << (at % 32))).count_ones())
-            as usize
+    /// For each of some rows whose values it contains, how many keys are less.
+    pub(crate) fn ranks(&self, values: &[i64], rows: &[u32]) -> Vec<u32> {
+        let mut ranks = rows.to_vec();
+        vectorized(
+            #[inline(always)]
+            || {
+                for row in &mut ranks {
+                    let at = values[*row as usize].wrapping_sub(self.least) as usize;
+                    *row = self.before[at / 32]
+                        + (self.words[at / 32] & !(u32::MAX << (at % 32))).count_ones();
+                }
+            },
+        );
+        ranks
     }
 }
 
@@ -79,7 +97,7 @@ mod tests {
             let values = Values::Numbers([95, 0, 31, 7, 32, 31].map(|by| least + by).into());
             let set = KeySet::of(&Column { values, states: vec![0, 0, 0, 1, 0, 0] }).unwrap();
             let found = (-200..200).filter(|by| set.contains(least.wrapping_add(*by)));
-            let found = Vec::from_iter(found.map(|by| (by, set.rank(least + by))));
+            let found = Vec::from_iter(found.map(|by| (by, set.ranks(&[least + by], &[0])[0])));
             assert_eq!((set.len(), found), (4, vec![(0, 0), (31, 1), (32, 2), (95, 3)]));
         }
         let values = Values::Numbers(vec![i64::MIN, i64::MAX]);

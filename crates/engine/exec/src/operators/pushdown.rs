@@ -7,9 +7,8 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::rc::Rc;
 
-use cortado_expr::{Comparison, NodeId, Op};
 use cortado_protocol::part::{Bound, Span};
-use cortado_types::packed::Selection;
+use cortado_types::packed::SomeRows;
 use cortado_types::wire::Cell;
 
 use super::bloom::Bloom;
@@ -54,7 +53,7 @@ impl<'p> Predicate<'p> {
         for &root in
             conditions.roots.iter().filter(|root| !conditions.program.nodes[**root].fallible)
         {
-            if let Some((column, own)) = range_of(conditions, root) {
+            if let Some((column, own)) = conditions.program.range(root) {
                 let all = ranges.entry(column).or_insert(i128::MIN..=i128::MAX);
                 *all = *all.start().max(own.start())..=*all.end().min(own.end());
             } else {
@@ -98,7 +97,7 @@ impl<'p> Predicate<'p> {
     }
 
     /// Those of the rows that pass.
-    fn select(&self, block: &LazyChunk<'_>, rows: Selection<'_>) -> Result<Vec<u32>, FinalError> {
+    fn select(&self, block: &LazyChunk<'_>, rows: SomeRows<'_>) -> Result<Vec<u32>, FinalError> {
         if let Some(passed) = self.select_encoded(block, rows)? {
             return Ok(passed);
         }
@@ -125,7 +124,7 @@ impl<'p> Predicate<'p> {
     fn select_encoded(
         &self,
         block: &LazyChunk<'_>,
-        rows: Selection<'_>,
+        rows: SomeRows<'_>,
     ) -> Result<Option<Vec<u32>>, FinalError> {
         let encoded = match (&self.test, &self.columns[..]) {
             (Test::Keys(keys), _) if keys.len() == 0 => return Ok(Some(Vec::new())),
@@ -151,22 +150,6 @@ impl<'p> Predicate<'p> {
     }
 }
 
-/// The column that a condition compares with a number, and exactly the values that pass.
-fn range_of(conditions: &Expressions, root: NodeId) -> Option<(usize, RangeInclusive<i128>)> {
-    let op = |node: NodeId| &conditions.program.nodes[node].op;
-    let Op::Compare(comparison, left, right) = *op(root) else { return None };
-    let (&Op::Column(column), &Op::Number(number)) = (op(left), op(right)) else { return None };
-    let range = match comparison {
-        Comparison::Less => i128::MIN..=number.checked_sub(1)?,
-        Comparison::LessEqual => i128::MIN..=number,
-        Comparison::Equal => number..=number,
-        Comparison::GreaterEqual => number..=i128::MAX,
-        Comparison::Greater => number.checked_add(1)?..=i128::MAX,
-        Comparison::NotEqual => return None,
-    };
-    Some((column, range))
-}
-
 /// Reads a column of a block.
 type Read<'r> = &'r dyn Fn(usize) -> Result<LazyVector, FinalError>;
 
@@ -187,7 +170,7 @@ impl<'r> LazyChunk<'r> {
         known.get().map_or_else(|| (self.read)(at).map(|new| known.get_or_init(|| new)), Ok)
     }
 
-    fn decode(&self, columns: &[usize], rows: Selection<'_>) -> Result<Chunk, FinalError> {
+    fn decode(&self, columns: &[usize], rows: SomeRows<'_>) -> Result<Chunk, FinalError> {
         let vectors = columns.iter().map(|at| Ok(self.column(*at)?.decode(rows)?));
         let vectors = vectors.collect::<Result<_, FinalError>>()?;
         Ok(Chunk { rows: rows.map_or(self.rows, <[u32]>::len), vectors })

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use cortado_types::Type;
-use cortado_types::packed::Selection;
+use cortado_types::packed::SomeRows;
 use cortado_types::wire::DeltaError;
 
 use super::fixed_point;
@@ -29,7 +29,7 @@ impl LazyVector {
         Encoded::read(bytes, *ty, *count).ok()
     }
 
-    pub fn decode(&self, rows: Selection<'_>) -> Result<Rc<Vector>, DeltaError> {
+    pub fn decode(&self, rows: SomeRows<'_>) -> Result<Rc<Vector>, DeltaError> {
         Ok(match self {
             Self::Decoded(all) => {
                 rows.map_or_else(|| Rc::clone(all), |rows| all.gather(rows).into())

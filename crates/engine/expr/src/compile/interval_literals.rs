@@ -7,8 +7,8 @@ use sqlparser::ast::{
 
 use super::{Compiled, Compiler};
 use crate::constant::Constant;
-use crate::function::{Function, Interval, Unit};
-use crate::program::{NodeId, Op};
+use crate::function::{Interval, Unit};
+use crate::program::NodeId;
 use crate::unit;
 
 impl Compiler<'_> {
@@ -39,8 +39,7 @@ impl Compiler<'_> {
             return Ok(Some(self.null(Type::Timestamp)));
         };
         let node = self.moment_by("interval", time, Self::as_local)?;
-        let op = Op::Call(Function::Shift(interval), [node].into());
-        Ok(Some(self.node(op, self.ty(node), &[node], true)))
+        self.moved_by(node, interval).map(Some)
     }
 
     /// Reads an interval, or a text that stands for one; `None` for a null.

@@ -79,7 +79,7 @@ impl Compiler<'_> {
         if let Some(Cell::Text(bytes)) = self.program.literal(by)
             && let Some(known) = interval::Interval::decode(bytes)
         {
-            return Ok(self.call(Function::Shift(known), self.ty(time), &[time], true));
+            return self.moved_by(time, known);
         }
         self.invoke("timestamp_plus", &[time, by])
     }

@@ -1,6 +1,7 @@
 //! Applies the zone of the session. Kernels work in UTC, so an instant becomes a local time before it is cut into days.
 
 use cortado_types::Type::{self, LocalTimestamp, Timestamp};
+use cortado_types::interval::Interval;
 
 use super::Compiler;
 use crate::function::Function;
@@ -35,12 +36,19 @@ impl Compiler<'_> {
                 let zone = self.session_zone();
                 self.call(Function::TruncateIn(unit), ty, &[first, zone], true)
             }
-            Op::Call(Function::Shift(by), _) if has_instant && (by.months, by.days) != (0, 0) => {
-                let by = self.program.bytes(&by.encode()?, Type::Interval);
-                self.invoke("timestamp_plus", &[first, by]).ok()?
-            }
             _ => return None,
         })
+    }
+
+    /// A time that is moved by an interval. The length of months and days depends on the zone.
+    pub(super) fn moved_by(&mut self, time: NodeId, by: Interval) -> Result<NodeId, String> {
+        let is_zoned = self.program.remarks.settings.zone.is_some() && self.ty(time) == Timestamp;
+        if !is_zoned || (by.months, by.days) == (0, 0) {
+            return Ok(self.call(Function::Shift(by), self.ty(time), &[time], true));
+        }
+        let by =
+            self.program.bytes(&by.encode().ok_or("the interval is too long")?, Type::Interval);
+        self.invoke("timestamp_plus", &[time, by])
     }
 
     /// A timestamp as one of this kind. Any other value stays.

@@ -4,6 +4,7 @@
 //! comparison of all bytes; a block's separators become the bits of one number (as in Langdale and
 //! Lemire, "Parsing Gigabytes of JSON per Second", VLDB Journal 2019).
 
+use cortado_types::vectorized;
 use wide::u8x16;
 
 /// Bytes that are looked at together.
@@ -19,10 +20,15 @@ pub(crate) fn separators(text: &[u8], delimiter: u8) -> Vec<u32> {
     let mut places = Vec::with_capacity(text.len() / 8 + BLOCK);
     let (blocks, rest) = text.as_chunks::<BLOCK>();
     let mut base = 0;
-    for block in blocks {
-        Masks::new(block, delimiter).append_to(&mut places, base);
-        base += BLOCK as u32;
-    }
+    vectorized(
+        #[inline(always)]
+        || {
+            for block in blocks {
+                Masks::new(block, delimiter).append_to(&mut places, base);
+                base += BLOCK as u32;
+            }
+        },
+    );
     // The zeros at the end are not separators.
     let mut block = [0; BLOCK];
     block[..rest.len()].copy_from_slice(rest);
@@ -37,7 +43,7 @@ pub(super) struct Masks {
 }
 
 /// The bytes of a block that are equal to one.
-#[inline]
+#[inline(always)]
 pub(super) fn mask(block: &[u8; BLOCK], byte: u8) -> u64 {
     let lanes = block.as_chunks::<LANES>().0.iter().enumerate();
     lanes.fold(0, |mask, (at, lanes)| {
@@ -47,7 +53,7 @@ pub(super) fn mask(block: &[u8; BLOCK], byte: u8) -> u64 {
 }
 
 impl Masks {
-    #[inline]
+    #[inline(always)]
     pub(super) fn new(block: &[u8; BLOCK], delimiter: u8) -> Self {
         let breaks = mask(block, b'\n');
         Self { separators: breaks | mask(block, delimiter), breaks }
@@ -55,15 +61,17 @@ impl Masks {
 
     /// Appends the positions of the separators. It always writes twelve, even if there are fewer:
     /// their number can't be predicted, and a wrong prediction costs more than the rest.
-    #[inline]
+    #[inline(always)]
     pub(super) fn append_to(mut self, places: &mut Vec<u32>, base: u32) {
         let end = places.len() + self.separators.count_ones() as usize;
         while places.len() < end {
-            places.extend_from_slice(&std::array::from_fn::<u32, 12, _>(|_| {
+            let mut next = [0; 12];
+            for place in &mut next {
                 let bit = self.separators.trailing_zeros();
                 self.separators &= self.separators.wrapping_sub(1);
-                (base + bit) | (self.breaks.wrapping_shr(bit) as u32) << 31
-            }));
+                *place = (base + bit) | (self.breaks.wrapping_shr(bit) as u32) << 31;
+            }
+            places.extend_from_slice(&next);
         }
         places.truncate(end);
     }

@@ -1,7 +1,7 @@
 //! Drops rows without a match before they are exchanged, by a Bloom filter of the keys of their join's other side
 //! (the "Bloomjoin" of Mackert and Lohman, VLDB 1986). A filter passes no operator that can fail.
 
-use cortado_logical::{ColumnId, Join, JoinKind, Relation, Scalars, Side};
+use cortado_logical::{ColumnId, Join, Relation, Scalars, Side};
 
 use super::estimate::{Estimate, Statistics};
 use super::tree::is_fallible;
@@ -41,7 +41,7 @@ pub(super) fn apply(
 
 /// Puts a filter into a side. Returns whether it did.
 fn filter(join: &mut Join, side: Side, number: usize, scalars: &Scalars) -> bool {
-    let needs_match = !join.kind.tracks(side) || join.kind == JoinKind::Semi;
+    let needs_match = join.kind.needs_match(side);
     let keys: Option<Vec<_>> =
         join.keys.iter().map(|key| scalars.as_column(key.of(side))).collect();
     let is_exchanged = join.broadcast != Some(side.other());

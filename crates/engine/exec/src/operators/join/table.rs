@@ -17,13 +17,20 @@ const END: u32 = 0;
 /// See the module's description.
 pub(super) struct Table {
     pub(super) rows: Chunk,
-    /// With it, each key has its own chain, at its rank.
-    pub(super) key_set: Option<Rc<KeySet>>,
-    keys: Chunk,
-    hashes: Vec<u64>,
-    /// The filter in the high half, and the first row in the low one.
-    heads: Vec<u64>,
+    index: Index,
     next: Vec<u32>,
+}
+
+/// Where the chains begin.
+enum Index {
+    /// Each key has its own chain, at its rank.
+    Ranked(Rc<KeySet>, Vec<u32>),
+    Hashed {
+        keys: Chunk,
+        hashes: Vec<u64>,
+        /// The filter in the high half, and the first row in the low one.
+        heads: Vec<u64>,
+    },
 }
 
 /// What a probe does after a match.
@@ -47,14 +54,12 @@ impl Table {
             && (key.states.is_empty() || !nulls_match[0])
             && let Some(set) = KeySet::of(key)
         {
-            let (mut heads, mut next) = (vec![END.into(); set.len()], vec![END; rows.rows]);
-            let (all, values) = members(&set, key);
-            for row in all.into_iter().map(|row| row as usize) {
-                next[row] =
-                    std::mem::replace(&mut heads[set.rank(values[row])], row as u64 + 1) as u32;
+            let (mut heads, mut next) = (vec![END; set.len()], vec![END; rows.rows]);
+            let [ranks, all] = members(&set, key);
+            for (rank, row) in ranks.into_iter().zip(all) {
+                next[row as usize] = std::mem::replace(&mut heads[rank as usize], row + 1);
             }
-            let (keys, hashes) = Default::default();
-            return Self { rows, key_set: Some(set.into()), keys, hashes, heads, next };
+            return Self { rows, index: Index::Ranked(set.into(), heads), next };
         }
         let (hashes, keys) = (rows.hashes(keys), rows.pick(keys));
         let mut heads = vec![0_u64; (2 * rows.rows).next_power_of_two()];
@@ -72,7 +77,11 @@ impl Table {
                 *head = *head >> 32 << 32 | filter_bits(*hash) | (row as u64 + 1);
             }
         }
-        Self { rows, key_set: None, keys, hashes, heads, next }
+        Self { rows, index: Index::Hashed { keys, hashes, heads }, next }
+    }
+
+    pub(super) fn key_set(&self) -> Option<Rc<KeySet>> {
+        if let Index::Ranked(set, _) = &self.index { Some(Rc::clone(set)) } else { None }
     }
 
     /// The rows of the table and of the chunk that match, if it is plain that no key is in the table twice.
@@ -80,10 +89,12 @@ impl Table {
         if keys.is_empty() && self.rows.rows == 1 {
             return Some([vec![0; chunk.rows], (0..chunk.rows as u32).collect()]);
         }
-        let set = self.key_set.as_ref().filter(|set| set.len() == self.rows.rows)?;
-        let (rows, values) = members(set, &chunk.vectors[keys[0]].column);
-        let found = rows.iter().map(|row| self.heads[set.rank(values[*row as usize])] as u32 - 1);
-        Some([found.collect(), rows])
+        let Index::Ranked(set, heads) = &self.index else { return None };
+        (set.len() == self.rows.rows).then(|| {
+            let [mut found, rows] = members(set, &chunk.vectors[keys[0]].column);
+            found.iter_mut().for_each(|rank| *rank = heads[*rank as usize] - 1);
+            [found, rows]
+        })
     }
 
     /// Visits each pair of a row of the chunk and a row of the table whose keys are equal.
@@ -93,35 +104,39 @@ impl Table {
         (chunk, keys): (&Chunk, &[usize]),
         mut visit: impl FnMut(u32, u32) -> Result<Then, E>,
     ) -> Result<(), E> {
-        if let Some(set) = &self.key_set {
-            let (rows, values) = members(set, &chunk.vectors[keys[0]].column);
-            for row in rows {
-                let mut link = self.heads[set.rank(values[row as usize])] as u32;
-                while link != END && visit(row, link - 1)? == Then::NextMatch {
-                    link = self.next[link as usize - 1];
+        let (own_keys, own_hashes, heads) = match &self.index {
+            Index::Hashed { keys, hashes, heads } => (keys, hashes, heads),
+            Index::Ranked(set, heads) => {
+                let [ranks, rows] = members(set, &chunk.vectors[keys[0]].column);
+                for (rank, row) in ranks.into_iter().zip(rows) {
+                    let mut link = heads[rank as usize];
+                    while link != END && visit(row, link - 1)? == Then::NextMatch {
+                        link = self.next[link as usize - 1];
+                    }
                 }
+                return Ok(());
             }
-            return Ok(());
-        }
+        };
         let (hashes, keys) = (chunk.hashes(keys), chunk.pick(keys));
-        let pairs = || keys.vectors.iter().zip(&self.keys.vectors);
+        let pairs = || keys.vectors.iter().zip(&own_keys.vectors);
         let plain: Option<Vec<_>> =
             pairs().map(|(theirs, own)| theirs.plain().zip(own.plain())).collect();
         match plain.as_deref() {
             Some([(theirs, own)]) => {
-                self.walk(&hashes, |row, other| theirs[row] == own[other], visit)
+                self.walk(heads, &hashes, |row, other| theirs[row] == own[other], visit)
             }
             Some(all) => self.walk(
+                heads,
                 &hashes,
                 |row, other| all.iter().all(|(theirs, own)| theirs[row] == own[other]),
                 visit,
             ),
             None => {
                 let equal = |row, other| {
-                    hashes[row] == self.hashes[other]
+                    hashes[row] == own_hashes[other]
                         && pairs().all(|(theirs, own)| theirs.cell(row) == own.cell(other))
                 };
-                self.walk(&hashes, equal, visit)
+                self.walk(heads, &hashes, equal, visit)
             }
         }
     }
@@ -129,14 +144,15 @@ impl Table {
     #[inline(never)]
     fn walk<E>(
         &self,
+        heads: &[u64],
         hashes: &[u64],
         equal: impl Fn(usize, usize) -> bool,
         mut visit: impl FnMut(u32, u32) -> Result<Then, E>,
     ) -> Result<(), E> {
-        let mask = self.heads.len() - 1;
-        let may_match = |hash: &u64| !self.heads[*hash as usize & mask] & filter_bits(*hash) == 0;
+        let mask = heads.len() - 1;
+        let may_match = |hash: &u64| !heads[*hash as usize & mask] & filter_bits(*hash) == 0;
         for row in rows_where(hashes.iter().map(may_match)) {
-            let mut link = self.heads[hashes[row as usize] as usize & mask] as u32;
+            let mut link = heads[hashes[row as usize] as usize & mask] as u32;
             while link != END {
                 let other = link - 1;
                 if equal(row as usize, other as usize) && visit(row, other)? == Then::NextRow {
@@ -149,8 +165,8 @@ impl Table {
     }
 }
 
-/// The rows of a column whose values are in the set, and the values of all rows.
-fn members<'c>(set: &KeySet, column: &'c Column) -> (Vec<u32>, Cow<'c, [i64]>) {
+/// The ranks and the rows of those values of a column that are in the set.
+fn members(set: &KeySet, column: &Column) -> [Vec<u32>; 2] {
     let values: Cow<'_, [i64]> = match &column.values {
         Values::Numbers(values) => values.into(),
         Values::Wide(values) => {
@@ -165,5 +181,5 @@ fn members<'c>(set: &KeySet, column: &'c Column) -> (Vec<u32>, Cow<'c, [i64]>) {
         [] => rows_where(are_in),
         states => rows_where(are_in.zip(states).map(|(is_in, state)| is_in & (*state == VALUE))),
     };
-    (rows, values)
+    [set.ranks(&values, &rows), rows]
 }

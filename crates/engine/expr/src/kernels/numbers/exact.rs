@@ -73,6 +73,5 @@ pub(crate) fn timestamp(row: &Row<'_>) -> Option<i128> {
 
 /// `None` if the number has a fraction, or more than 64 bits.
 pub(crate) fn whole(number: Numeric) -> Option<i64> {
-    let (whole, fraction) = number.divided_whole(Numeric::of_decimal(1, 0))?;
-    whole.to_decimal(0).filter(|_| fraction.sign() == 0)?.try_into().ok()
+    number.to_decimal(0)?.try_into().ok()
 }
