@@ -12,6 +12,7 @@
 //! |---|---|
 //! | `link` | which message is new, which must be sent again |
 //! | `mapper` | what becomes of a client's batch |
+//! | `bulk` | which mapped batches leave together |
 //! | `pacing` | when a large batch waits for the views of its stream |
 //! | `replicate` | when an entry is durable on W nodes |
 //! | `transfer` | what a peer is sent that asks for entries |

@@ -55,6 +55,17 @@ pub struct Budget {
 }
 
 impl Budget {
+    /// For the output of a task that goes to its coordinator unasked.
+    pub(crate) fn small_output(&self) -> u64 {
+        (self.task / 32) as u64
+    }
+
+    /// The input for which a stage takes one more node, if each of its tasks has to pull from so many nodes, and to read
+    /// a broadcast of so many bytes.
+    pub(crate) fn least_input(&self, nodes: usize, broadcast: u64) -> u64 {
+        (self.task.max(self.task / 8 * nodes) as u64).max(broadcast)
+    }
+
     /// For the events of one fold into views, as they were sent.
     pub(crate) fn view_fold(&self) -> u64 {
         (8 * self.round_part).min(self.streams / 4) as u64

@@ -16,6 +16,7 @@ use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::{JobId, LogId, NodeId};
 
 use crate::clients::answers::Answers;
+use crate::clients::bulk::Bulk;
 use crate::clients::forwarding::Forwarding;
 use crate::clients::mapper::Mapper;
 use crate::clients::pacing::{Batch, Pacing};
@@ -93,6 +94,7 @@ pub struct Core {
     links: Links,
     mapper: Mapper,
     pacing: Pacing,
+    bulk: Bulk,
     replicator: Replicator,
     handoff: Handoff,
     transfers: Transfers,
@@ -143,6 +145,7 @@ impl Core {
             ),
             mapper: Mapper::default(),
             pacing: Pacing::default(),
+            bulk: Bulk::default(),
             replicator: Replicator::default(),
             handoff: Handoff::default(),
             transfers: Transfers::default(),

@@ -8,7 +8,7 @@ use syn::visit::{self, Visit};
 use crate::modules::Tree;
 
 /// The components, as in the documentation of the core's root.
-const COMPONENTS: [&str; 24] = [
+const COMPONENTS: [&str; 25] = [
     "compat/listing",
     "tables/upkeep",
     "tables/waiting",
@@ -27,6 +27,7 @@ const COMPONENTS: [&str; 24] = [
     "cluster/standing",
     "cluster/state_transfer",
     "clients/mapper",
+    "clients/bulk",
     "clients/pacing",
     "storage/replicate",
     "storage/state_files",

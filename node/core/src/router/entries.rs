@@ -10,19 +10,31 @@ use cortado_protocol::peer::{NotStored, PeerMessage};
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, LogId, NodeId, SlotSet};
 
 use super::Core;
+use crate::clients::{bulk, mapper};
 use crate::effect::{Effect, StateFile};
 use crate::facts::Facts;
 use crate::jobs::log::{drops_batches, job_entry};
-use crate::jobs::purpose::Mapping;
+use crate::jobs::purpose::{Mapping, Purpose};
+use crate::storage::intake;
 use crate::storage::ledger::{Durable, Taken};
 use crate::storage::record::{MovedRecord, RecordRef};
 use crate::storage::replicate::{Asker, Failed};
-use crate::{clients::mapper, storage::intake};
 
 impl Core {
     /// A batch was mapped: its entry is replicated.
     pub(super) fn on_mapped(&mut self, mapping: Mapping, mapped: Result<Mapped, MapError>) {
-        if let Some((entry, ticket, rejected)) = mapper::mapped(&mut self.out, mapping, mapped) {
+        if let Some(batch) = mapper::mapped(&mut self.out, mapping, mapped) {
+            self.bulk.add(&self.facts, batch);
+        }
+        self.release_mapped();
+    }
+
+    fn release_mapped(&mut self) {
+        let unmapped = self.tasks.values().filter(|purpose| match purpose {
+            Purpose::Map(of) => bulk::is_large(&self.facts, &of.source),
+            _ => false,
+        });
+        for (entry, ticket, rejected) in self.bulk.release(&self.facts, unmapped.count()) {
             self.replicate(entry, Asker::Batch { tickets: vec![ticket], rejected });
         }
     }
@@ -36,6 +48,7 @@ impl Core {
     }
 
     pub(super) fn tick_replicator(&mut self) {
+        self.release_mapped();
         for key in self.replicator.tick(&self.facts, &mut self.out) {
             let failed = self.replicator.give_up(&self.facts, &mut self.out, key);
             self.entry_failed(failed);

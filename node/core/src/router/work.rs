@@ -54,7 +54,8 @@ impl Core {
         let (facts, out) = (&self.facts, &mut self.out);
         match message {
             StageMessage::Computed { attempt, made } => {
-                self.coordination.on_computed(facts, out, (job, attempt), made)
+                let is_here = self.slot_tasks.exchange.adopt(facts, out, (job, attempt), &tail);
+                self.coordination.on_computed(facts, out, (job, attempt), made, is_here)
             }
             StageMessage::Starved { attempt, cause } => {
                 let next = self.coordination.on_starved(facts, out, (job, attempt), cause);

@@ -61,16 +61,20 @@ impl Coordination {
         });
     }
 
-    /// A node has computed a task, and keeps its output.
+    /// A node has computed a task, and keeps its output unless that `is_here`.
     pub(crate) fn on_computed(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
         (job, attempt): (JobId, u64),
         made: Vec<Exchanged>,
+        is_here: bool,
     ) {
         if let Some(schedule) = self.schedule(job) {
             schedule.computed(facts.now, attempt, made);
+            if is_here {
+                schedule.moved(attempt, facts.config.node);
+            }
             self.ask_stages(facts, out, job);
         }
     }

@@ -189,7 +189,9 @@ impl Schedule {
             _ => {}
         }
         let bytes = |partition: Slot| bytes[usize::from(partition.0)];
-        for (node, partitions) in self.tasks(facts, (stage, open), bytes) {
+        let holders = BTreeSet::from_iter(producers.iter().map(|(node, _)| node));
+        let least = facts.config.memory.least_input(holders.len(), broadcast);
+        for (node, partitions) in self.tasks(facts, (stage, open), bytes, least) {
             if Some(node) != slow {
                 let bytes = broadcast + partitions.iter().map(bytes).sum::<u64>();
                 let producers = producers.clone();
@@ -216,8 +218,9 @@ impl Schedule {
         facts: &Facts,
         (stage, open): (u8, SlotSet),
         bytes: impl Fn(Slot) -> u64,
+        least: u64,
     ) -> Tasks {
-        let (me, least) = (facts.config.node, facts.config.memory.task as u64);
+        let me = facts.config.node;
         let busy: BTreeSet<_> = self.attempts.values().map(|attempt| attempt.node).collect();
         let usable = |mut nodes: Vec<NodeId>| {
             prefer(&mut nodes, |node| !self.shunned.contains(node));
@@ -239,7 +242,7 @@ impl Schedule {
                 usable(owners)
             };
             // Scanning costs little for each byte that was sent.
-            return place(open, bytes, owners, (16 * least, me));
+            return place(open, bytes, owners, (least.saturating_mul(16), me));
         }
         let count = open.iter().map(&bytes).sum::<u64>().div_ceil(least.max(1)).max(1) as usize;
         let mut nodes = usable(ring::owners(ring::job_key(self.job), &facts.members.live));
@@ -300,6 +303,11 @@ impl Schedule {
         self.attempts.retain(|other, of| {
             *other == id || of.stage != stage || of.partitions.and(partitions).is_empty()
         });
+    }
+
+    /// Another node has taken over the output of an attempt.
+    pub(super) fn moved(&mut self, id: u64, to: NodeId) {
+        self.attempts.entry(id).and_modify(|attempt| attempt.node = to);
     }
 
     /// Whether this attempt counts.

@@ -79,6 +79,7 @@ impl Bench {
                 &mut self.out,
                 (self.job, attempt),
                 Vec::new(),
+                false,
             );
         }
         let [(_, merge, _)] = self.asked()[..] else { panic!("one task merges") };

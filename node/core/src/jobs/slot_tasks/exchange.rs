@@ -76,7 +76,7 @@ impl Exchange {
         let Some(attempt) = self.attempts.get_mut(&key) else { return false };
         attempt.wanted_at = facts.now;
         if let State::Computed(output) = &attempt.state {
-            say_computed(out, key, attempt.job, output);
+            say_computed(facts, out, key, attempt.job, output);
         }
         true
     }
@@ -116,7 +116,31 @@ impl Exchange {
         (key, job): (WorkKey, JobId),
         output: Output,
     ) {
-        say_computed(out, key, job, &output);
+        say_computed(facts, out, key, job, &output);
+        self.hold(facts, out, (key, job), output);
+    }
+
+    /// Keeps the small output that a worker has sent to this coordinator, if it has sent one. Then a consumer gets the
+    /// pieces of all such producers in one round trip, or has them at hand.
+    pub(crate) fn adopt(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (job, attempt): (JobId, u64),
+        tail: &[u8],
+    ) -> bool {
+        let Some(output) = Output::decode(tail) else { return false };
+        self.hold(facts, out, ((facts.config.node, attempt), job), output);
+        true
+    }
+
+    fn hold(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (key, job): (WorkKey, JobId),
+        output: Output,
+    ) {
         let mut resident = Resident::default();
         output.blocks().for_each(|block| resident.add(block));
         self.attempts.insert(
@@ -276,8 +300,18 @@ impl Exchange {
     }
 }
 
-fn say_computed(out: &mut Outbox, (to, attempt): WorkKey, job: JobId, output: &Output) {
-    out.send(to, PeerMessage::Stage(job, StageMessage::Computed { attempt, made: output.sizes() }));
+fn say_computed(
+    facts: &Facts,
+    out: &mut Outbox,
+    (to, attempt): WorkKey,
+    job: JobId,
+    output: &Output,
+) {
+    let is_remote = to != facts.config.node && facts.has_protocol_24();
+    let small =
+        is_remote.then(|| output.encode_within(facts.config.memory.small_output())).flatten();
+    let computed = StageMessage::Computed { attempt, made: output.sizes() };
+    out.send_with(to, PeerMessage::Stage(job, computed), small.unwrap_or_default());
 }
 
 pub(super) fn say_starved(out: &mut Outbox, (to, attempt): WorkKey, job: JobId, cause: Starvation) {

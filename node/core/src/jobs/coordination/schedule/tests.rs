@@ -170,3 +170,12 @@ fn a_batch_is_missing_only_when_all_owners_of_its_slot_lack_it() {
     );
     assert_eq!(answers.iter().map(|(node, _)| node).collect::<BTreeSet<_>>().len(), 3);
 }
+
+#[test]
+fn an_output_that_has_moved_to_the_coordinator_outlasts_its_worker() {
+    let (mut bench, _, folds) = Bench::folding();
+    bench.compute(&folds, 10);
+    bench.schedule.moved(folds[2].id, node("a"));
+    bench.lose("c", &["a", "b"]);
+    assert_eq!(places(&bench.asked()), "a2");
+}
