@@ -2,8 +2,9 @@
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use cortado_core::is_below_floors;
@@ -33,7 +34,7 @@ use crate::telemetry::log_throttle::Seldom;
 use crate::telemetry::watch::Beat;
 use crate::workers::{Done, Workers};
 
-/// Appends that are reported to the core at once, so that it sends one message to each peer.
+/// Appends, or events of links, that one turn takes. What follows from them shares its syncs and its packets.
 const BATCH: usize = 256;
 
 /// The sources of inputs.
@@ -140,19 +141,22 @@ impl Driver {
         let start = Instant::now();
         let mut refused = Refused::new(start);
         let mut effects = Vec::new();
-        let mut committed = Vec::new();
-        let mut tick_at = tokio::time::Instant::now();
+        let (mut events, mut committed) = (Vec::new(), Vec::new());
+        let mut tick = pin!(tokio::time::sleep(Duration::ZERO));
         loop {
             let mut next: Vec<Input> = Vec::with_capacity(1);
             let mut span = Span::none();
             self.beat.turn();
-            if let Some(stall) = &self.stall {
-                stall.block();
+            if let Some(stall) = self.stall.as_ref().filter(|stall| stall.is_on()) {
+                // The sockets go on, so that a client can end the stall.
+                tokio::task::block_in_place(|| stall.block());
             }
             tokio::select! {
-                Some(event) = inputs.peers.recv() => {
-                    next.extend(self.certified(&event));
-                    from_peer(event, &mut next);
+                1.. = inputs.peers.recv_many(&mut events, BATCH) => {
+                    for event in events.drain(..) {
+                        next.extend(self.certified(&event));
+                        from_peer(event, &mut next);
+                    }
                 }
                 _ = inputs.log.recv_many(&mut committed, BATCH) => {
                     next = from_log(&mut committed, &mut self.full);
@@ -189,17 +193,18 @@ impl Driver {
                     // The requester may have given up.
                     let _ = wanted.send(self.snapshot(&inputs));
                 }
-                () = tokio::time::sleep_until(tick_at) => next.push(Input::Tick),
+                () = &mut tick => next.push(Input::Tick),
             }
             {
                 let _within = span.enter();
                 let mut core = self.core.lock().unwrap_or_else(PoisonError::into_inner);
+                let ticked = matches!(next[..], [Input::Tick]);
                 for input in next {
-                    let ticked = matches!(input, Input::Tick);
                     core.handle(start.elapsed(), unix_ms(), input, &mut effects);
-                    let interval = core.tick_interval();
-                    let now = tokio::time::Instant::now();
-                    tick_at = if ticked { now + interval } else { tick_at.min(now + interval) };
+                }
+                let due = tokio::time::Instant::now() + core.tick_interval();
+                if ticked || due < tick.deadline() {
+                    tick.as_mut().reset(due);
                 }
             }
             if refused.is_due(Instant::now()) {

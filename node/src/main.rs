@@ -22,6 +22,8 @@ use tokio::sync::watch;
 const LOG_LOOK: Duration = Duration::from_secs(60);
 /// How long unfinished tasks may block the end of the process.
 const END_LIMIT: Duration = Duration::from_secs(1);
+/// The core runs on the runtime's threads. Only the pages that are used take memory.
+const STACK_BYTES: usize = 8 << 20;
 
 fn main() -> ExitCode {
     let flags = Flags::parse();
@@ -100,6 +102,7 @@ fn run(flags: &Flags, settings: Settings, log: &Log) -> anyhow::Result<()> {
     // them.
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(machine::cores().div_ceil(2))
+        .thread_stack_size(STACK_BYTES)
         .on_thread_start(step_back)
         .enable_all()
         .build()?;

@@ -35,7 +35,7 @@ use crate::storage::scrub::{Pace, Scrub};
 use crate::storage::state_writer::Keeper;
 use crate::supervision::supervisor::{Supervision, Surroundings};
 use crate::system::clock::unix_ms;
-use crate::system::priority::{behind, step_back};
+use crate::system::priority::behind;
 use crate::telemetry::error_text::sentence;
 use crate::telemetry::health::HealthPort;
 use crate::telemetry::history::History;
@@ -255,7 +255,7 @@ pub async fn run(
     let beat = Beat::new();
     let watch = Watch::start(beat.clone(), committer.busy(), gossip.health())
         .context("can't watch this node's health")?;
-    let mut driver = Driver {
+    let driver = Driver {
         core,
         leaders: gossip.leaders(),
         me: settings.node,
@@ -275,9 +275,9 @@ pub async fn run(
         forgotten: VecDeque::new(),
         released: VecDeque::new(),
     };
-    // The threads that answer over HTTP and keep the membership have been started.
-    step_back();
-    let ended = run_bounded(&mut driver, inputs, stop, &settings).await;
+    // As a task, the driver takes turns with the sockets on one thread, and a message wakes no other.
+    let running = tokio::spawn(run_bounded(driver, inputs, stop, settings.drain_limit()));
+    let (driver, ended) = running.await.context("the node's loop failed")?;
     drop(supervision);
     drop(watch);
     drop(scrub);
@@ -346,12 +346,11 @@ fn take_notes(settings: &Settings, state: &NodeState, generation: u64) -> anyhow
 
 /// Runs the driver. A drain that takes too long is ended.
 async fn run_bounded(
-    driver: &mut Driver,
+    mut driver: Driver,
     inputs: Inputs,
     mut stop: watch::Receiver<Stop>,
-    settings: &Settings,
-) -> Ended {
-    let limit = settings.drain_limit();
+    limit: Duration,
+) -> (Driver, Ended) {
     let overdue = async {
         // An error means that no drain can be requested any more.
         if stop.wait_for(|stop| *stop == Stop::Drain).await.is_err() {
@@ -359,13 +358,14 @@ async fn run_bounded(
         }
         tokio::time::sleep(limit).await;
     };
-    tokio::select! {
+    let ended = tokio::select! {
         ended = driver.run(inputs) => ended,
         () = overdue => {
             tracing::warn!(?limit, "leaving before everything was handed over; the data stays here");
             Ended::Drained
         }
-    }
+    };
+    (driver, ended)
 }
 
 async fn shut_down(driver: Driver, committer: Committer<u64>, ended: Ended) -> anyhow::Result<()> {

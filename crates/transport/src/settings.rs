@@ -11,12 +11,11 @@ use quinn::{IdleTimeout, MtuDiscoveryConfig, TransportConfig, VarInt};
 
 /// Largest UDP payload with segmentation offload: ten segments must fit one 64 KiB send.
 const OFFLOAD_PAYLOAD_BYTES: u16 = 6550;
-/// Largest possible UDP payload. On loopback large packets are much faster than segmentation
-/// offload.
-const LOOPBACK_PAYLOAD_BYTES: u16 = 65507;
-/// On loopback, path discovery probes half of the largest payload, then the largest. A probe is
-/// padding, which quinn reads byte by byte as frames: a finer search costs more than a small job
-/// does.
+/// Largest UDP payload that Linux's loopback takes, also with IPv6. There, large packets are much faster than
+/// segmentation offload.
+const LOOPBACK_PAYLOAD_BYTES: u16 = 65488;
+/// The steps of path discovery on loopback. A probe is padding, which quinn reads byte by byte as frames: a finer
+/// search costs more than a small job does.
 const LOOPBACK_PROBE_STEP_BYTES: u16 = 20_000;
 /// Membership packets are small, and many small endpoints must stay cheap.
 const GOSSIP_PAYLOAD_BYTES: u16 = 1472;
@@ -121,6 +120,10 @@ impl Kind {
             discovery.upper_bound(self.max_payload(loopback));
             if loopback {
                 discovery.minimum_change(LOOPBACK_PROBE_STEP_BYTES);
+            }
+            if loopback && cfg!(target_os = "linux") {
+                // This needs no probe. Where such packets get lost, as behind a proxy, quinn falls back to small ones.
+                config.initial_mtu(LOOPBACK_PAYLOAD_BYTES);
             }
             let mut cubic = CubicConfig::default();
             cubic.initial_window(INITIAL_WINDOW_BYTES);

@@ -15,8 +15,9 @@ use std::time::Duration;
 
 use tokio::io::AsyncWriteExt;
 use tokio::net::{UnixListener, UnixStream};
+use tokio::runtime::{Builder, Runtime};
 use tokio::sync::{mpsc, oneshot};
-use tokio::task::{JoinHandle, JoinSet};
+use tokio::task::JoinSet;
 
 use crate::storage::disk::NodeState;
 
@@ -58,7 +59,8 @@ impl fmt::Display for Health {
 /// Answers on the socket. Dropping it closes the socket.
 pub struct HealthPort {
     doctor: Doctor,
-    task: JoinHandle<()>,
+    /// The port has its own, because a stalled loop holds up the sockets of the node's runtime.
+    runtime: Option<Runtime>,
 }
 
 /// Examines this node: its loop and its disk.
@@ -91,14 +93,23 @@ impl HealthPort {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
                 _ => {}
             }
-            UnixListener::bind(socket)
+            std::os::unix::net::UnixListener::bind(socket)
         })?;
         let pings = Arc::new(OnceLock::new());
         // Simultaneous checks write one after the other.
         let state = Arc::new(Mutex::new(state));
         let doctor = Doctor { pings, state };
-        let task = tokio::spawn(serve(listener, doctor.clone()));
-        Ok(Self { doctor, task })
+        let runtime = Builder::new_multi_thread()
+            .worker_threads(1)
+            .thread_name("health")
+            .enable_all()
+            .build()?;
+        let handle = runtime.handle().clone();
+        let port = Self { doctor, runtime: Some(runtime) };
+        let _within = handle.enter();
+        listener.set_nonblocking(true)?;
+        handle.spawn(serve(UnixListener::from_std(listener)?, port.doctor()));
+        Ok(port)
     }
 
     /// Examines this node for other parts of the process, too.
@@ -118,7 +129,9 @@ impl HealthPort {
 
 impl Drop for HealthPort {
     fn drop(&mut self) {
-        self.task.abort();
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
     }
 }
 
@@ -244,6 +257,7 @@ mod tests {
         // A socket that was left behind is replaced.
         let port = open(&data);
         let _stalled = port.started();
-        assert!(matches!(ask(&data).await, Health::Ill(why) if why.contains("stalled")));
+        // This call holds up the runtime, as a stalled loop does.
+        assert!(matches!(check(&data), Health::Ill(why) if why.contains("stalled")));
     }
 }

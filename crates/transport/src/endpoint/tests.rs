@@ -341,3 +341,36 @@ fn a_system_that_refuses_large_buffers_gives_the_largest_that_it_takes() {
     };
     assert_eq!([8 << 20, 3 << 20, 0].map(granted), [Some(4 << 20), Some(2 << 20), None]);
 }
+
+#[tokio::test]
+async fn a_proxy_on_loopback_that_drops_large_datagrams_loses_no_data() {
+    let cluster = Cluster::new("dev");
+    let (node, address) = listen(Kind::Client, &cluster.node("a"));
+    let proxy = tokio::net::UdpSocket::bind(any()).await.unwrap();
+    let published = proxy.local_addr().unwrap();
+    let client = Endpoint::client(published, &cluster.client()).unwrap();
+    let back = client.local_addr().unwrap();
+    tokio::spawn(async move {
+        let mut datagram = vec![0; 1 << 16];
+        while let Ok((len, from)) = proxy.recv_from(&mut datagram).await {
+            let to = if from == address { back } else { address };
+            if len <= 1_472 {
+                proxy.send_to(&datagram[..len], to).await.unwrap();
+            }
+        }
+    });
+    tokio::spawn(async move {
+        let (connection, _) = node.accept().await.unwrap().complete().await.unwrap();
+        while let Ok((mut send, mut receive)) = connection.accept_bi().await {
+            send.write_all(&receive.read_to_end(1 << 20).await.unwrap()).await.unwrap();
+        }
+    });
+    let connection = client.dial(published, None).await.unwrap();
+    for len in [3_000, 1 << 20] {
+        let (mut send, mut receive) = connection.open_bi().await.unwrap();
+        send.write_all(&vec![7; len]).await.unwrap();
+        send.finish().unwrap();
+        assert_eq!(receive.read_to_end(len).await.unwrap(), vec![7; len]);
+    }
+    assert!(connection.stats().path.current_mtu <= 1_472);
+}
