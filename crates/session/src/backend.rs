@@ -127,6 +127,11 @@ impl Backend {
             .ok_or_else(|| Error::coded(SqlState::UNSUPPORTED, message))
     }
 
+    /// Whether the transaction has its list from one of two nodes, which can store nothing without the other.
+    pub(crate) fn lacks_leader(&self) -> bool {
+        self.transaction.as_ref().is_some_and(Transaction::is_provisional)
+    }
+
     /// The version of the transaction, for a job that commits without it. The catalog takes that version for the state
     /// that the job has seen, so the statement begins again if its list had no leader.
     pub(crate) async fn confirmed_version(&mut self) -> Result<u64, Error> {

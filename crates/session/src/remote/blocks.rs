@@ -11,6 +11,7 @@ use cortado_protocol::part::{BlockRequest, Part, Piece, Wanted};
 use cortado_protocol::{Coverage, JobId, frame};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
+use super::estimate;
 use crate::error::Error;
 use crate::local;
 use crate::local::scratch::TemporaryFiles;
@@ -109,7 +110,7 @@ pub(crate) async fn first_of(port: &dyn Port, part: &Part) -> Result<Bytes, Erro
     Ok(block)
 }
 
-/// The same through a cache. Returns the process's own blocks, and the others.
+/// The same through a cache, and not if the plan seems to read twice too much. Returns the process's own blocks, and the others.
 pub(crate) async fn fetch_cached(
     port: &dyn Port,
     plan: &Plan,
@@ -118,6 +119,9 @@ pub(crate) async fn fetch_cached(
     cache: &BlockCache,
 ) -> Result<Option<(Blocks, CachedBlocks)>, Error> {
     let Some((own, mut wanted)) = split(plan, own, most) else { return Ok(None) };
+    if estimate::likely_bytes(plan, &wanted) / 2 > most {
+        return Ok(None);
+    }
     let mut found = CachedBlocks::new();
     let cached = wanted.iter_mut().map(|of| cache.take(of, &mut found)).sum();
     let Some(left) = most.checked_sub(cached) else { return Ok(None) };

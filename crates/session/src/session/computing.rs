@@ -97,6 +97,7 @@ impl Session {
         self.keeps
             && is_query
             && may_own
+            && !self.backend.lacks_leader()
             && !turn.is_aside
             && self.block.is_none()
             && ready.pages.is_empty()

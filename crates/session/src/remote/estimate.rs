@@ -1,0 +1,69 @@
+//! Guesses how much a plan reads of its tables, so that a session fetches no blocks for a query that the nodes will get.
+
+use std::collections::BTreeSet;
+
+use cortado_engine::Plan;
+use cortado_protocol::part::{Bound, Span, Wanted};
+
+/// The bytes of the wanted blocks, if values are spread evenly, and each part is sorted in the best way.
+pub(super) fn likely_bytes(plan: &Plan, wanted: &[Wanted]) -> u64 {
+    let of_part = |wanted: &Wanted| {
+        let (table, load) = plan.stored().iter().find_map(|table| {
+            Some((table, table.loads.iter().find(|of| of.job == wanted.part)?))
+        })?;
+        let range = |place| {
+            let width = table.columns.len();
+            table.columns[(0..width).find(|at| load.place(*at, width) == Some(place))?].range
+        };
+        let shares = wanted.scans.iter().map(|spans| share(spans, range));
+        Some(shares.fold(0.0, f64::max) * load.bytes as f64)
+    };
+    wanted.iter().filter_map(of_part).sum::<f64>() as u64
+}
+
+/// A low guess at the share of the rows within all spans, by the `range` of each column. A span that may be a look-up has none.
+fn share(spans: &[Span], range: impl Fn(usize) -> Option<(i64, i64)>) -> f64 {
+    let of_column = |column| {
+        let (least, most) = range(column)?;
+        let (mut from, mut to) = (i128::from(least), i128::from(most));
+        let end = |bound: &Option<Bound>, open| match bound {
+            None => Some(open),
+            Some(Bound::Number(number)) => Some(*number),
+            Some(Bound::Prefix(_)) => None,
+        };
+        for span in spans.iter().filter(|span| span.column == column) {
+            (from, to) = (from.max(end(&span.from, from)?), to.min(end(&span.to, to)?));
+        }
+        let share = (from < to).then(|| to.abs_diff(from) as f64 / most.abs_diff(least) as f64)?;
+        // Nearly all of a range may lie between the rows and one outlier, such as the year 9999.
+        Some(share.min(1.0 - share))
+    };
+    let columns = BTreeSet::from_iter(spans.iter().map(|span| span.column));
+    columns.into_iter().map(|column| of_column(column).unwrap_or(0.0)).product()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn spans_of_one_column_intersect_and_those_of_several_multiply() {
+        let span = |column, from: Option<i128>, to: Option<i128>| Span {
+            column,
+            from: from.map(Bound::Number),
+            to: to.map(Bound::Number),
+        };
+        let percent =
+            |spans: &[Span]| (100.0 * share(spans, |at| (at < 2).then_some((0, 8)))) as u8;
+        assert_eq!(percent(&[span(0, Some(i128::MIN), Some(i128::MAX))]), 0);
+        assert_eq!(percent(&[span(0, Some(1), None)]), 12);
+        assert_eq!(percent(&[span(0, Some(2), None), span(0, None, Some(6))]), 50);
+        assert_eq!(percent(&[span(0, Some(4), None), span(1, None, Some(4))]), 25);
+        let text = Span { column: 0, from: Some(Bound::Prefix(vec![])), to: None };
+        for narrow in
+            [span(0, Some(3), Some(3)), span(0, Some(9), None), span(2, Some(0), None), text]
+        {
+            assert_eq!(percent(&[narrow]), 0);
+        }
+    }
+}
