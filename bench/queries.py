@@ -20,6 +20,7 @@ from tpch import GENERATOR
 
 PLANS = Path(__file__).parent.parent / "plans"
 TABLES = ["region", "nation", "supplier", "customer", "part", "partsupp", "orders", "lineitem"]
+LOAD = "".join(f"CREATE TABLE IF NOT EXISTS {name} AS SELECT * FROM '{name}.parquet';" for name in TABLES)
 NODES = 5
 Row = tuple[object, ...]
 
@@ -160,8 +161,7 @@ def main() -> None:
         cluster.up()
         if arguments.memory_mib:
             cluster.restart_with_memory(arguments.memory_mib)
-        load = "".join(f"CREATE TABLE IF NOT EXISTS {name} AS SELECT * FROM '{name}.parquet';" for name in TABLES)
-        print(f"load: {measured(cluster.command('sql', load, '--data', str(data)), cluster.log)[0].seconds:.1f} s")
+        print(f"load: {measured(cluster.command('sql', LOAD, '--data', str(data)), cluster.log)[0].seconds:.1f} s")
         if not compare(cluster, data, arguments):
             raise SystemExit("some results differ")
         if arguments.scale == "1" and not (arguments.queries or arguments.seed or arguments.kill):

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import plot
 import queries
 import tpch
 from cluster import Cluster, measured
@@ -19,7 +20,8 @@ from cluster import Cluster, measured
 SCRIPTS = Path(__file__).resolve().parent.parent / "scripts"
 MEASURES = "idle work quota quota_sql quota_streams containers parquet groups sort"
 IDLE_SECONDS = 30
-STREAMS, EVENTS = 12, 15_000
+STREAMS, EVENTS = 12, 30_000
+HOSTS = (3, 6, 12)
 # Three nodes of this budget spill.
 MEMORY_MIB = 64
 TABLE = "name = 'spill'\n[tables.x]\nfiles = 'x.csv'\ncolumns = { k = 'text', n = 'int' }\n"
@@ -49,6 +51,8 @@ class Scale:
     def __init__(self, cortado: Path, work: Path, data: Path, runs: int) -> None:
         self.cortado, self.folder, self.runs = cortado, work.resolve(), runs
         self.job = [str(cortado), "run", "coffee", "--data", str(data), "--out", str(self.folder / "out-scale")]
+        # By the kind of work, its speed on each number of hosts.
+        self.speeds: dict[str, list[float]] = {}
 
     def run(self) -> None:
         print("| what | unit | baseline | case | ratio |")
@@ -56,6 +60,9 @@ class Scale:
         for measure in os.environ.get("BENCH_MEASURES", MEASURES).split():
             what, unit, baseline, case = getattr(self, measure)()
             print(f"| {what} | {unit} | {baseline:.2f} | {case:.2f} | {case / baseline:.2f} |", flush=True)
+        if self.speeds:
+            plot.speedups(HOSTS, self.speeds, self.folder / "scale.svg")
+            print(f"\nThe plot of speed against hosts is {self.folder / 'scale.svg'}.")
 
     def cluster(self, nodes: int) -> Cluster:
         return Cluster(self.cortado, self.folder / f"cluster-{nodes}", nodes, ("--timing", "shared"))
@@ -83,7 +90,7 @@ class Scale:
         return "the nodes' work for the coffee job, 3 nodes and 24", "CPU seconds", *medians
 
     def with_quota(self, unit: str, timed: str, setup: str = ":") -> Row:
-        """How often a minute 3 hosts and 12 run a command of the shell, after an untimed one."""
+        """How often a minute few hosts and many run a command of the shell, after an untimed one."""
 
         def speed(hosts: int) -> float:
             script = f"set -e; TIMEFORMAT=%R; ({setup}) &>/dev/null; {{ time {{ ({timed}) &>/dev/null; }}; }} 2>&1"
@@ -91,8 +98,9 @@ class Scale:
             command = [str(SCRIPTS / "hosts.sh"), str(hosts), "bash", "-c", script]
             return 60 / float(subprocess.run(command, env=variables, check=True, stdout=subprocess.PIPE).stdout)
 
-        medians = in_turns(min(self.runs, 3), lambda: speed(3), lambda: speed(12))
-        return "hosts with 5 % of a core each, 3 and 12", f"{unit} a minute", *medians
+        turns = [[speed(hosts) for hosts in HOSTS] for _ in range(min(self.runs, 3))]
+        few, some, many = self.speeds[unit] = [statistics.median(speeds) for speeds in zip(*turns, strict=True)]
+        return f"hosts with 5 % of a core each, 3 and 12 (6 reach {some:.2f})", f"{unit} a minute", few, many
 
     def shell(self, *arguments: object) -> str:
         return shlex.join(map(str, [self.cortado, *arguments]))
@@ -101,8 +109,7 @@ class Scale:
         return self.with_quota("coffee jobs", shlex.join(self.job))
 
     def quota_sql(self) -> Row:
-        load = "".join(f"CREATE TABLE {name} AS FROM '{name}.parquet';" for name in queries.TABLES)
-        setup = self.shell("sql", load, "--data", queries.dataset(self.folder, "1"))
+        setup = self.shell("sql", queries.LOAD, "--data", queries.dataset(self.folder, "1"))
         script = "".join(f"\n{file.read_text()}" for file in sorted(queries.PLANS.glob("tpch/*.sql")))
         return self.with_quota("runs of TPC-H", self.shell("sql", script), setup)
 
@@ -120,7 +127,7 @@ class Scale:
             total = self.shell("sql", f"SELECT sum(tokens) FROM v{n}")
             timed += f"({publish}; {total} | grep -x {EVENTS}) & all+=($!); "
         timed += 'for one in "${all[@]}"; do wait "$one"; done'
-        return self.with_quota(f"times {STREAMS * EVENTS:,} events", timed, self.shell("sql", setup))
+        return self.with_quota(f"loads of {STREAMS} streams", timed, self.shell("sql", setup))
 
     def containers(self) -> Row:
         with self.cluster(5) as local, self.compose() as profile:

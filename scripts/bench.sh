@@ -18,7 +18,7 @@
 #   BENCH_MEASURES=against BENCH_AGAINST=DIR scripts/bench.sh --events    by turns with the programs in DIR
 #
 # Datasets, clusters and results are kept in target/bench. Needs Python 3 with venv; installs DuckDB,
-# Polars and chDB from PyPI into a virtual environment there. --profile needs perf, and installs
+# Polars, chDB and Matplotlib from PyPI into a virtual environment there. --profile needs perf, and installs
 # inferno from crates.io. Stops every process it starts.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -72,5 +72,7 @@ elif [[ " $* " == *" --serve "* ]]; then
     script=bench/serve.py
 elif [[ " $* " == *" --backup "* ]]; then
     script=bench/backup.py
+elif [[ " $* " == *" --scale "* && $script == bench/bench.py ]]; then
+    "$python" -c 'import matplotlib' 2>/dev/null || "$python" -m pip install -q matplotlib==3.11.2
 fi
 exec "$python" "$script" --bin "${BENCH_BIN:-$target/release}" --work "$work" "$@"
