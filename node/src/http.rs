@@ -54,6 +54,8 @@ pub use site::{HttpConfig, Known, Started};
 use sql::abandoned;
 pub use tls::Certificate;
 
+use crate::system::runtime::SideRuntime;
+
 /// Serves HTTP on a thread of its own, so that HTTP requests and batches do not delay each other. Dropping it
 /// ends the thread.
 pub struct Http {
@@ -70,7 +72,7 @@ impl Http {
     /// # Errors
     /// If the port can't be used, or the system refuses a thread.
     pub fn open(config: HttpConfig, known: Known) -> io::Result<Self> {
-        let runtime = Builder::new_current_thread().enable_all().build()?;
+        let runtime = SideRuntime::new(&mut Builder::new_current_thread())?;
         let (handle, most_files) = (runtime.handle().clone(), crate::system::machine::most_files());
         let bind = |port: Option<u16>, purpose: &str| {
             let Some(addr) = port.map(|port| SocketAddr::new(config.bind, port)) else {
@@ -84,17 +86,9 @@ impl Http {
                 )
             })
         };
-        let bound = bind(config.http_port, "HTTP").and_then(|http| {
-            let addr = http.as_ref().map(TcpListener::local_addr).transpose()?;
-            Ok((addr, http, bind(config.pg_port, "PostgreSQL clients")?))
-        });
-        let (addr, http, postgres) = match bound {
-            Ok(bound) => bound,
-            Err(error) => {
-                runtime.shutdown_background();
-                return Err(error);
-            }
-        };
+        let http = bind(config.http_port, "HTTP")?;
+        let addr = http.as_ref().map(TcpListener::local_addr).transpose()?;
+        let postgres = bind(config.pg_port, "PostgreSQL clients")?;
         let (site, (stopping, mut stop)) =
             (Arc::new(Site::new(config, known, Places::within(most_files))), watch::channel(false));
         if let Some(listener) = postgres {
@@ -127,7 +121,7 @@ impl Http {
         let thread = std::thread::Builder::new().name("http".to_owned()).spawn(move || {
             runtime.block_on(served);
             // Does not wait for a check of a disk that hangs.
-            runtime.shutdown_background();
+            drop(runtime);
         })?;
         Ok(Self { site, addr, stopping, runtime: handle, thread: Some(thread) })
     }

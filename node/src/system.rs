@@ -4,3 +4,4 @@ pub mod clock;
 pub(crate) mod lock;
 pub mod machine;
 pub mod priority;
+pub(crate) mod runtime;

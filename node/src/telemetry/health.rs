@@ -15,11 +15,12 @@ use std::time::Duration;
 
 use tokio::io::AsyncWriteExt;
 use tokio::net::{UnixListener, UnixStream};
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::Builder;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 
 use crate::storage::disk::NodeState;
+use crate::system::runtime::SideRuntime;
 
 /// The socket's name in the data folder.
 const SOCKET: &str = "health.sock";
@@ -60,7 +61,7 @@ impl fmt::Display for Health {
 pub struct HealthPort {
     doctor: Doctor,
     /// The port has its own, because a stalled loop holds up the sockets of the node's runtime.
-    runtime: Option<Runtime>,
+    _runtime: SideRuntime,
 }
 
 /// Examines this node: its loop and its disk.
@@ -99,17 +100,15 @@ impl HealthPort {
         // Simultaneous checks write one after the other.
         let state = Arc::new(Mutex::new(state));
         let doctor = Doctor { pings, state };
-        let runtime = Builder::new_multi_thread()
-            .worker_threads(1)
-            .thread_name("health")
-            .enable_all()
-            .build()?;
-        let handle = runtime.handle().clone();
-        let port = Self { doctor, runtime: Some(runtime) };
-        let _within = handle.enter();
+        let runtime =
+            SideRuntime::new(Builder::new_multi_thread().worker_threads(1).thread_name("health"))?;
         listener.set_nonblocking(true)?;
-        handle.spawn(serve(UnixListener::from_std(listener)?, port.doctor()));
-        Ok(port)
+        let listener = {
+            let _within = runtime.enter();
+            UnixListener::from_std(listener)?
+        };
+        runtime.spawn(serve(listener, doctor.clone()));
+        Ok(Self { doctor, _runtime: runtime })
     }
 
     /// Examines this node for other parts of the process, too.
@@ -124,14 +123,6 @@ impl HealthPort {
         // Only the first call has an effect.
         let _ = self.doctor.pings.set(pings);
         pinged
-    }
-}
-
-impl Drop for HealthPort {
-    fn drop(&mut self) {
-        if let Some(runtime) = self.runtime.take() {
-            runtime.shutdown_background();
-        }
     }
 }
 
