@@ -44,6 +44,8 @@ impl World {
         }
         // Through the smallest queues, a returning node fetches two batches in a round trip.
         let limit = if self.scenario.queues.is_some() { 3 * SETTLE } else { SETTLE };
+        // Clients may end early, while the fetches of a loss are still held back.
+        let limit = limit + self.slow_fetches_until.saturating_sub(self.now);
         self.wait_until_none(limit, |world| {
             let open = world.missing_copies().or_else(|| world.different_views());
             let is_deleted =
