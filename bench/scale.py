@@ -124,7 +124,7 @@ class Scale:
                   WITH (time = 'time');
                 CREATE MATERIALIZED VIEW v{n} AS SELECT customer, sum(tokens) AS tokens FROM s{n} GROUP BY ALL;"""
             publish = self.shell("events", "publish", "--stream", f"s{n}", "--from", file)
-            total = self.shell("sql", f"SELECT sum(tokens) FROM v{n}")
+            total = self.shell("sql", f"SELECT sum(tokens) FROM v{n}", "--timeout", 300)
             timed += f"({publish}; {total} | grep -x {EVENTS}) & all+=($!); "
         timed += 'for one in "${all[@]}"; do wait "$one"; done'
         return self.with_quota(f"loads of {STREAMS} streams", timed, self.shell("sql", setup))
