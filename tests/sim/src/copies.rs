@@ -98,7 +98,6 @@ impl Copies {
         for (_, nodes) in self.held.iter_mut().filter(|(key, _)| key.job == job) {
             nodes.remove(&node);
         }
-        self.tombstones.entry(job).or_default().insert(node);
         self.promised.retain(|key| key.job != job);
         self.lost.retain(|key, _| key.job != job);
     }

@@ -161,7 +161,7 @@ impl World {
         } else if let Some(query) =
             self.copies.query_of(group).filter(|_| self.results_may_expire())
         {
-            // Each node drops a kept result by itself.
+            // Each node drops a kept result by itself, and leaves no tombstone.
             self.copies.forget(node, query);
         } else if let Some(key) = self.copies.block_of(group) {
             self.forget_block(node, key);
@@ -279,6 +279,7 @@ impl World {
             self.violation.get_or_insert(message);
         }
         self.copies.gone_at.entry(job).or_insert(now);
+        self.copies.tombstones.entry(job).or_default().insert(node);
         self.copies.forget(node, job);
     }
 

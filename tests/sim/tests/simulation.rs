@@ -523,6 +523,11 @@ fn a_transaction_begins_again_if_its_list_had_no_leader() {
 }
 
 #[test]
+fn a_refill_needs_no_tombstone_of_an_expired_result() {
+    run(8_108_010, Scenario::drawn(8_108_010));
+}
+
+#[test]
 fn a_member_stays_out_while_the_catalog_has_no_leader() {
     run(7_819_520, Scenario::drawn(7_819_520));
 }
