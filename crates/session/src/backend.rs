@@ -12,6 +12,7 @@ use std::time::Duration;
 use cortado_engine::blocks::Blocks;
 use cortado_engine::sql::{NamedQuery, SqlState};
 use cortado_protocol::catalog::{Object, Objects, Stripes};
+use cortado_protocol::client::MemberState;
 use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::{JobId, Rules};
 
@@ -127,9 +128,18 @@ impl Backend {
             .ok_or_else(|| Error::coded(SqlState::UNSUPPORTED, message))
     }
 
-    /// Whether the transaction has its list from one of two nodes, which can store nothing without the other.
-    pub(crate) fn lacks_leader(&self) -> bool {
-        self.transaction.as_ref().is_some_and(Transaction::is_provisional)
+    /// Whether W nodes are there to keep a result. The transaction's list often tells that without another request.
+    pub(crate) async fn can_keep(&mut self) -> Result<bool, Error> {
+        let is_alone = self.transaction.as_ref().map(Transaction::is_provisional);
+        let remote = self.remote()?;
+        Ok(match (remote.terms().await?.durability.min_copies, is_alone) {
+            (1, _) | (2, Some(false)) => true,
+            (_, Some(true)) => false,
+            (needed, _) => {
+                let members = remote.port.terms().await?.0.members;
+                members.iter().filter(|of| of.state != MemberState::Down).count() >= needed.into()
+            }
+        })
     }
 
     /// The version of the transaction, for a job that commits without it. The catalog takes that version for the state

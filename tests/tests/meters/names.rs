@@ -159,6 +159,8 @@ fn either_of_two_nodes_reads_the_catalog_without_the_other() {
         assert_eq!(meter.csv("SHOW STREAMS").len(), 1);
         assert_eq!(meter.csv("BEGIN READ ONLY; SELECT sum(n) FROM t; COMMIT"), [sum]);
         assert_eq!(meter.csv("SELECT sum(n) FROM t"), [sum]);
+        meter.cluster.await_members();
+        assert_eq!(meter.csv("SELECT 6 * 7"), ["42"]);
         meter.cluster.start(node);
         meter.cluster.await_members();
     }

@@ -37,7 +37,7 @@ impl Session {
         turn: Turn<'_>,
         mut ready: Ready,
     ) -> Result<(Prepared, Done), Error> {
-        let keeps = self.keeps_result(turn, &ready);
+        let keeps = self.keeps_result(turn, &ready) && self.backend.can_keep().await?;
         if let Some(mut done) = self.in_place(turn, &ready, keeps).await? {
             ready.name_cuts(&mut done.receipt);
             return Ok((ready.prepared, done));
@@ -97,7 +97,6 @@ impl Session {
         self.keeps
             && is_query
             && may_own
-            && !self.backend.lacks_leader()
             && !turn.is_aside
             && self.block.is_none()
             && ready.pages.is_empty()
