@@ -120,4 +120,18 @@ impl Plan {
         }
         all.into_values().filter(|(wanted, _)| !wanted.numbers.is_empty()).collect()
     }
+
+    /// A low guess at the bytes that its widest scan reads of parts which are not `at_hand`.
+    #[must_use]
+    pub fn likely_bytes(&self, at_hand: &Blocks) -> u64 {
+        let bytes = |source: &Source| match source {
+            Source::Load { load, .. } if !at_hand.contains_key(&load.job) => load.bytes as f64,
+            _ => 0.0,
+        };
+        let scans = self.dataflow().scans.iter();
+        scans
+            .map(|of| (of.share * of.sources.iter().map(bytes).sum::<f64>()) as u64)
+            .max()
+            .unwrap_or(0)
+    }
 }

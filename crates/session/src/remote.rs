@@ -3,7 +3,6 @@
 pub(crate) mod blocks;
 pub(crate) mod catalog;
 pub(crate) mod compat;
-mod estimate;
 mod fetching;
 mod loads;
 mod transient;

@@ -74,6 +74,8 @@ pub struct Scan {
     pub columns: usize,
     /// Of a stored table: the values without which a batch is skipped.
     pub spans: Vec<Span>,
+    /// Of a stored table: a low guess at the share of its batches that are not skipped.
+    pub share: f64,
 }
 
 impl Scan {

@@ -6,6 +6,7 @@ mod joins;
 mod leaves;
 mod lowering;
 mod recursion;
+mod selectivity;
 mod text_memory;
 
 use cortado_expr::{NodeId, fuel};

@@ -11,7 +11,6 @@ use cortado_protocol::part::{BlockRequest, Part, Piece, Wanted};
 use cortado_protocol::{Coverage, JobId, frame};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
-use super::estimate;
 use crate::error::Error;
 use crate::local;
 use crate::local::scratch::TemporaryFiles;
@@ -118,10 +117,10 @@ pub(crate) async fn fetch_cached(
     most: u64,
     cache: &BlockCache,
 ) -> Result<Option<(Blocks, CachedBlocks)>, Error> {
-    let Some((own, mut wanted)) = split(plan, own, most) else { return Ok(None) };
-    if estimate::likely_bytes(plan, &wanted) / 2 > most {
+    if plan.likely_bytes(own) / 2 > most {
         return Ok(None);
     }
+    let Some((own, mut wanted)) = split(plan, own, most) else { return Ok(None) };
     let mut found = CachedBlocks::new();
     let cached = wanted.iter_mut().map(|of| cache.take(of, &mut found)).sum();
     let Some(left) = most.checked_sub(cached) else { return Ok(None) };

@@ -10,6 +10,7 @@ use cortado_protocol::part::Span;
 
 use super::flow::{Flow, Reads};
 use super::lowering::{Lowering, Mapped, Needed};
+use super::selectivity;
 use crate::dataflow::{Does, Kind, Scan, Sends, Source};
 use crate::fold::Grouping;
 
@@ -41,6 +42,7 @@ impl Lowering<'_> {
             };
             scan.spans = conditions.iter().filter_map(placed).chain(table.within.clone()).collect();
             scan.columns = table.columns.len();
+            scan.share = selectivity::share(&scan.spans, |at| table.columns.get(at)?.range);
         }
         let scan = self.dataflow.add_scan(scan);
         let (ids, columns) = all.iter().copied().filter(|(id, _)| needed.contains(id)).unzip();

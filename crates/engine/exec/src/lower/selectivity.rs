@@ -1,28 +1,11 @@
-//! Guesses how much a plan reads of its tables, so that a session fetches no blocks for a query that the nodes will get.
+//! Guesses how much a scan reads of its table, if values are spread evenly, and each part is sorted in the best way.
 
 use std::collections::BTreeSet;
 
-use cortado_engine::Plan;
-use cortado_protocol::part::{Bound, Span, Wanted};
-
-/// The bytes of the wanted blocks, if values are spread evenly, and each part is sorted in the best way.
-pub(super) fn likely_bytes(plan: &Plan, wanted: &[Wanted]) -> u64 {
-    let of_part = |wanted: &Wanted| {
-        let (table, load) = plan.stored().iter().find_map(|table| {
-            Some((table, table.loads.iter().find(|of| of.job == wanted.part)?))
-        })?;
-        let range = |place| {
-            let width = table.columns.len();
-            table.columns[(0..width).find(|at| load.place(*at, width) == Some(place))?].range
-        };
-        let shares = wanted.scans.iter().map(|spans| share(spans, range));
-        Some(shares.fold(0.0, f64::max) * load.bytes as f64)
-    };
-    wanted.iter().filter_map(of_part).sum::<f64>() as u64
-}
+use cortado_protocol::part::{Bound, Span};
 
 /// A low guess at the share of the rows within all spans, by the `range` of each column. A span that may be a look-up has none.
-fn share(spans: &[Span], range: impl Fn(usize) -> Option<(i64, i64)>) -> f64 {
+pub(super) fn share(spans: &[Span], range: impl Fn(usize) -> Option<(i64, i64)>) -> f64 {
     let of_column = |column| {
         let (least, most) = range(column)?;
         let (mut from, mut to) = (i128::from(least), i128::from(most));
