@@ -54,17 +54,16 @@ impl<'g> Fold<'g> {
         &mut self,
         mut visit: impl FnMut(u64, &[u8]) -> Result<(), ScratchError>,
     ) -> Result<(), ScratchError> {
-        let (mut list, mut entries) = (Vec::new(), 0);
-        self.drain_each(|key, states| {
-            list.extend_from_slice(key);
-            list.extend_from_slice(states);
+        let (Groups { keys, states, .. }, mut list, mut entries) = (self.take(), Vec::new(), 0);
+        for group in 0..keys.len() {
+            list.extend_from_slice(keys.encoded.get(group));
+            states.all.iter().for_each(|state| state.encode(group, &mut list));
             entries += 1;
             if list.len() >= LIST_BYTES {
                 visit(std::mem::take(&mut entries), &list)?;
                 list.clear();
             }
-            Ok::<_, ScratchError>(())
-        })?;
+        }
         if entries > 0 { visit(entries, &list) } else { Ok(()) }
     }
 

@@ -25,7 +25,6 @@ const KEPT_BYTES: usize = 256 << 20;
 pub struct Full;
 
 /// An open section for every slot.
-#[derive(Default)]
 pub struct Sections {
     slots: Vec<(Vec<u8>, Vec<u8>, u64)>,
     /// Bytes in all sections.

@@ -53,7 +53,7 @@ fn sends<'s>(plan: &Plan, sends: &'s Sends) -> (String, Option<&'s Operator>) {
         Sends::Groups(operator, grouping, expressions) => {
             (groups(grouping, &expressions.roots, &|node| expressions.shown(node)), Some(operator))
         }
-        Sends::GroupingSets(operator, _, GroupingSets { finest, expressions, sets }) => {
+        Sends::GroupingSets(operator, _, GroupingSets { finest, expressions, sets, .. }) => {
             let finest = groups(finest, &expressions.roots, &|node| expressions.shown(node));
             (format!("{finest}, and then by {} sets of these keys", sets.len()), Some(operator))
         }

@@ -84,7 +84,7 @@ impl Task<'_> {
             }
             Sends::Groups(operator, grouping, expressions) => {
                 self.send_groups(exchange, grouping, sink, |combiner| {
-                    run(operator, &mut |chunk| combiner.add_rows(expressions, &chunk))
+                    combiner.add_rows(expressions, &mut |emit| run(operator, emit))
                 })
             }
             Sends::GroupingSets(operator, grouping, sets) => {

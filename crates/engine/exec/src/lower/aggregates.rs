@@ -72,7 +72,7 @@ impl Lowering<'_> {
             Some(Unrepeated { sets, .. }) => Sends::GroupingSets(
                 flow.operator,
                 Arc::clone(&grouping),
-                GroupingSets { finest, expressions, sets },
+                GroupingSets::new(finest, expressions, sets),
             ),
         };
         Ok((self.dataflow.add_fragment(sends, flow.reads)?, grouping))

@@ -33,8 +33,6 @@ pub struct Combiner<'c> {
     grouping: &'c Grouping,
     /// By partition: the groups, and the lists that wait for them.
     groups: Vec<(Fold<'c>, Vec<List>)>,
-    /// Takes the groups of each chunk.
-    sections: Sections,
     waiting_bytes: usize,
     space: &'c Space<'c>,
     send: Send<'c>,
@@ -48,14 +46,7 @@ impl<'c> Combiner<'c> {
         send: Send<'c>,
     ) -> Self {
         let groups = (0..partitions).map(|_| (Fold::new(grouping), Vec::new())).collect();
-        Self {
-            grouping,
-            groups,
-            sections: Sections::new(partitions, 0),
-            waiting_bytes: 0,
-            space,
-            send,
-        }
+        Self { grouping, groups, waiting_bytes: 0, space, send }
     }
 
     pub fn plant_float_sums(&mut self) {
@@ -63,26 +54,39 @@ impl<'c> Combiner<'c> {
     }
 
     /// Adds rows. The first expressions are the keys, and the grouping's aggregates name the others.
-    pub fn add_rows(&mut self, expressions: &Expressions, chunk: &Chunk) -> Result<(), FinalError> {
-        let mut sections = std::mem::take(&mut self.sections);
-        let added = lists_of(chunk, (self.grouping, expressions), &mut sections, &mut |lists| {
+    pub fn add_rows(
+        &mut self,
+        expressions: &Expressions,
+        input: Feed<'_>,
+    ) -> Result<(), FinalError> {
+        let partitions = self.partitions();
+        lists_of(input, (self.grouping, expressions), partitions, &mut |lists| {
             self.add_lists(lists)
-        });
-        self.sections = sections;
-        added
+        })
     }
 
     pub(super) fn partitions(&self) -> usize {
         self.groups.len()
     }
 
+    /// Adds groups that this task has encoded, and joins short lists.
     pub(super) fn add_lists(&mut self, lists: &Sections) -> Result<(), FinalError> {
-        lists
-            .open()
-            .try_for_each(|(partition, entries, list)| self.add_list(partition, entries, list))
+        let most = LIST_BYTES.min(self.space.block_bytes());
+        lists.open().try_for_each(|(partition, entries, list)| {
+            match self.groups[usize::from(partition.0)].1.last_mut() {
+                Some((count, last)) if last.len() + list.len() <= most => {
+                    let before = last.capacity();
+                    last.extend_from_slice(list);
+                    *count += entries;
+                    let grown = last.capacity() - before;
+                    self.grow(grown)
+                }
+                _ => self.add_list(partition, entries, list),
+            }
+        })
     }
 
-    /// Adds encoded groups of a partition.
+    /// Adds encoded groups of a partition. The list stays apart, so that a fold checks its number of entries.
     pub fn add_list(
         &mut self,
         partition: Slot,
@@ -91,17 +95,13 @@ impl<'c> Combiner<'c> {
     ) -> Result<(), FinalError> {
         let groups = self.groups.get_mut(usize::from(partition.0));
         let waiting = &mut groups.ok_or(DeltaError::Malformed("unknown partition"))?.1;
-        let most = LIST_BYTES.min(self.space.block_bytes());
-        if let Some((count, last)) =
-            waiting.last_mut().filter(|(_, last)| last.len() + list.len() <= most)
-        {
-            *count = count.saturating_add(entries);
-            last.extend_from_slice(list);
-        } else {
-            waiting.push((entries, list.to_vec()));
-            self.waiting_bytes += size_of::<List>();
-        }
-        self.waiting_bytes += list.len();
+        waiting.push((entries, list.to_vec()));
+        self.grow(size_of::<List>() + list.len())
+    }
+
+    /// Counts more memory for the waiting lists, and combines them if they take too much.
+    fn grow(&mut self, bytes: usize) -> Result<(), FinalError> {
+        self.waiting_bytes += bytes;
         // States take several times the bytes of their lists.
         if self.waiting_bytes >= WAITING_BYTES.min(self.space.working() / 16) {
             self.combine()?;
@@ -149,22 +149,30 @@ impl<'c> Combiner<'c> {
     }
 }
 
-/// Groups the rows of a chunk, and visits the lists of the partitions.
+/// Groups the rows of each chunk, and visits the lists of the partitions.
 pub(super) fn lists_of(
-    chunk: &Chunk,
+    input: Feed<'_>,
     (Grouping { keys: types, aggregates }, expressions): (&Grouping, &Expressions),
-    sections: &mut Sections,
+    partitions: usize,
     visit: &mut dyn FnMut(&Sections) -> Result<(), FinalError>,
 ) -> Result<(), FinalError> {
-    expressions.evaluate(chunk, &mut |of| {
-        expressions.roots.iter().try_for_each(|node| expressions.check(&of, *node, |_| true))?;
-        let keys = expressions.roots[..types.len()].iter().map(|node| of.evaluation.column(*node));
-        let (keys, rows): (Vec<_>, Vec<_>) = (keys.collect(), (0..of.chunk.rows as u32).collect());
-        sections.clear();
-        if put_groups(&rows, &keys, types, aggregates, of.evaluation, sections).is_err() {
-            return Ok(false);
-        }
-        visit(sections).map(|()| true)
+    let sections = &mut Sections::new(partitions, 0);
+    input(&mut |chunk| {
+        expressions.evaluate(&chunk, &mut |of| {
+            expressions
+                .roots
+                .iter()
+                .try_for_each(|node| expressions.check(&of, *node, |_| true))?;
+            let keys =
+                expressions.roots[..types.len()].iter().map(|node| of.evaluation.column(*node));
+            let (keys, rows): (Vec<_>, Vec<_>) =
+                (keys.collect(), (0..of.chunk.rows as u32).collect());
+            sections.clear();
+            if put_groups(&rows, &keys, types, aggregates, of.evaluation, sections).is_err() {
+                return Ok(false);
+            }
+            visit(sections).map(|()| true)
+        })
     })
 }
 
@@ -214,11 +222,36 @@ pub fn in_one_task(
         Ok(())
     };
     let mut combiner = Combiner::new(grouping, 1, space, &mut keep);
-    input(&mut |chunk| combiner.add_rows(expressions, &chunk))?;
+    combiner.add_rows(expressions, input)?;
     combiner.finish()?;
     let aggregates = Vec::from_iter(0..grouping.aggregates.len());
     if lists.is_empty() && grouping.keys.is_empty() {
         return emit(of_nothing(grouping, &aggregates));
     }
     complete((grouping, &aggregates), std::iter::once(lists), space, emit)
+}
+
+#[cfg(test)]
+mod tests {
+    use cortado_types::{ColumnType, Type};
+
+    use super::*;
+
+    #[test]
+    fn wrong_counts_of_two_lists_do_not_cancel() {
+        let keys = vec![ColumnType { ty: Type::Text, nullable: false }];
+        let (grouping, space) = (Grouping { keys, aggregates: Vec::new() }, Space::unlimited());
+        let groups = |first, second| {
+            let mut sent = 0;
+            let mut send = |_, entries, _: &[u8]| {
+                sent += entries;
+                Ok(())
+            };
+            let mut combiner = Combiner::new(&grouping, 1, &space, &mut send);
+            combiner.add_list(Slot(0), first, b"\x01a\x01b").unwrap();
+            combiner.add_list(Slot(0), second, b"\x01b\x01c").unwrap();
+            combiner.finish().ok().map(|()| sent)
+        };
+        assert_eq!([groups(2, 2), groups(1, 3), groups(3, 1)], [Some(3), None, None]);
+    }
 }

@@ -24,9 +24,22 @@ pub struct GroupingSets {
     pub expressions: Expressions,
     /// For each set and key, whether the set has the key.
     pub sets: Vec<Vec<bool>>,
+    levels: Vec<Level>,
+}
+
+/// Sets that are made of the same groups.
+#[derive(Debug)]
+struct Level {
+    sets: Vec<usize>,
+    /// The keys that later levels need, if there are such levels.
+    kept: Option<Vec<bool>>,
 }
 
 impl GroupingSets {
+    pub(crate) fn new(finest: Grouping, expressions: Expressions, sets: Vec<Vec<bool>>) -> Self {
+        Self { levels: levels(&sets, finest.keys.len()), finest, expressions, sets }
+    }
+
     /// The combiner's groups have the number of their set as one more key.
     pub fn run(
         &self,
@@ -34,47 +47,33 @@ impl GroupingSets {
         combiner: &mut Combiner<'_>,
         space: &Space<'_>,
     ) -> Result<(), FinalError> {
-        let (mut fold, mut sections) = (Fold::new(&self.finest), Sections::new(1, 0));
-        input(&mut |chunk| {
-            lists_of(&chunk, (&self.finest, &self.expressions), &mut sections, &mut |lists| {
-                merge(&mut fold, lists)?;
-                let is_full = fold.bytes() > FINEST_BYTES.min(space.working() / 8);
-                if is_full { self.spread(&mut fold, combiner, space) } else { Ok(()) }
-            })
+        let mut fold = Fold::new(&self.finest);
+        lists_of(input, (&self.finest, &self.expressions), 1, &mut |lists| {
+            merge(&mut fold, lists)?;
+            let is_full = fold.bytes() > FINEST_BYTES.min(space.working() / 8);
+            if is_full { self.spread(&mut fold, combiner, space) } else { Ok(()) }
         })?;
         self.spread(&mut fold, combiner, space)
     }
 
-    /// Empties the fold into all sets, the largest ones first.
+    /// Empties the fold into all sets.
     fn spread<'g>(
         &'g self,
         fold: &mut Fold<'g>,
         combiner: &mut Combiner<'_>,
         space: &Space<'_>,
     ) -> Result<(), FinalError> {
-        let mut order = Vec::from_iter(0..self.sets.len());
-        order.sort_by_cached_key(|set| Reverse(self.sets[*set].iter().filter(|has| **has).count()));
-        // For each key, how many sets come before it is needed no more.
-        let needed = (0..self.finest.keys.len()).map(|key| {
-            order.iter().rposition(|set| self.sets[*set][key]).map_or(0, |last| last + 1)
-        });
-        let (needed, mut done) = (Vec::from_iter(needed), 0);
-        while done < order.len() {
-            let end =
-                needed.iter().copied().filter(|until| *until > done).min().unwrap_or(order.len());
-            let kept = Vec::from_iter(needed.iter().map(|until| *until > end));
-            let kept = (end < order.len()).then_some(&kept[..]);
-            *fold = self.spread_level(fold, (&order[done..end], kept), combiner, space)?;
-            done = end;
+        for level in &self.levels {
+            *fold = self.spread_level(fold, level, combiner, space)?;
         }
         Ok(())
     }
 
-    /// Empties the fold into some sets. Returns its groups by the `kept` keys, if these are given.
+    /// Empties the fold into the sets of a level. Returns the groups of the next level.
     fn spread_level(
         &self,
         fold: &mut Fold<'_>,
-        (sets, kept): (&[usize], Option<&[bool]>),
+        Level { sets, kept }: &Level,
         combiner: &mut Combiner<'_>,
         space: &Space<'_>,
     ) -> Result<Fold<'_>, FinalError> {
@@ -122,6 +121,23 @@ impl GroupingSets {
         }
         Ok(())
     }
+}
+
+/// Orders the sets, the largest ones first. A level ends with the last set that has some key.
+fn levels(sets: &[Vec<bool>], keys: usize) -> Vec<Level> {
+    let mut order = Vec::from_iter(0..sets.len());
+    order.sort_by_cached_key(|set| Reverse(sets[*set].iter().filter(|has| **has).count()));
+    // For each key, how many sets come before it is needed no more.
+    let needed = (0..keys)
+        .map(|key| order.iter().rposition(|set| sets[*set][key]).map_or(0, |last| last + 1));
+    let (needed, mut levels, mut done) = (Vec::from_iter(needed), Vec::new(), 0);
+    while done < order.len() {
+        let end = needed.iter().copied().filter(|until| *until > done).min().unwrap_or(order.len());
+        let kept = (end < order.len()).then(|| needed.iter().map(|until| *until > end).collect());
+        levels.push(Level { sets: order[done..end].to_vec(), kept });
+        done = end;
+    }
+    levels
 }
 
 fn merge(fold: &mut Fold<'_>, lists: &Sections) -> Result<(), DeltaError> {
