@@ -39,7 +39,8 @@ pub struct PieceAt {
 /// A message about the stages of a job.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StageMessage {
-    /// To the coordinator: a task has ended, and the sender keeps its output.
+    /// To the coordinator: a task has ended, and the sender keeps its output. The tail is empty, or has a copy of a
+    /// small output, which the coordinator then gives to the consumers.
     Computed {
         /// From the request.
         attempt: u64,

@@ -97,9 +97,9 @@ impl Budget {
         (self.round_part / 8).max(1)
     }
 
-    /// Bytes from which on a batch of events waits for the views of its stream.
-    pub(crate) fn paced_batch(&self) -> usize {
-        self.view_step().min(64 << 10)
+    /// Whether a batch of so many bytes may wait: for other batches, or for the views of its stream. A post does not.
+    pub(crate) fn is_large_batch(&self, bytes: usize) -> bool {
+        bytes >= self.view_step().min(64 << 10)
     }
 
     /// Divides a node's memory, for this number of folds at a time.

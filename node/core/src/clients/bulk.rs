@@ -21,11 +21,6 @@ pub(crate) struct Bulk {
     since: Duration,
 }
 
-/// A small batch, such as a post, waits for no other.
-pub(crate) fn is_large(facts: &Facts, source: &Source) -> bool {
-    source.bytes as usize >= facts.config.memory.paced_batch()
-}
-
 impl Bulk {
     pub(crate) fn add(&mut self, facts: &Facts, batch: MappedBatch) {
         if self.waiting.is_empty() {
@@ -34,20 +29,28 @@ impl Bulk {
         self.waiting.push(batch);
     }
 
-    /// The entries that leave now, while so many large batches are `unmapped`. Fewer than those wait, so that the workers
-    /// are busy until the clients send more.
-    pub(crate) fn release(&mut self, facts: &Facts, unmapped: usize) -> Vec<MappedBatch> {
+    /// The entries that leave now. Fewer of them wait than large batches are `unmapped`, so that the workers are busy until
+    /// the clients send more.
+    pub(crate) fn release<'s>(
+        &mut self,
+        facts: &Facts,
+        unmapped: impl Iterator<Item = &'s Source>,
+    ) -> Vec<MappedBatch> {
         let entries = || self.waiting.iter().map(|(entry, ..)| entry);
-        let is_due = self.waiting.len() >= unmapped.min(MOST_ENTRIES)
-            || entries().any(|entry| !is_large(facts, &entry.head.source))
+        let is_large = |of: &Source| facts.config.memory.is_large_batch(of.bytes as usize);
+        let is_due = !(1..MOST_ENTRIES).contains(&self.waiting.len())
+            || entries().any(|entry| !is_large(&entry.head.source))
             || entries().map(|entry| entry.data.len()).sum::<usize>() >= MOST_BYTES
-            || facts.now >= self.since + LONGEST;
+            || facts.now >= self.since + LONGEST
+            || unmapped.filter(|of| is_large(of)).nth(self.waiting.len()).is_none();
         if is_due { std::mem::take(&mut self.waiting) } else { Vec::new() }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::iter::repeat_n;
+
     use cortado_protocol::{Edge, EntryKey, JobId};
 
     use super::*;
@@ -56,6 +59,7 @@ mod tests {
     #[test]
     fn entries_wait_only_shortly_and_while_more_are_being_mapped() {
         let (mut facts, mut bulk) = (facts_of(&["a"]), Bulk::default());
+        let large = Source { bytes: 1 << 20, ..Source::default() };
         let mut add = |bytes, unmapped| {
             let mut entry = Entry::meta(
                 EntryKey { job: JobId(1), edge: Edge::table(0), number: 0 },
@@ -63,7 +67,7 @@ mod tests {
             );
             entry.head.source.bytes = bytes;
             bulk.add(&facts, (entry, 0, 0));
-            bulk.release(&facts, unmapped).len()
+            bulk.release(&facts, repeat_n(&large, unmapped)).len()
         };
         assert_eq!(
             [5, 4, 3, 2, 1, 0, 9].map(|unmapped| add(1 << 20, unmapped)),
@@ -71,6 +75,6 @@ mod tests {
         );
         assert_eq!([add(100, 9), add(1 << 20, 9)], [2, 0]);
         facts.now += LONGEST;
-        assert_eq!(bulk.release(&facts, 9).len(), 1);
+        assert_eq!(bulk.release(&facts, repeat_n(&large, 9)).len(), 1);
     }
 }

@@ -45,7 +45,7 @@ impl Pacing {
 
     /// Returns a new batch, unless it has to wait.
     pub(crate) fn admit(&mut self, facts: &Facts, batch: Batch) -> Option<Batch> {
-        if batch.payload.len() < facts.config.memory.paced_batch() || !self.bars(facts, &batch) {
+        if !facts.config.memory.is_large_batch(batch.payload.len()) || !self.bars(facts, &batch) {
             return Some(batch);
         }
         self.held.push((batch, facts.now));

@@ -10,7 +10,7 @@ use cortado_protocol::peer::{NotStored, PeerMessage};
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, LogId, NodeId, SlotSet};
 
 use super::Core;
-use crate::clients::{bulk, mapper};
+use crate::clients::mapper;
 use crate::effect::{Effect, StateFile};
 use crate::facts::Facts;
 use crate::jobs::log::{drops_batches, job_entry};
@@ -30,11 +30,11 @@ impl Core {
     }
 
     fn release_mapped(&mut self) {
-        let unmapped = self.tasks.values().filter(|purpose| match purpose {
-            Purpose::Map(of) => bulk::is_large(&self.facts, &of.source),
-            _ => false,
+        let unmapped = self.tasks.values().filter_map(|purpose| match purpose {
+            Purpose::Map(of) => Some(&of.source),
+            _ => None,
         });
-        for (entry, ticket, rejected) in self.bulk.release(&self.facts, unmapped.count()) {
+        for (entry, ticket, rejected) in self.bulk.release(&self.facts, unmapped) {
             self.replicate(entry, Asker::Batch { tickets: vec![ticket], rejected });
         }
     }

@@ -54,7 +54,8 @@ impl Core {
         let (facts, out) = (&self.facts, &mut self.out);
         match message {
             StageMessage::Computed { attempt, made } => {
-                let is_here = self.slot_tasks.exchange.adopt(facts, out, (job, attempt), &tail);
+                let is_here = self.coordination.counts(job, attempt)
+                    && self.slot_tasks.exchange.adopt(facts, out, (job, attempt), &tail);
                 self.coordination.on_computed(facts, out, (job, attempt), made, is_here)
             }
             StageMessage::Starved { attempt, cause } => {

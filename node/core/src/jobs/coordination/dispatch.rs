@@ -61,6 +61,11 @@ impl Coordination {
         });
     }
 
+    /// Whether an attempt still counts.
+    pub(crate) fn counts(&mut self, job: JobId, attempt: u64) -> bool {
+        self.schedule(job).is_some_and(|schedule| schedule.has(attempt))
+    }
+
     /// A node has computed a task, and keeps its output unless that `is_here`.
     pub(crate) fn on_computed(
         &mut self,

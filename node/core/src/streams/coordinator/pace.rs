@@ -45,7 +45,7 @@ impl Pace {
         let is_large = |edge, number| {
             let source = facts.ledger.edge(job, edge).and_then(|held| held.sources(number).next());
             source.is_some_and(|(_, source)| {
-                source.bytes as usize >= facts.config.memory.paced_batch()
+                facts.config.memory.is_large_batch(source.bytes as usize)
             })
         };
         let paced = folded
