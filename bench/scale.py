@@ -10,6 +10,7 @@ import subprocess
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 
 import plot
@@ -42,9 +43,10 @@ def peak_mib(pid: int) -> float:
     return int(Path(f"/proc/{pid}/status").read_text().partition("VmHWM:")[2].split()[0]) / 1024
 
 
-def in_turns(runs: int, first: Callable[[], float], second: Callable[[], float]) -> tuple[float, float]:
-    pairs = [(first(), second()) for _ in range(runs)]
-    return statistics.median(pair[0] for pair in pairs), statistics.median(pair[1] for pair in pairs)
+def in_turns(runs: int, *sides: Callable[[], float]) -> list[float]:
+    """The median of each side."""
+    turns = [[side() for side in sides] for _ in range(runs)]
+    return [statistics.median(own) for own in zip(*turns, strict=True)]
 
 
 class Scale:
@@ -86,8 +88,8 @@ class Scale:
             return float(cluster.cpu() - before)
 
         with self.cluster(3) as few, self.cluster(24) as many:
-            medians = in_turns(self.runs, lambda: used(few), lambda: used(many))
-        return "the nodes' work for the coffee job, 3 nodes and 24", "CPU seconds", *medians
+            baseline, case = in_turns(self.runs, lambda: used(few), lambda: used(many))
+        return "the nodes' work for the coffee job, 3 nodes and 24", "CPU seconds", baseline, case
 
     def with_quota(self, unit: str, timed: str, setup: str = ":") -> Row:
         """How often a minute few hosts and many run a command of the shell, after an untimed one."""
@@ -98,8 +100,7 @@ class Scale:
             command = [str(SCRIPTS / "hosts.sh"), str(hosts), "bash", "-c", script]
             return 60 / float(subprocess.run(command, env=variables, check=True, stdout=subprocess.PIPE).stdout)
 
-        turns = [[speed(hosts) for hosts in HOSTS] for _ in range(min(self.runs, 3))]
-        few, some, many = self.speeds[unit] = [statistics.median(speeds) for speeds in zip(*turns, strict=True)]
+        few, some, many = self.speeds[unit] = in_turns(min(self.runs, 3), *(partial(speed, hosts) for hosts in HOSTS))
         return f"hosts with 5 % of a core each, 3 and 12 (6 reach {some:.2f})", f"{unit} a minute", few, many
 
     def shell(self, *arguments: object) -> str:
@@ -131,17 +132,17 @@ class Scale:
 
     def containers(self) -> Row:
         with self.cluster(5) as local, self.compose() as profile:
-            medians = in_turns(self.runs, lambda: self.seconds(local.folder), lambda: self.seconds(profile))
-        return "the coffee job on five local nodes, and in five containers", "seconds", *medians
+            baseline, case = in_turns(self.runs, lambda: self.seconds(local.folder), lambda: self.seconds(profile))
+        return "the coffee job on five local nodes, and in five containers", "seconds", baseline, case
 
     def parquet(self) -> Row:
         data = self.folder / "tpch"
         tpch.make(data)
         with self.cluster(5) as cluster:
             job = (data, data / "out", tpch.PLAN)
-            medians = in_turns(self.runs, lambda: tpch.answer(data), lambda: cluster.job(*job).seconds)
+            baseline, case = in_turns(self.runs, lambda: tpch.answer(data), lambda: cluster.job(*job).seconds)
         tpch.compare(data / "out" / "q1.csv", data / "duckdb.csv")
-        return "query 1 of TPC-H from Parquet at scale 1, DuckDB and five nodes", "seconds", *medians
+        return "query 1 of TPC-H from Parquet at scale 1, DuckDB and five nodes", "seconds", baseline, case
 
     def groups(self) -> Row:
         query = QUERY + "group_by = ['k']\naggregates = { n = 'sum(n)' }\n"

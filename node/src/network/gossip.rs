@@ -18,8 +18,10 @@ use std::thread::JoinHandle;
 use cortado_membership::{Identity, Lead, Trouble, View};
 use cortado_protocol::NodeId;
 use cortado_protocol::health::Illness;
+use tokio::runtime::Builder;
 use tokio::sync::{mpsc, oneshot, watch};
 
+use crate::system::runtime::SideRuntime;
 use types::Command;
 pub use types::{GossipConfig, GossipError, Memory, Refused};
 
@@ -67,11 +69,9 @@ impl Gossip {
         let thread = std::thread::Builder::new()
             .name("gossip".into())
             .spawn(move || {
-                let runtime = tokio::runtime::Builder::new_current_thread()
-                    .enable_all()
-                    .build()
-                    .map_err(GossipError::Thread)?;
-                let ended = runtime.block_on(async {
+                // A name lookup may still block at the end; the thread does not wait for it.
+                let runtime = SideRuntime::new(&mut Builder::new_current_thread());
+                runtime.map_err(GossipError::Thread)?.block_on(async {
                     let driver = driver::Driver::bind(
                         config,
                         Arc::new(memory),
@@ -80,10 +80,7 @@ impl Gossip {
                     // `start` waits for this.
                     let _ = bound.send(driver.local_addr());
                     driver.run(orders).await
-                });
-                // A name lookup may still block; the thread does not wait for it.
-                runtime.shutdown_background();
-                ended
+                })
             })
             .map_err(GossipError::Thread)?;
         match binding.recv() {
