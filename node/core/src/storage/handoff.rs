@@ -43,6 +43,8 @@ const OFFER_EVERY: Duration = Duration::from_millis(250);
 /// The pause is at least this long for each offer of the last round, so that offers of many jobs take a small
 /// part of the time. A node that drains does not wait for that.
 const PAUSE_PER_OFFER: Duration = Duration::from_millis(4);
+/// So many intervals count as one more offer. Batches with home slots have an interval each.
+const INTERVALS_PER_OFFER: usize = 200;
 /// Pause between two sweeps. A sweep offers all entries to their owners again.
 const SWEEP_EVERY: Duration = Duration::from_secs(30);
 /// Longest pause between two rounds of offers.
@@ -107,7 +109,7 @@ type Numbers = Vec<(Edge, Coverage)>;
 pub(crate) struct Handoff {
     dirty: BTreeSet<NodeId>,
     offered_at: Duration,
-    /// Number of jobs that the last round offered one by one, summed over the peers.
+    /// Number of jobs that the last round offered one by one, summed over the peers. Long offers count as several.
     offers: u32,
     changed_at: Duration,
     sweep_at: Duration,
@@ -167,13 +169,15 @@ fn add_page(held: &mut Vec<EdgeCoverage>, page: Vec<EdgeCoverage>) {
 
 /// Slots for which `held` covers all of `mine`.
 fn covered(held: &[EdgeCoverage], mine: &EdgeCoverage) -> SlotSet {
-    let same_edge = || held.iter().filter(|part| part.edge == mine.edge);
-    let all = same_edge().filter(|part| part.coverage.contains_all(&mine.coverage));
+    let related = || {
+        held.iter().filter(|part| part.edge == mine.edge && !part.slots.and(mine.slots).is_empty())
+    };
+    let all = related().filter(|part| part.coverage.contains_all(&mine.coverage));
     let at_once = all.fold(SlotSet::EMPTY, |set, part| set.or(part.slots)).and(mine.slots);
     // Several pages may concern one of the others.
     let others = mine.slots.minus(at_once).iter().filter(|slot| {
         let mut together = Coverage::default();
-        for part in same_edge().filter(|part| part.slots.contains(*slot)) {
+        for part in related().filter(|part| part.slots.contains(*slot)) {
             together.union(&part.coverage);
         }
         together.contains_all(&mine.coverage)
@@ -407,7 +411,8 @@ impl Handoff {
             return;
         }
         let (round, since) = (out.fresh_id(), facts.now);
-        self.offers += 1;
+        let intervals: usize = held.iter().map(|part| part.coverage.intervals().len()).sum();
+        self.offers += 1 + (intervals / INTERVALS_PER_OFFER) as u32;
         let offered = if facts.awaits_members() { held.clone() } else { Vec::new() };
         let pages = peer::pages(held);
         let open = OpenOffer { round, pages: pages.len(), since, offered, ..OpenOffer::default() };

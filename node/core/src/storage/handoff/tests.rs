@@ -505,3 +505,20 @@ fn a_holder_that_offers_and_does_not_send_is_passed_over() {
     bench.facts.now += Duration::from_secs(5);
     assert_eq!(bench.fetches()[0].0, node("c"));
 }
+
+#[test]
+fn offers_with_many_intervals_are_repeated_less_often() {
+    let silent_ticks = |intervals: u64| {
+        let mut bench = Bench::new();
+        let held = bench.facts.ledger.job_mut(JOB);
+        let mut head = Entry::new(key(), Source::default(), held.all_slots(), &[]).head;
+        for number in 1..intervals {
+            head.key.number = 2 * number;
+            let record = RecordRef { segment: 1, offset: number as u32, len: 1 };
+            held.edge_mut(key().edge).insert(&head, Location::Durable(record));
+        }
+        assert_eq!(bench.offers().len(), 4);
+        (0..30).position(|_| !bench.offers().is_empty())
+    };
+    assert_eq!([1, 25_000].map(silent_ticks), [Some(3), Some(8)]);
+}

@@ -256,7 +256,7 @@ impl EdgeIndex {
         slots: SlotSet,
         durable_only: bool,
     ) -> Vec<EdgeCoverage> {
-        self.coverage_within(edge, slots, 0..u64::MAX, durable_only)
+        self.coverage_within(edge, slots, &[(0, u64::MAX)], durable_only)
     }
 
     /// The chunks that hold any of these numbers, and the first number of each.
@@ -266,22 +266,24 @@ impl EdgeIndex {
         chunks.take_while(move |(first, _)| *first < numbers.end)
     }
 
+    /// Visits no record between the intervals. Where batches have home slots, each slot has intervals all over the edge.
     fn coverage_within(
         &self,
         edge: Edge,
         slots: SlotSet,
-        numbers: Range<u64>,
+        intervals: &[(u64, u64)],
         durable_only: bool,
     ) -> Vec<EdgeCoverage> {
         let mut by_set: BTreeMap<SlotSet, Coverage> = BTreeMap::new();
-        for (first, chunk) in self.chunks(numbers.clone()) {
-            chunk.runs(first, durable_only, |run, held| {
-                let (start, end) = (run.start.max(numbers.start), run.end.min(numbers.end));
-                let held = held.and(slots);
-                if !held.is_empty() && start < end {
-                    by_set.entry(held).or_default().insert_range(start, end);
-                }
-            });
+        for &(start, end) in intervals {
+            for (first, chunk) in self.chunks(start..end) {
+                chunk.runs(first, start..end, durable_only, |run, held| {
+                    let held = held.and(slots);
+                    if !held.is_empty() {
+                        by_set.entry(held).or_default().insert_range(run.start, run.end);
+                    }
+                });
+            }
         }
         // Usually all batches are held in the same slots.
         if by_set.len() <= 1 {
@@ -309,12 +311,7 @@ impl EdgeIndex {
     /// The part of an offer that is held.
     pub(crate) fn held_of(&self, offer: &EdgeCoverage, durable_only: bool) -> Vec<EdgeCoverage> {
         let intervals = offer.coverage.intervals();
-        let (Some(&(start, _)), Some(&(_, end))) = (intervals.first(), intervals.last()) else {
-            return Vec::new();
-        };
-        let mut held = self.coverage_within(offer.edge, offer.slots, start..end, durable_only);
-        held.iter_mut().for_each(|part| part.coverage = part.coverage.and(&offer.coverage));
-        held.retain(|part| !part.coverage.is_empty());
+        let mut held = self.coverage_within(offer.edge, offer.slots, intervals, durable_only);
         let retired = Coverage::range(0, self.floor()).and(&offer.coverage);
         if !retired.is_empty() {
             let mut rest = offer.slots;
@@ -367,8 +364,8 @@ impl EdgeIndex {
     }
 
     fn within(&self, numbers: Range<u64>) -> impl Iterator<Item = (u64, &Held, SlotSet)> {
-        let all = self.chunks(numbers.clone()).flat_map(|(first, chunk)| chunk.all(first));
-        all.filter(move |(number, ..)| numbers.contains(number))
+        let chunks = self.chunks(numbers.clone());
+        chunks.flat_map(move |(first, chunk)| chunk.within(first, numbers.clone()))
     }
 
     /// Durable records of the wanted numbers, in number order, each with the wanted slots for which

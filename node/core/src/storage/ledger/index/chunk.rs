@@ -128,21 +128,34 @@ impl Chunk {
         self.held[self.range(number)].iter().map(|held| (held, self.slots(held)))
     }
 
-    /// All records with their numbers; `first` is the chunk's first number.
-    pub(super) fn all(&self, first: u64) -> impl Iterator<Item = (u64, &Held, SlotSet)> {
-        let held = self.held.iter();
+    /// The records of some numbers; `first` is the chunk's first number.
+    fn slice(&self, first: u64, numbers: Range<u64>) -> &[Held] {
+        let below =
+            |all: &[Held], end| all.partition_point(|held| first + u64::from(held.low) < end);
+        let rest = &self.held[below(&self.held, numbers.start)..];
+        &rest[..below(rest, numbers.end)]
+    }
+
+    /// The same, with their numbers and slots.
+    pub(super) fn within(
+        &self,
+        first: u64,
+        numbers: Range<u64>,
+    ) -> impl Iterator<Item = (u64, &Held, SlotSet)> {
+        let held = self.slice(first, numbers).iter();
         held.map(move |held| (first + u64::from(held.low), held, self.slots(held)))
     }
 
-    /// Visits the numbers in runs of which the same slots are held.
+    /// Visits some numbers in runs of which the same slots are held.
     pub(super) fn runs(
         &self,
         first: u64,
+        numbers: Range<u64>,
         durable_only: bool,
         mut visit: impl FnMut(Range<u64>, SlotSet),
     ) {
         let mut run = (first..first, SlotSet::EMPTY);
-        for held in self.held.chunk_by(|a, b| a.low == b.low) {
+        for held in self.slice(first, numbers).chunk_by(|a, b| a.low == b.low) {
             let counted = held.iter().filter(|held| !durable_only || held.is_durable());
             let slots = counted.fold(SlotSet::EMPTY, |all, held| all.or(self.slots(held)));
             let number = first + u64::from(held[0].low);

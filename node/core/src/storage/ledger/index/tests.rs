@@ -52,6 +52,24 @@ fn pairs(parts: &[EdgeCoverage]) -> BTreeSet<(u64, Slot)> {
 }
 
 proptest! {
+    #[test]
+    fn an_offer_with_gaps_divides_into_what_is_held_and_what_is_missing(
+        entries in prop::collection::vec((0u64..200, any::<u8>()), 0..150),
+        numbers in prop::collection::vec(0u64..200, 0..200),
+        asked in any::<u8>(),
+    ) {
+        let (mut edge, mut all) = (EdgeIndex::default(), BTreeSet::new());
+        for (at, (number, slots)) in (0..).zip(entries) {
+            let entry = entry(number, slots);
+            all.extend(entry.head.slots.iter().map(|slot| (number, slot)));
+            take(&mut edge, &entry, Location::Durable(record(at)));
+        }
+        let (slots, coverage) = (SlotSet(u128::from(asked)), Coverage::from_iter(numbers));
+        let offer = [EdgeCoverage { edge: EDGE, slots, coverage }];
+        prop_assert_eq!(pairs(&edge.held_of(&offer[0], true)), &pairs(&offer) & &all);
+        prop_assert_eq!(pairs(&edge.missing(&offer)), &pairs(&offer) - &all);
+    }
+
     /// The index says of each number and slot what a plain set of pairs says, and names for each
     /// exactly one record.
     #[test]
