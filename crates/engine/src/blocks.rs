@@ -121,17 +121,20 @@ impl Plan {
         all.into_values().filter(|(wanted, _)| !wanted.numbers.is_empty()).collect()
     }
 
-    /// A low guess at the bytes that its widest scan reads of parts which are not `at_hand`.
+    /// A low guess at the bytes that it reads of parts which are not `at_hand`. Each part counts with its widest scan.
     #[must_use]
     pub fn likely_bytes(&self, at_hand: &Blocks) -> u64 {
-        let bytes = |source: &Source| match source {
-            Source::Load { load, .. } if !at_hand.contains_key(&load.job) => load.bytes as f64,
-            _ => 0.0,
-        };
-        let scans = self.dataflow().scans.iter();
-        scans
-            .map(|of| (of.share * of.sources.iter().map(bytes).sum::<f64>()) as u64)
-            .max()
-            .unwrap_or(0)
+        let mut by_part = BTreeMap::<JobId, u64>::new();
+        for scan in &self.dataflow().scans {
+            for source in &scan.sources {
+                if let Source::Load { load, .. } = source
+                    && !at_hand.contains_key(&load.job)
+                {
+                    let widest = by_part.entry(load.job).or_default();
+                    *widest = (*widest).max((scan.share * load.bytes as f64) as u64);
+                }
+            }
+        }
+        by_part.values().sum()
     }
 }

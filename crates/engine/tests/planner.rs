@@ -63,6 +63,13 @@ fn a_file_is_sent_once_with_the_needed_columns() {
 }
 
 #[test]
+fn the_guess_of_bytes_counts_each_table_once() {
+    let bytes = |query| plan(query).unwrap().likely_bytes(&Default::default());
+    assert_eq!(bytes("SELECT count(*) FROM line JOIN sale ON line_sale = sale_id"), 50_000_000);
+    assert_eq!(bytes("SELECT sale_n FROM sale UNION ALL SELECT sale_shop FROM sale"), 10_000_000);
+}
+
+#[test]
 fn joins_begin_with_the_smallest_result_and_broadcast_it() {
     check(
         "SELECT count(*) FROM line, shop, sale WHERE line_sale = sale_id AND sale_shop = shop_id AND shop_n = 1",
