@@ -61,9 +61,13 @@ impl Coordination {
         });
     }
 
+    fn schedule_with(&mut self, job: JobId, attempt: u64) -> Option<&mut Schedule> {
+        self.schedule(job).filter(|schedule| schedule.has(attempt))
+    }
+
     /// Whether an attempt still counts.
     pub(crate) fn counts(&mut self, job: JobId, attempt: u64) -> bool {
-        self.schedule(job).is_some_and(|schedule| schedule.has(attempt))
+        self.schedule_with(job, attempt).is_some()
     }
 
     /// A node has computed a task, and keeps its output unless that `is_here`.
@@ -92,7 +96,7 @@ impl Coordination {
         (job, attempt): (JobId, u64),
         cause: Starvation,
     ) -> Next {
-        let Some(schedule) = self.schedule(job).filter(|schedule| schedule.has(attempt)) else {
+        let Some(schedule) = self.schedule_with(job, attempt) else {
             return Next::Nothing;
         };
         tracing::info!(%job, ?cause, "a task does not get its input");
@@ -115,7 +119,7 @@ impl Coordination {
         (job, attempt): (JobId, u64),
         merged: Merged,
     ) {
-        let Some(schedule) = self.schedule(job).filter(|schedule| schedule.has(attempt)) else {
+        let Some(schedule) = self.schedule_with(job, attempt) else {
             return;
         };
         let files = merged.reports.iter().map(|file| Exchanged {
@@ -193,7 +197,7 @@ impl Coordination {
         attempt: u64,
         message: String,
     ) -> Next {
-        if self.schedule(job).is_some_and(|schedule| schedule.has(attempt)) {
+        if self.counts(job, attempt) {
             tracing::error!(%job, %message, kind = ?ErrorKind::Ended, "slot work failed");
             return self.fail(facts, job, message);
         }
