@@ -161,7 +161,10 @@ impl World {
         } else if let Some(query) =
             self.copies.query_of(group).filter(|_| self.results_may_expire())
         {
-            // Each node drops a kept result by itself, and leaves no tombstone.
+            // Each node drops an expired result by itself. Only a deletion leaves a tombstone.
+            if self.nodes[node].process.as_ref().is_some_and(|of| of.core.is_forgotten(query)) {
+                self.copies.tombstones.entry(query).or_default().insert(node);
+            }
             self.copies.forget(node, query);
         } else if let Some(key) = self.copies.block_of(group) {
             self.forget_block(node, key);
