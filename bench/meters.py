@@ -14,7 +14,7 @@ from statistics import linear_regression, mean, median
 
 from cluster import Cluster
 from events import Events, percentile
-from figure import Figure
+from figure import Figure, in_turns
 from launch import parser_of, unwind_on_sigterm
 from meter.age import (
     CUSTOMER,
@@ -22,10 +22,10 @@ from meter.age import (
     TOTALS,
     after_restart,
     failover_millis,
-    in_turns,
     month_of,
     parquet,
     post_singly,
+    query_millis,
     resident,
 )
 from meter.clickhouse import start_clickhouse
@@ -207,7 +207,7 @@ class Bench:
                 ("one customer's events", CUSTOMER, CUSTOMER),
                 ("all customers' totals from `hourly`", TOTALS.format("hourly"), prompts),
             ]:
-                millis = in_turns(what, self.runs, partial(meter.fresh, own), partial(peer, other))
+                millis = query_millis(what, self.runs, partial(meter.fresh, own), partial(peer, other))
                 yield Figure(f"{what}, ms ÷ DuckDB", *millis)
 
     def posts(self) -> Iterator[Figure]:
@@ -219,7 +219,7 @@ class Bench:
                 memory.append(resident(single))
                 bulk.publish(file)
             bulk.settle()
-            millis = in_turns("the scans", self.runs, partial(single.fresh, GROUPING), partial(bulk.fresh, GROUPING))
+            millis = query_millis("the scans", self.runs, *(partial(of.fresh, GROUPING) for of in (single, bulk)))
         yield Figure(f"a scan of {usage.events:,} single posts, ms ÷ of the same events in bulk", *millis)
         yield Figure("growth of a node's memory, bytes a post", (memory[-1] - memory[1]) / (usage.events / 2))
 
@@ -244,9 +244,8 @@ class Bench:
                 meter.await_free_space()
             what = f"ms at {sizes[0]:,} events ÷ at {sizes[1]:,}"
             for name, runs, step in [("look-up", 30 * self.runs, month_of), ("restart", self.runs, after_restart)]:
-                yield Figure(f"a {name}, {what}", *in_turns(name, runs, *(partial(step, of) for of in meters)))
-            turns = [[failover_millis(meter) for meter in meters] for _ in range(self.runs)]
-            yield Figure(f"a failover, {what}", *(median(own) for own in zip(*turns, strict=True)))
+                yield Figure(f"a {name}, {what}", *query_millis(name, runs, *(partial(step, of) for of in meters)))
+            yield Figure(f"a failover, {what}", *in_turns(self.runs, *(partial(failover_millis, of) for of in meters)))
 
     def against(self) -> Iterator[Figure]:
         """The rate of a meter, by turns with the programs in BENCH_AGAINST."""

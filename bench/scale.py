@@ -5,10 +5,9 @@ import os
 import re
 import shlex
 import shutil
-import statistics
 import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
@@ -17,6 +16,7 @@ import plot
 import queries
 import tpch
 from cluster import Cluster, measured
+from figure import in_turns
 
 SCRIPTS = Path(__file__).resolve().parent.parent / "scripts"
 MEASURES = "idle work quota quota_sql quota_streams containers parquet groups sort"
@@ -41,12 +41,6 @@ def cpu_seconds(cluster: Cluster) -> float:
 def peak_mib(pid: int) -> float:
     """The most memory that a process has had."""
     return int(Path(f"/proc/{pid}/status").read_text().partition("VmHWM:")[2].split()[0]) / 1024
-
-
-def in_turns(runs: int, *sides: Callable[[], float]) -> list[float]:
-    """The median of each side."""
-    turns = [[side() for side in sides] for _ in range(runs)]
-    return [statistics.median(own) for own in zip(*turns, strict=True)]
 
 
 class Scale:

@@ -18,7 +18,7 @@ TOTALS = "SELECT count(*), max(total) FROM (SELECT subject, sum(tokens) AS total
 POSTERS = 16
 
 
-def in_turns(what: str, runs: int, *queries: Callable[[], Rows]) -> list[float]:
+def query_millis(what: str, runs: int, *queries: Callable[[], Rows]) -> list[float]:
     """The median milliseconds of queries that must agree."""
     millis: list[list[float]] = [[] for _ in queries]
     for _ in range(runs):
