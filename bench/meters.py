@@ -219,8 +219,11 @@ class Bench:
                 memory.append(resident(single))
                 bulk.publish(file)
             bulk.settle()
-            millis = query_millis("the scans", self.runs, *(partial(of.fresh, GROUPING) for of in (single, bulk)))
-        yield Figure(f"a scan of {usage.events:,} single posts, ms ÷ of the same events in bulk", *millis)
+            scans = [partial(of.fresh, GROUPING) for of in (single, bulk)]
+            millis = query_millis("the scans", self.runs, *scans)
+            yield Figure(f"a scan of {usage.events:,} single posts, ms ÷ of the same events in bulk", *millis)
+            single.await_free_space()
+            yield Figure("the same once they are compacted", *query_millis("the scans", self.runs, *scans))
         yield Figure("growth of a node's memory, bytes a post", (memory[-1] - memory[1]) / (usage.events / 2))
 
     def publishers(self) -> Iterator[Figure]:
