@@ -12,12 +12,11 @@ from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
 from pathlib import Path
-from statistics import median
 from typing import Any
 from uuid import uuid4
 
 from cluster import Cluster
-from figure import Figure
+from figure import Figure, in_turns
 from launch import parser_of, unwind_on_sigterm
 from meter.nodes import MEMORY_MIB, NODES, Meter, start_meter
 from meter.usage import OCTOBER, Rows, Usage, check, event
@@ -88,20 +87,19 @@ class Bench:
         meter.await_free_space()
         return taken
 
-    def in_turns(self, what: str, measured: Callable[[], float], baseline: Callable[[], float]) -> Figure:
-        ours, theirs = [], []
-        for _ in range(self.runs):
+    def compare(self, what: str, measured: Callable[[], float], baseline: Callable[[], float]) -> Figure:
+        def afresh(side: Callable[[], float]) -> float:
             self.clear()
-            theirs.append(baseline())
-            self.clear()
-            ours.append(measured())
-        return Figure(what, median(ours), median(theirs))
+            return side()
+
+        theirs, ours = in_turns(self.runs, partial(afresh, baseline), partial(afresh, measured))
+        return Figure(what, ours, theirs)
 
     def run(self) -> Iterator[Figure]:
         usage = Usage(max(1_000, round(10_000_000 * self.scale)))
         with start_meter(self.cortado, self.work / "cluster-meter") as meter:
             loaded, back_up = self.load(meter, usage), partial(self.back_up, meter)
-            yield self.in_turns(
+            yield self.compare(
                 "seconds of a backup ÷ a copy of a node's folder",
                 lambda: seconds(back_up),
                 lambda: seconds(lambda: self.copy_folder(meter)),
@@ -110,7 +108,7 @@ class Bench:
             meter.settle()
             again = back_up()
             yield Figure("MB written after 1 % of new events ÷ all", again["written_bytes"] / 1e6, again["bytes"] / 1e6)
-            yield self.in_turns(
+            yield self.compare(
                 "posts a second beside a backup ÷ alone",
                 lambda: posts_a_second(meter, back_up),
                 lambda: posts_a_second(meter, lambda: time.sleep(5)),
