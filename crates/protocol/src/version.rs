@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::{NodeId, Rules, frame};
 
 /// The newest version of the protocol that this program speaks.
-pub const PROTOCOL_VERSION: u32 = 24;
+pub const PROTOCOL_VERSION: u32 = 25;
 /// The oldest version that this program speaks: at most the newest one of the release before it.
 pub const OLDEST_PROTOCOL: u32 = 22;
 

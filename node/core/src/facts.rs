@@ -412,6 +412,11 @@ impl Facts {
         self.protocol() >= 24
     }
 
+    /// Whether all members know the messages and records of release 0.3.0.
+    pub(crate) fn has_protocol_25(&self) -> bool {
+        self.protocol() >= 25
+    }
+
     /// The jobs of which this node holds anything. Written parts and kept results are no jobs, and too many to visit.
     pub(crate) fn held_jobs(&self) -> impl Iterator<Item = JobId> {
         let ids = JobId::query(0, false, 0)..PartId::default().job();

@@ -25,7 +25,7 @@ pub struct Formats {
 
 impl Formats {
     /// The newest versions that this program knows.
-    pub const NEWEST: Self = Self { payloads: 4, state: 4, protocol: PROTOCOL_VERSION };
+    pub const NEWEST: Self = Self { payloads: 5, state: 4, protocol: PROTOCOL_VERSION };
 
     /// The versions of the folder of a node that speaks these protocols. Records travel between nodes, so
     /// new payloads always come with a new protocol.
@@ -34,6 +34,7 @@ impl Formats {
         match speaks.newest {
             22 => Self { payloads: 2, state: 3, protocol: 22 },
             23 => Self { payloads: 3, state: 3, protocol: 23 },
+            24 => Self { payloads: 4, state: 4, protocol: 24 },
             _ => Self::NEWEST,
         }
     }

@@ -9,7 +9,7 @@
 //!
 //! 1. Add its row to [`VERSIONS`].
 //! 2. Add samples of what is new. The old samples stay.
-//! 3. Run the tests with `GOLDEN_WRITE=protocol-24` (several versions: with commas), and review
+//! 3. Run the tests with `GOLDEN_WRITE=protocol-25` (several versions: with commas), and review
 //!    the new files. They hold the samples that no earlier version has.
 //! 4. When the version is released, name the release in its row.
 

@@ -6,20 +6,22 @@ use std::fmt;
 pub const VERSIONS: &[Version] = &[
     Version { format: Format::Protocol, number: 22, release: Some("10ae1ea") },
     Version { format: Format::Protocol, number: 23, release: Some("302e073") },
-    Version { format: Format::Protocol, number: 24, release: None },
+    Version { format: Format::Protocol, number: 24, release: Some("e6832cd") },
+    Version { format: Format::Protocol, number: 25, release: None },
     Version { format: Format::Payloads, number: 2, release: Some("10ae1ea") },
     Version { format: Format::Payloads, number: 3, release: Some("302e073") },
-    Version { format: Format::Payloads, number: 4, release: None },
+    Version { format: Format::Payloads, number: 4, release: Some("e6832cd") },
+    Version { format: Format::Payloads, number: 5, release: None },
     Version { format: Format::Framing, number: 9, release: Some("10ae1ea") },
     Version { format: Format::Framing, number: 10, release: Some("302e073") },
     Version { format: Format::State, number: 2, release: Some("10ae1ea") },
     Version { format: Format::State, number: 3, release: Some("302e073") },
-    Version { format: Format::State, number: 4, release: None },
+    Version { format: Format::State, number: 4, release: Some("e6832cd") },
     Version { format: Format::Audit, number: 3, release: Some("10ae1ea") },
     Version { format: Format::Rules, number: 0, release: Some("302e073") },
     Version { format: Format::Rules, number: 1, release: Some("10ae1ea") },
     Version { format: Format::Rules, number: 2, release: Some("302e073") },
-    Version { format: Format::Rules, number: 3, release: None },
+    Version { format: Format::Rules, number: 3, release: Some("e6832cd") },
 ];
 
 /// A group of encodings that share a version number.
