@@ -16,6 +16,7 @@ mod idempotency;
 mod job_rows;
 mod joins;
 mod keeping;
+mod lanes;
 mod loading;
 mod misfits;
 mod names;

@@ -1,17 +1,15 @@
-//! `INSERT`, `UPDATE` and `DELETE` on a stream. A query computes the rows, and a [`Lane`] sends them as events.
+//! `INSERT`, `UPDATE` and `DELETE` on a stream. A query computes the rows, which become the lines of events.
 
-use std::ops::Range;
 use std::sync::Arc;
 
 use cortado_engine::Field;
 use cortado_engine::sql::{
     Assignment, Change, Declared, Insert, Query, SqlState, StoredColumn, Target, Work, quoted,
 };
+use cortado_protocol::Rules;
 use cortado_protocol::rights::Right;
-use cortado_protocol::{Edge, Rules};
-use cortado_publisher::{Lane, newest_rules, now_ms};
-use cortado_stream::statement::Record;
-use cortado_stream::{hidden_columns, time_text};
+use cortado_publisher::newest_rules;
+use cortado_stream::hidden_columns;
 
 use super::returning::refuse_returning;
 use super::{NewEvents, PLAN, Session, Turn, unrounded};
@@ -25,8 +23,7 @@ use crate::sources::EVENTS_OF;
 use crate::streams::lines::{Form, Lines};
 use crate::streams::port::StreamPort;
 use crate::views::named::{NamedStream, StreamSchema};
-use crate::views::snapshots;
-use crate::{Error, streams, terms};
+use crate::{Error, streams};
 
 /// A stream that a statement may change.
 pub(super) struct Changed {
@@ -132,48 +129,6 @@ impl Session {
         Ok(Answer::Inserted { table, rows })
     }
 
-    /// Sends the events of an `INSERT`, or of all in a transaction.
-    pub(super) async fn store_events(
-        &mut self,
-        turn: Turn<'_>,
-        NewEvents { stream, set, lines }: NewEvents,
-    ) -> Result<(), Error> {
-        let port = StreamPort(Arc::clone(&self.backend.remote()?.port), stream.job());
-        let lane = open(port, 1..Edge::LANES, set).await?;
-        if let Some(retired) =
-            lane.status.retired_ms().filter(|retired| lines.times.start() < retired)
-        {
-            lane.abandon().await;
-            return Err(Error::coded(
-                SqlState::INVALID_ARGUMENT,
-                format!(
-                    "the stream '{}' has retired its events before {}, so it can't tell whether one of {} counts already; nothing was \
-                 stored. Leave the older rows out, or import all into a new stream before its retention is set",
-                    stream.name,
-                    time_text(retired),
-                    time_text(*lines.times.start())
-                ),
-            ));
-        }
-        let (newest_ms, edge) = (*lines.times.end(), lane.edge());
-        self.publish(lane, lines, "INSERT", newest_ms).await?;
-        // The statement has taken effect, whether or not the coordinator can say this now.
-        if let Ok(Some(repeats @ 1..)) = self.repeats(&stream, edge).await {
-            turn.listener.tell(Event::Note(&format!("{repeats} of these rows do not count, because the stream has or had events with their keys")));
-        }
-        Ok(())
-    }
-
-    /// How many events of a statement do not count, once they are all folded.
-    async fn repeats(&mut self, stream: &NamedStream, edge: Edge) -> Result<Option<u64>, Error> {
-        let port = Arc::clone(&self.backend.remote()?.port);
-        snapshots::take((&*port, &self.shared), stream, &[], &(0..0), &()).await?;
-        Ok(streams::status(&*port, stream.job())
-            .await?
-            .lateness
-            .and_then(|of| of.repeats.get(&edge).copied()))
-    }
-
     /// The query for the whole events, if an `INSERT` selects `*` from a stream with the same columns.
     async fn as_copy(
         &mut self,
@@ -206,25 +161,8 @@ impl Session {
         let query = correction(change, &schema)?;
         let form =
             Form::Corrections(change.assignments.iter().map(|of| of.column.clone()).collect());
-        let mut lane = open(port, 0..1, schema.set).await?;
-        let lines = lane.during(async {
-            let (rows, lines, zone) = (
-                self.rows_aside(turn, query).await?,
-                Lines::new(&self.options.temporary)?,
-                self.variables.zone(),
-            );
-            blocking(move || lines.with(&[Arc::new(rows)], &form, &schema, &zone)).await
-        });
-        let rows = match lines.await {
-            Ok(lines) => {
-                self.publish(lane, lines, if deletes { "DELETE" } else { "UPDATE" }, i64::MIN)
-                    .await?
-            }
-            Err(error) => {
-                lane.abandon().await;
-                return Err(error);
-            }
-        };
+        let statement = if deletes { "DELETE" } else { "UPDATE" };
+        let rows = self.store_corrections(turn, (port, schema), (statement, query, form)).await?;
         let table = stream.name;
         Ok(if deletes { Answer::Deleted { table, rows } } else { Answer::Updated { table, rows } })
     }
@@ -247,38 +185,6 @@ impl Session {
         rows.receipt.as_deref().map_or(Ok(()), crate::rejects::check_accepted)?;
         Ok(rows)
     }
-
-    /// Sends lines, and commits them. Returns their number.
-    async fn publish(
-        &mut self,
-        mut lane: Lane<StreamPort>,
-        lines: Lines,
-        statement: &str,
-        newest_ms: i64,
-    ) -> Result<u64, Error> {
-        if lines.events == 0 {
-            lane.abandon().await;
-            return Ok(0);
-        }
-        for payload in lines.payloads() {
-            if !lane.send(payload?).await? {
-                return Err(Error::stale());
-            }
-        }
-        let record = Record {
-            statement: statement.to_owned(),
-            by: self.backend.me(),
-            at: time_text(now_ms()),
-            events: lines.events,
-        };
-        self.backend.remote()?.catalog.has_sent = true;
-        match lane.commit(&record, newest_ms).await.map_err(Error::from) {
-            Ok(true) => Ok(lines.events),
-            Ok(false) => Err(Error::stale()),
-            Err(Error::Unreachable(why)) => Err(crate::remote::catalog::unknown_outcome(&why)),
-            Err(error) => Err(error),
-        }
-    }
 }
 
 pub(super) fn not_atomic() -> Error {
@@ -286,20 +192,6 @@ pub(super) fn not_atomic() -> Error {
         SqlState::IN_TRANSACTION,
         "a transaction can change tables or insert into one stream, but nothing more would be atomic; COMMIT first",
     )
-}
-
-/// Opens a lane, if the columns are still those of this schema set.
-async fn open(
-    port: StreamPort,
-    lanes: Range<u64>,
-    set: Option<u32>,
-) -> Result<Lane<StreamPort>, Error> {
-    let lane = Lane::open(port, lanes, terms::random()).await?;
-    if Some(lane.schema_set()) == set {
-        return Ok(lane);
-    }
-    lane.abandon().await;
-    Err(Error::stale())
 }
 
 /// The columns by which a list of `VALUES` reads values of different types. None of them rounds a number.
