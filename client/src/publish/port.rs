@@ -1,11 +1,13 @@
 //! The client's port for the publisher: requests go to any node, and single batches through the upload loop.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use cortado_protocol::JobId;
-use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
+use cortado_protocol::client::{
+    BatchOutcome, ClientError, ClientRequest, ClientResponse, ErrorKind,
+};
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::stream::StreamRequest;
 use cortado_publisher::{Outcome, Port};
@@ -95,11 +97,23 @@ impl Port for ClusterPort<'_> {
         let mut upload =
             running.unwrap_or_else(|| Upload::start(Arc::clone(self.cluster), self.job));
         let lines = memchr::memchr_iter(b'\n', &payload).count() as u64;
+        // A publisher waits for as long as the nodes answer. A statement has a caller who waits.
+        let is_statement = header.stream.as_ref().is_some_and(|head| head.edge().is_statement());
+        let (began, mut is_held) = (Instant::now(), true);
         // If the loop has just ended, its result says why.
         let _ = upload.batches.send(Read::Batch(Batch { header, payload, lines })).await;
         while let Some(note) = upload.notes.recv().await {
             match note {
-                Note::Waiting(reason) => self.waits(&reason),
+                Note::Waiting(reason) => {
+                    // Any other attempt may have stored a part of the batch.
+                    is_held &= reason.starts_with(BatchOutcome::HELD);
+                    if is_statement && is_held {
+                        return Ok(Outcome::Held(reason));
+                    } else if is_statement && began.elapsed() >= self.patience() {
+                        return Err(ClientError::new(ErrorKind::Unavailable, reason));
+                    }
+                    self.waits(&reason);
+                }
                 Note::Durable(progress, rejected) => {
                     self.observer.note(progress);
                     *kept = Some(upload);

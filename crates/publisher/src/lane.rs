@@ -2,6 +2,9 @@
 //!
 //! A lane has one open generation at a time. So lane 0, which all corrections share, is their lock: a correction opens
 //! it before it reads the events that it changes.
+//!
+//! No number gets two contents. A lane sends nothing before W disks have its opening, since two sides of a partition may
+//! choose the same generation. And it sends no further batch after one whose outcome it does not know.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -10,7 +13,7 @@ use bytes::Bytes;
 use cortado_protocol::Edge;
 use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::stream::{Publisher, StreamRequest, StreamStatus};
-use cortado_stream::statement::Record;
+use cortado_stream::statement::{Record, WITHDRAWAL};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::generation::{await_seal, next, of_name};
@@ -28,8 +31,23 @@ pub struct Lane<P> {
     publisher: Publisher,
     /// The number of the next batch.
     number: u64,
-    /// The status of the stream, from which on no more windows are retired.
-    pub status: StreamStatus,
+    /// Whether it may have sent lines.
+    has_lines: bool,
+    /// Why a batch has failed, if one has.
+    failure: Option<ClientError>,
+}
+
+/// The means to free a lane whose statement was dropped before its commit began.
+pub struct Withdrawal<P> {
+    port: P,
+    publisher: Publisher,
+}
+
+impl<P: Port> Withdrawal<P> {
+    /// Frees the lane. If that fails, the coordinator does it soon.
+    pub async fn send(self) {
+        withdraw(&self.port, &self.publisher).await;
+    }
 }
 
 impl<P: Port> Lane<P> {
@@ -39,16 +57,21 @@ impl<P: Port> Lane<P> {
     /// [`ErrorKind::Unavailable`] if other statements keep the lanes; those of the port.
     pub async fn open(port: P, lanes: Range<u64>, nonce: u64) -> Result<Self, ClientError> {
         let deadline = Instant::now() + WAIT;
-        let mut lane =
-            Self { status: status(&port).await?, port, publisher: Publisher::default(), number: 1 };
         loop {
-            let is_free = |name: &String| rivals(&lane.status, name, None).next().is_none();
+            let status = status(&port).await?;
+            let is_free = |name: &String| rivals(&status, name, None).next().is_none();
             let turn = nonce as usize % lanes.clone().count().max(1);
             let names = lanes.clone().skip(turn).chain(lanes.clone()).map(Edge::name_of_lane);
             if let Some(name) = names.into_iter().find(is_free) {
-                lane.publisher = Publisher { skip: nonce, ..next(&lane.status, &name, true)? };
-                if lane.try_open().await? {
-                    return Ok(lane);
+                let publisher = Publisher { skip: nonce, ..next(&status, &name, true)? };
+                if try_open(&port, &publisher).await? {
+                    return Ok(Self {
+                        port,
+                        publisher,
+                        number: 1,
+                        has_lines: false,
+                        failure: None,
+                    });
                 }
             }
             if Instant::now() >= deadline {
@@ -57,31 +80,15 @@ impl<P: Port> Lane<P> {
                 return Err(ClientError::new(ErrorKind::Unavailable, message));
             }
             sleep(PAUSE / 4).await;
-            lane.status = status(&lane.port).await?;
         }
     }
 
-    async fn try_open(&mut self) -> Result<bool, ClientError> {
-        let refusal = self.port.ask(StreamRequest::Open(self.publisher.clone())).await.err();
-        // The status says whether a request without an answer has arrived.
-        self.status = status(&self.port).await?;
-        if self.status.publishers.iter().all(|of| of.publisher != self.publisher) {
-            let is_overtaken =
-                self.status.next_generation(&self.publisher.name) != self.publisher.generation;
-            let is_lasting = |error: &ClientError| {
-                !is_overtaken
-                    && !matches!(error.kind, ErrorKind::Unavailable | ErrorKind::Conflict)
-                    && !error.message.contains(&self.publisher.name)
-            };
-            return refusal.filter(is_lasting).map_or(Ok(false), Err);
-        }
-        // Two coordinators may each have opened one.
-        let is_alone =
-            rivals(&self.status, &self.publisher.name, Some(&self.publisher)).next().is_none();
-        if !is_alone {
-            self.end(Bytes::new(), i64::MIN).await?;
-        }
-        Ok(is_alone)
+    /// What frees it if it is dropped. That must not be used once [`Lane::commit`] or [`Lane::abandon`] has begun.
+    pub fn withdrawal(&self) -> Withdrawal<P>
+    where
+        P: Clone,
+    {
+        Withdrawal { port: self.port.clone(), publisher: self.publisher.clone() }
     }
 
     /// Its edge.
@@ -111,11 +118,12 @@ impl<P: Port> Lane<P> {
     /// Sends lines. Returns `false` if the statement was taken back.
     ///
     /// # Errors
-    /// [`ErrorKind::BadInput`] if a line is not valid; those of the port.
+    /// [`ErrorKind::BadInput`] if a line is not valid; those of the port. Then the lane can only be abandoned.
     pub async fn send(&mut self, payload: Bytes) -> Result<bool, ClientError> {
-        let is_open = self.batch(self.number, false, payload, i64::MIN).await?;
-        self.number += 1;
-        Ok(is_open)
+        self.has_lines |= !payload.is_empty();
+        let is_open = self.batch(self.number, false, payload, i64::MIN).await;
+        (self.number, self.failure) = (self.number + 1, is_open.clone().err());
+        is_open
     }
 
     /// Makes all lines count. Returns `false` if the statement was taken back before.
@@ -126,9 +134,14 @@ impl<P: Port> Lane<P> {
         self.end(record.encode().into(), newest_ms).await
     }
 
-    /// Frees the lane of a statement that has sent no lines. Otherwise the coordinator does that soon.
+    /// Frees the lane, and lets no line count. If that fails, the coordinator does it soon.
     pub async fn abandon(mut self) {
-        let _ = timeout(HEARTBEAT, self.end(Bytes::new(), i64::MIN)).await;
+        if self.has_lines || self.failure.is_some() {
+            withdraw(&self.port, &self.publisher).await;
+        } else {
+            // An empty statement needs no seal.
+            let _ = timeout(HEARTBEAT, self.end(Bytes::new(), i64::MIN)).await;
+        }
     }
 
     async fn end(&mut self, record: Bytes, newest_ms: i64) -> Result<bool, ClientError> {
@@ -155,6 +168,9 @@ impl<P: Port> Lane<P> {
         payload: Bytes,
         low_watermark_ms: i64,
     ) -> Result<bool, ClientError> {
+        if let Some(failure) = &self.failure {
+            return Err(failure.clone());
+        }
         let stamp = Stamp {
             number,
             schema_set: self.schema_set(),
@@ -180,6 +196,44 @@ impl<P: Port> Lane<P> {
     }
 }
 
+/// Opens a generation; `false` if another statement has it, or has the lane.
+async fn try_open(port: &impl Port, publisher: &Publisher) -> Result<bool, ClientError> {
+    let deadline = Instant::now() + port.patience();
+    loop {
+        let answer = port.ask(StreamRequest::Open(publisher.clone())).await;
+        let status = status(port).await?;
+        let is_listed =
+            status.publishers.iter().any(|listed| listed.publisher == *publisher && !listed.ended);
+        match answer {
+            // Two coordinators may each have opened one.
+            Ok(_)
+                if is_listed
+                    && rivals(&status, &publisher.name, Some(publisher)).next().is_none() =>
+            {
+                return Ok(true);
+            }
+            Ok(_) => {
+                withdraw(port, publisher).await;
+                return Ok(false);
+            }
+            // The coordinator lists what its own disk has. Only an answer says that W disks have it.
+            Err(_) if is_listed && Instant::now() < deadline => sleep(PAUSE).await,
+            Err(refusal) => {
+                let is_overtaken = status.next_generation(&publisher.name) != publisher.generation;
+                let may_pass = is_overtaken
+                    || matches!(refusal.kind, ErrorKind::Unavailable | ErrorKind::Conflict)
+                    || refusal.message.contains(&publisher.name);
+                return if may_pass && !is_listed { Ok(false) } else { Err(refusal) };
+            }
+        }
+    }
+}
+
+async fn withdraw(port: &impl Port, publisher: &Publisher) {
+    let header = Stamp::last(WITHDRAWAL, publisher.schema_set).header(port.job(), publisher, b"");
+    let _ = timeout(HEARTBEAT, port.send(header, Bytes::new())).await;
+}
+
 /// The generations of a lane that are open or newer, beside a statement's own.
 fn rivals<'s>(
     status: &'s StreamStatus,
@@ -191,3 +245,6 @@ fn rivals<'s>(
         of_name(status, name).into_iter().filter(move |of| !of.ended || is_newer(&of.publisher));
     open.map(|of| &of.publisher).filter(move |of| Some(*of) != own)
 }
+
+#[cfg(test)]
+mod tests;

@@ -22,7 +22,7 @@ mod watermark;
 pub use events::{Events, Line};
 pub use framer::Framer;
 pub use header::{Stamp, now_ms};
-pub use lane::Lane;
+pub use lane::{Lane, Withdrawal};
 pub use live::{Live, LiveOptions, Naming, Stored};
 pub use port::{Outcome, Port};
 pub use schemas::{newest_rules, repeatable_schemas};

@@ -55,6 +55,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::ObjectKind;
 use cortado_protocol::job::{JobSpec, JobStatus, TableFiles};
 use cortado_protocol::part::PartId;
+use cortado_publisher::Withdrawal;
 use serde::{Deserialize, Serialize};
 
 use crate::answer::Answer;
@@ -72,6 +73,7 @@ use crate::script::Script;
 use crate::shared::Shared;
 use crate::staging::Staging;
 use crate::streams::lines::Lines;
+use crate::streams::port::StreamPort;
 use crate::views::named::NamedStream;
 use crate::{Error, losses};
 
@@ -107,6 +109,8 @@ pub struct Session {
     intake: Intake,
     /// The load of the present statement, if this process has computed it.
     own_load: Option<OwnLoad>,
+    /// Frees the lane of the present statement, if that is given up.
+    withdrawal: Option<Withdrawal<StreamPort>>,
 }
 
 /// The statements of a transaction.
@@ -305,6 +309,7 @@ impl Session {
             idempotency_key,
             intake,
             own_load: None,
+            withdrawal: None,
         }
     }
 
@@ -534,6 +539,9 @@ impl Session {
     /// Like [`Requests::ask`](crate::Requests::ask).
     pub async fn cancel(&mut self) -> Result<Option<JobStatus>, Error> {
         self.end_unless_in_block();
+        if let Some(withdrawal) = self.withdrawal.take() {
+            withdrawal.send().await;
+        }
         match self.backend.cluster() {
             None => Ok(None),
             Some(remote) => remote.cancel().await,

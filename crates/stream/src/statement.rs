@@ -2,10 +2,12 @@
 //!
 //! A statement is a generation of the publisher of a [lane](cortado_protocol::Edge::LANES). Its batches from 1 on have
 //! the events. Batch 0 has its [`Record`] and is sent last: nothing behind a gap is read, so that batch commits all.
+//! A statement that gives up sends the batch [`WITHDRAWAL`] instead.
 //!
 //! A line may begin with a [`Target`] between two marks. In lane 0 each line does, and is a *correction* of that event:
 //! the new event follows, or nothing for a *tombstone*.
 
+use cortado_protocol::limits::NUMBERS;
 use serde::{Deserialize, Serialize};
 
 /// No JSON has this byte.
@@ -14,6 +16,8 @@ const MARK: u8 = 0x1e;
 pub(crate) const TOMBSTONE: u64 = 0;
 /// The output with a row for each statement.
 pub const STATEMENTS: &str = "audit.statements";
+/// The number of the empty batch that asks the coordinator to seal a statement now. No other batch can have it.
+pub const WITHDRAWAL: u64 = NUMBERS - 1;
 /// Most bytes of a record.
 const RECORD_BYTES: usize = 1 << 10;
 

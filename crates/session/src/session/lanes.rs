@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use cortado_engine::sql::{Query, SqlState};
 use cortado_protocol::Edge;
+use cortado_protocol::stream::StreamStatus;
 use cortado_publisher::{Lane, now_ms};
 use cortado_stream::statement::Record;
 use cortado_stream::time_text;
@@ -26,24 +27,10 @@ impl Session {
         NewEvents { stream, set, lines }: NewEvents,
     ) -> Result<(), Error> {
         let port = StreamPort(Arc::clone(&self.backend.remote()?.port), stream.job());
-        let lane = open(port, 1..Edge::LANES, set).await?;
-        if let Some(retired) =
-            lane.status.retired_ms().filter(|retired| lines.times.start() < retired)
-        {
-            lane.abandon().await;
-            return Err(Error::coded(
-                SqlState::INVALID_ARGUMENT,
-                format!(
-                    "the stream '{}' has retired its events before {}, so it can't tell whether one of {} counts already; nothing was \
-                 stored. Leave the older rows out, or import all into a new stream before its retention is set",
-                    stream.name,
-                    time_text(retired),
-                    time_text(*lines.times.start())
-                ),
-            ));
-        }
-        let (newest_ms, edge) = (*lines.times.end(), lane.edge());
-        self.publish(lane, lines, "INSERT", newest_ms).await?;
+        let mut lane = self.open_lane(port, 1..Edge::LANES, set).await?;
+        let is_kept = lane.during(self.check_kept(&stream, *lines.times.start())).await;
+        let edge = lane.edge();
+        self.publish(lane, is_kept.map(|()| lines), "INSERT").await?;
         // The statement has taken effect, whether or not the coordinator can say this now.
         if let Ok(Some(repeats @ 1..)) = self.repeats(&stream, edge).await {
             turn.listener.tell(Event::Note(&format!("{repeats} of these rows do not count, because the stream has or had events with their keys")));
@@ -51,14 +38,39 @@ impl Session {
         Ok(())
     }
 
+    /// Checks that a stream with an open lane still has the events of a time. It retires none until the lane has ended.
+    async fn check_kept(&mut self, stream: &NamedStream, oldest_ms: i64) -> Result<(), Error> {
+        let (from_ms, status) = self.after_barrier(stream).await?;
+        match from_ms.max(status.retired_ms()).filter(|retired_ms| oldest_ms < *retired_ms) {
+            None => Ok(()),
+            Some(retired_ms) => Err(Error::coded(
+                SqlState::INVALID_ARGUMENT,
+                format!(
+                    "the stream '{}' has retired its events before {}, so it can't tell whether one of {} counts already; nothing was \
+                     stored. Leave the older rows out, or import all into a new stream before its retention is set",
+                    stream.name,
+                    time_text(retired_ms),
+                    time_text(oldest_ms)
+                ),
+            )),
+        }
+    }
+
     /// How many events of a statement do not count, once they are all folded.
     async fn repeats(&mut self, stream: &NamedStream, edge: Edge) -> Result<Option<u64>, Error> {
+        let (_, status) = self.after_barrier(stream).await?;
+        Ok(status.lateness.and_then(|lateness| lateness.repeats.get(&edge).copied()))
+    }
+
+    /// Waits at a stream's read barrier. Returns the time before which its events are retired, and its status.
+    async fn after_barrier(
+        &mut self,
+        stream: &NamedStream,
+    ) -> Result<(Option<i64>, StreamStatus), Error> {
         let port = Arc::clone(&self.backend.remote()?.port);
-        snapshots::take((&*port, &self.shared), stream, &[], &(0..0), &()).await?;
-        Ok(streams::status(&*port, stream.job())
-            .await?
-            .lateness
-            .and_then(|of| of.repeats.get(&edge).copied()))
+        let snapshot = snapshots::take((&*port, &self.shared), stream, &[], &(0..0), &()).await?;
+        let from_ms = snapshot.and_then(|snapshot| snapshot.from_ms);
+        Ok((from_ms, streams::status(&*port, stream.job()).await?))
     }
 
     /// Sends the rows of a query as corrections, and returns their number. The query runs under the lock of corrections.
@@ -68,7 +80,7 @@ impl Session {
         (port, schema): (StreamPort, StreamSchema),
         (statement, query, form): (&str, Query, Form),
     ) -> Result<u64, Error> {
-        let mut lane = open(port, 0..1, schema.set).await?;
+        let mut lane = self.open_lane(port, 0..1, schema.set).await?;
         let lines = lane.during(async {
             let (rows, lines, zone) = (
                 self.rows_aside(turn, query).await?,
@@ -77,38 +89,49 @@ impl Session {
             );
             blocking(move || lines.with(&[Arc::new(rows)], &form, &schema, &zone)).await
         });
-        match lines.await {
-            Ok(lines) => self.publish(lane, lines, statement, i64::MIN).await,
-            Err(error) => {
-                lane.abandon().await;
-                Err(error)
-            }
-        }
+        let lines = lines.await;
+        self.publish(lane, lines, statement).await
     }
 
-    /// Sends lines, and commits them. Returns their number.
+    /// Opens a lane, if the columns are still those of this schema set.
+    async fn open_lane(
+        &mut self,
+        port: StreamPort,
+        lanes: Range<u64>,
+        set: Option<u32>,
+    ) -> Result<Lane<StreamPort>, Error> {
+        let lane = Lane::open(port, lanes, terms::random()).await?;
+        if Some(lane.schema_set()) != set {
+            lane.abandon().await;
+            return Err(Error::stale());
+        }
+        self.withdrawal = Some(lane.withdrawal());
+        Ok(lane)
+    }
+
+    /// Sends lines and commits them, or else frees the lane. Returns their number.
     async fn publish(
         &mut self,
         mut lane: Lane<StreamPort>,
-        lines: Lines,
+        lines: Result<Lines, Error>,
         statement: &str,
-        newest_ms: i64,
     ) -> Result<u64, Error> {
-        if lines.events == 0 {
-            lane.abandon().await;
-            return Ok(0);
-        }
-        for payload in lines.payloads() {
-            if !lane.send(payload?).await? {
-                return Err(Error::stale());
+        let sent = async { send(&mut lane, lines?).await }.await;
+        self.withdrawal = None;
+        let lines = match sent {
+            Ok(lines) if lines.events > 0 => lines,
+            nothing => {
+                lane.abandon().await;
+                return nothing.map(|_| 0);
             }
-        }
+        };
         let record = Record {
             statement: statement.to_owned(),
             by: self.backend.me(),
             at: time_text(now_ms()),
             events: lines.events,
         };
+        let newest_ms = if lane.edge().is_correction() { i64::MIN } else { *lines.times.end() };
         self.backend.remote()?.catalog.has_sent = true;
         match lane.commit(&record, newest_ms).await.map_err(Error::from) {
             Ok(true) => Ok(lines.events),
@@ -119,16 +142,11 @@ impl Session {
     }
 }
 
-/// Opens a lane, if the columns are still those of this schema set.
-async fn open(
-    port: StreamPort,
-    lanes: Range<u64>,
-    set: Option<u32>,
-) -> Result<Lane<StreamPort>, Error> {
-    let lane = Lane::open(port, lanes, terms::random()).await?;
-    if Some(lane.schema_set()) == set {
-        return Ok(lane);
+async fn send(lane: &mut Lane<StreamPort>, lines: Lines) -> Result<Lines, Error> {
+    for payload in lines.payloads() {
+        if !lane.send(payload?).await? {
+            return Err(Error::stale());
+        }
     }
-    lane.abandon().await;
-    Err(Error::stale())
+    Ok(lines)
 }

@@ -454,8 +454,9 @@ fn map_events(
         let error = ClientError::new(ErrorKind::Ended, SEALED);
         return out.answer_batch(ticket, &header, BatchOutcome::Refused(error));
     }
-    // The last batch of a publisher passes, so that the stream can end.
-    if let Some(reason) = known.held.clone().filter(|_| !payload.is_empty()) {
+    // The last batch of a publisher passes, so that the stream can end. So does a correction, since a DELETE makes room.
+    let passes = payload.is_empty() || of.edge().is_correction();
+    if let Some(reason) = known.held.clone().filter(|_| !passes) {
         return out.answer_batch(ticket, &header, BatchOutcome::Retry { reason });
     }
     let mapping = mapping(plan, of.edge(), ticket, (&header, &payload));

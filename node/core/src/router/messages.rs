@@ -9,7 +9,7 @@ use super::Core;
 use crate::jobs::purpose::{Asked, Fetch};
 use crate::storage::handoff::{self, Have};
 use crate::storage::state_files::Question;
-use crate::streams::coordinator::barrier::{Held, held_here};
+use crate::streams::coordinator::barrier::{self, Held};
 use crate::streams::retention::Promised;
 
 impl Core {
@@ -88,7 +88,7 @@ impl Core {
             PeerMessage::Committed { job, batches } => self.on_committed(job, batches),
             PeerMessage::Pace { job, limits } => self.on_pace(job, limits),
             PeerMessage::AskHeld { job, round } => {
-                self.out.send(from, held_here(&self.facts, job, round));
+                barrier::say_held(&self.facts, &mut self.out, from, job, round);
             }
             PeerMessage::Held { job, round, ends, retired_ms } => {
                 self.on_held(from, job, round, &Held { ends: Cut::from_iter(ends), retired_ms });

@@ -28,11 +28,17 @@ impl Core {
         if self.notices(from, job).forgotten() {
             return;
         }
+        if self.facts.retention.floors(job).is_some_and(|floors| floors.before_ms >= before_ms) {
+            self.notices(from, job).retired();
+        }
         let granted_ms =
             Some(before_ms).filter(|_| self.facts.retention.promised(job) < Some(before_ms));
         self.facts.retention.promise(job, before_ms, generation);
-        if granted_ms.is_some() && from != self.facts.config.node {
-            self.streams.on_outvoted(job);
+        if granted_ms.is_some() {
+            self.facts.retention.grant(job, before_ms, from);
+            if from != self.facts.config.node {
+                self.streams.on_outvoted(job);
+            }
         }
         self.state_files
             .save(StateFile::Retention, Some(Then::SayRetiring { job, to: from, granted_ms }));

@@ -86,6 +86,8 @@ pub(crate) struct Retention {
     votes: BTreeMap<(JobId, Edge), Vote>,
     /// Floors that are on disk and that the ledger does not follow yet, with the time at which it will. Not stored.
     lingering: BTreeMap<JobId, VecDeque<(Duration, Floors)>>,
+    /// The last time that was granted, and the node that has asked for it. Not stored.
+    granted: BTreeMap<JobId, (i64, NodeId)>,
     /// The ticket of each purge in progress, its coordinator and the time of its floors. Not stored.
     purges: BTreeMap<JobId, (u64, (NodeId, i64))>,
 }
@@ -116,6 +118,19 @@ impl Retention {
     pub(crate) fn request(&self, job: JobId) -> Option<PeerMessage> {
         let before_ms = self.promised(job)?;
         Some(PeerMessage::Retire { job, before_ms, generation: self.generation(job) })
+    }
+
+    /// A node has asked for a time that was not promised before.
+    pub(crate) fn grant(&mut self, job: JobId, before_ms: i64, to: NodeId) {
+        self.granted.insert(job, (before_ms, to));
+    }
+
+    /// That request, if the promise has no checkpoint yet and the node may not know of it.
+    pub(crate) fn unfinished(&self, job: JobId, node: NodeId) -> Option<PeerMessage> {
+        let promised_ms = self.promised(job)?;
+        let is_finished = self.floors(job).is_some_and(|floors| floors.before_ms >= promised_ms);
+        let is_known = self.granted.get(&job) == Some(&(promised_ms, node));
+        self.request(job).filter(|_| !is_finished && !is_known)
     }
 
     /// From now on, no new batch of a publisher is taken.
@@ -254,6 +269,7 @@ impl Retention {
         self.votes.retain(|(of, _), _| *of != job);
         self.lingering.remove(&job);
         self.purges.remove(&job);
+        self.granted.remove(&job);
         self.streams.remove(&job).is_some()
     }
 

@@ -69,14 +69,17 @@ pub(super) struct Queries {
     gaps: BTreeMap<Edge, (u64, Duration)>,
 }
 
-/// A member's answer to [`PeerMessage::AskHeld`].
-pub(crate) fn held_here(facts: &Facts, job: JobId, round: u64) -> PeerMessage {
+/// A member answers [`PeerMessage::AskHeld`]. It first passes on a promise that it has made to another coordinator.
+pub(crate) fn say_held(facts: &Facts, out: &mut Outbox, to: NodeId, job: JobId, round: u64) {
+    if let Some(promise) = facts.retention.unfinished(job, to).filter(|_| to != facts.config.node) {
+        out.send(to, promise);
+    }
     let ends = facts.ledger.edges(job, Edge::is_publisher).map(|(edge, held)| {
         // The coordinator knows where a statement ends, once its first batch has committed it.
         (edge, if edge.is_statement() { held.meta().contains(0).into() } else { held.meta().end() })
     });
     let retired_ms = facts.retention.floors(job).map(|floors| floors.before_ms);
-    PeerMessage::Held { job, round, ends: ends.collect(), retired_ms }
+    out.send(to, PeerMessage::Held { job, round, ends: ends.collect(), retired_ms });
 }
 
 impl Query {

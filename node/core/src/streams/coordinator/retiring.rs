@@ -1,7 +1,7 @@
 //! The coordinator's part of retention; see [`crate::streams::retention`].
 
 use cortado_protocol::peer::PeerMessage;
-use cortado_protocol::stream::Floors;
+use cortado_protocol::stream::{Floors, Publisher};
 use cortado_protocol::{Coverage, Edge, JobId, NodeId};
 use cortado_stream::batch_set::whole;
 use cortado_stream::views::Manifest;
@@ -46,7 +46,14 @@ impl Stream {
     ) -> bool {
         self.choose_retirement(facts, (job, log));
         let has_views = self.retiring.is_some() && self.has_flushed_views(log.stream());
+        // A backfill or a statement may have opened since the attempt began. The promises name them all.
+        let is_held = self.retiring.is_some()
+            && self.has_free_ballots(facts)
+            && self.state.retirement_hold(log.stream(), &self.plan, facts.now).is_some();
         let Some(retiring) = &mut self.retiring else { return false };
+        if is_held {
+            retiring.retired_ms = Floors::NOTHING_RETIRED.start;
+        }
         retiring.waits_for_views = false;
         let (before_ms, generation) = (retiring.before_ms, retiring.generation);
         if !retiring.asked.is_enough(facts)
@@ -133,6 +140,24 @@ impl Stream {
         if ballot.is_none() {
             self.retired_at = facts.now;
         }
+    }
+
+    /// Whether an open statement could still lose events to a retirement whose coordinator does not know it. Its session
+    /// learns at the read barrier what is retired, so the barrier waits until all promises have their checkpoint.
+    pub(super) fn may_retire_under_statement(&self, facts: &Facts, job: JobId) -> bool {
+        let (gone, promised) = (self.state.gone_before(), facts.retention.promised(job));
+        let next = gone.unwrap_or(Floors::NOTHING_RETIRED.start).saturating_add(1);
+        // No other ballot lies between the last checkpoint and this one.
+        let only_compacts = self.retiring.as_ref().is_some_and(|own| {
+            (Some(own.before_ms), own.before_ms, own.beaten_ms) == (promised, next, None)
+                && Floors::NOTHING_RETIRED.contains(&own.retired_ms)
+        });
+        let is_open = |publisher: &Publisher| {
+            publisher.edge().is_statement() && !self.state.has_ended(publisher)
+        };
+        promised > gone
+            && !only_compacts
+            && self.state.publishers(facts.jobs[job].stream()).any(is_open)
     }
 
     /// The time by which windows are retired now, if any are due.

@@ -16,6 +16,7 @@ use cortado_protocol::limits::NUMBERS;
 use cortado_protocol::peer::{EdgeCoverage, PeerMessage};
 use cortado_protocol::stream::Seal;
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, frame};
+use cortado_stream::statement::WITHDRAWAL;
 
 use super::events::Reads;
 use super::promises::Sealing;
@@ -205,7 +206,9 @@ impl Stream {
         }
         let silent_ms = (facts.now.saturating_sub(source.heard_at)).as_millis() as u64;
         if edge.is_statement() && !source.ended && source.read == 0 {
-            return silent_ms >= STATEMENT_SILENCE_MS;
+            let batches = facts.ledger.edge(job, edge);
+            let is_withdrawn = batches.is_some_and(|batches| batches.meta().contains(WITHDRAWAL));
+            return is_withdrawn || silent_ms >= STATEMENT_SILENCE_MS;
         }
         if silent_ms < self.plan.idle_ms().unsigned_abs() {
             return false;

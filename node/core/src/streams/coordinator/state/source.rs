@@ -90,8 +90,10 @@ impl Source {
         if last {
             self.watermark_ms = self.watermark_ms.max(Some(low_watermark_ms));
         } else {
-            // A later event would be a dead letter, so a later watermark has no meaning.
-            let latest_ms = sent_at_ms.saturating_add(plan.future_ms());
+            // A later event would be a dead letter, so a later watermark has no meaning. A statement names its newest
+            // event, which must not retire the present.
+            let ahead_ms = if brief.edge.is_statement() { 0 } else { plan.future_ms() };
+            let latest_ms = sent_at_ms.saturating_add(ahead_ms);
             let promised = Some(low_watermark_ms.min(latest_ms));
             // A publisher may have taken its promise from the time in a dead letter.
             let promised = if self.dead > 0 { promised.min(self.newest_ms) } else { promised };
