@@ -3,29 +3,54 @@
 use std::array::from_fn;
 
 use sqlparser::ast::{
-    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, UnaryOperator, Value,
+    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments,
+    UnaryOperator, Value,
 };
 
 /// The arguments of a plain call, without filters and the like.
 pub(crate) fn plain_arguments(function: &Function) -> Result<Vec<&Expr>, String> {
     let bad = || format!("'{function}' is not a plain function call");
-    let extras = function.filter.is_some()
-        || function.over.is_some()
-        || function.null_treatment.is_some()
-        || !function.within_group.is_empty()
-        || !matches!(function.parameters, FunctionArguments::None);
-    if !extras && matches!(function.args, FunctionArguments::None) {
-        return Ok(Vec::new());
-    }
-    let FunctionArguments::List(list) = &function.args else { return Err(bad()) };
-    if extras || list.duplicate_treatment.is_some() || !list.clauses.is_empty() {
+    if !has_only_arguments(function) {
         return Err(bad());
     }
     let plain = |arg| match arg {
         &FunctionArg::Unnamed(FunctionArgExpr::Expr(ref expr)) => Ok(expr),
         _ => Err(bad()),
     };
-    list.args.iter().map(plain).collect()
+    argument_list(function).unwrap_or_default().iter().map(plain).collect()
+}
+
+/// Whether a call has at most a list of arguments, and none of the clauses of aggregates and window functions.
+pub fn has_only_arguments(function: &Function) -> bool {
+    let Function {
+        name: _,
+        uses_odbc_syntax: _,
+        parameters: FunctionArguments::None,
+        args,
+        filter: None,
+        null_treatment: None,
+        over: None,
+        within_group,
+    } = function
+    else {
+        return false;
+    };
+    within_group.is_empty()
+        && match args {
+            FunctionArguments::None => true,
+            FunctionArguments::Subquery(_) => false,
+            FunctionArguments::List(FunctionArgumentList {
+                duplicate_treatment,
+                args: _,
+                clauses,
+            }) => duplicate_treatment.is_none() && clauses.is_empty(),
+        }
+}
+
+/// The list of a call's arguments, whatever clauses it has. Only a stored text may have clauses that nothing reads, so
+/// a new one is checked with [`has_only_arguments`].
+pub fn argument_list(function: &Function) -> Option<&[FunctionArg]> {
+    if let FunctionArguments::List(list) = &function.args { Some(&list.args) } else { None }
 }
 
 /// Checks the number of arguments.

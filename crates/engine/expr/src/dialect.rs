@@ -9,6 +9,7 @@ use std::cell::Cell;
 use cortado_types::Language;
 use sqlparser::ast::{Expr, UnaryOperator};
 use sqlparser::dialect::{Dialect, GenericDialect, Precedence};
+use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
@@ -18,6 +19,10 @@ use crate::fuel;
 const FREE_PASSES: usize = 4;
 /// Steps for reading a short token.
 const TOKEN_STEPS: usize = 512;
+/// The tokens that may follow an operand, and begin none.
+const BEHIND_OPERANDS: &str = ", ) ] . :: = <> < <= > >= * / % || and as asc between desc else end except fetch from group \
+                               having ilike in inner intersect is join like limit not nulls offset on or order range \
+                               returning rows then union when where";
 
 /// The dialect for one list of tokens.
 #[derive(Debug)]
@@ -97,6 +102,21 @@ fn names_snapshot(tokens: &[TokenWithSpan]) -> bool {
     words.clone().zip(words.skip(1)).any(|pair| matches!(pair, (Token::Word(word), Token::RArrow) if word.value.eq_ignore_ascii_case("snapshot")))
 }
 
+/// Whether the next word names a column, although the parser reserves it for an expression. What follows it tells.
+fn is_at_column(parser: &Parser<'_>) -> bool {
+    use Keyword::{EXISTS, INTERVAL, STRUCT, TRIM};
+    let Token::Word(word) = &parser.peek_token_ref().token else { return false };
+    match (word.keyword, &parser.peek_nth_token_ref(1).token) {
+        (EXISTS | STRUCT | TRIM, Token::LParen) | (STRUCT, Token::Lt) => false,
+        (EXISTS | STRUCT | TRIM, _) | (INTERVAL, Token::EOF) => true,
+        (INTERVAL, next) => {
+            let next = next.to_string();
+            BEHIND_OPERANDS.split(' ').any(|known| known.eq_ignore_ascii_case(&next))
+        }
+        _ => false,
+    }
+}
+
 /// The parser has no keyword for this operator.
 pub(crate) fn is_isnull(token: &Token) -> bool {
     matches!(token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case("isnull"))
@@ -109,6 +129,9 @@ impl Dialect for Metered {
 
     fn parse_prefix(&self, parser: &mut Parser<'_>) -> Option<Result<Expr, ParserError>> {
         self.stop(parser).or_else(|| {
+            if self.is_postgres && is_at_column(parser) {
+                return Some(parser.parse_identifier().map(Expr::Identifier));
+            }
             // A sign binds more tightly than `^`.
             (self.is_postgres && parser.consume_token(&Token::Minus)).then(|| {
                 let expr = parser.parse_subexpr(self.prec_value(Precedence::Caret))?;

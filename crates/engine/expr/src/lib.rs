@@ -37,6 +37,7 @@ mod time_pattern;
 mod unit;
 
 pub use aggregate::*;
+pub use call::{argument_list, has_only_arguments};
 pub use compile::rows::row_fields;
 pub use compile::sets::is_set_function;
 pub use compile::times::BIN_ORIGIN;

@@ -9,6 +9,7 @@ mod changes;
 mod definitions;
 mod description;
 mod error;
+mod keywords;
 mod lineage;
 pub mod optimizer;
 mod outline;

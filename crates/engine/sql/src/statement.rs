@@ -8,6 +8,7 @@ mod snapshots;
 mod streams;
 mod tables;
 mod tuning;
+mod unheeded;
 
 use cortado_expr::Metered;
 use cortado_expr::fuel::{self, Budget};
@@ -283,8 +284,9 @@ pub fn parse(script: &str) -> Result<Vec<Statement>, SqlError> {
     let cut = values::cut(script)?;
     for piece in cut.lists.values().flatten() {
         let check = || {
-            syntax::query(syntax::tokens(&piece.text, Language::default())?, Language::default())
-                .map(drop)
+            let tokens = syntax::tokens(&piece.text, Language::default())?;
+            let heeded = unheeded::check_clauses(&tokens);
+            syntax::query(tokens, Language::default()).and(heeded)
         };
         fuel::run(Budget::NEW, check)
             .map_err(|message| SqlError::new(message, None))?
@@ -340,6 +342,19 @@ impl Script<'_> {
             );
             return Err(SqlError::new(message, Place::of(first.span.start)));
         }
+        let statement = self.read(tokens, end, pieces)?;
+        unheeded::check_changes(tokens, |others| self.read(others, end, pieces).is_ok())?;
+        unheeded::check_clauses(tokens)?;
+        Ok(Some(statement))
+    }
+
+    /// Reads a statement that has this `end`, and out of which these `pieces` were cut.
+    fn read(
+        &self,
+        tokens: &[TokenWithSpan],
+        end: Location,
+        pieces: &[Query],
+    ) -> Result<Statement, SqlError> {
         let dialect = Metered::new(tokens, Language::default());
         let mut reader = Reader {
             script: self,
@@ -349,7 +364,7 @@ impl Script<'_> {
         };
         let statement = reader.statement().and_then(|statement| {
             syntax::expect_end(&reader.parser)?;
-            Ok(Some(statement))
+            Ok(statement)
         });
         statement.map_err(|problem| match problem {
             Problem::Syntax(error) => syntax::error(error, Place::of(end)),

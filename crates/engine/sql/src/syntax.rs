@@ -1,12 +1,13 @@
 //! Turns text into tokens and syntax trees, within limits.
 
-use cortado_expr::{Metered, is_operator};
+use cortado_expr::{Metered, argument_list, is_operator};
 use cortado_types::{Language, SqlState};
 use sqlparser::ast;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
 
 use crate::error::{Place, SqlError};
+use crate::keywords::unreserve_names;
 use crate::tokens::join_literals;
 
 /// Longest statement, in bytes.
@@ -23,7 +24,12 @@ pub fn tokens(text: &str, language: Language) -> Result<Vec<TokenWithSpan>, SqlE
     let tokens = tokens.map_err(|error| {
         SqlError::new(error.message, Place::of(error.location)).coded(SqlState::SYNTAX)
     })?;
-    if language >= Language::V2 { join_literals(tokens) } else { Ok(tokens) }
+    if language == Language::V1 {
+        return Ok(tokens);
+    }
+    let mut tokens = join_literals(tokens)?;
+    unreserve_names(&mut tokens);
+    Ok(tokens)
 }
 
 /// A parser of one statement. Use it within [`cortado_expr::fuel::run`].
@@ -93,12 +99,11 @@ pub(crate) fn expression(text: &str) -> Result<ast::Expr, SqlError> {
 
 /// The name in `AT (SNAPSHOT => 'name')`.
 pub(crate) fn snapshot_of(version: &ast::TableVersion) -> Option<&str> {
-    use ast::{Expr, FunctionArg, FunctionArgExpr, FunctionArguments, TableVersion, Value};
+    use ast::{Expr, FunctionArg, FunctionArgExpr, TableVersion, Value};
     if let TableVersion::Function(Expr::Function(call)) = version
         && call.name.to_string().eq_ignore_ascii_case("at")
-        && let FunctionArguments::List(list) = &call.args
-        && let [FunctionArg::Named { name, arg: FunctionArgExpr::Expr(Expr::Value(literal)), .. }] =
-            &list.args[..]
+        && let [FunctionArg::Named { name, arg, operator: _ }] = argument_list(call)?
+        && let FunctionArgExpr::Expr(Expr::Value(literal)) = arg
         && let Value::SingleQuotedString(snapshot) = &literal.value
     {
         return name.value.eq_ignore_ascii_case("snapshot").then_some(snapshot);

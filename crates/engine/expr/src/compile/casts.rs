@@ -258,8 +258,9 @@ impl Compiler<'_> {
     /// Compiles `date '2024-01-31'` and the like.
     pub(crate) fn typed_literal(&mut self, literal: &TypedString) -> Compiled {
         let wrong = || format!("'{literal}' is no literal; expected for example date '2024-01-31'");
-        let (to, declared) = self.target(&literal.data_type)?;
-        let text = literal.value.value.clone().into_string().ok_or_else(wrong)?;
+        let TypedString { data_type, value, uses_odbc_syntax: _ } = literal;
+        let (to, declared) = self.target(data_type)?;
+        let text = value.value.clone().into_string().ok_or_else(wrong)?;
         let node = self.text_literal(&text);
         if let Some(value) = self.literal_as(node, to)?.filter(|_| declared == Declared::Type) {
             return Ok(value);

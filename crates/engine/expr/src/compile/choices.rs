@@ -19,13 +19,13 @@ impl Compiler<'_> {
     ) -> Compiled {
         let operand = operand.map(|operand| self.expression(operand)).transpose()?;
         let mut conditions = Vec::new();
-        for when in whens {
+        for CaseWhen { condition, result: _ } in whens {
             conditions.push(match operand {
                 Some(operand) => {
-                    let value = self.expression(&when.condition)?;
+                    let value = self.expression(condition)?;
                     self.compare(Comparison::Equal, operand, value)?
                 }
-                None => self.truth(&when.condition)?,
+                None => self.truth(condition)?,
             });
         }
         let results = whens.iter().map(|when| Some(&when.result)).chain([otherwise]);

@@ -56,13 +56,17 @@ impl Compiler<'_> {
                 leading_field,
                 leading_precision: None,
                 last_field: None,
-                ..
+                fractional_seconds_precision: None,
             }) => (&**value, leading_field.as_ref()),
             Expr::Interval(_) => return Err(wrong()),
             other if self.program.is_corrected() => (other, None),
+            // Stored plans and views of the first language may have a precision and a format here, which do nothing.
             Expr::Nested(inner)
             | Expr::Cast {
-                expr: inner, data_type: DataType::Interval { fields: None, .. }, ..
+                kind: _,
+                expr: inner,
+                data_type: DataType::Interval { fields: None, precision: _ },
+                format: _,
             } => {
                 self.newer("an interval in parentheses or from a cast");
                 return self.interval(inner);

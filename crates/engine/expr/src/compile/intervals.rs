@@ -3,10 +3,11 @@
 use cortado_types::Type::{self, Date, Interval, LocalTimestamp, Time, Timestamp};
 use cortado_types::wire::Cell;
 use cortado_types::{Choice, interval};
-use sqlparser::ast::{Expr, Function as Call, FunctionArg, FunctionArgExpr, FunctionArguments};
+use sqlparser::ast::{Expr, Function as Call, FunctionArg, FunctionArgExpr};
 
 use super::rows::row_fields;
 use super::{Compiled, Compiler};
+use crate::call::argument_list;
 use crate::call::optional;
 use crate::function::{ClockPart, Function, Unit};
 use crate::program::Arithmetic::{self, Add, Divide, Multiply, Subtract};
@@ -131,15 +132,14 @@ impl Compiler<'_> {
                 UNITS.join(", ")
             )
         };
-        let (FunctionArguments::List(list), None, None) = (&call.args, &call.filter, &call.over)
-        else {
+        let (Some(args), None, None) = (argument_list(call), &call.filter, &call.over) else {
             return Err(wrong());
         };
         let mut given = [None; UNITS.len()];
-        for (at, arg) in list.args.iter().enumerate() {
+        for (at, arg) in args.iter().enumerate() {
             let (at, expr) = match arg {
                 FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => (Some(at), expr),
-                FunctionArg::Named { name, arg: FunctionArgExpr::Expr(expr), .. } => {
+                FunctionArg::Named { name, arg: FunctionArgExpr::Expr(expr), operator: _ } => {
                     (UNITS.iter().position(|unit| name.value.eq_ignore_ascii_case(unit)), expr)
                 }
                 _ => return Err(wrong()),

@@ -34,8 +34,8 @@ impl Compiler<'_> {
         | Expr::IsNotNull(row)
         | Expr::IsDistinctFrom(row, _)
         | Expr::IsNotDistinctFrom(row, _)
-        | Expr::InList { expr: row, .. }
-        | Expr::Between { expr: row, .. }) = whole
+        | Expr::InList { expr: row, list: _, negated: _ }
+        | Expr::Between { expr: row, negated: _, low: _, high: _ }) = whole
         else {
             return Ok(None);
         };
@@ -46,13 +46,13 @@ impl Compiler<'_> {
                 matches!(whole, Expr::IsDistinctFrom(..)),
                 self.combined(Op::And, pairs(row, other)?, |this, (l, r)| this.same(l, r))?,
             ),
-            Expr::InList { list, negated, .. } => (
+            Expr::InList { expr: _, list, negated } => (
                 *negated,
                 self.combined(Op::Or, list, |this, other| {
                     this.compare_rows(Comparison::Equal, row, other)
                 })?,
             ),
-            Expr::Between { negated, low, high, .. } => (
+            Expr::Between { expr: _, negated, low, high } => (
                 *negated,
                 self.combined(Op::And, [(low, row), (row, high)], |this, (l, r)| {
                     this.compare_rows(Comparison::LessEqual, l, r)

@@ -1,7 +1,7 @@
 //! Compiles what SQL writes with words of its own, such as `is`, `in`, `case`, `cast`, `like` and `extract`.
 
 use cortado_types::{Choice, SqlState};
-use sqlparser::ast::{CastKind, Expr, ObjectName};
+use sqlparser::ast::{Array, CastKind, Expr, ObjectName};
 
 use super::texts::side;
 use super::{Compiled, Compiler};
@@ -13,7 +13,7 @@ impl Compiler<'_> {
     /// Compiles an expression that is neither a column, literal, operator nor plain call.
     pub(super) fn special(&mut self, expr: &Expr) -> Compiled {
         match expr {
-            Expr::Case { operand, conditions, else_result, .. } => {
+            Expr::Case { operand, conditions, else_result, case_token: _, end_token: _ } => {
                 self.case(operand.as_deref(), conditions, else_result.as_deref())
             }
             Expr::Cast { kind, expr, data_type, format: None } => {
@@ -26,7 +26,7 @@ impl Compiler<'_> {
                 let operands = [self.text("position", r#in)?, self.text("position", expr)?];
                 Ok(self.kernel("strpos", &operands))
             }
-            Expr::Extract { field, expr, .. } => self.extract(&field.to_string(), expr),
+            Expr::Extract { field, expr, syntax: _ } => self.extract(&field.to_string(), expr),
             Expr::AtTimeZone { timestamp, time_zone } => self.in_zone(timestamp, time_zone),
             Expr::Floor { expr, field } => self.floor_or_ceil(Rounding::Floor, expr, field),
             Expr::Ceil { expr, field } => self.floor_or_ceil(Rounding::Ceiling, expr, field),
@@ -50,7 +50,7 @@ impl Compiler<'_> {
             Expr::Overlay { expr, overlay_what, overlay_from, overlay_for } => {
                 self.overlay([expr, overlay_what, overlay_from], overlay_for.as_deref())
             }
-            Expr::Substring { expr, substring_from, substring_for, .. } => {
+            Expr::Substring { expr, substring_from, substring_for, special: _, shorthand: _ } => {
                 self.substring(expr, substring_from.as_deref(), substring_for.as_deref())
             }
             Expr::Trim { trim_where, trim_what, expr, trim_characters } => {
@@ -61,9 +61,9 @@ impl Compiler<'_> {
                 };
                 self.trim("trim", side(trim_where.as_ref()), expr, characters)
             }
-            Expr::Array(array) => self.array(&array.elem, None),
+            Expr::Array(Array { elem, named: _ }) => self.array(elem, None),
             Expr::CompoundFieldAccess { root, access_chain } => self.access(root, access_chain),
-            Expr::AnyOp { left, compare_op, right, .. } => {
+            Expr::AnyOp { left, compare_op, right, is_some: _ } => {
                 self.quantified(left, compare_op, right, false)
             }
             Expr::AllOp { left, compare_op, right } => {

@@ -2,7 +2,8 @@
 
 use sqlparser::ast::{
     DuplicateTreatment, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentClause,
-    FunctionArguments, Ident, NullTreatment, ObjectName, ObjectNamePart, OrderByExpr, Spanned,
+    FunctionArgumentList, FunctionArguments, Ident, NullTreatment, ObjectName, ObjectNamePart,
+    OrderByExpr, Spanned,
 };
 use sqlparser::tokenizer::Span;
 
@@ -52,21 +53,22 @@ impl<'q> Call<'q> {
         let (FunctionArguments::None, FunctionArguments::List(list)) = (parameters, args) else {
             return Err(wrong(format!("'{name}' takes one list of arguments"), at));
         };
+        let FunctionArgumentList { duplicate_treatment, args: given, clauses } = list;
         refuse(&[(*null_treatment == Some(NullTreatment::IgnoreNulls), "IGNORE NULLS")], || at)?;
-        let is_distinct = list.duplicate_treatment == Some(DuplicateTreatment::Distinct);
+        let is_distinct = *duplicate_treatment == Some(DuplicateTreatment::Distinct);
         let (mut order, mut args) = (&within_group[..], Vec::new());
-        for clause in &list.clauses {
+        for clause in clauses {
             match clause {
                 FunctionArgumentClause::OrderBy(keys) if order.is_empty() => order = keys,
                 FunctionArgumentClause::IgnoreOrRespectNulls(NullTreatment::RespectNulls) => {}
                 other => return Err(unsupported(format!("{other} in a call"), at)),
             }
         }
-        for arg in &list.args {
+        for arg in given {
             match arg {
                 FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => args.push(expr),
                 FunctionArg::Unnamed(FunctionArgExpr::Wildcard)
-                    if name == "count" && list.args.len() == 1 && !is_distinct => {}
+                    if name == "count" && given.len() == 1 && !is_distinct => {}
                 other => return Err(unsupported(format!("the argument {other} of '{name}'"), at)),
             }
         }

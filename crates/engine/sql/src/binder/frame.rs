@@ -26,7 +26,7 @@ struct Parts<'q> {
 impl<'q> Parts<'q> {
     fn named(name: &Ident, known: &'q [NamedWindowDefinition]) -> Binding<Self> {
         match matching(name, known.iter().enumerate(), |(_, window)| &window.0.value)[..] {
-            [(at, window)] => match &window.1 {
+            [(at, NamedWindowDefinition(_, window))] => match window {
                 NamedWindowExpr::NamedWindow(other) => Self::named(other, &known[..at]),
                 NamedWindowExpr::WindowSpec(spec) => Self::of(spec, &known[..at]),
             },

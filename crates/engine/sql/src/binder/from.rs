@@ -4,8 +4,8 @@ use cortado_expr::{Comparison, NodeId, Op, fuel};
 use cortado_logical::{ColumnId, Files, JoinKind, Relation, SortKey, Table, ViewTable};
 use cortado_types::{ColumnType, Settings, Type};
 use sqlparser::ast::{
-    Expr, Ident, Join, JoinConstraint, JoinOperator, Query, Spanned, TableAlias, TableFactor,
-    TableVersion, TableWithJoins,
+    Expr, Ident, Join, JoinConstraint, JoinOperator, Query, Spanned, TableAlias,
+    TableAliasColumnDef, TableFactor, TableVersion, TableWithJoins,
 };
 use sqlparser::tokenizer::Span;
 
@@ -53,7 +53,8 @@ impl Source {
 
     pub(super) fn aliased(self, alias: Option<&TableAlias>) -> Binding<Self> {
         let Some(TableAlias { explicit: _, name, columns, at }) = alias else { return Ok(self) };
-        let typed = columns.iter().any(|column| column.data_type.is_some());
+        let typed =
+            columns.iter().any(|TableAliasColumnDef { name: _, data_type }| data_type.is_some());
         refuse(&[(at.is_some(), "AT"), (typed, "a type in an alias")], || name.span)?;
         let mut source = self.named(&name.value);
         let (has, named) = (source.scope.0.len(), columns.len());
@@ -89,12 +90,12 @@ impl Binder<'_> {
     /// `lateral` is what a `LATERAL` subquery can name.
     fn joins(
         &mut self,
-        tables: &TableWithJoins,
+        TableWithJoins { relation, joins }: &TableWithJoins,
         env: &Env<'_>,
         lateral: &Env<'_>,
     ) -> Binding<Source> {
-        let mut left = self.factor(&tables.relation, env, lateral)?;
-        for join in &tables.joins {
+        let mut left = self.factor(relation, env, lateral)?;
+        for join in joins {
             let start = self.reads.len();
             let right = self.factor(&join.relation, env, &Env::Tables(&left.scope, lateral))?;
             let reads = self.reads[start..].to_vec();

@@ -26,15 +26,17 @@ pub(super) struct Hop<'q> {
 }
 
 impl<'q> Hop<'q> {
-    pub(super) fn of(list: &'q TableFunctionArgs, at: Span) -> Binding<Self> {
+    pub(super) fn of(
+        TableFunctionArgs { args, settings }: &'q TableFunctionArgs,
+        at: Span,
+    ) -> Binding<Self> {
         let plain = |arg: &'q FunctionArg| match arg {
             FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => Some(expr),
             _ => None,
         };
         let read = || {
-            let args: Vec<_> = list.args.iter().map(plain).collect::<Option<_>>()?;
-            let [table, time, slide, size] =
-                args.try_into().ok().filter(|_| list.settings.is_none())?;
+            let args: Vec<_> = args.iter().map(plain).collect::<Option<_>>()?;
+            let [table, time, slide, size] = args.try_into().ok().filter(|_| settings.is_none())?;
             let table = match table {
                 Expr::Identifier(name) => name.clone(),
                 Expr::Value(pattern) => Ident::with_quote_and_span(

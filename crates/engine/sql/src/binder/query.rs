@@ -4,8 +4,8 @@ use cortado_expr::Correction;
 use cortado_logical::{ColumnId, SortKey};
 use cortado_types::Choice;
 use sqlparser::ast::{
-    Cte, Expr, Fetch, Ident, LimitClause, OrderBy, OrderByExpr, OrderByKind, OrderByOptions,
-    OrderBySort, Query, SetExpr, Spanned, Value, With,
+    Cte, Expr, Fetch, Ident, LimitClause, Offset, OrderBy, OrderByExpr, OrderByKind,
+    OrderByOptions, OrderBySort, Query, SetExpr, Spanned, Value, With,
 };
 use sqlparser::tokenizer::Span;
 
@@ -13,6 +13,14 @@ use super::Binder;
 use super::error::{Binding, refuse, unsupported, wrong};
 use super::expression::Block;
 use super::scope::{Env, Rows, Scope, matching};
+
+/// A query without its `WITH`.
+pub(super) struct Clauses<'q> {
+    pub(super) body: &'q SetExpr,
+    pub(super) order_by: Option<&'q OrderBy>,
+    pub(super) limit_clause: Option<&'q LimitClause>,
+    pub(super) fetch: Option<&'q Fetch>,
+}
 
 /// An `ORDER BY` clause. The columns of the keys are not set yet.
 pub(super) enum Order<'q> {
@@ -33,7 +41,7 @@ impl<'q> Order<'q> {
             OrderByKind::Expressions(keys) => keys_of(keys, has_great_nulls)?,
         };
         Ok(match keys[..] {
-            [(Expr::Identifier(Ident { value, quote_style: None, .. }), key)]
+            [(Expr::Identifier(Ident { value, quote_style: None, span: _ }), key)]
                 if value.eq_ignore_ascii_case("all") =>
             {
                 Self::All(key)
@@ -97,11 +105,11 @@ fn direction(
 impl Binder<'_> {
     pub(super) fn query(&mut self, query: &Query, env: &Env<'_>) -> Binding<Rows> {
         self.check_limits(Span::empty())?;
-        let Query { body, order_by, limit_clause, fetch, .. } = query;
-        let env = &self.env_of(query, env)?;
-        let order = Order::of(order_by.as_ref(), self.has(Choice::GreatNulls))?;
+        let (Clauses { body, order_by, limit_clause, fetch }, env) = self.enter(query, env)?;
+        let env = &env;
+        let order = Order::of(order_by, self.has(Choice::GreatNulls))?;
         self.used.depth += 1;
-        let rows = match &**body {
+        let rows = match body {
             SetExpr::Select(select) => self.select(select, &order, env)?,
             body if order_by.is_none() => self.body(body, env)?,
             body => {
@@ -111,17 +119,21 @@ impl Binder<'_> {
             }
         };
         self.used.depth -= 1;
-        self.limited(rows, limit_clause.as_ref(), fetch.as_ref())
+        self.limited(rows, limit_clause, fetch)
     }
 
-    /// What the body of a query can name. It refuses the clauses that no query may have.
-    pub(super) fn env_of<'e>(&self, query: &'e Query, outer: &'e Env<'e>) -> Binding<Env<'e>> {
+    /// The clauses of a query that are left to bind, and what they can name. It refuses those that no query may have.
+    pub(super) fn enter<'e>(
+        &self,
+        query: &'e Query,
+        outer: &'e Env<'e>,
+    ) -> Binding<(Clauses<'e>, Env<'e>)> {
         let Query {
             with,
-            body: _,
-            order_by: _,
-            limit_clause: _,
-            fetch: _,
+            body,
+            order_by,
+            limit_clause,
+            fetch,
             locks,
             for_clause,
             settings,
@@ -136,16 +148,25 @@ impl Binder<'_> {
             (!pipe_operators.is_empty(), "the operator |>"),
         ];
         refuse(&extras, || query.span())?;
-        let Some(With { with_token, recursive, cte_tables }) = with else { return Ok(*outer) };
+        let clauses = Clauses {
+            body,
+            order_by: order_by.as_ref(),
+            limit_clause: limit_clause.as_ref(),
+            fetch: fetch.as_ref(),
+        };
+        let Some(With { with_token, recursive, cte_tables }) = with else {
+            return Ok((clauses, *outer));
+        };
         if *recursive {
             self.only_in_queries("WITH RECURSIVE", with_token.0.span)?;
         }
         check_names(cte_tables)?;
-        Ok(if *recursive {
+        let env = if *recursive {
             Env::Recursive(cte_tables, outer)
         } else {
             Env::With(cte_tables, outer)
-        })
+        };
+        Ok((clauses, env))
     }
 
     /// The column of a set operation that `ORDER BY` names.
@@ -201,7 +222,7 @@ impl Binder<'_> {
                 let both = limit.is_some() && fetch.is_some();
                 let extras = [(!limit_by.is_empty(), "LIMIT … BY"), (both, "LIMIT with FETCH")];
                 refuse(&extras, || clause.span())?;
-                (limit.as_ref(), offset.as_ref().map(|offset| &offset.value))
+                (limit.as_ref(), offset.as_ref().map(|Offset { value, rows: _ }| value))
             }
         };
         let scope = Scope::default();

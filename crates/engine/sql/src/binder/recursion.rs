@@ -8,6 +8,7 @@ use sqlparser::tokenizer::Span;
 use super::Binder;
 use super::error::{Binding, mismatch, wrong};
 use super::grouping::distinct;
+use super::query::Clauses;
 use super::scope::{Column, Env, OpenQuery, Rows};
 
 /// The names and types of columns.
@@ -45,11 +46,13 @@ impl Binder<'_> {
     /// `None` unless it is a union whose last part reads it.
     fn recursion(&mut self, name: &Ident, query: &Query, env: &Env<'_>) -> Binding<Option<Rows>> {
         self.check_limits(name.span)?;
-        let Query { body, order_by: None, limit_clause: None, fetch: None, .. } = query else {
+        let (Clauses { body, order_by: None, limit_clause: None, fetch: None }, env) =
+            self.enter(query, env)?
+        else {
             return Ok(None);
         };
-        let env = &self.env_of(query, env)?;
-        let (start, step, is_distinct) = match &**body {
+        let env = &env;
+        let (start, step, is_distinct) = match body {
             SetExpr::Query(inner) => return self.recursion(name, inner, env),
             SetExpr::SetOperation { left, op: SetOperator::Union, set_quantifier, right } => {
                 match set_quantifier {

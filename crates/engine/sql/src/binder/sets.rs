@@ -3,7 +3,7 @@
 use cortado_expr::{AggregateKind, NodeId, Op};
 use cortado_logical::{ColumnId, Frame, Relation, Window, WindowCall, WindowFunction};
 use cortado_types::Type;
-use sqlparser::ast::{Expr, SetExpr, SetOperator, SetQuantifier, Spanned, Values};
+use sqlparser::ast::{Expr, Parens, SetExpr, SetOperator, SetQuantifier, Spanned, Values};
 
 use super::assignment::{carrier, is_assignable};
 use super::error::{Binding, mismatch, unsupported, wrong};
@@ -35,13 +35,14 @@ impl Binder<'_> {
     }
 
     fn values(&mut self, values: &Values, env: &Env<'_>) -> Binding<Rows> {
+        let Values { explicit_row: _, value_keyword: _, rows: written } = values;
         self.used.selects += 1;
         let inserted = std::mem::take(&mut self.inserted);
         let (scope, mut rows) = (Scope::default(), Vec::<Vec<NodeId>>::new());
-        let width = values.rows.first().map_or(0, |row| row.content.len());
+        let width = written.first().map_or(0, |row| row.content.len());
         let mut block = Block::new(self, &scope, env, "VALUES");
-        for row in &values.rows {
-            let (at, found) = (row.opening_token.0.span, row.content.len());
+        for Parens { opening_token, content, closing_token: _ } in written {
+            let (at, found) = (opening_token.0.span, content.len());
             check_width(found, at)?;
             if found != width {
                 return Err(wrong(format!("this row has {found} values; expected {width}"), at));
@@ -56,7 +57,7 @@ impl Binder<'_> {
                 }
                 None => block.value(expr),
             };
-            rows.push(row.content.iter().enumerate().map(value).collect::<Binding<_>>()?);
+            rows.push(content.iter().enumerate().map(value).collect::<Binding<_>>()?);
             if !block.joins.is_empty() {
                 return Err(wrong("a subquery in VALUES is not supported; write SELECT", at));
             }
@@ -67,7 +68,7 @@ impl Binder<'_> {
                 .filter(|row| *self.plan.scalars.op(row[at]) != Op::Null)
                 .map(|row| self.ty(row[at]))
                 .collect();
-            let has_default = values.rows.iter().any(|row| is_default(&row.content[at]));
+            let has_default = written.iter().any(|row| is_default(&row.content[at]));
             if (has_default || types.iter().any(|own| *own != types[0]))
                 && types.iter().all(|own| is_assignable(*own, ty))
             {

@@ -7,7 +7,7 @@ use sqlparser::ast::{
     BinaryOperator, Expr, Function, FunctionArguments, Query, Spanned, UnaryOperator,
 };
 
-use super::error::{Binding, mismatch, unsupported, wrong};
+use super::error::{Binding, mismatch, refuse, unsupported, wrong};
 use super::expression::{Block, Clause};
 use super::grouping::{Conditions, Grouping, Joined};
 use super::scope::{Column, Entry, Env, Rows, Scope};
@@ -143,11 +143,20 @@ impl Block<'_, '_> {
 
     /// The value of `ARRAY(subquery)`.
     pub(super) fn array_of_rows(&mut self, expr: &Expr) -> Binding<Option<NodeId>> {
-        let Some(Function { args: FunctionArguments::Subquery(query), .. }) =
-            call_of("array", expr)
+        let Some(Function {
+            name: _,
+            uses_odbc_syntax: _,
+            parameters: FunctionArguments::None,
+            args: FunctionArguments::Subquery(query),
+            filter: None,
+            null_treatment: None,
+            over: None,
+            within_group,
+        }) = call_of("array", expr)
         else {
             return Ok(None);
         };
+        refuse(&[(!within_group.is_empty(), "WITHIN GROUP behind ARRAY")], || query.span())?;
         let start = self.binder.reads.len();
         let rows = self.rows_of(query, 1)?;
         let item = rows.columns[0].id;

@@ -85,11 +85,6 @@ fn known_name(function: &Function) -> Option<String> {
 /// The call as an expression would have it, whether `WITH ORDINALITY` follows, and the alias.
 fn call_in(factor: &TableFactor) -> Option<(Function, bool, Option<&TableAlias>)> {
     let (name, args, is_numbered, alias) = match factor {
-        TableFactor::Table { with_hints, partitions, .. }
-            if !with_hints.is_empty() || !partitions.is_empty() =>
-        {
-            return None;
-        }
         TableFactor::Table {
             name,
             args: Some(TableFunctionArgs { args, settings: None }),
@@ -97,12 +92,23 @@ fn call_in(factor: &TableFactor) -> Option<(Function, bool, Option<&TableAlias>)
             alias,
             version: None,
             sample: None,
-            ..
-        }
-        | TableFactor::Function { name, args, with_ordinality, alias, lateral: _ } => {
+            json_path: None,
+            with_hints,
+            index_hints,
+            partitions,
+        } if with_hints.is_empty() && index_hints.is_empty() && partitions.is_empty() => {
             (name.clone(), args.clone(), with_ordinality, alias)
         }
-        TableFactor::UNNEST { array_exprs, with_ordinality, alias, with_offset: false, .. } => {
+        TableFactor::Function { name, args, with_ordinality, alias, lateral: _ } => {
+            (name.clone(), args.clone(), with_ordinality, alias)
+        }
+        TableFactor::UNNEST {
+            array_exprs,
+            with_ordinality,
+            alias,
+            with_offset: false,
+            with_offset_alias: None,
+        } => {
             let name = ObjectName::from(vec![Ident::with_span(factor.span(), "unnest")]);
             let args = array_exprs.iter().cloned().map(FunctionArgExpr::Expr);
             (name, args.map(FunctionArg::Unnamed).collect(), with_ordinality, alias)

@@ -54,7 +54,7 @@ impl Reader<'_> {
             return Err(Problem::Unsupported(message.to_owned(), at));
         }
         let values = list.iter().filter_map(|item| match item {
-            SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. } => {
+            SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, alias: _ } => {
                 Some(expr.to_string())
             }
             _ => None,
@@ -111,8 +111,9 @@ impl Reader<'_> {
         let ((name, alias), by_name) = (self.target()?, self.takes(&[BY, NAME]));
         let columns = if by_name { Vec::new() } else { self.column_names()? };
         let (start, mut source) = (self.parser.peek_token_ref().span.start, None);
-        let parse =
-            |parser: &mut Parser<'_>| parser.parse_query().map(|query| source = source_of(&query));
+        let parse = |parser: &mut Parser<'_>| {
+            parser.parse_query().map(|query| source = source_of(&query, by_name))
+        };
         let query = if self.takes(&[DEFAULT, VALUES]) { None } else { Some(self.text_of(parse)?) };
         let whole_rows = source.zip(query.as_ref()).and_then(|((name, has_alias), query)| {
             let [from, to] =
@@ -276,10 +277,11 @@ fn calls_set<'t>(tokens: impl Iterator<Item = &'t Token>) -> bool {
     false
 }
 
-/// The table of a query that selects [`WholeRows`], and whether it has an alias.
-fn source_of(query: &ast::Query) -> Option<(ast::Ident, bool)> {
+/// The table of a query that selects [`WholeRows`], and whether it has an alias. It only finds that table: the binder gets
+/// all clauses of the query.
+fn source_of(query: &ast::Query, by_name: bool) -> Option<(ast::Ident, bool)> {
     let (name, has_alias) = match &*query.body {
-        SetExpr::Query(inner) => source_of(inner)?,
+        SetExpr::Query(inner) => source_of(inner, by_name)?,
         SetExpr::Select(select) => {
             let is_whole = match &select.projection[..] {
                 [] => true,
@@ -296,7 +298,10 @@ fn source_of(query: &ast::Query) -> Option<(ast::Ident, bool)> {
                 return None;
             };
             let name = name.0.last()?.as_ident().filter(|name| name.quote_style != Some('\''))?;
-            (is_whole && is_plain && from.joins.is_empty())
+            // Other names send the values into other columns.
+            let is_renamed =
+                by_name && alias.as_ref().is_some_and(|alias| !alias.columns.is_empty());
+            (is_whole && is_plain && !is_renamed && from.joins.is_empty())
                 .then(|| (name.clone(), alias.is_some()))?
         }
         _ => return None,
