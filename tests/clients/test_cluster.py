@@ -93,6 +93,44 @@ def test_a_query_is_cancelled_and_warnings_are_notices(url):
         assert notices == ["WARNING"]
 
 
+@pytest.mark.parametrize("target", ["t", "usage"])
+def test_a_cancelled_copy_stores_nothing(meter: psycopg.Connection, target: str) -> None:
+    meter.execute("CREATE TABLE t (id text, time timestamp, n bigint)")
+    with pytest.raises(errors.QueryCanceled), meter.cursor().copy(f"COPY {target} FROM STDIN") as copy:
+        copy.write_row(["a", "2025-10-01", 1])
+        meter.cancel()
+        copy.write_row(["b", "2025-10-01", 2])
+    # A request between statements has no effect.
+    meter.cancel()
+    assert meter.execute(f"SELECT count(*) FROM {target}").fetchall() == [(0,)]
+
+
+@pytest.mark.parametrize("text", ["INSERT INTO t VALUES (1); {}", "BEGIN; INSERT INTO t VALUES (1); {}; COMMIT"])
+def test_a_request_while_rows_are_sent_cancels_their_transaction(url: str, text: str) -> None:
+    with psycopg.connect(url, autocommit=True) as connection:
+        connection.execute("CREATE TABLE t (n bigint)")
+        raw, states = connection.pgconn, []
+        # More than the sockets hold, so the node waits until the rows are read.
+        raw.send_query(text.format("SELECT repeat('x', 1000) || n FROM generate_series(1, 30000) AS n").encode())
+        select.select([raw.socket], [], [], 60)
+        connection.cancel()
+        while result := raw.get_result():
+            states.append(result.error_field(psycopg.pq.DiagnosticField.SQLSTATE))
+        assert states[-1] == b"57014"
+        connection.execute("ROLLBACK")
+        assert connection.execute("SELECT count(*) FROM t").fetchall() == [(0,)]
+
+
+def test_copy_reads_times_with_the_format_and_the_zone_of_their_columns(url: str) -> None:
+    with psycopg.connect(url, autocommit=True) as connection:
+        columns = "id text PRIMARY KEY, time timestamp ZONE 'Europe/Berlin', day date FORMAT '%d/%m/%Y'"
+        connection.execute(f"CREATE STREAM calls ({columns}) WITH (time = 'time')")
+        with connection.cursor().copy("COPY calls FROM STDIN (FORMAT csv)") as copy:
+            copy.write("a,2025-03-01 00:30:00,01/02/2025\nb,2025-03-01 00:30:00+00,2025-01-02\n")
+        rows = connection.execute("SELECT time::text, day::text FROM calls ORDER BY id").fetchall()
+        assert rows == [("2025-02-28 23:30:00+00", "2025-02-01"), ("2025-03-01 00:30:00+00", "2025-01-02")]
+
+
 def test_roles_owners_and_revocation(cluster, url):
     for wrong in [{"password": "x"}, {"user": "other"}, {"dbname": "other"}, {"options": "-c TimeZone=Mars"}]:
         with pytest.raises(psycopg.OperationalError, match="FATAL"):

@@ -7,6 +7,7 @@
 //! rows to the files, which is lowered to stages. Queries over the same rows and keys share a pipeline.
 
 mod compiled;
+mod file_times;
 mod file_types;
 mod from_toml;
 mod names;

@@ -18,9 +18,9 @@ pub use cortado_sql::{
     Assigned, Assignment, AtSnapshot, Catalog, Change, CopyFormat, CopyOptions, Description,
     Discarded, INPUT, Insert, Lifetime, NamedQuery, NewStream, NewTable, NewView, OUTLINE_BYTES,
     OnCommit, OnConflict, Origin, PUBLIC, Parameter, Place, Query, RESULT_FILE, Returning, Setting,
-    Shown, SqlError, Statement, StreamChange, StreamColumn, TABLE_FILE, TEMPORARY, TableChange,
-    Target, Unprepared, Variables, ViewChange, Work, Write, bytes_beside_rows, describe,
-    function_names, outline, parameters_in, parse, quoted,
+    Shown, SqlError, Statement, StreamChange, StreamColumn, StreamTarget, TABLE_FILE, TEMPORARY,
+    TableChange, Target, TargetColumn, Unprepared, Variables, ViewChange, Work, Write,
+    bytes_beside_rows, describe, function_names, outline, parameters_in, parse, quoted,
 };
 pub use cortado_types::{Choice, Context, Language, Settings, SqlState};
 

@@ -17,9 +17,8 @@ use cortado_session::{Error, Reply, RowsReader, Script, Session};
 use pgwire::messages::PgWireFrontendMessage as Frontend;
 use pgwire::messages::response::{ReadyForQuery, TransactionStatus};
 use pgwire::messages::startup::{Authentication, BackendKeyData, ParameterStatus, SecretKey};
-use tokio::sync::Notify;
 
-use crate::cancel::Cancellers;
+use crate::cancel::{Cancellation, Cancellers};
 use crate::failure::{Failure, terminable};
 use crate::login::Login;
 use crate::values::Codec;
@@ -62,7 +61,7 @@ pub struct Connection {
     wire: Wire,
     session: Session,
     host: Arc<dyn Host>,
-    cancelled: Arc<Notify>,
+    cancellation: Arc<Cancellation>,
     prepared: HashMap<String, Arc<Prepared>>,
     portals: HashMap<String, Portal>,
     /// Whether the transaction has no `BEGIN`, and ends with the query or at Sync.
@@ -102,7 +101,7 @@ impl Connection {
         host: Arc<dyn Host>,
         cancellers: &Cancellers,
     ) -> Option<Box<Self>> {
-        let (Login { mut wire, variables, .. }, ((id, secret), cancelled)) =
+        let (Login { mut wire, variables, .. }, ((id, secret), cancellation)) =
             (login, cancellers.add());
         wire.send(&Authentication::Ok)
             .and(wire.send(&BackendKeyData::new(id, SecretKey::I32(secret))))
@@ -113,7 +112,7 @@ impl Connection {
             wire,
             session,
             host,
-            cancelled,
+            cancellation,
             prepared,
             portals,
             is_implicit,
@@ -129,9 +128,15 @@ impl Connection {
     /// If the connection has to end.
     pub async fn wait(&mut self) -> Result<(), Failure> {
         self.wire.shrink();
+        let is_idle = !self.wire.has_input() && !self.is_implicit;
         self.wire
             .fill(1, if self.session.is_in_transaction() { IDLE_TIME } else { Duration::MAX })
-            .await
+            .await?;
+        // A request that has found no statement has no effect on a later one.
+        if is_idle {
+            self.cancellation.clear();
+        }
+        Ok(())
     }
 
     /// Answers the messages that have come, up to the end of a query. Returns whether the client stays.
@@ -149,6 +154,12 @@ impl Connection {
                 self.recover(failure)?;
             }
             if is_last {
+                // A request may have come behind the last statement, while its rows were sent.
+                if self.is_implicit
+                    && let Err(failure) = self.cancellation.check()
+                {
+                    self.recover(failure)?;
+                }
                 if let Err(failure) = self.end_implicit().await {
                     self.recover(failure)?;
                 }
@@ -195,6 +206,7 @@ impl Connection {
             return Err(failure);
         }
         self.session.fail_transaction();
+        self.cancellation.clear();
         self.is_skipping = true;
         self.wire.fail(&failure)
     }
@@ -220,6 +232,7 @@ impl Connection {
             }
         };
         self.is_skipping = false;
+        self.cancellation.clear();
         self.session.bind(Vec::new());
         self.wire.send(&ReadyForQuery::new(status))?;
         self.wire.flush().await

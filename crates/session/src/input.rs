@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use cortado_engine::sql::{Declared, SqlState, StoredColumn};
-use cortado_engine::view::TextRows;
+use cortado_engine::view::{TextRows, ValueReader};
 use cortado_engine::zoned::TimeZone;
 use cortado_engine::{Block, Field, Spool, Tally, Type};
 
@@ -71,7 +71,8 @@ pub(crate) fn fields_for(table: &Table, given: &[String]) -> Vec<Field> {
 pub struct InputWriter(Writer);
 
 enum Writer {
-    Events(RowsWriter),
+    /// With the readers of each column's times, if it has a format or a zone.
+    Events(RowsWriter, Vec<Vec<ValueReader>>),
     Blocks(Packer),
 }
 
@@ -84,8 +85,8 @@ struct Packer {
 }
 
 impl InputWriter {
-    pub(crate) const fn of_events(rows: RowsWriter) -> Self {
-        Self(Writer::Events(rows))
+    pub(crate) const fn of_events(rows: RowsWriter, times: Vec<Vec<ValueReader>>) -> Self {
+        Self(Writer::Events(rows, times))
     }
 
     pub(crate) fn of_blocks(
@@ -97,6 +98,15 @@ impl InputWriter {
         let (open, done) =
             (TextRows::new(fields.clone(), zone), Copied { fields, blocks: Vec::new() });
         Self(Writer::Blocks(Packer { open, done, owner, spool: Spool::default(), scratch }))
+    }
+
+    /// A time in RFC 3339, if the column with this place has a format or a zone that reads the text.
+    #[must_use]
+    pub fn time_of(&self, column: usize, text: &[u8]) -> Option<String> {
+        let Writer::Events(_, times) = &self.0 else { return None };
+        let mut time = Vec::new();
+        times.get(column)?.iter().find_map(|reader| reader.write_canonical(text, &mut time))?;
+        String::from_utf8(time).ok()
     }
 
     /// Adds a row whose values need no other spelling, and says whether it has. `is_plain` checks the values that stay texts.
@@ -132,7 +142,7 @@ impl InputWriter {
     /// If a value is beyond its column, or the disk has no room.
     pub fn push(&mut self, row: &[Option<Cow<'_, str>>]) -> Result<(), Error> {
         match &mut self.0 {
-            Writer::Events(rows) => rows.push(row),
+            Writer::Events(rows, _) => rows.push(row),
             Writer::Blocks(packer) if row.len() != packer.done.fields.len() => Err(changed()),
             Writer::Blocks(packer) => {
                 match packer.open.push(row.iter().map(|text| text.as_deref().map(str::as_bytes))) {
@@ -153,7 +163,7 @@ impl InputWriter {
 
     pub(crate) fn finish(self) -> Result<Input, Error> {
         match self.0 {
-            Writer::Events(rows) => rows.finish().map(|rows| Input::Events(rows.into())),
+            Writer::Events(rows, _) => rows.finish().map(|rows| Input::Events(rows.into())),
             Writer::Blocks(mut packer) => {
                 packer.flush().map(|()| Input::Blocks(packer.done.into()))
             }

@@ -48,7 +48,7 @@ use sqlparser::ast;
 use sqlparser::tokenizer::Span;
 
 use self::error::{Binding, coded, refuse, wrong};
-pub use self::findings::{Findings, Loss, Retyped};
+pub use self::findings::{FileTimes, Findings, Loss, Retyped};
 use self::scope::{Env, OpenQuery, Read, Rows};
 use crate::catalog::{NamedQuery, RESULT_FILE, TABLE_FILE};
 use crate::{Catalog, Query, Unprepared, Work, syntax};

@@ -36,7 +36,7 @@ pub use self::description::{Description, describe};
 pub use self::error::{Place, SqlError, Unprepared};
 pub use self::outline::{OUTLINE_BYTES, outline};
 pub use self::query::{Query, quoted};
-pub use self::spec::{Origin, Target, Work, Write};
+pub use self::spec::{Origin, StreamTarget, Target, TargetColumn, Work, Write};
 pub use self::statement::{Statement, parse};
 pub use self::values::{bytes_beside_rows, parameters_in};
 pub use self::variables::{Assigned, Lifetime, Variables};

@@ -2,6 +2,7 @@
 
 use cortado_logical::{Duplicates, StoredColumn};
 use cortado_protocol::part::{PartId, PartKind};
+use cortado_types::Type;
 use serde::{Deserialize, Serialize};
 
 use crate::catalog::{RESULT_FILE, TABLE_FILE};
@@ -49,6 +50,41 @@ pub struct Target {
     /// Whether it was created without rows. Of a table of rules 2, only this tells that its types were declared.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub began_empty: bool,
+    /// The stream that gets the rows in the end. It only settles how files are read, which a plan has anyway.
+    #[serde(skip)]
+    pub stream: StreamTarget,
+}
+
+/// The columns of a stream that get the columns of a query.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct StreamTarget {
+    /// In the order of the query's columns, unless names decide.
+    pub columns: Vec<TargetColumn>,
+    /// Whether each column of the query goes into the one with its name.
+    pub by_name: bool,
+}
+
+impl StreamTarget {
+    /// The column that gets the query's column with this place and name.
+    pub(crate) fn column(&self, place: usize, name: &str) -> Option<&TargetColumn> {
+        match self.by_name {
+            true => self.columns.iter().find(|column| column.name.eq_ignore_ascii_case(name)),
+            false => self.columns.get(place),
+        }
+    }
+}
+
+/// One of these columns.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TargetColumn {
+    /// Its name.
+    pub name: String,
+    /// Its type.
+    pub ty: Type,
+    /// Its `FORMAT`.
+    pub format: Option<String>,
+    /// Its `ZONE`.
+    pub zone: Option<String>,
 }
 
 /// New parts for a table.

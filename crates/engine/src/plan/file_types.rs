@@ -1,12 +1,15 @@
-//! Settles the types of files for a new statement: a sample must not decide its result, and the type of a table's column
+//! Settles the types of files for a new statement: a sample must not decide its result, and the type of a declared column
 //! wins over a guess. The text of the plan has the outcome.
 
+use std::borrow::Cow;
+
 use cortado_formats::schema::{FileTable, Format};
-use cortado_sql::binder::{Loss, Retyped};
+use cortado_sql::binder::{FileTimes, Loss, Retyped};
 use cortado_sql::{Catalog, Unprepared};
 use cortado_types::{SqlState, Type};
 
 use super::compiled::Planned;
+use super::file_times;
 
 type Outcome = Result<(Planned, Catalog), Unprepared>;
 
@@ -28,14 +31,48 @@ pub(super) fn settle(catalog: &Catalog, plan: &impl Fn(&Catalog) -> Outcome) -> 
     let retyped = std::mem::take(&mut planned.0.found.retyped).into_iter();
     let (mut kept, free): (Vec<_>, Vec<_>) =
         retyped.filter(|of| can_retype(&catalog.files[&of.pattern], of)).partition(|of| of.is_used);
+    let (times, mut settled) = (std::mem::take(&mut planned.0.found.times), Cow::Borrowed(catalog));
     if !free.is_empty() {
-        match plan(&with_types(catalog, &free)) {
-            Ok(better) => (planned, named) = better,
+        let retyped = with_types(catalog, &free);
+        match plan(&retyped) {
+            Ok(better) => ((planned, named), settled) = (better, Cow::Owned(retyped)),
             Err(_) => kept.extend(free),
         }
     }
+    let (mut planned, named) = with_stream_times((planned, named), &settled, &times, plan);
     planned.0.warnings.extend(kept.iter().map(|of| warning(catalog, of)));
     Ok((planned, named))
+}
+
+/// The plan whose files have the formats and zones of the stream that gets their times.
+fn with_stream_times(
+    mut best: (Planned, Catalog),
+    catalog: &Catalog,
+    all: &[FileTimes],
+    plan: &impl Fn(&Catalog) -> Outcome,
+) -> (Planned, Catalog) {
+    let (mut settled, mut warnings) = (Cow::Borrowed(catalog), Vec::new());
+    for times in all {
+        let Some(described) = file_times::description(&catalog.files[&times.pattern], times) else {
+            continue;
+        };
+        let mut tried = settled.clone().into_owned();
+        tried
+            .files
+            .entry(times.pattern.clone())
+            .and_modify(|files| files.columns[times.column].1 = described);
+        // An expression over texts would mean something else over times.
+        let needs_text = times.is_used && file_times::is_text(catalog, times);
+        let better = if needs_text { None } else { plan(&tried).ok() };
+        if times.is_used || better.is_none() {
+            warnings.push(file_times::warning(catalog, times, better.is_some()));
+        }
+        if let Some(better) = better {
+            (best, settled) = (better, Cow::Owned(tried));
+        }
+    }
+    best.0.0.warnings.extend(warnings);
+    best
 }
 
 fn warning(catalog: &Catalog, Retyped { pattern, column, loss, .. }: &Retyped) -> String {
@@ -46,7 +83,7 @@ fn warning(catalog: &Catalog, Retyped { pattern, column, loss, .. }: &Retyped) -
         Loss::Characters | Loss::Digits => "may get other characters than the files have",
     };
     format!(
-        "'{pattern}': the query needs the guessed type of the column '{name}', so the table {effect}; say --types \
+        "'{pattern}': the query needs the guessed type of the column '{name}', so the column that it goes into {effect}; say --types \
          '{name}={ty}', and cast where the query calculates"
     )
 }

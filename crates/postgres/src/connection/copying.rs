@@ -10,6 +10,7 @@ use pgwire::messages::copy::{
 };
 
 use super::{Columns, Connection};
+use crate::cancel::cancelled;
 use crate::copy::{BINARY_END, BINARY_HEAD, Reader, write_value};
 use crate::failure::Failure;
 use crate::values::Codec;
@@ -52,8 +53,12 @@ impl Received<'_> {
                 continue;
             }
             let mut values = Vec::with_capacity(self.columns.len());
-            for (value, (name, codec)) in row.values().zip(&self.columns) {
-                let read = value.map(|value| codec.read(value)).transpose();
+            for (at, (value, (name, codec))) in row.values().zip(&self.columns).enumerate() {
+                let read = |value| {
+                    let time = if self.is_binary { None } else { self.rows.time_of(at, value) };
+                    time.map_or_else(|| codec.read(value), |time| Ok(time.into()))
+                };
+                let read = value.map(read).transpose();
                 values.push(
                     read.map_err(|why| why.at(format_args!("row {number}, column '{name}'")))?,
                 );
@@ -94,7 +99,12 @@ impl Connection {
         ))?;
         self.wire.flush().await?;
         loop {
-            if let (b'd', bytes) = self.wire.peek(IDLE_TIME).await? {
+            let next = tokio::select! {
+                biased;
+                () = self.cancellation.requested() => return Err(cancelled()),
+                next = self.wire.peek(IDLE_TIME) => next?,
+            };
+            if let (b'd', bytes) = next {
                 let mut left = bytes - self.wire.take(HEAD_BYTES).await?.len();
                 while left > 0 {
                     let piece = self.wire.take(left.min(PIECE_BYTES)).await?;
@@ -117,6 +127,7 @@ impl Connection {
                 _ => return Err(Failure::violation("expected the rows of COPY")),
             }
         }
+        self.cancellation.check()?;
         Ok(self.session.feed(received.rows)?)
     }
 
@@ -174,7 +185,7 @@ impl Connection {
                 }
             }
             self.send_data(&mut bytes)?;
-            self.flush_if_full().await?;
+            self.flush_if_full(true).await?;
         }
         if is_binary {
             bytes.extend(BINARY_END);

@@ -41,6 +41,8 @@ impl Connection {
         most: u64,
     ) -> Result<(), Failure> {
         let (zone, mut bytes) = (self.session.variables().zone(), Vec::new());
+        // A change outside of a transaction is committed before its rows are sent.
+        let may_cancel = !statement.is_change() || self.session.is_in_transaction();
         for sent in 0..most {
             let Some(row) = rows.read()? else {
                 return self.wire.send(&CommandComplete::new(tags::of(statement, sent)));
@@ -51,15 +53,18 @@ impl Connection {
                 .zip(codecs)
                 .try_for_each(|(value, codec)| codec.write_field(value, &zone, &mut bytes))?;
             self.wire.send_row(MESSAGE_TYPE_BYTE_DATA_ROW, &bytes)?;
-            self.flush_if_full().await?;
+            self.flush_if_full(may_cancel).await?;
         }
         self.wire.send(&PortalSuspended::new())
     }
 
-    pub(super) async fn flush_if_full(&mut self) -> Result<(), Failure> {
+    pub(super) async fn flush_if_full(&mut self, may_cancel: bool) -> Result<(), Failure> {
         if self.wire.is_full() {
             self.host.make_room(PIECE_BYTES).await?;
             self.wire.flush().await?;
+            if may_cancel {
+                self.cancellation.check()?;
+            }
         }
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! Runs statements. Those of one query, or up to a Sync, commit together.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Mutex;
 use std::time::Instant;
 
 use cortado_engine::sql::{Discarded, SqlState, Statement};
@@ -96,6 +96,9 @@ impl Connection {
         at: usize,
     ) -> Result<Option<Rows>, Failure> {
         let statement = &script.statements()[at];
+        if *statement != Statement::Rollback {
+            self.cancellation.check()?;
+        }
         let answer = match statement {
             Statement::Copy { .. } => {
                 return Err(Failure::new(
@@ -179,9 +182,8 @@ impl Connection {
 
     /// Has the session run a statement, and passes its warnings on.
     pub(super) async fn perform(&mut self, script: &Script, at: usize) -> Result<Answer, Failure> {
-        let (began, notices, signal) =
-            (Instant::now(), Notices::default(), Arc::clone(&self.cancelled));
-        let (asked, wire) = (signal.notified(), &mut self.wire);
+        let (began, notices) = (Instant::now(), Notices::default());
+        let (asked, wire) = (self.cancellation.requested(), &mut self.wire);
         let statement = &script.statements()[at];
         let only_reads = statement.has_rows() && !statement.is_change()
             || matches!(statement, Statement::CopyOut(..) | Statement::Declare(..));

@@ -2,14 +2,16 @@
 
 use std::sync::Arc;
 
-use cortado_engine::Field;
 use cortado_engine::sql::{
-    Assignment, Change, Declared, Insert, Query, SqlState, StoredColumn, Target, Work, quoted,
+    Assignment, Change, Declared, Insert, Query, SqlState, StoredColumn, StreamTarget, Target,
+    TargetColumn, Work, quoted,
 };
+use cortado_engine::view::ValueReader;
+use cortado_engine::{Field, Type};
 use cortado_protocol::Rules;
 use cortado_protocol::rights::Right;
 use cortado_publisher::newest_rules;
-use cortado_stream::hidden_columns;
+use cortado_stream::{Column, hidden_columns};
 
 use super::returning::refuse_returning;
 use super::{NewEvents, PLAN, Session, Turn, unrounded};
@@ -85,6 +87,10 @@ impl Session {
                 "a stream keeps the first event with a key; change that one with UPDATE",
             ));
         }
+        insert
+            .on_conflict
+            .iter()
+            .try_for_each(|conflict| check_key(&conflict.key, &changed.schema))?;
         if insert.query.is_none() {
             return Err(Error::coded(SqlState::UNSUPPORTED, "an event needs VALUES or a query"));
         }
@@ -95,7 +101,8 @@ impl Session {
             let work = if query.is_list() && !insert.by_name {
                 Work::Rows(target_of(insert, &changed.schema), query.clone())
             } else {
-                unrounded(query.clone())
+                let stream = stream_target(insert, &changed.schema);
+                Work::Rows(Target { stream, ..Target::default() }, query.clone())
             };
             results.push(Arc::new(self.work_aside(turn, work).await?));
         }
@@ -127,6 +134,25 @@ impl Session {
             None => self.store_events(turn, events).await?,
         }
         Ok(Answer::Inserted { table, rows })
+    }
+
+    /// For each column of a `COPY` into a stream, what reads its times by its format and its zone.
+    pub(super) async fn time_readers(
+        &mut self,
+        name: &str,
+        columns: &[(String, Type)],
+    ) -> Result<Vec<Vec<ValueReader>>, Error> {
+        if self.backend.kind_of(name).await? != Some(Kind::Stream) {
+            return Ok(Vec::new());
+        }
+        let (port, directory) = self.backend.streams().await?;
+        let Some(stream) = directory.readable_stream(&*port, name).await? else {
+            return Ok(Vec::new());
+        };
+        let (schema, _) = stream.complete_schema(&*port).await?;
+        let readers =
+            |name: &str| schema.columns.find(name).map(Column::time_readers).unwrap_or_default();
+        Ok(columns.iter().map(|(name, _)| readers(name)).collect())
     }
 
     /// The query for the whole events, if an `INSERT` selects `*` from a stream with the same columns.
@@ -205,6 +231,40 @@ fn target_of(insert: &Insert, schema: &StreamSchema) -> Target {
         given: insert.columns.clone(),
         ..Target::default()
     }
+}
+
+/// The columns whose types, formats and zones decide how the files of an `INSERT` are read.
+fn stream_target(insert: &Insert, schema: &StreamSchema) -> StreamTarget {
+    let described = |column: &Column| TargetColumn {
+        name: column.name().to_owned(),
+        ty: column.ty(),
+        format: column.format().map(str::to_owned),
+        zone: column.zone().map(str::to_owned),
+    };
+    let columns = match &insert.columns[..] {
+        [] => schema.columns.iter().map(described).collect(),
+        // An unknown name refuses the statement later.
+        names => {
+            names.iter().map_while(|name| schema.columns.find(name).ok()).map(described).collect()
+        }
+    };
+    StreamTarget { columns, by_name: insert.by_name }
+}
+
+/// Checks that `ON CONFLICT` names no columns, or those by which the stream tells its events apart.
+fn check_key(names: &[String], schema: &StreamSchema) -> Result<(), Error> {
+    let key = Vec::from_iter(
+        schema.columns.iter().filter(|column| column.is_key(&schema.plan)).map(Column::name),
+    );
+    let is_named = |column: &&str| names.iter().any(|name| name.eq_ignore_ascii_case(column));
+    if names.is_empty() || names.len() == key.len() && key.iter().all(is_named) {
+        return Ok(());
+    }
+    let own = if key.is_empty() { "none".to_owned() } else { format!("({})", key.join(", ")) };
+    Err(Error::coded(
+        SqlState::NO_SUCH_KEY,
+        format!("ON CONFLICT takes the primary key, and the stream has {own}"),
+    ))
 }
 
 /// The columns that get the columns of an `INSERT`'s query.

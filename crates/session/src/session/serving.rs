@@ -47,15 +47,20 @@ impl Session {
         at: usize,
     ) -> Result<(Vec<(String, Type)>, InputWriter), Error> {
         let columns = self.description(script, at).await?.columns;
-        let writer = self.input_writer(Turn::new(script, at, &()), columns.len()).await;
+        let writer = self.input_writer(Turn::new(script, at, &()), &columns).await;
         self.end_unless_in_block();
         Ok((columns, writer?))
     }
 
-    async fn input_writer(&mut self, turn: Turn<'_>, width: usize) -> Result<InputWriter, Error> {
-        if let Some(Statement::CopyIn(insert, _)) = turn.statement()
-            && self.backend.kind_of(&insert.name).await? == Some(Kind::Table)
-        {
+    async fn input_writer(
+        &mut self,
+        turn: Turn<'_>,
+        columns: &[(String, Type)],
+    ) -> Result<InputWriter, Error> {
+        let Some(Statement::CopyIn(insert, _)) = turn.statement() else {
+            return Err(Error::BadInput("only COPY … FROM STDIN takes rows".to_owned()));
+        };
+        if self.backend.kind_of(&insert.name).await? == Some(Kind::Table) {
             let fields =
                 fields_for(&self.target(turn, &insert.name, Stripes::NONE).await?, &insert.columns);
             let scratch = TemporaryFiles::new(&self.options.temporary, self.backend.port());
@@ -66,7 +71,8 @@ impl Session {
                 scratch,
             ));
         }
-        self.new_rows(width).map(InputWriter::of_events)
+        let times = self.time_readers(&insert.name, columns).await?;
+        Ok(InputWriter::of_events(self.new_rows(columns.len())?, times))
     }
 
     /// Takes these rows for the next statement.

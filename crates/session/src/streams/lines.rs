@@ -231,7 +231,9 @@ impl<'s> Writer<'s> {
             Form::Corrections(names) if names.is_empty() => (hidden(values)?.0, Vec::new()),
             Form::Corrections(_) => {
                 let (target, old) = hidden(values)?;
-                (target, self.assigner.event(old, values.iter().copied())?)
+                let new = self.assigner.event(old, values.iter().copied())?;
+                self.check_update(&target, old, &new)?;
+                (target, new)
             }
         };
         if event.len() > EVENT_BYTES {
@@ -243,17 +245,35 @@ impl<'s> Writer<'s> {
         }
         line.extend(event);
         if !is_correction {
-            target.at_ms = check_inserted(&self.schema.plan, self.schemas, now_ms(), &line)
-                .map_err(|letter| {
-                    if letter.path.is_empty() {
-                        letter.reason
-                    } else {
-                        format!("{} (at {})", letter.reason, letter.path)
-                    }
-                })?;
+            target.at_ms = self.check(&line)?;
         }
         line.push(b'\n');
         Ok((target, line))
+    }
+
+    /// Checks the line of a new event, and returns its time.
+    fn check(&self, line: &[u8]) -> Result<i64, String> {
+        check_inserted(&self.schema.plan, self.schemas, now_ms(), line).map_err(|letter| {
+            if letter.path.is_empty() {
+                letter.reason
+            } else {
+                format!("{} (at {})", letter.reason, letter.path)
+            }
+        })
+    }
+
+    /// Checks an updated event like a new one. One that is older than a column or a schema may keep what does not fit
+    /// these, so that it can still be corrected.
+    fn check_update(&self, target: &Target, old: &[u8], new: &[u8]) -> Result<(), String> {
+        let check = |event: &[u8]| {
+            let mut line = Vec::new();
+            target.write(&mut line);
+            line.extend(event);
+            self.check(&line)
+        };
+        let Err(why) = check(new) else { return Ok(()) };
+        self.schema.columns.check_update(old, new)?;
+        if check(old).is_ok() { Err(why) } else { Ok(()) }
     }
 }
 

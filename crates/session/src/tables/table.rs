@@ -167,6 +167,7 @@ impl Table {
             columns: self.columns.clone(),
             given,
             began_empty: self.began_empty,
+            ..Target::default()
         }
     }
 

@@ -33,6 +33,12 @@ impl StreamPlan {
 }
 
 impl Column {
+    /// Whether it is a part of the id.
+    #[must_use]
+    pub fn is_key(&self, plan: &StreamPlan) -> bool {
+        plan.id_fields().iter().any(|field| field.path() == self.field.path())
+    }
+
     /// Whether the id or the time of an event may depend on its value.
     #[must_use]
     pub fn identifies(&self, plan: &StreamPlan) -> bool {

@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use super::columns::{Column, Columns};
+use super::field;
 
 /// Puts values into some columns of events.
 pub struct Assigner<'c> {
@@ -59,7 +60,8 @@ impl<'c> Assigner<'c> {
                 )
             };
             let read = |text| {
-                reader.read(text).or_else(|| column.reader.read(text).filter(|_| *ty == Type::Text))
+                let may_have_format = *ty == Type::Text || ty.is_number();
+                reader.read(text).or_else(|| column.reader.read(text).filter(|_| may_have_format))
             };
             let value = text.map_or(Some(Value::Null), read).ok_or_else(misfit)?;
             // In an event, JSON's null is no value.
@@ -100,6 +102,37 @@ impl<'c> Assigner<'c> {
 }
 
 impl Columns {
+    /// Checks all values that differ between an event and its new form: a column may be read from inside another one.
+    /// A value that stays need not fit, since its column may be newer than the event.
+    ///
+    /// # Errors
+    /// A sentence that names the column.
+    pub fn check_update(&self, old: &[u8], new: &[u8]) -> Result<(), String> {
+        let (mut before, mut after, mut buffer) =
+            (Document::exact(), Document::exact(), Vec::new());
+        let old = before.read(old).map_err(|error| error.to_string())?;
+        let new = after.read(new).map_err(|error| error.to_string())?;
+        for column in self.iter() {
+            let is_missing = match column.read(new, &mut buffer) {
+                Some(Value::Null) if column.is_required() => true,
+                Some(_) => continue,
+                None => false,
+            };
+            let (was, is) = (column.json_in(old), column.json_in(new));
+            if was == is {
+                continue;
+            }
+            let (name, path, ty) = (column.name(), column.path(), column.spelling());
+            return Err(match is.filter(|_| !is_missing) {
+                None => format!("the column '{name}' requires a value at {path}"),
+                Some(json) => format!(
+                    "the value {json:.80} at {path} does not fit the column '{name}' of type {ty}"
+                ),
+            });
+        }
+        Ok(())
+    }
+
     /// Whether other columns read the same values from each event, in the same order.
     #[must_use]
     pub fn reads_like(&self, other: &Self) -> bool {
@@ -124,6 +157,32 @@ impl Columns {
 }
 
 impl Column {
+    /// Its `FORMAT`.
+    #[must_use]
+    pub fn format(&self) -> Option<&str> {
+        self.table.format.as_deref()
+    }
+
+    /// Its `ZONE`.
+    #[must_use]
+    pub fn zone(&self) -> Option<&str> {
+        self.table.zone.as_deref()
+    }
+
+    /// What reads the times of a file by its format or its zone, in this order. None if it has neither.
+    #[must_use]
+    pub fn time_readers(&self) -> Vec<ValueReader> {
+        let own = self.format().map(|_| self.reader.clone());
+        let iso =
+            self.zone().and_then(|zone| ValueReader::new(&self.table.ty, None, Some(zone)).ok());
+        own.into_iter().chain(iso).collect()
+    }
+
+    /// The JSON at its path, unless that is null.
+    fn json_in(&self, event: Node<'_>) -> Option<String> {
+        self.field.find(event, Rules::V2).filter(|value| !value.is_null()).map(field::Json::to_json)
+    }
+
     fn json_of(&self, value: Value<'_>) -> Option<String> {
         let quoted = |text: &str| serde_json::Value::from(text).to_string();
         let mut text = Vec::new();

@@ -3,6 +3,8 @@
 use cortado_logical::{Misfit, StoredColumn};
 use cortado_types::Type;
 
+use crate::spec::TargetColumn;
+
 /// What the queries of a job need of its files, and give to its table.
 #[derive(Debug, Default)]
 pub struct Findings {
@@ -16,6 +18,8 @@ pub struct Findings {
     pub checks: Vec<(usize, Misfit)>,
     /// The columns of files that are better read with the types of that table.
     pub retyped: Vec<Retyped>,
+    /// The columns of files that go into a stream's columns with a format or a zone.
+    pub times: Vec<FileTimes>,
     /// The time of its [context](crate::Catalog::context).
     pub now_us: Option<i64>,
 }
@@ -30,6 +34,19 @@ pub struct Retyped {
     /// What the guessed type would lose.
     pub loss: Loss,
     /// Whether the query also calculates with the guessed type, or orders by it.
+    pub is_used: bool,
+}
+
+/// A column of a file pattern, and the column of a stream that says how its times are written.
+#[derive(Debug)]
+pub struct FileTimes {
+    /// The key of the pattern in the catalog.
+    pub pattern: String,
+    /// The place of the column.
+    pub column: usize,
+    /// The stream's column.
+    pub target: TargetColumn,
+    /// Whether the query also calculates with the values, or gives them to another column.
     pub is_used: bool,
 }
 

@@ -56,7 +56,11 @@ impl Binder<'_> {
             self.plan.scalars.program.remarks.warnings.extend(misplaced(target, &rows));
         }
         if self.is_corrected() {
-            self.prefer_declared(&rows, &given);
+            let targets = rows.columns.iter().zip(&given).map(|(from, to)| (from.id, to.ty));
+            match target.stream.columns.is_empty() {
+                true => self.prefer_declared(&rows, &Vec::from_iter(targets)),
+                false => self.prefer_stream(&rows, &target.stream),
+            }
         }
         self.with_shown_quotients(rows, &given)
     }
@@ -215,11 +219,10 @@ impl Binder<'_> {
 fn declared(query: &Query, name: &str, ty: Type, settings: &Settings) -> Option<Declared> {
     let mut items = query.body.as_select().into_iter().flat_map(|select| &select.projection);
     let cast = items.find_map(|item| match item {
-        SelectItem::ExprWithAlias { expr: Expr::Cast { data_type, .. }, alias }
-            if alias.value == name =>
-        {
-            Declared::under(data_type, settings)
-        }
+        SelectItem::ExprWithAlias {
+            expr: Expr::Cast { data_type, kind: _, expr: _, format: _ },
+            alias,
+        } if alias.value == name => Declared::under(data_type, settings),
         _ => None,
     });
     cast.filter(|(named, _)| *named == ty).map(|(_, declared)| declared)

@@ -1,14 +1,15 @@
-//! Finds the columns of files that go into a table as they are. The table's type then wins over the guessed one.
+//! Finds the columns of files that go into a table or a stream as they are. The declared type then wins over the guessed one.
 
 use std::collections::BTreeSet;
 
 use cortado_expr::{Function, Op, fuel};
-use cortado_logical::{ColumnId, Relation, StoredColumn};
+use cortado_logical::{ColumnId, Relation};
 use cortado_types::Type;
 
 use super::Binder;
-use super::findings::{Loss, Retyped};
+use super::findings::{FileTimes, Loss, Retyped};
 use super::scope::Rows;
+use crate::spec::StreamTarget;
 
 /// The way of some columns from the files to the result.
 struct Lineage {
@@ -21,10 +22,36 @@ struct Lineage {
 }
 
 impl Binder<'_> {
-    pub(super) fn prefer_declared(&mut self, rows: &Rows, targets: &[&StoredColumn]) {
-        let pairs = || rows.columns.iter().zip(targets).map(|(from, to)| (from.id, to.ty));
-        let (scalars, reads_twice) =
-            (&self.plan.scalars, self.used.scans > self.plan.files.len() + self.plan.tables.len());
+    /// Like [`Binder::prefer_declared`]. A stream's columns also say how times are written.
+    pub(super) fn prefer_stream(&mut self, rows: &Rows, stream: &StreamTarget) {
+        let columns = rows.columns.iter().enumerate();
+        let pairs = Vec::from_iter(
+            columns.filter_map(|(place, from)| Some((from.id, stream.column(place, &from.name)?))),
+        );
+        // JSON is read from its characters.
+        let read_as = |ty| if ty == Type::Json { Type::Text } else { ty };
+        self.prefer_declared(
+            rows,
+            &Vec::from_iter(pairs.iter().map(|(from, to)| (*from, read_as(to.ty)))),
+        );
+        let needed = self.needed(rows);
+        for (from, to) in pairs.iter().filter(|(_, to)| to.format.is_some() || to.zone.is_some()) {
+            let others = pairs.iter().filter(|(_, other)| other.name != to.name).map(|(id, _)| *id);
+            let (own, others) =
+                (self.lineage(rows, [*from].into()), self.lineage(rows, others.collect()));
+            let is_used = self.is_computed(&own, &needed) || !own.same.is_disjoint(&others.same);
+            self.found.times.extend(own.origins.into_iter().map(|(files, column, _)| FileTimes {
+                pattern: self.plan.files[files].name.clone(),
+                column,
+                target: (*to).clone(),
+                is_used,
+            }));
+        }
+    }
+
+    /// The columns that expressions read, or that decide which rows a limit leaves.
+    fn needed(&self, rows: &Rows) -> BTreeSet<ColumnId> {
+        let scalars = &self.plan.scalars;
         let calculations =
             scalars.program.nodes.iter().filter(|node| !matches!(node.op, Op::IsNull(_)));
         let mut needed = BTreeSet::from_iter(
@@ -38,21 +65,38 @@ impl Binder<'_> {
                 .map(|key| key.column)
                 .filter(|_| rows.limit.is_some() || rows.offset > 0),
         );
-        let typed = pairs().filter(|(_, to)| *to != Type::Text).map(|(id, _)| id);
+        needed
+    }
+
+    fn is_computed(
+        &self,
+        Lineage { same, used, .. }: &Lineage,
+        needed: &BTreeSet<ColumnId>,
+    ) -> bool {
+        let reads_twice = self.used.scans > self.plan.files.len() + self.plan.tables.len();
+        reads_twice || !same.is_disjoint(needed) || !same.is_disjoint(used)
+    }
+
+    /// Notes the columns of files whose guessed types would lose something. `pairs` are the columns of the rows, each
+    /// with the type that it gets.
+    pub(super) fn prefer_declared(&mut self, rows: &Rows, pairs: &[(ColumnId, Type)]) {
+        let (scalars, needed) = (&self.plan.scalars, self.needed(rows));
+        let typed = pairs.iter().filter(|(_, to)| *to != Type::Text).map(|(id, _)| *id);
         let typed = self.lineage(rows, typed.collect()).same;
-        for (from, to) in pairs() {
+        for &(from, to) in pairs {
             let loss = match (scalars.column_type(from), to) {
                 (_, Type::Text) => Loss::Characters,
                 (Type::Timestamp, Type::Date | Type::LocalTimestamp) => Loss::Offsets,
                 (Type::Float, to) if to.shown_scale().is_some() => Loss::Digits,
                 _ => continue,
             };
-            let Lineage { same, used, mut origins } = self.lineage(rows, [from].into());
+            let lineage = self.lineage(rows, [from].into());
+            let is_computed = self.is_computed(&lineage, &needed);
+            let Lineage { same, mut origins, .. } = lineage;
             origins.retain(|(.., guessed)| match loss {
                 Loss::Offsets => *guessed == Type::Timestamp,
                 _ => !matches!(guessed, Type::Text | Type::Uuid),
             });
-            let is_computed = reads_twice || !same.is_disjoint(&needed) || !same.is_disjoint(&used);
             let is_used = match loss {
                 Loss::Characters => is_computed || !same.is_disjoint(&typed),
                 Loss::Offsets => is_computed,
