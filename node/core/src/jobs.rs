@@ -15,6 +15,7 @@ pub(crate) mod progress;
 pub(crate) mod purpose;
 pub(crate) mod queries;
 pub(crate) mod registry;
+pub(crate) mod room;
 pub(crate) mod slot_round;
 pub(crate) mod slot_tasks;
 pub(crate) mod slow;

@@ -21,7 +21,13 @@ const CLIENTS: usize = 64 << 20;
 /// Less input is computed in the time that it takes to spread it.
 const TASK: usize = 512 << 10;
 
-/// Limits in bytes.
+/// Most jobs that are kept, and the memory that is reckoned for each.
+const KEPT_JOBS: usize = 10_000;
+const KEPT_JOB_BYTES: usize = 4 << 10;
+/// Most publishers of a stream.
+const PUBLISHERS: usize = 10_000;
+
+/// Limits, in bytes unless they count something else.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Budget {
     /// For one fold of a stream.
@@ -52,6 +58,10 @@ pub struct Budget {
     /// For requests and for batches of clients that are not answered, each. Beyond it, the shell reads no more
     /// of them.
     pub clients: usize,
+    /// The number of jobs beyond which those that have ended give way.
+    pub kept_jobs: usize,
+    /// The number of a stream's publishers, in all generations, that are open or wait for a compaction.
+    pub publishers: usize,
 }
 
 impl Budget {
@@ -120,6 +130,8 @@ impl Budget {
             link: part.clamp(PEER_FRAME_BYTES, LINK),
             appends: part.clamp(2 * PEER_FRAME_BYTES, APPENDS),
             clients: part.clamp(PEER_FRAME_BYTES, CLIENTS),
+            kept_jobs: (memory / 8 / KEPT_JOB_BYTES).min(KEPT_JOBS),
+            publishers: PUBLISHERS,
         }
     }
 }

@@ -30,8 +30,8 @@ use super::cache::SHORT;
 use super::guard::Holder;
 use super::site::Site;
 
-/// Most jobs of a listing.
-const JOBS: usize = 10_000;
+/// Most jobs of a listing. Streams are found in it, so it has room for more jobs than a node keeps.
+const JOBS: usize = 50_000;
 
 /// All jobs that live members know, in the order of their ids; streams are among them.
 async fn all<Row: JobRow>(site: Arc<Site>) -> Result<Arc<Listing<Row>>, Refused> {

@@ -1,19 +1,21 @@
-//! Brings the catalog and the jobs of loads and streams together when no client does. Each job is left to its
-//! coordinator. The router calls it.
+//! Brings the catalog and the jobs of loads and streams together when no client does, and makes room for new jobs.
+//! Each job is left to its coordinator. The router calls it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cortado_catalog::{Change, Phase, State};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Lease, NameId, NameState};
+use cortado_protocol::catalog::{Fate, Lease, NameId, NameState};
 use cortado_protocol::job::JobEntry;
 
 use super::names;
 use crate::facts::Facts;
+use crate::jobs::room;
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 const RENEW_EVERY: Duration = Duration::from_secs(2);
+const MAKE_ROOM_EVERY: Duration = Duration::from_secs(2);
 /// By then the coordinator of a load has its specification, if any member has.
 const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 3_600);
 /// Most loads that one node deletes at a time.
@@ -36,6 +38,7 @@ pub(crate) struct Upkeep {
     renew_at: Duration,
     /// The jobs that read parts at the last renewal, each with the version of its newest part.
     reading: BTreeMap<JobId, u64>,
+    make_room_at: Duration,
 }
 
 impl Upkeep {
@@ -54,7 +57,7 @@ impl Upkeep {
         let expired =
             own().filter(|(load, phase)| is_expired(facts, state, *load, *phase)).take(AT_ONCE);
         let expired = expired.map(|(load, _)| (load, Duty::Change(Change::Expire(load))));
-        let leases = self.leases(facts);
+        let (leases, evictions) = (self.leases(facts), self.evictions(facts, state));
         let is_whole = facts.away() == 0 && facts.vouches(facts.config.node);
         let unknown = pending.iter().filter(|load| is_whole && !facts.knows(**load));
         self.unknown =
@@ -68,8 +71,29 @@ impl Upkeep {
             .chain(of_garbage)
             .chain(expired)
             .chain(leases)
+            .chain(evictions)
             .chain(of_streams(facts, state))
             .collect()
+    }
+
+    /// Ends the jobs that give way to newer ones. The catalog decides about a load, since its rows may count.
+    fn evictions(&mut self, facts: &Facts, state: &State) -> Vec<(JobId, Duty)> {
+        if facts.now < self.make_room_at || facts.lacks_members().is_some() {
+            return Vec::new();
+        }
+        self.make_room_at = facts.now + MAKE_ROOM_EVERY;
+        let duty = |job: JobId| match state.phase(job) {
+            Some(Phase::Pending) => Some(Duty::Change(Change::Abort(job))),
+            Some(Phase::Retired { since, .. }) => {
+                let is_read = state.leases().are_read(job.version()..since);
+                (!is_read).then_some(Duty::Change(Change::Expire(job)))
+            }
+            Some(Phase::Committed) => None,
+            None if state.fate(job) == Fate::Open => Some(Duty::Change(Change::Abort(job))),
+            None => (!job.is_load()).then_some(Duty::Delete),
+        };
+        let own = room::surplus(facts).into_iter().filter(|job| facts.is_coordinator(*job));
+        own.filter_map(|job| Some((job, duty(job)?))).take(AT_ONCE).collect()
     }
 
     /// Keeps the parts of the queries that take long. A detached one has no session for that.

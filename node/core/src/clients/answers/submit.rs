@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use cortado_catalog::{Change, Table};
-use cortado_engine::{Budget, mebi};
+use cortado_engine::Budget;
 use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::job::{JobEntry, JobSpec};
 use cortado_protocol::limits::NAME_BYTES;
@@ -22,12 +22,9 @@ use crate::facts::Facts;
 use crate::jobs::log::{BoundPlan, hash_of};
 use crate::jobs::plan_cache::NotReady;
 use crate::jobs::purpose::{Asked, Origin};
-use crate::jobs::queries;
+use crate::jobs::{queries, room};
 use crate::outbox::Outbox;
 use crate::tables::names;
-
-/// Limit of the jobs that are kept, including ended ones.
-const JOBS: usize = 10_000;
 
 impl Answers {
     /// A client submits a job with these rules. `searched` says whether a catch-up has just ended.
@@ -192,7 +189,7 @@ fn submitted(
         queries::check_new(facts, caller, &bound)?;
         return Ok(Accepted { rules, spec, new_stream: None, new_writer: None });
     }
-    match room_for_a_job(facts, &spec.owner, bound.bytes) {
+    match room::check(facts, &spec.owner, bound.bytes) {
         Ok(()) => Ok(Accepted { rules, spec, new_stream: bound.stream.clone(), new_writer }),
         Err(message) => refuse(ErrorKind::BadInput, message),
     }
@@ -243,39 +240,4 @@ fn check_webhooks(
     let is_admins = Caller::is_admins_stream(&spec.owner, &spec.plan_name);
     let mut webhooks = stream.iter().flat_map(|plan| plan.webhooks());
     webhooks.try_for_each(|webhook| facts.config.streams.check_webhook(webhook, is_admins))
-}
-
-/// Checks whether there is room for one more job of an owner. The jobs of one owner may take at most
-/// four times the memory that is then free, so that others find room beside a greedy one (dynamic
-/// thresholds, Choudhury and Hahne, 1998).
-fn room_for_a_job(facts: &Facts, owner: &str, bytes: usize) -> Result<(), String> {
-    let (mut jobs, mut all) = (0, bytes);
-    let (mut own_jobs, mut own) = (0, bytes);
-    for (_, log) in facts.jobs.iter().filter(|(job, _)| !job.is_query()) {
-        let Some(brief) = &log.brief else { continue };
-        let takes = log.bytes();
-        jobs += 1;
-        all += takes;
-        if brief.owner() == owner {
-            own_jobs += 1;
-            own += takes;
-        }
-    }
-    if jobs >= JOBS || own_jobs > 4 * (JOBS - jobs) {
-        return Err(format!(
-            "{jobs} jobs are kept, {own_jobs} of them of '{owner}', who can have no more: `cortado delete` \
-             some, or wait until they are past their time to live"
-        ));
-    }
-    let limit = facts.config.memory.jobs;
-    if all > limit || own > 4 * (limit - all) {
-        return Err(format!(
-            "the plans and file lists of {jobs} jobs and of this one take {}, {} of it those of '{owner}', \
-             and {} are for all: name fewer files, or wait until some jobs are past their time to live",
-            mebi(all),
-            mebi(own),
-            mebi(limit)
-        ));
-    }
-    Ok(())
 }

@@ -37,8 +37,6 @@ pub(crate) use answer::Answer;
 use answer::{not_ended, now, once_planned};
 pub(crate) use followers::on_baseline;
 
-/// Most publishers of a stream of which anything is kept, in all generations.
-const PUBLISHERS: usize = 10_000;
 /// Most entries that are searched for the pieces of one row.
 const PIECES: u64 = 1_024;
 
@@ -197,8 +195,7 @@ impl Streams {
                 let state = self.all.get(&job).map(|stream| &stream.state);
                 let has_ended =
                     |before: &Publisher| state.is_some_and(|state| state.has_ended(before));
-                let lowest = facts.retention.generation(job);
-                let may = may_open((log, lowest), &publisher, has_ended)
+                let may = may_open(facts, job, &publisher, has_ended)
                     .and_then(|()| changes::may_write(facts, log, &publisher));
                 may.map(|()| JobEntry::Publisher(publisher))
             }
@@ -356,10 +353,12 @@ fn pardon(facts: &Facts, log: &JobLog) -> Result<JobEntry, ClientError> {
 /// Checks whether a publisher can be opened with its generation. The publisher's earlier generation must have
 /// ended, so that none of its batches can arrive after the stream's end.
 fn may_open(
-    (log, lowest): (&JobLog, u32),
+    facts: &Facts,
+    job: JobId,
     publisher: &Publisher,
     has_ended: impl Fn(&Publisher) -> bool,
 ) -> Result<(), ClientError> {
+    let (log, lowest) = (&facts.jobs[job], facts.retention.generation(job));
     not_ended(log)?;
     let refuse = |kind, message: String| Err(ClientError::new(kind, message));
     let Publisher { name, generation, .. } = publisher;
@@ -398,8 +397,9 @@ fn may_open(
         let message = format!("the next generation of publisher '{name}' is {next}");
         return refuse(ErrorKind::Conflict, message);
     }
-    if log.stream().publishers.len() >= PUBLISHERS {
-        let message = format!("a stream has at most {PUBLISHERS} publishers");
+    let most = facts.config.memory.publishers;
+    if log.stream().publishers.len() >= most {
+        let message = format!("a stream has at most {most} publishers");
         return refuse(ErrorKind::BadInput, message);
     }
     Ok(())
