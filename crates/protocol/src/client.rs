@@ -173,6 +173,12 @@ impl ClientRequest {
     #[must_use]
     pub const fn since(&self) -> u32 {
         match self {
+            Self::Stream(
+                _,
+                StreamRequest::View(
+                    ViewRequest::Current(_) | ViewRequest::Gaps | ViewRequest::Acknowledge(_),
+                ),
+            ) => 25,
             Self::Catalog(_)
             | Self::Blocks(_)
             | Self::Keep(_)

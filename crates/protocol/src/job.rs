@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::backup::Heritage;
 use crate::crash::Crash;
 use crate::stream::{Publisher, SchemaFile, Seal, StreamHeader};
-use crate::view::{Succession, ViewId, ViewSpec};
+use crate::view::{Acknowledgement, Succession, ViewId, ViewSpec};
 use crate::{Coverage, Edge, JobId, NodeId, Rules};
 
 /// What a client submits. To submit the same specification again is harmless; a different one under
@@ -262,6 +262,8 @@ pub enum JobEntry {
     Restored(Rules, JobSpec, Box<Heritage>),
     /// The webhooks of such a stream go on.
     Resumed,
+    /// Queries do not warn of these gaps.
+    Acknowledged(Acknowledgement),
 }
 
 impl JobEntry {
@@ -288,6 +290,8 @@ impl JobEntry {
     const PARDONS: u64 = Self::CRASHES + (1 << 40);
     const CLAIMS: u64 = Self::PARDONS + (1 << 40);
     const VIEWS: u64 = Self::CLAIMS + (1 << 40);
+    /// First number of the acknowledgements, which are numbered by a hash of 40 bits.
+    const ACKNOWLEDGEMENTS: u64 = Self::VIEWS + (2 << 40);
     /// All numbers are below this one.
     pub const NUMBERS: u64 = 1 << 44;
     /// The numbers of the entries that open publishers.
@@ -326,6 +330,7 @@ impl JobEntry {
             | Self::Rename(..)
             | Self::Restored(..)
             | Self::Resumed => 24,
+            Self::Acknowledged(_) => 25,
             _ => 22,
         }
     }
@@ -391,6 +396,10 @@ impl JobEntry {
             Self::Seal { edge, .. } => Self::numbers_of(*edge)[1],
             Self::Crash(crash) => Self::CRASHES + crash.number(),
             Self::Claim(hash) => Self::CLAIMS + (hash & ((1 << 40) - 1)),
+            Self::Acknowledged(gaps) => {
+                let hash = crate::content_hash(&crate::frame::to_postcard(gaps));
+                Self::ACKNOWLEDGEMENTS + (hash & ((1 << 40) - 1))
+            }
             Self::Pardon(crashes) => {
                 let hash = crate::content_hash(&crate::frame::to_postcard(crashes));
                 Self::PARDONS + (hash & ((1 << 40) - 1))

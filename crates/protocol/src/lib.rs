@@ -31,6 +31,7 @@ pub mod entry;
 pub mod event;
 pub mod expiry;
 pub mod frame;
+pub mod gaps;
 mod hash;
 pub mod health;
 mod id;

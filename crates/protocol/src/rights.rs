@@ -162,6 +162,8 @@ impl ClientRequest {
                     ViewRequest::List
                     | ViewRequest::Definition(_)
                     | ViewRequest::Options(_)
+                    | ViewRequest::Current(_)
+                    | ViewRequest::Gaps
                     | ViewRequest::Snapshot { .. }
                     | ViewRequest::Page(_),
                 )
@@ -178,6 +180,7 @@ impl ClientRequest {
                     | ViewRequest::Drop(_)
                     | ViewRequest::Alter(..)
                     | ViewRequest::Replace(..)
+                    | ViewRequest::Acknowledge(_)
                     | ViewRequest::UnfilteredPage(_),
                 )
                 | StreamRequest::Vacuum(_)

@@ -9,6 +9,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::gaps::{LateGaps, ViewGaps};
 use crate::stream::LateTimes;
 use crate::{Coverage, Edge};
 
@@ -16,6 +17,8 @@ use crate::{Coverage, Edge};
 pub const VIEWS: usize = 256;
 /// Most bytes of [`ViewSpec::definition`].
 pub const DEFINITION_BYTES: usize = 3 << 19;
+/// A retention that no window outlives: about 270 years, in milliseconds.
+pub const FOREVER_MS: i64 = 100_000 * 86_400_000;
 /// The times of all events.
 pub const ALL_TIMES: Range<i64> = i64::MIN..i64::MAX;
 
@@ -118,6 +121,22 @@ pub enum ViewRequest {
     Replace(Succession, ViewOptions, Bytes),
     /// Like [`ViewRequest::Page`], with the rows that `HAVING` hides.
     UnfilteredPage(PageRequest),
+    /// Asks which id a view has now, after all its replacements. Answered by [`ViewResponse::Current`].
+    Current(ViewId),
+    /// Answered by [`ViewResponse::Gaps`]. A stream without columns answers it, too.
+    Gaps,
+    /// Ends the warnings of some gaps. Answered by the job's status once that is durable, or by a conflict if the stream
+    /// does not have them.
+    Acknowledge(Acknowledgement),
+}
+
+/// [Gaps](crate::gaps) that somebody has dealt with.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Acknowledgement {
+    /// Events that came too late, with those that were acknowledged before.
+    Late(LateTimes),
+    /// Those of a view. They hold for its successors, too.
+    View(ViewId, ViewGaps),
 }
 
 /// Asks for the next rows of a view.
@@ -170,6 +189,15 @@ pub enum ViewResponse {
     Options(ViewSpec),
     /// The successor of a view still has to be filled from so many batches.
     Filling(u64),
+    /// The id that a view has now; `None` if it was dropped.
+    Current(Option<ViewId>),
+    /// What the stream and its views lack for good.
+    Gaps {
+        /// The events that came too late.
+        late: LateGaps,
+        /// The gaps of each view, also the acknowledged ones.
+        views: BTreeMap<ViewId, ViewGaps>,
+    },
 }
 
 /// The state of a view.

@@ -14,6 +14,7 @@ use crate::outputs::OutputRow;
 use crate::plan::{DEAD_VALIDATION, StreamPlan};
 use crate::publish::{Mismatch, dead_row, shortened};
 use crate::retirement::LateBatch;
+use crate::time::time_text;
 
 /// Why such an event is not counted.
 pub const TOO_LATE: &str = "retired: the event came after the time of retention of its window";
@@ -77,12 +78,13 @@ pub fn late_rows(
     events.sort_unstable_by_key(|(edge, event)| (*edge, event.batch, event.position));
     let row = |(edge, event): (Edge, StoredEvent)| {
         let publisher = names.get(&edge).map_or(&late.publisher, |(name, _)| name);
-        let StoredEvent { batch, position, id, raw, .. } = event;
+        let StoredEvent { batch, position, id, at_ms, raw, .. } = event;
         let mut row = dead_row(cut, Place { edge, batch, position }, TOO_LATE);
         row.insert("path".into(), "".into());
         row.insert("publisher".into(), publisher.as_str().into());
         row.insert("generation".into(), edge.generation().into());
         row.insert("event_id".into(), id.into());
+        row.insert("time".into(), time_text(at_ms).into());
         row.insert("raw".into(), shortened(&raw).into());
         row.insert("raw_bytes".into(), raw.len().into());
         OutputRow::new(DEAD_VALIDATION, row)

@@ -63,6 +63,27 @@ impl LateTimes {
         self.0.iter().map(|span| span.events).fold(0, u64::saturating_add)
     }
 
+    /// What is left without some of the events. The two may have joined their spans differently.
+    #[must_use]
+    pub fn without(&self, some: &Self) -> Self {
+        let (mut left, mut taken) = (self.0.clone(), some.0.iter().cloned());
+        let mut next = taken.next();
+        for span in &mut left {
+            while let Some(other) = next.as_mut().filter(|of| of.times.start < span.times.end) {
+                if span.times.start < other.times.end {
+                    let shared = span.events.min(other.events);
+                    (span.events, other.events) = (span.events - shared, other.events - shared);
+                }
+                if other.times.end > span.times.end {
+                    break;
+                }
+                next = taken.next();
+            }
+        }
+        left.retain(|span| span.events > 0);
+        Self(left)
+    }
+
     /// Adds events.
     pub fn add(&mut self, new: LateSpan) {
         let first = self.0.partition_point(|span| span.times.end <= new.times.start);

@@ -9,6 +9,7 @@ use cortado_protocol::frame::{self, FrameError};
 use cortado_protocol::stream::{Cursor, Place};
 use cortado_protocol::view::ViewId;
 use cortado_protocol::{Edge, META_SLOT};
+use serde_json::{Map, Value};
 
 use super::directory::{Holds, NewPart, PartInfo};
 use super::letters::contains;
@@ -110,7 +111,12 @@ impl RowFilter {
         if self.letters.is_empty() && self.text.is_none() {
             return None;
         }
-        let fields: serde_json::Value = serde_json::from_str(&row.json).ok()?;
+        self.id_if_named(&serde_json::from_str(&row.json).ok()?)
+    }
+
+    /// The same for the fields of a row.
+    #[must_use]
+    pub fn id_if_named(&self, fields: &Map<String, Value>) -> Option<Place> {
         let id = Place::from_text(fields.get("dead_id")?.as_str()?)?;
         let values =
             ["raw", "event_id"].into_iter().filter_map(|field| fields.get(field)?.as_str());

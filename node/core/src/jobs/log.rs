@@ -446,6 +446,7 @@ impl JobLog {
                 self.specify(spec, rules, wall_ms);
             }
             JobEntry::Resumed => self.stream_mut().is_resumed = true,
+            JobEntry::Acknowledged(gaps) => self.stream_mut().acknowledge(gaps),
             JobEntry::Cancel => self.cancelled = true,
             JobEntry::View(id, spec) => self.stream_mut().views.add(id, spec),
             JobEntry::DropView(id) => self.stream_mut().views.drop(id),

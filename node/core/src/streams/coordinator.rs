@@ -49,6 +49,7 @@ mod delivering;
 mod duties;
 mod events;
 mod folds;
+mod gaps;
 mod late;
 mod pace;
 mod promises;

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use cortado_protocol::backup::Heritage;
-use cortado_protocol::stream::{Floors, Publisher, SchemaFile, Seal};
-use cortado_protocol::{Edge, Rules};
+use cortado_protocol::stream::{Floors, LateTimes, Publisher, SchemaFile, Seal};
+use cortado_protocol::view::Acknowledgement;
+use cortado_protocol::{Edge, Rules, frame};
 use cortado_stream::{Columns, SchemaSet, StreamPlan};
 
 use super::view_log::ViewLog;
@@ -60,12 +61,26 @@ pub(crate) struct StreamLog {
     /// What it has from a backup. The router takes the floors and the promise out.
     pub(crate) heritage: Heritage,
     pub(crate) is_resumed: bool,
+    /// The events that came too late, and of which queries do not warn.
+    pub(crate) acknowledged_late: LateTimes,
 }
 
 impl StreamLog {
     /// Whether its webhooks wait after a restore.
     pub(crate) fn is_paused(&self) -> bool {
         self.heritage.has_webhooks && !self.is_resumed
+    }
+
+    /// Takes in an acknowledgement. One of late events includes the earlier ones, so the greatest holds.
+    pub(crate) fn acknowledge(&mut self, gaps: Acknowledgement) {
+        let rank = |late: &LateTimes| (late.events(), frame::to_postcard(late));
+        match gaps {
+            Acknowledgement::Late(late) if rank(&late) > rank(&self.acknowledged_late) => {
+                self.acknowledged_late = late;
+            }
+            Acknowledgement::Late(_) => {}
+            Acknowledgement::View(view, gaps) => self.views.acknowledge(view, &gaps),
+        }
     }
 
     /// Adds a schema set, unless its number is taken.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use cortado_engine::view::View;
+use cortado_protocol::gaps::ViewGaps;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::view::Succession;
 use cortado_protocol::view::{ViewId, ViewSpec};
@@ -75,6 +76,8 @@ pub(crate) struct ViewLog {
     /// The newest options of the views that were altered, and the greatest version of any.
     options: BTreeMap<ViewId, (u32, ViewSpec)>,
     version: u32,
+    /// The gaps of which queries do not warn, each under the last id of its view.
+    acknowledged: BTreeMap<ViewId, ViewGaps>,
 }
 
 impl ViewLog {
@@ -112,6 +115,17 @@ impl ViewLog {
     pub(crate) fn succeed(&mut self, new: ViewId, old: ViewId) {
         self.heirs.insert(old, new);
         self.drop(old);
+        if let Some(gaps) = self.acknowledged.remove(&old) {
+            self.acknowledge(new, &gaps);
+        }
+    }
+
+    pub(crate) fn acknowledge(&mut self, id: ViewId, gaps: &ViewGaps) {
+        self.acknowledged.entry(self.last_heir(id)).or_default().join(gaps);
+    }
+
+    pub(crate) fn acknowledged(&self, id: ViewId) -> Option<&ViewGaps> {
+        self.acknowledged.get(&id)
     }
 
     pub(crate) fn alter(&mut self, id: ViewId, version: u32, spec: ViewSpec) {
@@ -148,6 +162,14 @@ impl ViewLog {
     /// The view that has taken the place of this one.
     pub(crate) fn heir(&self, id: ViewId) -> Option<ViewId> {
         self.heirs.get(&id).copied()
+    }
+
+    /// The id that a view has after all its replacements. A successor's id is the greater one.
+    pub(crate) fn last_heir(&self, mut id: ViewId) -> ViewId {
+        while let Some(heir) = self.heir(id).filter(|heir| *heir > id) {
+            id = heir;
+        }
+        id
     }
 
     /// The view that this one still waits to replace.

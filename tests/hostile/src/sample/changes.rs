@@ -2,13 +2,16 @@
 
 use cortado_protocol::backup::{EntryRequest, Extent, Fragment, Heritage, Jumps};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::gaps::{LateGaps, ViewGaps};
 use cortado_protocol::job::{JobEntry, JobSpec};
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::{
-    Floors, LetterFilter, Place, StreamRequest, StreamResponse, Vacuum, Vacuumed,
+    Floors, LateSpan, LateTimes, LetterFilter, Place, StreamRequest, StreamResponse, Vacuum,
+    Vacuumed,
 };
 use cortado_protocol::view::{
-    KeyRange, PageRequest, Succession, ViewId, ViewOptions, ViewRequest, ViewResponse,
+    Acknowledgement, KeyRange, PageRequest, Succession, ViewId, ViewOptions, ViewRequest,
+    ViewResponse,
 };
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, PartOf, Rules, Slot, SlotSet};
 
@@ -61,9 +64,19 @@ fn heritage() -> Box<Heritage> {
     })
 }
 
+fn late(events: u64) -> LateTimes {
+    let mut late = LateTimes::default();
+    late.add(LateSpan { times: -1..7, events });
+    late
+}
+
+fn view_gaps() -> ViewGaps {
+    ViewGaps { failed: 3, from_ms: Some(5), unknown: [("n".into(), 6)].into() }
+}
+
 /// The entries of a job log that change a stream or a view.
 #[must_use]
-pub fn changing_entries() -> [JobEntry; 6] {
+pub fn changing_entries() -> [JobEntry; 8] {
     [
         JobEntry::Successor {
             view: ViewId(4),
@@ -76,6 +89,8 @@ pub fn changing_entries() -> [JobEntry; 6] {
         JobEntry::Rename(6, "calls".into()),
         JobEntry::Restored(Rules::V3, restored(), heritage()),
         JobEntry::Resumed,
+        JobEntry::Acknowledged(Acknowledgement::Late(late(2))),
+        JobEntry::Acknowledged(Acknowledgement::View(ViewId(4), view_gaps())),
     ]
 }
 
@@ -115,13 +130,20 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
             range: KeyRange::all(),
             from: vec![3],
         })),
+        StreamRequest::View(ViewRequest::Current(ViewId(2))),
+        StreamRequest::View(ViewRequest::Gaps),
+        StreamRequest::View(ViewRequest::Acknowledge(Acknowledgement::Late(late(2)))),
+        StreamRequest::View(ViewRequest::Acknowledge(Acknowledgement::View(
+            ViewId(4),
+            view_gaps(),
+        ))),
     ]
     .map(|request| ClientRequest::Stream(JobId(1), request))
     .into_iter()
     .chain(of_backups)
 }
 
-pub(super) fn responses() -> [ClientResponse; 4] {
+pub(super) fn responses() -> [ClientResponse; 6] {
     let vacuumed = Vacuumed {
         absent: vec![node()],
         undelivered: vec!["v".into()],
@@ -133,6 +155,11 @@ pub(super) fn responses() -> [ClientResponse; 4] {
         StreamResponse::Part,
         StreamResponse::Vacuumed(Some(vacuumed)),
         StreamResponse::View(ViewResponse::Filling(5)),
+        StreamResponse::View(ViewResponse::Current(Some(ViewId(4)))),
+        StreamResponse::View(ViewResponse::Gaps {
+            late: LateGaps { all: late(3), acknowledged: late(2) },
+            views: [(ViewId(4), view_gaps())].into(),
+        }),
     ]
     .map(ClientResponse::Stream)
 }

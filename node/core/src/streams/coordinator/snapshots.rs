@@ -14,6 +14,7 @@ use cortado_stream::views::{Manifest, Pinned, Readable};
 use cortado_stream::{Cut, StreamPlan};
 
 use super::barrier::Query;
+use super::gaps::hide_acknowledged;
 use super::state::State;
 use super::stream::Stream;
 use crate::facts::Facts;
@@ -36,14 +37,17 @@ impl Pins {
     /// Sends a snapshot to clients, and keeps its views.
     pub(super) fn answer(
         &mut self,
-        now: Duration,
+        facts: &Facts,
         out: &mut Outbox,
         job: JobId,
         pinned: Pinned,
         origins: &[Origin],
     ) {
-        let snapshot = Box::new(Snapshot { id: out.fresh_id(), ..pinned.snapshot });
-        self.keep(now, (job, snapshot.id), pinned.views);
+        let mut snapshot = Box::new(Snapshot { id: out.fresh_id(), ..pinned.snapshot });
+        if let Some(log) = facts.jobs.get(job) {
+            hide_acknowledged(log.stream(), &mut snapshot);
+        }
+        self.keep(facts.now, (job, snapshot.id), pinned.views);
         let tail = frame::to_postcard(&(&pinned.cut, &snapshot.late, &snapshot.unknown));
         let response =
             ClientResponse::Stream(StreamResponse::View(ViewResponse::Snapshot(snapshot)));
@@ -156,7 +160,7 @@ impl Stream {
             let is_wanted = |view| alike.iter().any(|query| query.scope.views.contains(&view));
             if let Some(pinned) = self.snapshot(log, &alike[0].scope.times, is_wanted) {
                 let origins: Vec<_> = alike.iter().map(|query| query.origin).collect();
-                pins.answer(facts.now, out, job, pinned, &origins);
+                pins.answer(facts, out, job, pinned, &origins);
             }
         }
         for query in self.queries.take(|query| query.is_overdue(facts.now)) {

@@ -63,6 +63,17 @@ impl Streams {
             {
                 return Err(ClientError::new(ErrorKind::Unavailable, "the view is being replaced"));
             }
+            ViewRequest::Current(view) => {
+                now(response(ViewResponse::Current(current(facts, job, view)?)))
+            }
+            ViewRequest::Gaps => {
+                let (late, views) = self.running(log, job)?.gaps(log.stream())?;
+                now(response(ViewResponse::Gaps { late, views }))
+            }
+            ViewRequest::Acknowledge(gaps) => {
+                let entry = self.running(log, job)?.acknowledge(facts, log.stream(), gaps)?;
+                Answer::Record(entry.into())
+            }
             ViewRequest::Alter(view, options) => {
                 changes::alter(facts, log, views.get(view).ok_or_else(no_view)?, options)?
             }
@@ -220,7 +231,7 @@ impl Streams {
             }
             Some(mut end) => {
                 end.snapshot.ended = true;
-                self.pins.answer(facts.now, out, job, *end, &[origin]);
+                self.pins.answer(facts, out, job, *end, &[origin]);
             }
         }
     }
@@ -229,6 +240,19 @@ impl Streams {
 pub(super) fn run(out: &mut Outbox, job: JobId, task: ViewTask, purpose: Purpose) -> Answer {
     out.run(Task::Stream(job, StreamTask::Views(Box::new(task))), purpose);
     Answer::Later
+}
+
+/// The id that a view has now, once the catalog lists that id.
+fn current(facts: &Facts, job: JobId, first: ViewId) -> Result<Option<ViewId>, ClientError> {
+    let views = &facts.jobs[job].stream().views;
+    let last = views.last_heir(first);
+    match (views.get(last), names::listed(facts, NameId { stream: job, view: Some(last) })) {
+        (None, _) => Ok(None),
+        (Some(_), Some(_)) => Ok(Some(last)),
+        (Some(_), None) => {
+            Err(ClientError::new(ErrorKind::Unavailable, "the view is being replaced"))
+        }
+    }
 }
 
 /// Reserves the name of a view, and then records its entry. A request that is repeated gets the same entry.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cortado_protocol::JobId;
 use cortado_protocol::stream::Floors;
+use cortado_protocol::view::FOREVER_MS;
 use cortado_stream::views::{Compaction, Manifest, Run};
 use cortado_stream::{Attachment, Cut, OutputBatch};
 
@@ -147,7 +148,9 @@ impl Stream {
     ) {
         if let (Some(live), Some(left)) = (&mut self.state.views.live, &batch.retired) {
             let mut manifest = live.manifest.clone();
-            let aged_ms = batch.until_ms.saturating_sub(self.plan.retention_ms().unwrap_or(0));
+            // A retirement may have begun before the stream lost its retention. It shortens the life of no view.
+            let retention_ms = self.plan.retention_ms().unwrap_or(FOREVER_MS);
+            let aged_ms = batch.until_ms.saturating_sub(retention_ms);
             let outlives_ms = |view| {
                 let retentions = log
                     .views
