@@ -9,6 +9,7 @@ mod ending;
 mod erasure;
 mod faults;
 mod guards;
+mod history;
 mod keys;
 mod losses;
 mod meter;

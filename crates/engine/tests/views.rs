@@ -2,6 +2,7 @@
 
 mod bench;
 mod folding;
+mod history;
 mod reading;
 mod statements;
 mod stored;

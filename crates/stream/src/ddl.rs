@@ -213,8 +213,8 @@ pub fn alter(
     for (view, inputs) in views {
         if let Some(lost) = inputs.iter().find(|input| new.input(input).is_err()) {
             return Err(format!(
-                "the view '{view}' reads the column '{}': drop the view, change the column, and create the view \
-                 again",
+                "the view '{view}' reads the column '{}': first replace the view by one that does not, with CREATE OR \
+                 REPLACE MATERIALIZED VIEW, or drop it",
                 lost.name
             ));
         }

@@ -1,6 +1,6 @@
 //! Decodes stored events into the engine's columns.
 
-use cortado_engine::view::{EventChunk, EventColumn, EventRows, Value};
+use cortado_engine::view::{EventChunk, EventColumn, EventRows, Value, ValueReader};
 use cortado_engine::{DeltaError, Type};
 use cortado_json::{Document, Node};
 use cortado_protocol::{content_hash, frame};
@@ -86,6 +86,7 @@ pub struct Decoder<'c> {
 /// A column that is decoded.
 struct Input<'c> {
     column: &'c Column,
+    reader: ValueReader,
     is_time: bool,
     /// Whether its [`misfit_marker`] is wanted instead of its value.
     is_marker: bool,
@@ -96,7 +97,7 @@ impl<'c> Decoder<'c> {
     /// A decoder of the wanted ones among a stream's columns.
     ///
     /// # Errors
-    /// If the stream lacks one of them, or has it with another type.
+    /// If the stream lacks one of them, or can't read it with the wanted type.
     pub fn new(columns: &'c Columns, wanted: &[EventColumn]) -> Result<Self, String> {
         let input = |wanted: &EventColumn| {
             let is_time = columns.time() == Some(&wanted.name);
@@ -105,7 +106,8 @@ impl<'c> Decoder<'c> {
                 (Err(_), Some(marked)) if wanted.ty == Type::Bool => (marked, true),
                 (column, _) => (column?, false),
             };
-            Ok(Input { column, is_time, is_marker, buffer: Vec::new() })
+            let reader = column.reader_for(wanted.ty);
+            Ok(Input { column, reader, is_time, is_marker, buffer: Vec::new() })
         };
         let implied = implied_columns().into_iter().filter(|_| columns.iter().len() == 0);
         let all = Vec::from_iter(hidden_columns().into_iter().chain(implied));
@@ -163,8 +165,8 @@ impl<'c> Decoder<'c> {
         let event = document.read(line).map_err(|_| DeltaError::Malformed("line of an event"))?;
         inspect(event);
         let number = self.rows.len();
-        let values =
-            self.inputs.iter_mut().map(|input| match input.column.read(event, &mut input.buffer) {
+        let values = self.inputs.iter_mut().map(|input| {
+            match input.column.read_with(&input.reader, event, &mut input.buffer) {
                 value if input.is_time => time_of(value.unwrap_or(Value::Null), at_ms),
                 value if input.is_marker => value.map_or(Value::Number(1), |_| Value::Null),
                 Some(value) => value,
@@ -172,7 +174,8 @@ impl<'c> Decoder<'c> {
                     self.misfits.push(Misfit { event: number, pane, column: input.column });
                     Value::Null
                 }
-            });
+            }
+        });
         self.rows.push(pane, values.chain(hidden));
         self.spare = document.recycle();
         Ok(())

@@ -52,8 +52,12 @@ pub fn fold_views(
     if let Scope::Compact(terms) = scope {
         return worker.fold(&input, Packing { plan, columns, terms });
     }
-    let mut read = columns.typed();
-    read.retain(|column| views.iter().any(|view| view.inputs().contains(column)));
+    let mut read = Vec::new();
+    for input in views.iter().flat_map(|view| view.inputs()) {
+        if columns.can_read(input) && !read.contains(input) {
+            read.push(input.clone());
+        }
+    }
     let decoder = Decoder::new(columns, &read).map_err(FinalError::Query)?;
     let folders = views.iter().map(|view| folder_of(view, columns)).collect();
     let reads_spelling = read

@@ -371,6 +371,27 @@ impl Accumulator {
         Ok(())
     }
 
+    /// Adds the moments of a group of another accumulator as if they were one value. `None` unless this one's type holds
+    /// them exactly.
+    pub fn add_narrower_moments(&mut self, group: usize, other: &Self) -> Option<()> {
+        let scale = other.input.ty.scale();
+        match (&mut self.states, &other.states) {
+            (States::NumericMoments(own), States::NumericMoments(more)) => {
+                own.add_group(group, more)
+            }
+            (States::NumericMoments(own), States::Moments(more)) => {
+                own.add_mantissas(group, more.mantissas(group)?, scale?.into());
+            }
+            (States::Moments(own), States::Moments(more)) => {
+                let digits = self.input.ty.scale().unwrap_or(0).checked_sub(scale?)?;
+                own.add_mantissas(group, more.mantissas(group)?, digits.into());
+            }
+            _ => return None,
+        }
+        self.counts[group] += 1;
+        Some(())
+    }
+
     /// Fails if a group has more values than its state may keep.
     pub(crate) fn check(&self, group: usize) -> Result<(), FinalError> {
         if let States::Lists(lists) = &self.states { lists.check(group) } else { Ok(()) }

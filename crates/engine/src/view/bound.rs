@@ -34,10 +34,10 @@ pub(super) struct Halves {
     pub(super) keys: Vec<(ColumnId, NodeId)>,
     pub(super) aggregates: Vec<(ColumnId, Aggregate)>,
     /// The selected expressions, over these keys and aggregates.
-    results: Vec<NodeId>,
+    pub(super) results: Vec<NodeId>,
     /// The conditions of `HAVING`, over the same.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    having: Vec<NodeId>,
+    pub(super) having: Vec<NodeId>,
 }
 
 /// The error for a query that no view can maintain.

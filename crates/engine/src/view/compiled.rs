@@ -74,6 +74,21 @@ impl View {
         if is_known { Ok(()) } else { Err(Rules::V3.needed_by("this version of a view")) }
     }
 
+    /// The definition of the same query and the same copies of tables, for a stream in which a column has this type.
+    ///
+    /// # Errors
+    /// A sentence that says why the query can't take the type.
+    pub fn with_input(&self, input: &Field) -> Result<Bytes, String> {
+        let mut definition = self.definition.clone();
+        let columns = definition.columns.iter_mut();
+        columns.filter(|column| column.name == input.name).for_each(|column| column.ty = input.ty);
+        let (query, catalog) = (Query::new(&definition.query), definition.catalog());
+        let bound = fuel::run(Budget::NEW, || BoundView::new(&query, &catalog))?;
+        let plan = bound.map_err(|error| error.to_string())?.to_json();
+        definition.plan = definition.plan.and(Some(plan));
+        definition.encode().ok_or_else(|| "its definition would be too large".to_owned())
+    }
+
     /// What its version of SQL does with its query, and a new view would not: `rounds each quotient …`.
     #[must_use]
     pub fn faults(&self) -> Option<&str> {

@@ -18,7 +18,7 @@ use super::page::Encoded;
 pub(super) const BODY_BYTES: usize = 16 << 20;
 
 /// See the module's description.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Definition {
     pub(super) query: String,
     /// The stream's name in the query.
@@ -38,7 +38,7 @@ pub(super) struct Definition {
 }
 
 /// A stored table as it was when the view was created.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Frozen {
     pub(super) name: String,
     pub(super) columns: Vec<Field>,

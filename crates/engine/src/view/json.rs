@@ -105,8 +105,10 @@ impl Writer<'_> {
         if self.bytes_left == 0 {
             return Ok(());
         }
-        let finished =
-            self.view.shown(groups).and_then(|shown| Ok((self.view.chunks(&shown)?, shown)));
+        let finished = self
+            .view
+            .shown(groups)
+            .and_then(|shown| Ok((self.view.chunks(&shown, &|_| true)?, shown)));
         let (chunks, groups) = match (finished, groups) {
             (Err(FinalError::Query(why)), [(key, _)]) => {
                 return self.only_keys(key, &format!(",\"error\":{}", json!(why)));

@@ -1,60 +1,187 @@
-//! What the keys and aggregates of a view compute, whatever names and numbers its plan gives them. Two views may
-//! share the states of aggregates that mean the same.
+//! What the keys, states and columns of a view compute, whatever names, dialect and widths of numbers its plan has.
+//! Two views may share the states that mean the same.
+//!
+//! A guard against a division by zero, or against a failing cast, changes no meaning: it gives the same values for all
+//! events that the unguarded query has counted.
+//!
+//! States and manifests store these hashes, so they must not change between releases.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cortado_expr::{NodeId, Op};
-use cortado_logical::{ColumnId, Relation, Scalars, Table};
-use cortado_protocol::wide_hash;
+use cortado_expr::{Aggregate, Arithmetic, Comparison, Function, NodeId, Op};
+use cortado_logical::{ColumnId, JoinKind, Relation, Scalars, Table};
+use cortado_protocol::content_hash;
+use cortado_types::wire::Cell;
+use cortado_types::{Numeric, Type};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use super::bound::Halves;
+use super::recast::exact;
 
-/// An expression, or the rows of a relation.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Meaning {
-    /// A hash of its structure.
-    pub(super) hash: u128,
-    /// The names of the joined tables and of their columns that it depends on.
-    pub(super) reads: BTreeMap<String, BTreeSet<String>>,
+/// The rows that a view groups.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Population {
+    /// The stream and the joined tables, whatever rows these have.
+    source: u64,
+    conditions: BTreeSet<u64>,
+    /// Conditions without which an expression fails, so that the view leaves the event out.
+    implied: BTreeSet<u64>,
 }
 
-impl Meaning {
-    fn of(what: &str, operands: impl IntoIterator<Item = Self>) -> Self {
-        let (mut bytes, mut reads) = (what.as_bytes().to_vec(), BTreeMap::<_, BTreeSet<_>>::new());
-        for operand in operands {
-            bytes.extend(operand.hash.to_le_bytes());
-            operand
-                .reads
-                .into_iter()
-                .for_each(|(table, columns)| reads.entry(table).or_default().extend(columns));
-        }
-        Self { hash: wide_hash(&bytes), reads }
+impl Population {
+    /// Whether it has all rows of another one.
+    pub(super) fn includes(&self, other: &Self) -> bool {
+        let holds =
+            |condition| other.conditions.contains(condition) || other.implied.contains(condition);
+        self.source == other.source && self.conditions.iter().all(holds)
+    }
+
+    pub(super) fn is_same(&self, other: &Self) -> bool {
+        self.includes(other) && other.includes(self)
+    }
+
+    /// The meaning of an expression over these rows.
+    pub(super) fn meaning_of(&self, expression: u64) -> u64 {
+        hash("over", [expression, self.source].into_iter().chain(self.conditions.iter().copied()))
     }
 }
 
-/// Those of a view, in the order of its grouping.
+/// The hashes of a view. All but the population leave out which rows are grouped.
 #[derive(Debug)]
 pub(super) struct Meanings {
-    pub(super) keys: Vec<Meaning>,
-    /// They include the keys, the conditions and the joins.
-    pub(super) aggregates: Vec<Meaning>,
+    pub(super) population: Population,
+    /// In the order of the grouping, each with its type, which decides the bytes of a key.
+    pub(super) keys: Vec<(u64, Type)>,
+    /// The state of each aggregate. A sum and an average have the same one, and so do all percentiles.
+    pub(super) states: Vec<u64>,
+    pub(super) columns: Vec<u64>,
+    pub(super) having: u64,
 }
 
 impl Meanings {
     pub(super) fn of(halves: &Halves, scalars: &Scalars, tables: &[Table]) -> Self {
-        let mut reader = Reader { scalars, tables, columns: BTreeMap::new(), scans: 0 };
-        let rows = reader.relation(&halves.input);
-        let keys = Vec::from_iter(halves.keys.iter().map(|(_, node)| reader.node(*node)));
-        let groups = Meaning::of("groups", keys.iter().cloned().chain([rows]));
-        let aggregates = halves.aggregates.iter().map(|(_, aggregate)| {
-            let mut operands = vec![groups.clone()];
-            let shape = aggregate.over(|node| {
-                operands.push(reader.node(node));
-                0
-            });
-            Meaning::of(&format!("{shape:?}"), operands)
-        });
-        Self { aggregates: aggregates.collect(), keys }
+        let mut reader =
+            Reader { scalars, tables, columns: BTreeMap::new(), scans: BTreeMap::new() };
+        let mut population = reader.relation(&halves.input);
+        let (mut keys, mut states, mut groups) = (Vec::new(), Vec::new(), BTreeMap::new());
+        let mut argument = |node| {
+            let meaning = reader.node(node);
+            population.implied.extend(meaning.divisors.iter().copied().map(is_not_zero));
+            meaning.hash
+        };
+        for (id, node) in &halves.keys {
+            let key = argument(*node);
+            keys.push((key, scalars.ty(*node)));
+            groups.insert(*id, Meaning::plain(key));
+        }
+        for (id, aggregate) in &halves.aggregates {
+            let state = hash(&state_name(aggregate), aggregate.arguments().map(&mut argument));
+            let outcome =
+                format!("{:?} {}", aggregate.kind.rule().outcome, json!(aggregate.selection));
+            let kind = aggregate.selection.map(|_| aggregate.kind.rule().name).unwrap_or_default();
+            states.push(state);
+            groups.insert(*id, Meaning::plain(hash(&format!("{outcome} {kind}"), [state])));
+        }
+        reader.columns.append(&mut groups);
+        let columns = halves.results.iter().map(|node| reader.node(*node).hash).collect();
+        let having = hash("having", reader.conditions(&halves.having));
+        Self { population, keys, states, columns, having }
+    }
+}
+
+fn state_name(aggregate: &Aggregate) -> String {
+    match aggregate.selection {
+        Some(_) => "histogram".to_owned(),
+        None => {
+            let is_descending = aggregate.order.is_some_and(|order| order.descending);
+            format!("{:?} {is_descending}", aggregate.kind.rule().state)
+        }
+    }
+}
+
+fn hash(what: &str, operands: impl IntoIterator<Item = u64>) -> u64 {
+    let operands = operands.into_iter().flat_map(u64::to_le_bytes);
+    content_hash(&Vec::from_iter(what.bytes().chain([0]).chain(operands)))
+}
+
+fn number(value: Numeric) -> u64 {
+    let mut bytes = Vec::new();
+    value.encode(&mut bytes);
+    hash("number", [content_hash(&bytes)])
+}
+
+fn zero() -> u64 {
+    number(Numeric::default())
+}
+
+fn null() -> u64 {
+    hash("null", [])
+}
+
+fn comparison(how: Comparison, left: u64, right: u64) -> u64 {
+    let unordered = [left.min(right), left.max(right)];
+    match how {
+        Comparison::Equal => hash("=", unordered),
+        Comparison::NotEqual => hash("<>", unordered),
+        Comparison::Less => hash("<", [left, right]),
+        Comparison::Greater => hash("<", [right, left]),
+        Comparison::LessEqual => hash("<=", [left, right]),
+        Comparison::GreaterEqual => hash("<=", [right, left]),
+    }
+}
+
+fn is_zero(value: u64) -> u64 {
+    comparison(Comparison::Equal, value, zero())
+}
+
+fn is_not_zero(value: u64) -> u64 {
+    comparison(Comparison::NotEqual, value, zero())
+}
+
+/// The name of a type. Types with the same values and the same bytes share it.
+fn type_name(ty: Type) -> String {
+    match ty {
+        Type::Int => type_name(Type::Decimal(0)),
+        Type::LocalTimestamp => type_name(Type::Timestamp),
+        Type::Quotient(_) | Type::Numeric(_) => "numeric".to_owned(),
+        ty => format!("{ty:?}"),
+    }
+}
+
+/// An expression.
+#[derive(Clone, Debug, Default)]
+struct Meaning {
+    hash: u64,
+    /// It fails if one of these is zero.
+    divisors: BTreeSet<u64>,
+    /// If it is `nullif(x, 0)`: the hash of `x`.
+    guarded: Option<u64>,
+}
+
+impl Meaning {
+    fn plain(hash: u64) -> Self {
+        Self { hash, ..Self::default() }
+    }
+
+    /// `CASE WHEN condition THEN then ELSE other END`.
+    fn choice(condition: &Self, then: &Self, other: &Self) -> Self {
+        let guards: [(_, _, fn(u64) -> u64); 2] =
+            [(then, other, is_not_zero), (other, then, is_zero)];
+        for (value, fallback, guard) in guards {
+            let mut value = value.clone();
+            let protected = value.divisors.iter().copied().find(|d| guard(*d) == condition.hash);
+            if let Some(divisor) = protected.filter(|_| [null(), zero()].contains(&fallback.hash)) {
+                value.divisors.remove(&divisor);
+                return value;
+            }
+        }
+        let is_nullif = then.hash == null() && condition.hash == is_zero(other.hash);
+        Self {
+            hash: hash("if", [condition.hash, then.hash, other.hash]),
+            divisors: condition.divisors.clone(),
+            guarded: is_nullif.then_some(other.hash),
+        }
     }
 }
 
@@ -62,82 +189,197 @@ struct Reader<'r> {
     scalars: &'r Scalars,
     tables: &'r [Table],
     columns: BTreeMap<ColumnId, Meaning>,
-    /// The number of scans of tables so far.
-    scans: usize,
+    /// The number of scans of each table so far.
+    scans: BTreeMap<usize, u64>,
 }
 
 impl Reader<'_> {
     fn node(&self, root: NodeId) -> Meaning {
-        let (program, mut known) = (&self.scalars.program, BTreeMap::<NodeId, Meaning>::new());
+        let mut known = BTreeMap::new();
         // The operands of a node come before it.
-        for id in program.below([root]) {
-            let (op, ty) = (&program.nodes[id].op, program.nodes[id].ty.ty);
-            let meaning = match (op, program.literal(id)) {
+        for id in self.scalars.program.below([root]) {
+            let meaning = match (self.scalars.op(id), self.scalars.program.literal(id)) {
                 (Op::Column(column), _) => self.columns.get(column).cloned().unwrap_or_default(),
-                (_, Some(literal)) => Meaning::of(&format!("{literal:?} {ty:?}"), []),
-                _ => Meaning::of(
-                    &format!("{:?} {ty:?}", op.with_operands(|_| 0)),
-                    op.operands().iter().map(|of| known[of].clone()),
-                ),
+                (Op::Null, _) => Meaning::plain(null()),
+                (_, Some(literal)) => Meaning::plain(literal_hash(literal, self.scalars.ty(id))),
+                _ => self.operation(id, &known),
             };
             known.insert(id, meaning);
         }
         known.remove(&root).unwrap_or_default()
     }
 
-    fn relation(&mut self, relation: &Relation) -> Meaning {
-        let mut operands =
-            Vec::from_iter(relation.inputs().into_iter().map(|input| self.relation(input)));
+    fn operation(&self, id: NodeId, known: &BTreeMap<NodeId, Meaning>) -> Meaning {
+        let (op, nodes) = (self.scalars.op(id), self.scalars.op(id).operands());
+        let operands = Vec::from_iter(nodes.iter().map(|node| &known[node]));
+        let mut hashes = Vec::from_iter(operands.iter().map(|operand| operand.hash));
+        let mut divisors =
+            BTreeSet::from_iter(operands.iter().flat_map(|operand| &operand.divisors).copied());
+        let mut shape = op.with_operands(|_| 0);
+        match (&mut shape, &operands[..]) {
+            (_, [only]) if keeps_value(op, self.scalars.ty(nodes[0]), self.scalars.ty(id)) => {
+                return (*only).clone();
+            }
+            (Op::Call(Function::If, _), [condition, then, other]) => {
+                return Meaning::choice(condition, then, other);
+            }
+            (Op::Compare(how, ..), [left, right]) => {
+                let hash = comparison(*how, left.hash, right.hash);
+                return Meaning { hash, divisors, guarded: None };
+            }
+            (
+                Op::Arithmetic(Arithmetic::Divide | Arithmetic::Remainder, ..)
+                | Op::Call(Function::Quotient, _),
+                [_, divisor],
+            ) => match divisor.guarded {
+                Some(value) => hashes[1] = value,
+                None => _ = divisors.insert(divisor.hash),
+            },
+            (Op::Arithmetic(Arithmetic::Add | Arithmetic::Multiply, ..), _) => {
+                hashes.sort_unstable()
+            }
+            (Op::And(..) | Op::Or(..), _) => {
+                hashes.sort_unstable();
+                divisors.clear();
+            }
+            (Op::Coalesce(..), [first, _]) => divisors.clone_from(&first.divisors),
+            (Op::Call(Function::In, _), [_, ..]) => hashes[1..].sort_unstable(),
+            (Op::Call(Function::Cast { lenient, .. }, _), _) => *lenient = false,
+            (Op::Call(Function::Like(escape), _), [_, _]) => {
+                let pattern = self.text(nodes[1]);
+                escape.take_if(|escape| pattern.is_some_and(|text| !text.contains(*escape)));
+            }
+            (Op::Call(Function::Regex(_), _), [_, _, ..]) => {
+                // This flag only says what a dot matches.
+                let plain = self.text(nodes[1]).and_then(|pattern| pattern.strip_prefix("(?s)"));
+                if let Some(plain) = plain.filter(|pattern| !pattern.contains('.')) {
+                    hashes[1] = literal_hash(Cell::Text(plain.as_bytes()), Type::Text);
+                }
+            }
+            _ => {}
+        }
+        let mut name = json!(shape).to_string();
+        if !ignores_widths(op) {
+            name.extend(nodes.iter().chain([&id]).map(|node| type_name(self.scalars.ty(*node))));
+        }
+        Meaning { hash: hash(&name, hashes), divisors, guarded: None }
+    }
+
+    fn text(&self, node: NodeId) -> Option<&str> {
+        let Cell::Text(text) = self.scalars.program.literal(node)? else { return None };
+        str::from_utf8(text).ok()
+    }
+
+    /// The operands of all `AND`s in some conditions.
+    fn conditions(&self, nodes: &[NodeId]) -> BTreeSet<u64> {
+        let (mut open, mut all) = (nodes.to_vec(), BTreeSet::new());
+        while let Some(node) = open.pop() {
+            match self.scalars.op(node) {
+                Op::And(left, right) => open.extend([left, right]),
+                _ => _ = all.insert(self.node(node).hash),
+            }
+        }
+        all
+    }
+
+    fn relation(&mut self, relation: &Relation) -> Population {
+        let of_source = |source| Population { source, ..Population::default() };
         match relation {
-            Relation::Stored { table, columns } => self.scan(&self.tables[*table], columns),
-            Relation::Project { columns, .. } => {
+            Relation::Stored { table, columns } => of_source(self.scan(*table, columns)),
+            Relation::Project { input, columns } => {
+                let rows = self.relation(input);
                 let computed =
                     Vec::from_iter(columns.iter().map(|(id, node)| (*id, self.node(*node))));
                 self.columns.extend(computed);
-                operands.pop().unwrap_or_default()
+                rows
             }
-            Relation::Filter { conditions, .. } => Meaning::of(
-                "filter",
-                operands.into_iter().chain(conditions.iter().map(|node| self.node(*node))),
-            ),
+            Relation::Filter { input, conditions } => {
+                let mut rows = self.relation(input);
+                rows.conditions.append(&mut self.conditions(conditions));
+                rows
+            }
+            // Only the optimizer gives a join keys.
             Relation::Join(join) => {
-                let keys = join.keys.iter().map(|key| {
-                    Meaning::of(
-                        &key.nulls_match.to_string(),
-                        [self.node(key.left), self.node(key.right)],
-                    )
-                });
-                operands.extend(keys.chain(join.conditions.iter().map(|node| self.node(*node))));
-                Meaning::of(&format!("{:?}", join.kind), operands)
+                let (left, right) = (self.relation(&join.left), self.relation(&join.right));
+                let mut conditions = self.conditions(&join.conditions);
+                let source = match join.kind {
+                    JoinKind::Inner => {
+                        conditions.extend(left.conditions.into_iter().chain(right.conditions));
+                        left.source.wrapping_add(right.source)
+                    }
+                    kind => {
+                        let name =
+                            if let JoinKind::Mark(_) = kind { json!("Mark") } else { json!(kind) };
+                        let matched = right.meaning_of(hash(
+                            "on",
+                            std::mem::replace(&mut conditions, left.conditions),
+                        ));
+                        let source = hash(&name.to_string(), [left.source, matched]);
+                        if let JoinKind::Mark(column) = kind {
+                            self.columns.insert(column, Meaning::plain(source));
+                        }
+                        source
+                    }
+                };
+                Population { conditions, ..of_source(source) }
             }
             Relation::Values { columns, rows } => {
                 for (at, id) in columns.iter().enumerate() {
-                    self.columns.insert(
-                        *id,
-                        Meaning::of("values", rows.iter().map(|row| self.node(row[at]))),
-                    );
+                    let values = hash("values", rows.iter().map(|row| self.node(row[at]).hash));
+                    self.columns.insert(*id, Meaning::plain(values));
                 }
-                Meaning::of(&format!("{} rows", rows.len()), [])
+                of_source(hash("rows", [rows.len() as u64]))
             }
             // No view has another operator below its aggregation.
-            _ => Meaning::default(),
+            _ => Population::default(),
         }
     }
 
-    fn scan(&mut self, table: &Table, columns: &[(ColumnId, usize)]) -> Meaning {
-        let (fields, is_copy) = (table.fields(), matches!(table, Table::Stored(_)));
-        self.scans += usize::from(is_copy);
-        let source =
-            if is_copy { format!("{} {}", self.scans, table.name()) } else { "events".to_owned() };
-        let of = |what: &str, read: Option<&String>| {
-            let reads =
-                is_copy.then(|| (table.name().to_owned(), read.into_iter().cloned().collect()));
-            Meaning { reads: reads.into_iter().collect(), ..Meaning::of(what, []) }
+    fn scan(&mut self, place: usize, columns: &[(ColumnId, usize)]) -> u64 {
+        let (table, scans) = (&self.tables[place], self.scans.entry(place).or_default());
+        *scans += 1;
+        let source = match table {
+            Table::Stored(_) => hash(table.name(), [*scans]),
+            _ => hash("events", []),
         };
-        for (id, at) in columns {
-            self.columns
-                .insert(*id, of(&format!("{source} {:?}", fields[*at]), Some(&fields[*at].name)));
+        let fields = table.fields();
+        for (id, field) in columns.iter().map(|(id, at)| (*id, &fields[*at])) {
+            let ty = if field.ty.is_number() { String::new() } else { type_name(field.ty) };
+            self.columns.insert(id, Meaning::plain(hash(&field.name, [source, hash(&ty, [])])));
         }
-        of(&source, None)
+        source
     }
+}
+
+fn literal_hash(literal: Cell<'_>, ty: Type) -> u64 {
+    exact(literal, ty).map(number).unwrap_or_else(|| {
+        let mut bytes = Vec::new();
+        literal.put(&mut bytes);
+        hash(&type_name(ty), [content_hash(&bytes)])
+    })
+}
+
+/// Whether an operation only gives its operand another type.
+fn keeps_value(op: &Op, from: Type, to: Type) -> bool {
+    match op {
+        Op::Rescale(..) | Op::Align(..) | Op::Float(_) => true,
+        Op::Call(Function::Relabel, _) => type_name(from) == type_name(to),
+        Op::Call(Function::Cast { .. }, _) if from.is_number() => match to.scale() {
+            Some(scale) => from.scale().is_some_and(|from| from <= scale),
+            None => to.is_number(),
+        },
+        _ => false,
+    }
+}
+
+/// Whether the value of an operation follows from the values of its operands, whatever types hold these.
+fn ignores_widths(op: &Op) -> bool {
+    use Function::{Absolute, Greatest, In, Least, Quotient, Same, Sign};
+    matches!(
+        op,
+        Op::Arithmetic(..)
+            | Op::Coalesce(..)
+            | Op::IsNull(_)
+            | Op::Call(Absolute | Greatest | In | Least | Quotient | Same | Sign, _)
+    )
 }

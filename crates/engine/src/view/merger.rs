@@ -1,23 +1,12 @@
 //! Merges the partial states of one row of a view.
 
 use cortado_exec::accumulate::Accumulator;
-use cortado_protocol::frame;
 use cortado_types::ColumnType;
 use cortado_types::wire::{DeltaError, Reader};
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 
 use super::histogram::Histogram;
+use super::inherited::{Inherited, Shelf};
 use super::planner::ViewPlan;
-
-/// What a state has from an [earlier view](super::heir). It follows the aggregates, unless it is empty.
-#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Inherited {
-    /// The places of the aggregates that lack retired events.
-    pub(super) unknown: BTreeSet<usize>,
-    /// The values of the columns, in the encoding of deltas, if they stay as they were.
-    pub(super) row: Option<Vec<u8>>,
-}
 
 /// Merges states in any order, for one row after the other.
 pub struct Merger<'v> {
@@ -27,6 +16,8 @@ pub struct Merger<'v> {
     selecting: Vec<Accumulator>,
     histograms: Vec<Histogram>,
     pub(super) inherited: Inherited,
+    /// Whether it has events that the shelf does not cover.
+    has_later_events: bool,
 }
 
 impl<'v> Merger<'v> {
@@ -40,6 +31,7 @@ impl<'v> Merger<'v> {
             selecting,
             histograms: vec![Histogram::default(); plan.histograms.len()],
             inherited: Inherited::default(),
+            has_later_events: false,
         }
     }
 
@@ -53,38 +45,51 @@ impl<'v> Merger<'v> {
         for (histogram, (_, ty)) in self.histograms.iter_mut().zip(&self.plan.histograms) {
             histogram.merge(ty.is_bytes(), &mut reader)?;
         }
-        if !reader.is_empty() {
-            let more =
-                frame::from_postcard(reader.0).ok().filter(|more| *more != Inherited::default());
-            let Inherited { unknown, row } = more.ok_or(DeltaError::Malformed("trailing bytes"))?;
+        if reader.is_empty() {
+            self.has_later_events = true;
+        } else {
+            let Inherited { unknown, row, shelf } = Inherited::decode(reader.0)?;
+            self.has_later_events |= shelf == Shelf::default();
             self.inherited.unknown.extend(unknown);
             self.inherited.row = row.or(self.inherited.row.take());
+            self.inherited.shelf = shelf;
+        }
+        if self.has_later_events && self.inherited.shelf != Shelf::default() {
+            self.inherited.shelf = Shelf::default();
         }
         Ok(())
     }
 
-    /// Takes the state of an aggregate from the one that means the same in the merger of another view.
-    pub(super) fn copy(
-        &mut self,
-        at: usize,
-        other: &Merger<'_>,
-        from: usize,
-    ) -> Result<(), DeltaError> {
-        if let (Some(to), Some(from)) = (self.states.get_mut(at), other.states.get(from)) {
-            let mut state = Vec::new();
-            from.encode(0, &mut state);
-            return to.merge(0, &mut Reader(&state));
+    /// Replaces all that it has inherited, but for the unknown aggregates.
+    pub(super) fn replace_inherited(&mut self, row: Option<Vec<u8>>, shelf: Shelf) {
+        (self.inherited.row, self.inherited.shelf) = (row, shelf);
+    }
+
+    /// The state of one aggregate.
+    pub(super) fn state_of(&self, aggregate: usize) -> Vec<u8> {
+        let mut state = Vec::new();
+        match self.histogram_of(aggregate) {
+            Some(at) => self.histograms[at].encode(&mut state),
+            None => self.states[aggregate].encode(0, &mut state),
         }
-        let histogram = |plan: &ViewPlan, at: usize| {
-            plan.histograms
-                .iter()
-                .position(|(node, _)| plan.grouping.aggregates[at].arg == Some(*node))
+        state
+    }
+
+    /// Replaces the state of one aggregate.
+    pub(super) fn set_state(&mut self, aggregate: usize, state: &[u8]) -> Result<(), DeltaError> {
+        let Some(at) = self.histogram_of(aggregate) else {
+            self.states[aggregate].clear();
+            return self.states[aggregate].merge(0, &mut Reader(state));
         };
-        let (to, from) = histogram(self.plan, at)
-            .zip(histogram(other.plan, from))
-            .ok_or(DeltaError::Malformed("aggregate"))?;
-        self.histograms[to] = other.histograms[from].clone();
-        Ok(())
+        self.histograms[at] = Histogram::default();
+        self.histograms[at].merge(self.plan.histograms[at].1.is_bytes(), &mut Reader(state))
+    }
+
+    /// The place of the histogram from which an aggregate selects, if it does.
+    fn histogram_of(&self, aggregate: usize) -> Option<usize> {
+        let aggregate = &self.plan.grouping.aggregates[aggregate];
+        let argument = aggregate.selection.and(aggregate.arg)?;
+        self.plan.histograms.iter().position(|(node, _)| *node == argument)
     }
 
     /// Appends the merged state, and forgets it.
@@ -94,13 +99,12 @@ impl<'v> Merger<'v> {
             state.clear();
         }
         self.histograms.iter_mut().for_each(|histogram| std::mem::take(histogram).encode(out));
-        if self.inherited != Inherited::default() {
-            out.extend_from_slice(&frame::to_postcard(&std::mem::take(&mut self.inherited)));
-        }
+        std::mem::take(&mut self.inherited).encode(out);
+        self.has_later_events = false;
     }
 
-    /// Appends the values of the aggregates, and forgets the state.
-    pub(super) fn finish(&mut self, out: &mut Vec<u8>) {
+    /// Appends the values of the aggregates, and forgets the state. Returns what it has inherited, without its shelf.
+    pub(super) fn finish(&mut self, out: &mut Vec<u8>) -> Inherited {
         let aggregates = &self.plan.grouping.aggregates;
         for (histogram, (node, _)) in self.histograms.iter_mut().zip(&self.plan.histograms) {
             let histogram = std::mem::take(histogram);
@@ -119,5 +123,7 @@ impl<'v> Merger<'v> {
             state.finish(0, ColumnType { nullable: true, ..aggregate.output }, out);
             state.clear();
         }
+        self.has_later_events = false;
+        Inherited { shelf: Shelf::default(), ..std::mem::take(&mut self.inherited) }
     }
 }

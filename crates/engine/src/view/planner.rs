@@ -47,6 +47,9 @@ pub(super) struct ViewPlan {
     pub(super) columns: Vec<Field>,
     /// The conditions for a group to have a row.
     pub(super) having: Expressions,
+    /// The places of the aggregates that each column reads, and of those that the conditions read.
+    pub(super) column_reads: Vec<BTreeSet<usize>>,
+    pub(super) having_reads: BTreeSet<usize>,
     /// What its keys and aggregates compute.
     pub(super) meanings: Meanings,
 }
@@ -64,6 +67,12 @@ impl ViewPlan {
             })
             .transpose()?;
         let (keys, [results, having]) = (halves.selected_keys(scalars)?, halves.results(scalars)?);
+        let column_reads = results
+            .roots
+            .iter()
+            .map(|root| aggregates_of(&results, &[*root], keys.len()))
+            .collect();
+        let having_reads = aggregates_of(&having, &having.roots, keys.len());
         let meanings = Meanings::of(&halves, scalars, &tables);
 
         let (mut relation, arguments, grouping) = halves.into_rows(scalars)?;
@@ -99,6 +108,8 @@ impl ViewPlan {
             results,
             columns,
             having,
+            column_reads,
+            having_reads,
             meanings,
         })
     }
@@ -109,19 +120,19 @@ impl ViewPlan {
         &all[..all.partition_point(|aggregate| aggregate.selection.is_none())]
     }
 
-    /// The places of the aggregates that some expressions over the groups read.
-    pub(super) fn aggregates_of(&self, of: &Expressions, roots: &[NodeId]) -> BTreeSet<usize> {
-        let column = |node: NodeId| match of.program.nodes[node].op {
-            Op::Column(at) => at.checked_sub(self.keys.len()),
-            _ => None,
-        };
-        of.program.below(roots.iter().copied()).into_iter().filter_map(column).collect()
-    }
-
     /// The number of its keys without the window.
     pub(super) fn plain_keys(&self) -> usize {
         self.keys.len() - usize::from(self.window.is_some())
     }
+}
+
+/// The places of the aggregates that some expressions read, over groups with so many keys.
+fn aggregates_of(all: &Expressions, roots: &[NodeId], keys: usize) -> BTreeSet<usize> {
+    let aggregate = |node: NodeId| match all.program.nodes[node].op {
+        Op::Column(at) => at.checked_sub(keys),
+        _ => None,
+    };
+    all.program.below(roots.iter().copied()).into_iter().filter_map(aggregate).collect()
 }
 
 /// See [`ViewPlan::histograms`]. Their order is stored, so it follows the aggregates, and not the numbers of nodes.

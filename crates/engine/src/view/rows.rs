@@ -4,19 +4,22 @@ use bytes::Bytes;
 use cortado_exec::chunk::{Builder, Chunk, Emit, ROW_BYTES, too_wide};
 use cortado_exec::error::FinalError;
 use cortado_exec::operators::filter::passing;
-use cortado_exec::operators::project::project;
-use cortado_protocol::frame;
+use cortado_exec::operators::project::project_some;
+use cortado_protocol::{frame, wide_hash};
 use cortado_types::ColumnType;
 use cortado_types::wire::{Cell, DeltaError, Reader};
 
 use super::compiled::View;
+use super::inherited::Inherited;
 use super::key::{self, NO_WINDOW};
-use super::merger::Inherited;
 use super::page::{Encoded, Page};
 use super::planner::ViewPlan;
 
 /// The key and the state of a row.
 pub(super) type Group<'g> = (&'g [u8], &'g [u8]);
+
+/// Tells by its place whether a column is computed. The others may be null.
+pub type Wanted<'w> = &'w dyn Fn(usize) -> bool;
 
 /// Whether a page leaves out the rows that fail the view's `HAVING`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,10 +37,10 @@ impl View {
     /// # Errors
     /// [`FinalError::Query`] if an expression over the aggregates fails; others if the bytes are not of this view.
     pub fn page(&self, groups: &[(&[u8], &[u8])]) -> Result<Bytes, FinalError> {
-        self.page_with(groups, Having::Applies)
+        self.page_with(groups, Having::Applies, &|_| true)
     }
 
-    /// The same, with a choice of rows.
+    /// The same, with a choice of rows and columns.
     ///
     /// # Errors
     /// Like [`View::page`].
@@ -45,29 +48,44 @@ impl View {
         &self,
         groups: &[(&[u8], &[u8])],
         having: Having,
+        wanted: Wanted<'_>,
     ) -> Result<Bytes, FinalError> {
-        let chunks = self.encoded(groups, having)?;
+        let chunks = self.encoded(groups, having, wanted)?;
         if !self.plan.keys.is_empty() || groups.iter().any(|(_, state)| !state.is_empty()) {
             return Ok(frame::to_postcard(&Page::Rows(chunks)));
         }
         let (mut key, mut nothing) = (Vec::new(), Vec::new());
         key::put_window(&mut key, None);
         self.merger().take(&mut nothing);
-        let row = self.encoded(&[(&key, &nothing)], having).map_err(|error| error.to_string());
+        let row =
+            self.encoded(&[(&key, &nothing)], having, wanted).map_err(|error| error.to_string());
         Ok(frame::to_postcard(&Page::Otherwise(row)))
     }
 
-    fn encoded(&self, groups: &[Group<'_>], having: Having) -> Result<Vec<Encoded>, FinalError> {
+    fn encoded(
+        &self,
+        groups: &[Group<'_>],
+        having: Having,
+        wanted: Wanted<'_>,
+    ) -> Result<Vec<Encoded>, FinalError> {
         let shown = (having == Having::Applies && self.has_having())
             .then(|| self.shown(groups))
             .transpose()?;
-        Ok(self.chunks(shown.as_deref().unwrap_or(groups))?.iter().map(Encoded::of).collect())
+        Ok(self
+            .chunks(shown.as_deref().unwrap_or(groups), wanted)?
+            .iter()
+            .map(Encoded::of)
+            .collect())
     }
 
     /// The rows of [`View::finish`]. Several groups fail if their texts together are too long, so fewer may succeed.
-    pub(super) fn chunks(&self, groups: &[Group<'_>]) -> Result<Vec<Chunk>, FinalError> {
+    pub(super) fn chunks(
+        &self,
+        groups: &[Group<'_>],
+        wanted: Wanted<'_>,
+    ) -> Result<Vec<Chunk>, FinalError> {
         let (mut chunks, mut bytes) = (Vec::new(), 0);
-        self.finish(groups, &mut |chunk| {
+        self.finish(groups, wanted, &mut |chunk| {
             bytes += chunk.vectors.iter().map(|vector| vector.texts.len()).sum::<usize>();
             chunks.push(chunk);
             if bytes > ROW_BYTES { Err(too_wide("row")) } else { Ok(()) }
@@ -75,17 +93,18 @@ impl View {
         Ok(chunks)
     }
 
-    /// The groups, with empty states for those that `HAVING` hides. An unknown aggregate passes no condition.
+    /// The groups, with empty states for those that `HAVING` hides. It hides no row for which it is unknown.
     pub(super) fn shown<'g>(&self, groups: &[Group<'g>]) -> Result<Vec<Group<'g>>, FinalError> {
         let (having, mut shown) = (&self.plan.having, groups.to_vec());
         if having.roots.is_empty() {
             return Ok(shown);
         }
-        let (read, mut passes) = (self.plan.aggregates_of(having, &having.roots), Vec::new());
+        let mut passes = Vec::new();
         self.aggregated(groups, &mut |chunk, inherited| {
             let first = passes.len();
-            passes.resize(first + chunk.rows, inherited.row.is_some());
-            if inherited.row.is_none() && inherited.unknown.is_disjoint(&read) {
+            let is_known = inherited.unknown.is_disjoint(&self.plan.having_reads);
+            passes.resize(first + chunk.rows, !is_known);
+            if is_known {
                 passing(having, &chunk)?
                     .into_iter()
                     .for_each(|row| passes[first + row as usize] = true);
@@ -98,28 +117,35 @@ impl View {
     }
 
     /// Emits a row for each group that has a state, in their order.
-    pub(super) fn finish(&self, groups: &[Group<'_>], emit: Emit<'_>) -> Result<(), FinalError> {
-        let ViewPlan { results, columns, .. } = &self.plan;
+    pub(super) fn finish(
+        &self,
+        groups: &[Group<'_>],
+        wanted: Wanted<'_>,
+        emit: Emit<'_>,
+    ) -> Result<(), FinalError> {
+        let ViewPlan { results, columns, column_reads, .. } = &self.plan;
         let types =
             Vec::from_iter(columns.iter().map(|of| ColumnType { ty: of.ty, nullable: true }));
         let mut inherited_rows = Builder::new(columns);
-        self.aggregated(groups, &mut |chunk, Inherited { unknown, row }| {
-            if unknown.is_empty() && row.is_none() {
+        self.aggregated(groups, &mut |chunk, inherited| {
+            if inherited.is_empty() {
                 inherited_rows.emit_rest(emit)?;
-                return project((&[], results), &chunk, emit);
+                return project_some((&[], results), wanted, &chunk, emit);
             }
-            let mut values = row.clone().unwrap_or_default();
-            if row.is_none() {
-                project((&[], results), &chunk, &mut |chunk| {
-                    for (vector, root) in chunk.vectors.iter().zip(&results.roots) {
-                        let is_known =
-                            self.plan.aggregates_of(results, &[*root]).is_disjoint(unknown);
-                        key::put_value(&mut values, vector.cell(0).filter(|_| is_known));
-                    }
-                    Ok(())
-                })?;
+            if let Some(values) = &inherited.row {
+                inherited_rows.push_encoded(&types, &mut Reader(values))?;
+            } else {
+                let is_known = |at: usize| column_reads[at].is_disjoint(&inherited.unknown);
+                project_some(
+                    (&[], results),
+                    &|at| wanted(at) && is_known(at),
+                    &chunk,
+                    &mut |row| {
+                        inherited_rows.push(row.vectors.iter().map(|vector| vector.cell(0)));
+                        Ok(())
+                    },
+                )?;
             }
-            inherited_rows.push_encoded(&types, &mut Reader(&values))?;
             inherited_rows.emit_full(emit)
         })?;
         inherited_rows.emit_rest(emit)
@@ -139,8 +165,7 @@ impl View {
         for (key, state) in groups.iter().filter(|(_, state)| !state.is_empty()) {
             self.begin_row(key, &mut row)?;
             merger.add(state)?;
-            merger.finish(&mut row);
-            let inherited = std::mem::take(&mut merger.inherited);
+            let inherited = merger.finish(&mut row);
             if inherited != nothing {
                 rows.emit_rest(&mut |chunk| visit(chunk, &nothing))?;
             }
@@ -162,6 +187,26 @@ impl View {
         self.begin_row(key, &mut row)?;
         values.push_encoded(types, &mut Reader(&row))?;
         Ok(values.take())
+    }
+
+    /// A hash of the values of a key, which [`View::hash_of_key_texts`] gives for their texts.
+    ///
+    /// # Errors
+    /// If the bytes are no key of this view.
+    pub fn hash_of_key(&self, key: &[u8]) -> Result<u128, DeltaError> {
+        let mut values = Vec::from_iter(self.plan.keys.iter().zip(self.key_values(key)?.vectors));
+        values.sort_by_key(|(column, _)| **column);
+        let texts = Vec::from_iter(values.iter().map(|(column, vector)| {
+            let mut text = Vec::new();
+            vector.write(0, self.columns()[**column].ty, &mut text);
+            vector.cell(0).map(|_| text)
+        }));
+        Ok(Self::hash_of_key_texts(texts.iter().map(Option::as_deref)))
+    }
+
+    /// The same for the key columns of a row, as a result has them.
+    pub fn hash_of_key_texts<'t>(texts: impl Iterator<Item = Option<&'t [u8]>>) -> u128 {
+        wide_hash(&cortado_protocol::frame::to_postcard(&Vec::from_iter(texts)))
     }
 
     /// Replaces `row` by the values of a key, in the encoding of deltas.

@@ -3,24 +3,26 @@
 //! Only options change in place. For anything else a successor is filled beside the view, inherits what that one keeps
 //! of retired events, and then takes its place.
 
+mod successors;
+mod widening;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use cortado_engine::sql::{Change, NewView, Query, SqlState, ViewChange, quoted};
-use cortado_engine::view::{Heir, View};
+use cortado_engine::view::View;
 use cortado_protocol::rights::Right;
-use cortado_protocol::view::{Succession, ViewOptions, ViewRequest};
+use cortado_protocol::view::{ViewOptions, ViewRequest};
 
 use super::{Session, Turn};
+use crate::Error;
 use crate::answer::Answer;
 use crate::kind::Kind;
 use crate::listener::Event;
-use crate::rows::type_name;
 use crate::sources::KEYS_OF;
 use crate::views::named::{NamedView, OpenView};
 use crate::views::{options, requests};
-use crate::{Error, streams, terms};
 
 /// Most keys that one successor forgets.
 const FORGOTTEN: usize = 20_000;
@@ -168,62 +170,5 @@ impl Session {
             turn.listener.tell(Event::Warning(&warning));
         }
         Ok(Answer::Deleted { table: old.0.name(), rows: (keys.len() as u64).saturating_sub(left) })
-    }
-
-    /// Replaces a view, and returns once the successor has its place. An empty definition is the view's own.
-    async fn succeed(
-        &mut self,
-        turn: Turn<'_>,
-        (named, old): &Changed,
-        options: ViewOptions,
-        definition: Bytes,
-        forgotten: Vec<u128>,
-    ) -> Result<(), Error> {
-        let (port, job) = (Arc::clone(&self.backend.remote()?.port), named.stream.job());
-        let has_retired = streams::status(&*port, job).await?.retired_ms().is_some();
-        let succession = {
-            let new = (!definition.is_empty())
-                .then(|| View::open(&definition))
-                .transpose()
-                .map_err(Error::BadInput)?;
-            let heir = Heir::new(&old.view, new.as_ref().unwrap_or(&old.view))
-                .map_err(|error| Error::Incomplete(error.to_string()))?;
-            if let Some((was, is)) = heir.as_ref().and_then(Heir::narrowed).filter(|_| has_retired)
-            {
-                return Err(Error::coded(
-                    SqlState::UNSUPPORTED,
-                    format!(
-                        "the column '{}' keeps values of retired events as {}, which {} can't hold; cast it, or give it another name",
-                        is.name,
-                        type_name(was.ty),
-                        type_name(is.ty)
-                    ),
-                ));
-            }
-            let columns = heir.as_ref().map(Heir::columns).unwrap_or_default();
-            let changed = Vec::from_iter(
-                columns.iter().filter(|(_, is_same)| !is_same).map(|(name, _)| &**name),
-            );
-            if has_retired && !changed.is_empty() {
-                turn.listener.tell(Event::Warning(&format!("retired events can't be folded again, so {} may be null from now on in rows that have such events", changed.join(", "))));
-            }
-            Succession {
-                statement: terms::random(),
-                of: named.id,
-                has_same_keys: heir.is_some(),
-                columns,
-                forgotten,
-            }
-        };
-        requests::replace(
-            &*port,
-            (job, &named.name()),
-            ViewRequest::Replace(succession, options, definition),
-            turn.listener,
-        )
-        .await?;
-        self.shared.views.forget(port.caller(), &named.name());
-        self.backend.remote()?.forget_streams();
-        Ok(())
     }
 }

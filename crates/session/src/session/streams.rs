@@ -100,10 +100,24 @@ impl Session {
         let (schema, set) = stream.typed_schema(&*port).await?;
         let mut views = Vec::new();
         for named in directory.views_of(stream.job()) {
-            views.extend(named.open(&*port).await?.map(|open| (named.name(), open)));
+            views.extend(named.open(&*port).await?.map(|open| (named, open)));
         }
-        let readers: Vec<_> =
-            views.iter().map(|(name, open)| (&**name, open.view.inputs())).collect();
+        if let StreamChange::Retype { column, .. } = change {
+            let files = cortado_stream::alter(&schema.plan, &schema.files, change, &[], i64::MIN);
+            let columns =
+                files.and_then(|files| schema.plan.columns_in(&files)).map_err(Error::BadInput)?;
+            let retyped =
+                columns.typed().into_iter().find(|new| new.name.eq_ignore_ascii_case(column));
+            if let Some(wider) = retyped.filter(|new| new.ty.is_number()) {
+                self.widen_views(turn, &mut views, &wider).await?;
+            }
+        }
+        let names = Vec::from_iter(views.iter().map(|(named, _)| named.name()));
+        let readers: Vec<_> = names
+            .iter()
+            .zip(&views)
+            .map(|(name, (_, open))| (&**name, open.view.inputs()))
+            .collect();
         let has_horizon = matches!(change, StreamChange::Set(options) if options.iter().any(|of| of.key == "horizon"));
         let from_ms = if has_horizon { self.time_after_all(turn, name).await? } else { i64::MIN };
         let files = cortado_stream::alter(&schema.plan, &schema.files, change, &readers, from_ms)

@@ -55,7 +55,20 @@ pub(crate) fn of_columns(
     unknown: &UnknownColumns,
     range: &KeyRange,
 ) -> Option<String> {
-    view.first_whole(unknown.before_ms).is_none_or(|whole| range.windows.0 < whole).then(|| format!(
-        "the view '{name}' has null for {} in rows with events before {}, which were retired when its query changed",
-        unknown.columns.join(", "), time_text(unknown.before_ms)))
+    let is_affected =
+        view.first_whole(unknown.before_ms).is_none_or(|whole| range.windows.0 < whole);
+    let instead = match view.window_column() {
+        Some(_) => {
+            "; windows that were wholly retired by then may have the values of the earlier query instead"
+        }
+        None => "",
+    };
+    is_affected.then(|| {
+        format!(
+            "the view '{name}' has null for {} in rows with events before {}, which were retired when its query \
+             changed{instead}",
+            unknown.columns.join(", "),
+            time_text(unknown.before_ms)
+        )
+    })
 }

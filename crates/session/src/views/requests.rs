@@ -6,6 +6,7 @@ use bytes::Bytes;
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{StreamRequest, StreamResponse};
+use cortado_protocol::version::Versions;
 use cortado_protocol::view::{ViewRequest, ViewResponse, ViewStatus};
 
 use crate::Error;
@@ -32,6 +33,12 @@ pub(crate) async fn ask(
         Err(Error::Ended(_)) if !is_page => Ok(None),
         Err(error) => Err(error),
     }
+}
+
+/// Whether all nodes keep the states that a view does not use, and can read a column as a wider type.
+pub(crate) async fn has_protocol_25(cluster: &dyn Requests) -> Result<bool, Error> {
+    let (_, versions) = cluster.ask(ClientRequest::Cluster).await?;
+    Ok(Versions::decode(&versions).usable() >= 25)
 }
 
 /// Creates or drops a view, and returns once that is durable.

@@ -108,6 +108,16 @@ impl Column {
     /// Its value in an event of an exact document; `None` if that does not fit. A list, an object or a truth value
     /// is read as its JSON, which goes into `buffer`.
     pub(crate) fn read<'v>(&self, event: Node<'v>, buffer: &'v mut Vec<u8>) -> Option<Value<'v>> {
+        self.read_with(&self.reader, event, buffer)
+    }
+
+    /// The same with the [reader for a type](Column::reader_for).
+    pub(crate) fn read_with<'v>(
+        &self,
+        reader: &ValueReader,
+        event: Node<'v>,
+        buffer: &'v mut Vec<u8>,
+    ) -> Option<Value<'v>> {
         let Some(value) = self.field.find(event, Rules::V2).filter(|value| !value.is_null()) else {
             return Some(Value::Null);
         };
@@ -117,11 +127,24 @@ impl Column {
             .or_else(|| value.spelling())
             .filter(|_| self.ty() != Type::Json)
         {
-            return self.reader.read(text);
+            return reader.read(text);
         }
         buffer.clear();
         value.write(buffer);
-        self.reader.read(buffer)
+        reader.read(buffer)
+    }
+
+    /// Whether a type of number holds its values, and more.
+    fn is_narrower_than(&self, ty: Type) -> bool {
+        self.ty().scale().is_some_and(|own| match ty {
+            Type::Decimal(scale) => own <= scale && ty != self.ty(),
+            ty => matches!(ty, Type::Float | Type::Numeric(_)),
+        })
+    }
+
+    /// Reads its values as this type if that is a wider one, and otherwise as its own.
+    pub(crate) fn reader_for(&self, ty: Type) -> ValueReader {
+        if self.is_narrower_than(ty) { ValueReader::of_results(ty) } else { self.reader.clone() }
     }
 
     /// Most digits before and behind the point, if it has exact numbers.
@@ -278,9 +301,16 @@ impl Columns {
         self.iter().find(|column| column.name() == name)
     }
 
+    /// Whether a view can read a column with this type. From protocol 25 on, it may be wider than the column's own.
+    #[must_use]
+    pub fn can_read(&self, input: &EventColumn) -> bool {
+        self.input(input).is_ok()
+    }
+
     /// The column that a view or a query was compiled for.
     pub(crate) fn input(&self, EventColumn { name, ty }: &EventColumn) -> Result<&Column, String> {
-        let found = self.get(name).filter(|column| column.ty() == *ty);
+        let found =
+            self.get(name).filter(|column| column.ty() == *ty || column.is_narrower_than(*ty));
         found.ok_or_else(|| format!("the stream has no column '{name}' of type {ty} any more"))
     }
 

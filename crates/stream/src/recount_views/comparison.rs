@@ -96,6 +96,13 @@ impl<'r> RecountedView<'r, '_> {
                 continue;
             }
             let cut = last.map_or(&nothing, |last| &self.cuts[&*last.cut]);
+            // The view before this one has ended the key, and this one has published nothing yet.
+            if *settled == nothing
+                && last.is_some_and(|last| last.columns.ends_with(ViewRow::DELETED))
+            {
+                verdict.pending += 1;
+                continue;
+            }
             // No row can be counted as of a cut before a correction whose old values are erased.
             let Some(cut) = [cut, settled]
                 .into_iter()
@@ -216,10 +223,11 @@ impl<'r> RecountedView<'r, '_> {
         let mut differences = Vec::new();
         self.finish(wanted, |group, columns| {
             let published = self.last(group).map(|last| &*last.columns);
-            // A key without a row needs no row that says so.
-            if published != Some(columns)
-                && (published.is_some() || !columns.ends_with(ViewRow::DELETED))
-            {
+            // A key without a row needs no row that says so. An earlier view may have said it, with its own columns.
+            let are_deleted = [published.unwrap_or(ViewRow::DELETED), columns]
+                .iter()
+                .all(|columns| columns.ends_with(ViewRow::DELETED));
+            if published != Some(columns) && !are_deleted {
                 let (published, recounted) = (published.map_or(Value::Null, shown), shown(columns));
                 differences.push(Difference { what: group.text.clone(), published, recounted });
             }

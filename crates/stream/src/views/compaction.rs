@@ -1,11 +1,12 @@
 //! Compaction: merges some runs into one, in steps of limited size.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cortado_engine::view::View;
+use cortado_engine::view::{Lineage, View};
 use cortado_protocol::Edge;
-use cortado_protocol::view::ViewId;
+use cortado_protocol::view::{UnknownColumns, ViewId};
 
 use super::digests::DIGESTS;
 use super::error::TreeError;
@@ -29,6 +30,8 @@ pub struct Compaction {
     pub(super) aging: Aging,
     /// If the runs are those of another view: what this one takes of them.
     pub heritage: Option<Heritage>,
+    /// If that view has retired events: what it knows of them.
+    pub(super) legacy: Option<Legacy>,
     /// The key of the next step; `None` at the end.
     pub(super) from: Option<Vec<u8>>,
 }
@@ -56,6 +59,7 @@ pub struct Merged {
     pub segments: Vec<Bytes>,
     pub(super) bounds: Bounds,
     pub(super) next: Option<Vec<u8>>,
+    pub(super) legacy: Option<Legacy>,
 }
 
 impl Aging {
@@ -77,6 +81,18 @@ pub struct Heritage {
     pub is_whole: bool,
     /// The hashes of the keys whose retired events it leaves out, in order.
     pub forgotten: Arc<[u128]>,
+    /// Whether it keeps the states that it does not use, which needs protocol 25.
+    pub has_shelves: bool,
+}
+
+/// What a view knows of its retired events as a whole. It is that of the old view until the last step of a [`Heritage`],
+/// and then that of the new one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Legacy {
+    pub(super) lineage: Lineage,
+    pub(super) unknown: Vec<UnknownColumns>,
+    /// The places of the new aggregates that any row so far lacks.
+    pub(super) unknown_aggregates: BTreeSet<usize>,
 }
 
 impl Compaction {
@@ -121,12 +137,17 @@ impl Compaction {
                 writer.push(record)
             })?;
         }
-        Ok(Merged { segments: writer.finish()?, bounds, next: scan.peek().map(<[u8]>::to_vec) })
+        let next = scan.peek().map(<[u8]>::to_vec);
+        Ok(Merged { segments: writer.finish()?, bounds, next, legacy: None })
     }
 
     /// Takes in a step. If it is logged, its segments are the entries from this one on.
-    pub fn advance(&mut self, Merged { segments, bounds, next }: Merged, first: (Edge, u64)) {
+    pub fn advance(
+        &mut self,
+        Merged { segments, bounds, next, legacy }: Merged,
+        first: (Edge, u64),
+    ) {
         self.output.extend(segments, self.is_logged.then_some(first));
-        (self.output.bounds, self.from) = (bounds, next);
+        (self.output.bounds, self.from, self.legacy) = (bounds, next, legacy);
     }
 }

@@ -6,14 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 
-use cortado_protocol::view::{BatchSet, ViewId, ViewStatus};
-use cortado_protocol::view::{Succession, UnknownColumns};
+use cortado_engine::view::Lineage;
+use cortado_protocol::view::{BatchSet, Succession, ViewId, ViewStatus};
 use cortado_protocol::{Coverage, frame};
 use serde::{Deserialize, Serialize};
 
 use super::absorb::Absorbed;
-use super::compaction::Heritage;
-use super::compaction::{Aging, Compaction};
+use super::compaction::{Aging, Compaction, Heritage, Legacy};
 use super::digests::Digests;
 use super::folded::Counts;
 use super::folded::StatementCounts;
@@ -78,6 +77,9 @@ pub struct Refold {
 /// Gives the batches of a manifest's cut that have events in some panes.
 type BatchesOf<'b> = &'b dyn Fn(&BTreeSet<i64>) -> BatchSet;
 
+/// What is stored behind a manifest: from protocol 24 on, and from protocol 25 on.
+type Tail = ((StatementCounts, u64, BTreeMap<ViewId, History>), BTreeMap<ViewId, Lineage>);
+
 impl Manifest {
     /// Its stored form.
     #[must_use]
@@ -85,7 +87,13 @@ impl Manifest {
         let histories = self.trees.iter().filter(|(_, tree)| tree.history != History::default());
         let histories =
             BTreeMap::from_iter(histories.map(|(view, tree)| (*view, tree.history.clone())));
-        Compressed::with_tail(self, &(self.statements.clone(), self.forgettings, histories))
+        let lineages = self.trees.iter().filter(|(_, tree)| tree.lineage != Lineage::default());
+        let lineages = BTreeMap::from_iter(lineages.map(|(view, tree)| (*view, &tree.lineage)));
+        let tail = (self.statements.clone(), self.forgettings, histories);
+        match lineages.is_empty() {
+            true => Compressed::with_tail(self, &tail),
+            false => Compressed::of(&(self, tail, lineages)),
+        }
     }
 
     /// Reads what [`Manifest::pack`] has made.
@@ -93,14 +101,15 @@ impl Manifest {
     /// # Errors
     /// If it is no manifest.
     pub fn unpack(packed: &Compressed) -> Result<Self, frame::FrameError> {
-        let (mut manifest, (statements, forgettings, mut histories)): (
-            Self,
-            (_, _, BTreeMap<ViewId, History>),
-        ) = packed.value_and_tail()?;
-        manifest
-            .trees
-            .iter_mut()
-            .for_each(|(view, tree)| tree.history = histories.remove(view).unwrap_or_default());
+        let bytes = packed.bytes()?;
+        let (mut manifest, tail): (Self, _) = postcard::take_from_bytes(&bytes)
+            .map_err(|_| frame::FrameError::Malformed("not a manifest"))?;
+        let ((statements, forgettings, mut histories), mut lineages): Tail =
+            if tail.is_empty() { Tail::default() } else { frame::with_optional_tail(tail)? };
+        for (view, tree) in &mut manifest.trees {
+            tree.history = histories.remove(view).unwrap_or_default();
+            tree.lineage = lineages.remove(view).unwrap_or_default();
+        }
         Ok(Self { statements, forgettings, ..manifest })
     }
 
@@ -177,6 +186,10 @@ impl Manifest {
     /// Drops a view. If it has an `heir`, that one goes on from its published rows.
     pub fn drop_view(&mut self, view: ViewId, heir: Option<ViewId>) {
         let old = self.trees.remove(&view);
+        let awaited = old.as_ref().and_then(Tree::succession);
+        if let Some(stays) = awaited.and_then(|(awaited, _)| self.trees.get_mut(&awaited)) {
+            stays.take_farewell_back();
+        }
         if let Some((old, new)) = old.zip(heir.and_then(|heir| self.trees.get_mut(&heir))) {
             new.succeed(old);
         }
@@ -343,21 +356,9 @@ impl Manifest {
         is_whole: bool,
         batches_of: BatchesOf<'_>,
     ) {
-        let Some(old) = self.trees.get(&succession.of) else { return };
-        let (mut unknown, had_retired) =
-            (old.history.unknown.clone(), self.has_retired_events(succession.of));
-        let is_unchanged = |name: &String| {
-            succession.columns.iter().any(|(column, is_same)| column == name && *is_same)
-        };
-        unknown.iter_mut().for_each(|of| of.columns.retain(is_unchanged));
-        let columns = succession
-            .columns
-            .iter()
-            .filter(|(_, is_same)| !is_same && had_retired)
-            .map(|(name, _)| name.clone());
-        unknown
-            .push(UnknownColumns { columns: columns.collect(), before_ms: self.progress.final_ms });
-        unknown.retain(|of| !of.columns.is_empty());
+        if !self.trees.contains_key(&succession.of) {
+            return;
+        }
         if is_whole {
             self.trees.insert(view, Tree::default());
         } else {
@@ -369,10 +370,9 @@ impl Manifest {
             let digests = Digests { are_kept: true, ..Digests::default() };
             tree.history = History {
                 digests,
-
                 rows_of: Some(rows_of),
                 succession: Some((succession.of, stage)),
-                unknown,
+                unknown: Vec::new(),
             };
         }
     }
@@ -388,9 +388,12 @@ impl Manifest {
         let is_due = self.trees.get(&view).is_some_and(|tree| {
             tree.is_inheriting() && tree.compactions.iter().all(|of| of.heritage.is_none())
         });
-        if !is_due || !self.is_exact(heritage.of) {
+        // The keys that only the new view has may lack retired events, too.
+        let is_filled = self.refolds.iter().all(|refold| !refold.views.contains(&view));
+        if !is_due || !self.is_exact(heritage.of) || !is_filled {
             return;
         }
+        let has_retired_events = self.has_retired_events(heritage.of);
         let (old, aging, id) =
             (self.trees[&heritage.of].clone(), self.aging(plan), self.next_stamp());
         let Some(new) = self.trees.get_mut(&view) else { return };
@@ -402,12 +405,18 @@ impl Manifest {
         );
         (new.from_ms, new.expired_ms, new.error) =
             (old.from_ms, old.expired_ms, new.error.take().or(old.error.clone()));
+        let inputs = old.states().chain(new.states()).cloned().collect();
         new.compactions.push(Compaction {
-            inputs: old.states().cloned().collect(),
+            inputs,
             output: Run { id, until_ms, ..Run::default() },
             is_logged: true,
             aging: Aging { expired_ms: old.purged_ms(), ..aging },
             heritage: Some(heritage),
+            legacy: has_retired_events.then(|| Legacy {
+                lineage: old.lineage.clone(),
+                unknown: old.history.unknown.clone(),
+                unknown_aggregates: BTreeSet::new(),
+            }),
             from: Some(Vec::new()),
         });
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use cortado_engine::view::{Having, View};
+use cortado_engine::view::{Having, View, Wanted};
 use cortado_protocol::limits::BATCH_BYTES;
 use cortado_protocol::view::{KeyRange, Snapshot, ViewId};
 use serde::{Deserialize, Serialize};
@@ -79,6 +79,21 @@ impl Readable {
         having: Having,
         reading: Reading<'_>,
     ) -> Result<Page, TreeError> {
+        self.page_of_columns(range, from, having, &|_| true, reading)
+    }
+
+    /// The same, if only some columns are needed.
+    ///
+    /// # Errors
+    /// If a run can't be read, or one of these columns can't be computed.
+    pub fn page_of_columns(
+        &self,
+        range: &KeyRange,
+        from: &[u8],
+        having: Having,
+        wanted: Wanted<'_>,
+        reading: Reading<'_>,
+    ) -> Result<Page, TreeError> {
         let (view, mut prefixes) = (reading.view, &range.prefixes[..]);
         let kept = self.expired_ms.map_or(i64::MIN, |at| view.first_open(at));
         let (least, greatest) = (range.windows.0.max(kept), range.windows.1);
@@ -101,7 +116,7 @@ impl Readable {
         let (mut rows, mut next) = (rows.all(), scan.skip_to(&mut prefixes)?);
         // Expressions may make rows far longer than their states.
         loop {
-            match view.page_with(&rows, having) {
+            match view.page_with(&rows, having, wanted) {
                 Ok(page) if page.len() <= BATCH_BYTES => {
                     return Ok(Page { rows: page, next: next.map(<[u8]>::to_vec) });
                 }

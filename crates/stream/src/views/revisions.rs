@@ -84,7 +84,31 @@ impl Label<'_> {
         cut: &Cut,
         frontiers: [i128; 2],
     ) -> Result<Vec<String>, TreeError> {
-        let revisions = self.revision(cut.batches())..;
+        self.json_with(self.revision(cut.batches()).., view, rows, cut, frontiers)
+    }
+
+    /// The same, with a revision above all rows of this view and below those of a successor.
+    pub(super) fn json_before(
+        self,
+        successor: ViewId,
+        view: &View,
+        rows: &Rows<'_>,
+        cut: &Cut,
+        frontiers: [i128; 2],
+    ) -> Result<Vec<String>, TreeError> {
+        let first = Label { ids: (self.ids.0, successor), ..self }.revision(cut.batches());
+        self.json_with(std::iter::repeat(first.saturating_sub(1)), view, rows, cut, frontiers)
+    }
+
+    /// `revisions` has one for each of the [`STATES`].
+    fn json_with(
+        self,
+        revisions: impl Iterator<Item = u64>,
+        view: &View,
+        rows: &Rows<'_>,
+        cut: &Cut,
+        frontiers: [i128; 2],
+    ) -> Result<Vec<String>, TreeError> {
         let (groups, cut) = (rows.all(), cut.hash_text());
         let end = |(state, revision)| {
             format!(r#","revision":{revision},"cut":"{cut}","state":"{state}"}}"#)

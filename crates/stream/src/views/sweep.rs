@@ -1,6 +1,7 @@
 //! Sweeps: publish the rows of a view that have changed, all as of one cut, in steps of limited size.
 
 use cortado_engine::view::View;
+use cortado_protocol::view::ViewId;
 use serde::{Deserialize, Serialize};
 
 use super::block::Record;
@@ -60,10 +61,12 @@ pub struct Sweep {
     pub(super) digests: Digests,
     /// [`Digests::shown`] for the next sweep.
     pub(super) next_shown: Option<u64>,
+    /// If it is a *farewell*, which publishes all keys as deleted: the view that is about to take this one's place.
+    pub successor: Option<ViewId>,
 }
 
 /// What a step has made.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Swept {
     /// JSON objects.
     pub rows: Vec<String>,
@@ -116,6 +119,9 @@ impl Sweep {
                     group.take_from(cursor)?;
                 }
                 opened = others.iter().map(|cursor| cursor.opened).sum();
+                if self.successor.is_some() {
+                    group.parts.clear();
+                }
                 rows.push(&group)?;
                 let is_doubted = are_doubted
                     || shown.is_some_and(|at| group.parts.iter().any(|part| part.stamp > at));
@@ -127,7 +133,10 @@ impl Sweep {
             }
             read += group.bytes();
         }
-        let json = label.json(view, &rows, &self.cut, now)?;
+        let json = match self.successor {
+            Some(successor) => label.json_before(successor, view, &rows, &self.cut, now)?,
+            None => label.json(view, &rows, &self.cut, now)?,
+        };
         let all = rows.all();
         let next = all.get(json.len()).map(|(key, _)| *key).or(scan.peek()).map(<[u8]>::to_vec);
         let (mut published, mut digests) = (Vec::new(), Vec::new());

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use cortado_engine::view::Lineage;
 use cortado_protocol::view::{UnknownColumns, ViewId};
 use serde::{Deserialize, Serialize};
 
@@ -46,6 +47,12 @@ pub struct Tree {
     /// It is stored behind the manifest.
     #[serde(skip)]
     pub(super) history: History,
+    /// It is stored behind all histories. It is empty before protocol 25.
+    #[serde(skip)]
+    pub(super) lineage: Lineage,
+    /// Whether this coordinator has told its readers of the keys that end with it.
+    #[serde(skip)]
+    pub has_said_farewell: bool,
 }
 
 /// What a tree knows from protocol 24 on.
@@ -210,6 +217,7 @@ impl Tree {
             is_logged,
             aging,
             heritage: None,
+            legacy: None,
             from: Some(Vec::new()),
         });
     }
@@ -232,12 +240,15 @@ impl Tree {
 
     /// Replaces the inputs of finished compactions by their outputs, once these can be read.
     pub fn install(&mut self, is_readable: impl Fn(&Run) -> bool) {
-        for Compaction { inputs, output, heritage, .. } in
+        for Compaction { inputs, output, heritage, legacy, .. } in
             self.compactions.extract_if(.., |of| of.is_done() && is_readable(&of.output))
         {
             match heritage {
                 None => self.runs.retain(|run| inputs.iter().all(|input| input.id != run.id)),
                 Some(heritage) => self.history.succession = Some((heritage.of, Stage::Complete)),
+            }
+            if let Some(legacy) = legacy {
+                (self.lineage, self.history.unknown) = (legacy.lineage, legacy.unknown);
             }
             self.runs.extend(Some(output).filter(|run| run.bytes > 0));
         }
@@ -266,13 +277,32 @@ impl Tree {
             from: Vec::new(),
             digests: self.history.digests,
             next_shown: None,
+            successor: None,
         });
+    }
+
+    /// Begins to publish all keys as deleted, because a successor gives its rows other keys or other readers.
+    pub fn begin_farewell(&mut self, cut: Cut, now: Progress, successor: ViewId) {
+        self.begin_sweep(cut, now);
+        if let Some(sweep) = &mut self.sweep {
+            (sweep.successor, sweep.digests.owed) = (Some(successor), Owed::Rows);
+            sweep.digests.are_doubted |= sweep.digests.shown.is_some();
+        }
+    }
+
+    /// Its successor is given up, so it publishes the rows again that a farewell has ended.
+    pub(super) fn take_farewell_back(&mut self) {
+        let has_begun = self.sweep.take_if(|sweep| sweep.successor.is_some()).is_some();
+        if std::mem::take(&mut self.has_said_farewell) || has_begun {
+            self.history.digests.owed = Owed::Rows;
+        }
     }
 
     /// The rows of a step are published; see [`Swept::next`](super::Swept::next).
     pub fn advance_sweep(&mut self, next: Option<Vec<u8>>) {
         match (self.sweep.take(), next) {
             (Some(sweep), Some(from)) => self.sweep = Some(Sweep { from, ..sweep }),
+            (Some(Sweep { successor: Some(_), .. }), None) => self.has_said_farewell = true,
             (Some(sweep), None) => {
                 (self.published, self.published_cut) = (sweep.until, sweep.cut);
                 self.history.digests = Digests {

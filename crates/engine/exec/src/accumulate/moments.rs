@@ -42,6 +42,19 @@ impl Moments {
         }
     }
 
+    /// The sum of a group's mantissas, and that of their squares.
+    pub(super) fn mantissas(&self, group: usize) -> Option<[BigInt; 2]> {
+        let whole = |(sum, exponent): (BigInt, i64)| Some(sum << u64::try_from(exponent).ok()?);
+        Some([whole(self.sums.get(group))?, whole(self.squares.get(group))?])
+    }
+
+    /// Adds such sums of values with so many fewer fractional digits.
+    pub(super) fn add_mantissas(&mut self, group: usize, [sum, squares]: [BigInt; 2], digits: u32) {
+        let factor = BigInt::from(10).pow(digits);
+        self.squares.add_big(group, &(squares * factor.pow(2)), 0);
+        self.sums.add_big(group, &(sum * factor), 0);
+    }
+
     pub(super) fn encode(&self, group: usize, out: &mut Vec<u8>) {
         self.sums.encode(group, out);
         self.squares.encode(group, out);

@@ -68,6 +68,21 @@ impl NumericMoments {
         );
     }
 
+    /// Adds the sum of some mantissas with a scale, and that of their squares.
+    pub(super) fn add_mantissas(
+        &mut self,
+        group: usize,
+        [values, squares]: [BigInt; 2],
+        scale: u32,
+    ) {
+        self.add_sums(group, Sums { values, squares, scale });
+    }
+
+    /// Adds the same group of other sums.
+    pub(super) fn add_group(&mut self, group: usize, other: &Self) {
+        self.add_sums(group, other.groups[group].clone());
+    }
+
     fn add_sums(&mut self, group: usize, mut more: Sums) {
         let own = &mut self.groups[group];
         self.digit_bytes -= own.digit_bytes();

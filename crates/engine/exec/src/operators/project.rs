@@ -11,7 +11,17 @@ use crate::error::FinalError;
 
 /// Emits the rows of a chunk with these of its columns, and then a column for each expression.
 pub fn project(
+    columns: (&[usize], &Expressions),
+    chunk: &Chunk,
+    emit: Emit<'_>,
+) -> Result<(), FinalError> {
+    project_some(columns, &|_| true, chunk, emit)
+}
+
+/// The same, with nulls for the expressions whose places are not wanted. These can't fail.
+pub fn project_some(
     (kept, computed): (&[usize], &Expressions),
+    is_wanted: &dyn Fn(usize) -> bool,
     chunk: &Chunk,
     emit: Emit<'_>,
 ) -> Result<(), FinalError> {
@@ -21,7 +31,12 @@ pub fn project(
             return Ok(false);
         }
         let mut projected = of.chunk.pick(kept);
-        for node in &computed.roots {
+        for (at, node) in computed.roots.iter().enumerate() {
+            if !is_wanted(at) {
+                let nulls = Vector::nulls(computed.program.ty(*node).ty, of.chunk.rows);
+                projected.vectors.push(Rc::new(nulls));
+                continue;
+            }
             computed.check(&of, *node, |_| true)?;
             let mut column = of.evaluation.column(*node).clone();
             if column.states.iter().all(|state| *state == VALUE) {

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cortado_engine::view::Having;
+use cortado_engine::view::{Having, Heir};
 use cortado_protocol::backup::Jumps;
 use cortado_protocol::stream::Cursor;
 use cortado_protocol::view::{PageRequest, ViewId};
 use cortado_protocol::{Edge, JobId, Slot};
 use cortado_stream::views::Merged;
 use cortado_stream::views::{
-    Baseline, Compaction, Label, Pinned, Readable, Reading, Sweep, TreeError, absorb,
+    Baseline, Compaction, Label, Pinned, Readable, Reading, Sweep, Swept, TreeError, absorb,
 };
 use cortado_stream::{Attachment, Cut, EncodedRound, OutputBatch, PackedRows};
 
@@ -38,6 +38,8 @@ pub enum ViewTask {
     Inherit(Segments, Arc<StoredView>, Compaction, OutputBatch),
     /// Take a step of a sweep.
     Sweep(Segments, Sweep, OutputBatch),
+    /// Take a step of the sweep by which a view ends its keys, unless this successor goes on with them.
+    Farewell(Segments, Arc<StoredView>, Sweep, OutputBatch),
     /// Read a page for a client.
     Page(Segments, Readable, PageRequest, Having),
     /// Find the views of a stream that has ended, in the last batch of each edge of outputs.
@@ -127,23 +129,22 @@ pub(super) fn execute(task: ViewTask, records: &dyn Records) -> Result<StreamOut
             Ok(compacted(merged, &compaction, &pattern))
         }
         ViewTask::Sweep(segments, sweep, pattern) => {
-            let StoredView { rows_of, spec, .. } = &*segments.view;
-            let (swept, mut bytes) =
-                (segments.read(records, |reading| sweep.step(segments.label(), reading))?, 0);
-            let entries = swept.rows.split_inclusive(|row| {
-                bytes = bytes % ROWS_BYTES + row.len();
-                bytes >= ROWS_BYTES
-            });
-            let entry = |rows| Attachment::Rows {
-                view: *rows_of,
-                output: spec.name.clone(),
-                rows: PackedRows::of(rows),
+            let swept = segments.read(records, |reading| sweep.step(segments.label(), reading))?;
+            Ok(published(swept, &[&segments.view], &pattern))
+        }
+        ViewTask::Farewell(segments, successor, sweep, pattern) => {
+            let (old, new) = (&*segments.view, &*successor);
+            // Readers take only the rows of the view that has the name. They may read these before or after the switch.
+            let readers = if old.rows_of == new.rows_of { &[old][..] } else { &[old, new] };
+            let compiled =
+                (old.compiled().map_err(Stop::Failed)?, new.compiled().map_err(Stop::Failed)?);
+            let keeps_keys =
+                Heir::new(compiled.0, compiled.1).is_some_and(|heir| heir.keeps_order_of_keys());
+            let swept = match keeps_keys && old.rows_of == new.rows_of {
+                true => Swept::default(),
+                false => segments.read(records, |reading| sweep.step(segments.label(), reading))?,
             };
-            let (round, rows) = (attached(&pattern, entries.map(entry)), swept.rows.len() as u64);
-            Ok(StreamOutput::Views(
-                round.map(Box::new),
-                Change::Swept { next: swept.next, rows, digests: swept.digests },
-            ))
+            Ok(published(swept, readers, &pattern))
         }
         ViewTask::Page(segments, view, PageRequest { range, from, .. }, having) => segments
             .read(records, |reading| view.page(&range, &from, having, reading))
@@ -172,6 +173,27 @@ pub(super) fn execute(task: ViewTask, records: &dyn Records) -> Result<StreamOut
             Err(TreeError::Missing.into())
         }
     }
+}
+
+/// The entries with the rows of a step, for the readers of each of some views.
+fn published(swept: Swept, views: &[&StoredView], pattern: &OutputBatch) -> StreamOutput {
+    let mut bytes = 0;
+    let pieces = swept.rows.split_inclusive(|row| {
+        bytes = bytes % ROWS_BYTES + row.len();
+        bytes >= ROWS_BYTES
+    });
+    let entries = pieces.flat_map(|rows| {
+        views.iter().map(move |view| Attachment::Rows {
+            view: view.rows_of,
+            output: view.spec.name.clone(),
+            rows: PackedRows::of(rows),
+        })
+    });
+    let (round, rows) = (attached(pattern, entries), swept.rows.len() as u64);
+    StreamOutput::Views(
+        round.map(Box::new),
+        Change::Swept { next: swept.next, rows, digests: swept.digests },
+    )
 }
 
 fn compacted(merged: Merged, compaction: &Compaction, pattern: &OutputBatch) -> StreamOutput {

@@ -103,7 +103,7 @@ pub(super) fn spec(stream: JobId, view: &Definition, refresh_ms: u64) -> ViewSpe
 /// What replaces a view by one with the same meaning. Half of them get another text, and so are folded again.
 pub(super) fn refresh(stream: JobId, spec: &ViewSpec, of: ViewId) -> ViewRequest {
     let view = View::open(&spec.definition).expect("the view is valid");
-    let columns = Heir::new(&view, &view).ok().flatten().expect("it has its own keys").columns();
+    let columns = Heir::new(&view, &view).expect("it has its own keys").columns();
     let succession =
         Succession { statement: of.0, of, has_same_keys: true, columns, forgotten: Vec::new() };
     let definition = (spec.refresh_ms >= 1_000)

@@ -7,7 +7,7 @@ use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::stream::{Publisher, StreamResponse};
-use cortado_protocol::view::{Succession, ViewOptions, ViewResponse, ViewSpec};
+use cortado_protocol::view::{Succession, ViewId, ViewOptions, ViewResponse, ViewSpec};
 use cortado_stream::Webhook;
 use cortado_stream::views::next_view_id;
 
@@ -189,6 +189,8 @@ pub(super) fn replace(
     check_definition(facts, out, job, stream, &spec)?;
     succession.forgotten.sort_unstable();
     let last = views.last_id().max(stream.last_view).max(names::last_view(facts, job));
+    // The revisions between both views are for the keys that end.
+    let last = last.map(|ViewId(last)| ViewId(last.saturating_add(1)));
     let view = *stream.last_view.insert(next_view_id(last, facts.wall_ms, true));
     // Readers that are new, or whose keys change, get all rows.
     let goes_on = succession.has_same_keys

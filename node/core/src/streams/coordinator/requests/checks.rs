@@ -32,8 +32,13 @@ pub(super) fn check_definition(
     let rules = if facts.has_protocol_24() { Rules::V3 } else { Rules::V2 };
     View::check_rules(&spec.definition, rules).map_err(bad_input)?;
     let inputs = facts.plans.view_inputs(out, job, &spec.definition, Budget::NEW)?;
-    let columns = log.stream().columns(&stream.plan);
-    columns.and_then(|columns| check_inputs(&inputs, &spec.name, columns)).map_err(bad_input)?;
+    let columns = log.stream().columns(&stream.plan).map_err(bad_input)?;
+    // An older node reads a column only as its own type.
+    let typed = columns.typed();
+    let is_readable = |input: &EventColumn| {
+        if facts.has_protocol_25() { columns.can_read(input) } else { typed.contains(input) }
+    };
+    check_each(&inputs, &spec.name, is_readable).map_err(bad_input)?;
     Ok(check_webhook(facts, log, spec)?)
 }
 
@@ -72,8 +77,15 @@ pub(super) fn check_inputs(
     name: &str,
     columns: &Columns,
 ) -> Result<(), String> {
-    let columns = columns.typed();
-    inputs.iter().find(|input| !columns.contains(input)).map_or(Ok(()), |input| {
+    check_each(inputs, name, |input| columns.can_read(input))
+}
+
+fn check_each(
+    inputs: &[EventColumn],
+    name: &str,
+    is_readable: impl Fn(&EventColumn) -> bool,
+) -> Result<(), String> {
+    inputs.iter().find(|input| !is_readable(input)).map_or(Ok(()), |input| {
         Err(format!("the view '{name}' needs the column '{}' of the type {}", input.name, input.ty))
     })
 }

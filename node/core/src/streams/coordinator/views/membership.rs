@@ -1,7 +1,8 @@
 //! Lets the manifest have the views that the job log has.
 //!
 //! A successor is filled beside the view that it replaces, and inherits from it. It takes that view's place only once a
-//! checkpoint has it, since a later coordinator could not make it again.
+//! checkpoint has it, since a later coordinator could not make it again. If its rows have other keys, the old view
+//! publishes its own as deleted just before.
 
 use cortado_protocol::Edge;
 use cortado_protocol::job::JobEntry;
@@ -50,8 +51,11 @@ impl Maintenance<'_> {
         let is_saved = tree
             .is_some_and(|tree| tree.succession().is_none_or(|(_, stage)| stage == Stage::Saved));
         if is_saved && !is_orphan {
-            let waits =
-                self.stream.doubts_checkpoint(self.facts, self.job) || manifest.owes_sweep(old);
+            let owes_rows = match self.farewell_to(old) {
+                Some(_) => manifest.trees.get(&old).is_some_and(|tree| !tree.has_said_farewell),
+                None => manifest.owes_sweep(old),
+            };
+            let waits = owes_rows || self.stream.doubts_checkpoint(self.facts, self.job);
             return (!waits).then_some((Doing::Succeed, JobEntry::Succeeded(view.id, old)));
         }
         let would_lose_rows = tree.is_none()
@@ -61,11 +65,23 @@ impl Maintenance<'_> {
             .then_some((Doing::Drop(view.id), JobEntry::DropView(view.id)))
     }
 
+    /// The successor that is ready to take the place of a view, if it may end the keys of that view's rows.
+    pub(super) fn farewell_to(&self, old: ViewId) -> Option<ViewId> {
+        let (views, trees) = (&self.log.views, &self.live.manifest.trees);
+        let new = views.all().find(|view| views.awaited(view) == Some(old))?;
+        let (before, after) = (&views.get(old)?.spec, &new.spec);
+        let is_ready = trees.get(&new.id)?.succession() == Some((old, Stage::Saved));
+        (is_ready && (before.name != after.name || before.definition != after.definition))
+            .then_some(new.id)
+    }
+
     /// What a successor takes from the view that it replaces.
     fn heritage_of(&self, view: &StoredView) -> Option<Heritage> {
         let succession = view.succession.as_ref()?;
         let is_whole = self.log.views.get(succession.of)?.spec.definition == view.spec.definition;
-        Some(Heritage { of: succession.of, is_whole, forgotten: succession.forgotten[..].into() })
+        let (forgotten, has_shelves) =
+            (succession.forgotten[..].into(), self.facts.has_protocol_25());
+        Some(Heritage { of: succession.of, is_whole, forgotten, has_shelves })
     }
 
     pub(super) fn plan_heritages(&mut self) {

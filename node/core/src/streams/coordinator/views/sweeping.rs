@@ -23,6 +23,8 @@ const ROW_BYTES: u64 = 256;
 impl Maintenance<'_> {
     /// Begins the sweeps that are due.
     pub(super) fn plan_sweeps(&mut self) {
+        let views = self.log.views.current().map(|view| (view.id, self.farewell_to(view.id)));
+        let views = Vec::from_iter(views);
         let (now, state, live) = (self.facts.now, &self.stream.state, &mut *self.live);
         // Revisions must not fall behind those of an earlier coordinator.
         let least = if live.is_ending { &state.cut() } else { &state.views.published };
@@ -30,15 +32,21 @@ impl Maintenance<'_> {
         if self.facts.has_protocol_24() {
             live.manifest.trees.values_mut().for_each(Tree::keep_digests);
         }
-        for view in self.log.views.current().map(|view| view.id) {
+        for (view, successor) in views {
             let progress = live.progress();
             let (pace, manifest) = (live.paces.entry(view).or_default(), &mut live.manifest);
+            // Otherwise the successor could not rely on the digests.
+            let farewell = successor.filter(|_| !manifest.owes_sweep(view));
             let has_news = |tree: &Tree| {
-                tree.sweep.is_none() && tree.succession().is_none() && tree.has_news(progress)
+                let is_idle = tree.sweep.is_none() && tree.succession().is_none();
+                is_idle
+                    && !tree.has_said_farewell
+                    && (farewell.is_some() || tree.has_news(progress))
             };
             if (now >= pace.next_at
                 || live.is_ending
                 || live.is_awaited
+                || farewell.is_some()
                 || manifest.owes_sweep(view))
                 && !is_torn
                 && manifest.is_exact(view)
@@ -49,7 +57,10 @@ impl Maintenance<'_> {
                 // Its digests need a stamp of their own.
                 let (progress, cut) =
                     (Progress { stamp: manifest.next_stamp(), ..progress }, manifest.cut.clone());
-                manifest.trees.entry(view).and_modify(|tree| tree.begin_sweep(cut, progress));
+                manifest.trees.entry(view).and_modify(|tree| match farewell {
+                    Some(successor) => tree.begin_farewell(cut, progress, successor),
+                    None => tree.begin_sweep(cut, progress),
+                });
             }
         }
     }
@@ -67,11 +78,13 @@ impl Maintenance<'_> {
             oldest_ms,
             ..OutputBatch::new(sweep.cut.clone(), self.stream.state.until_ms())
         };
-        let task = ViewTask::Sweep(
-            reading::segments(self.facts, self.job, view, &sweep.runs),
-            sweep.clone(),
-            pattern,
-        );
+        let segments = reading::segments(self.facts, self.job, view, &sweep.runs);
+        let task = match sweep.successor.and_then(|successor| self.log.views.get(successor)) {
+            Some(successor) => {
+                ViewTask::Farewell(segments, successor.clone(), sweep.clone(), pattern)
+            }
+            None => ViewTask::Sweep(segments, sweep.clone(), pattern),
+        };
         self.live.paces.entry(view.id).or_default().stepped_at = self.facts.now;
         self.run(out, Doing::Sweep(view.id), task);
         true
