@@ -1,5 +1,6 @@
 //! Compacts the tables while this node leads the catalog. It is a client like any other: it merges small parts itself, and
-//! submits jobs for large ones. So two compactors at once only waste work.
+//! submits jobs for large ones. So two compactors at once only waste work. It also pins the plain views that clients of
+//! release 0.2.0 have made, since it sees those of all owners.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -35,14 +36,24 @@ struct Compactor {
     idle_at: Option<u64>,
     settled: BTreeMap<JobId, u64>,
     failed: BTreeMap<JobId, Instant>,
+    /// The versions of the plain views that need no pins.
+    pinned: BTreeMap<JobId, u64>,
 }
 
 /// Starts the thread. It ends when the sender is dropped.
 pub(crate) fn start(me: NodeId, inside: &Inside, data: &Path) -> io::Result<oneshot::Sender<()>> {
     let (inside, folder) = (inside.of(Caller::new(NAME, Role::Admin)), data.join(FOLDER));
-    let ((stop, stopped), (idle_at, settled, failed)) = (oneshot::channel(), Default::default());
-    let compactor =
-        Compactor { me, inside: inside.clone(), folder: folder.clone(), idle_at, settled, failed };
+    let ((stop, stopped), (idle_at, settled, failed, pinned)) =
+        (oneshot::channel(), Default::default());
+    let compactor = Compactor {
+        me,
+        inside: inside.clone(),
+        folder: folder.clone(),
+        idle_at,
+        settled,
+        failed,
+        pinned,
+    };
     let work =
         async |session| tokio::select! { _ = stopped => {}, () = compactor.run(session) => {} };
     std::thread::Builder::new().name("compactor".into()).stack_size(session::STACK_BYTES).spawn(
@@ -80,8 +91,11 @@ impl Compactor {
         else {
             return Ok(false);
         };
+        let pinned = session.pin_views(&mut self.pinned).await;
+        let pinned =
+            pinned.inspect_err(|error| tracing::debug!(%error, "can't pin the plain views"));
         let mut due = session.due_tables(&mut self.settled).await?;
-        self.idle_at = due.is_empty().then_some(status.version);
+        self.idle_at = (due.is_empty() && pinned.is_ok()).then_some(status.version);
         self.failed.retain(|_, at| at.elapsed() < RETRY_AFTER);
         due.retain(|table| !self.failed.contains_key(table));
         for table in &due {

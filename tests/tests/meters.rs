@@ -1,10 +1,12 @@
 //! Streams and materialized views that SQL makes and reads. `tests/sql/cluster/` has the statements' errors.
 
+mod acknowledging;
 mod backfills;
 mod backups;
 mod changes;
 mod compaction;
 mod corrections;
+mod dependents;
 mod ending;
 mod erasure;
 mod faults;

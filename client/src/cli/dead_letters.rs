@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use cortado_protocol::JobId;
-use cortado_protocol::stream::LetterFilter;
-use cortado_protocol::stream::Place;
+use cortado_protocol::stream::{LateTimes, LetterFilter, Place};
 use cortado_report::text_of;
 use cortado_session::streams;
+use cortado_stream::compaction::RowFilter;
+use cortado_stream::parse_time;
 use serde_json::{Map, Value, json};
 
 use super::args::DeadArguments;
@@ -119,7 +120,7 @@ pub(super) async fn replay(
     })
 }
 
-/// Deletes dead letters, with a vacuum of their stream.
+/// Deletes dead letters, with a vacuum of their stream. That ends the warnings of those that came too late.
 pub(super) async fn delete(
     cluster: &Cluster,
     job: JobId,
@@ -127,9 +128,35 @@ pub(super) async fn delete(
     output: Output,
 ) -> Result<(), Error> {
     letters::await_rows(cluster, job).await?;
+    let acknowledged = late_after_deleting(cluster, job, &letters).await?;
     let outcome = streams::vacuum(&Through(cluster), job, letters).await?;
+    if let Some(late) = acknowledged {
+        streams::acknowledge_late(&Through(cluster), job, late).await?;
+    }
     let warnings = streams::left_by(&outcome);
     warnings.iter().for_each(|warning| output::warn(warning));
     let value = json!({ "deleted": outcome.deleted_letters, "left": outcome.letters, "warnings": warnings });
     output.show(&value, |_| format!("dead letters deleted: {}", grouped(outcome.deleted_letters)))
+}
+
+/// The late events that are acknowledged once some dead letters are deleted; `None` if these add nothing.
+async fn late_after_deleting(
+    cluster: &Cluster,
+    job: JobId,
+    LetterFilter { ids, text }: &LetterFilter,
+) -> Result<Option<LateTimes>, Error> {
+    // The gaps come before the letters, so that a letter which two commands delete at once counts once.
+    let gaps = streams::late_gaps(&Through(cluster), job).await?;
+    let Some(gaps) = gaps.filter(|gaps| gaps.open().events() > 0) else { return Ok(None) };
+    let filter =
+        RowFilter { views: None, letters: ids.iter().copied().collect(), text: text.clone() };
+    let (mut deleted_ms, mut staying_ms) = (Vec::new(), Vec::new());
+    for row in letters::rows(cluster, job, None).await? {
+        let times =
+            if filter.id_if_named(&row).is_some() { &mut deleted_ms } else { &mut staying_ms };
+        // Only the row of a late event has a time.
+        times.extend(parse_time(text_of(&row, "time")));
+    }
+    let late = gaps.after_deleting(&deleted_ms, &staying_ms);
+    Ok((late.events() > gaps.acknowledged.events()).then_some(late))
 }

@@ -1,5 +1,6 @@
 //! Runs statements one after the other.
 
+mod acknowledging;
 mod activity;
 mod altering;
 mod altering_views;
@@ -20,9 +21,12 @@ mod lanes;
 mod loading;
 mod misfits;
 mod names;
+mod pins;
 mod planning;
 mod queries;
+mod readers;
 mod resuming;
+mod retaining;
 mod returning;
 mod savepoints;
 mod serving;
@@ -501,21 +505,24 @@ impl Session {
             }
             Some(Statement::CreateStream(new)) => self.create_stream(turn, new).await,
             Some(Statement::AlterStream { name, change }) => {
-                self.alter_stream(turn, name, change).await
+                Box::pin(self.alter_stream(turn, name, change)).await
             }
             Some(Statement::AlterView { name, change }) => {
                 Box::pin(self.alter_view(turn, name, change)).await
             }
             Some(Statement::DropStream { name, if_exists, cascade }) => {
-                if !cascade {
-                    self.check_no_views(name).await?;
-                }
-                self.drop_stream(turn, name, *if_exists).await
+                Box::pin(self.drop_stream(turn, name, *if_exists, *cascade)).await
             }
             Some(Statement::ShowStreams) => self.show_streams(turn).await,
             Some(Statement::CreateView(new)) => self.create_view(turn, new).await,
-            Some(Statement::DropView { name, if_exists }) => {
-                self.drop_view(turn, name, *if_exists).await
+            Some(Statement::DropView { name, if_exists, cascade }) => {
+                Box::pin(self.drop_view(turn, name, *if_exists, *cascade)).await
+            }
+            Some(Statement::AcknowledgeStream(name)) => {
+                Box::pin(self.acknowledge_stream(turn, name)).await
+            }
+            Some(Statement::AcknowledgeView(name)) => {
+                Box::pin(self.acknowledge_view(turn, name)).await
             }
             Some(Statement::ShowViews) => self.show_views(turn, true).await,
             Some(Statement::ShowMaterializedViews) => self.show_views(turn, false).await,

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use cortado_engine::Plan;
 use cortado_engine::sql::Catalog;
 use cortado_protocol::JobId;
+use cortado_protocol::catalog::NameId;
 use cortado_protocol::view::{KeyRange, PageRequest, Snapshot, ViewRequest};
 
 use crate::Error;
@@ -39,6 +40,8 @@ pub(crate) struct Sources {
     pub(crate) views: BTreeMap<String, Arc<OpenView>>,
     /// For each name, the one that means the same to all callers.
     pub(crate) full_names: BTreeMap<String, String>,
+    /// The names by which plain views read streams and materialized views, and what these stand for.
+    pub(crate) pinned: BTreeMap<String, NameId>,
     /// Whether a view was taken from the cache.
     pub(crate) is_cached: bool,
     /// Whether there is a table whose rows only this session has.

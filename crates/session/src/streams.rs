@@ -4,19 +4,23 @@ mod compat;
 pub(crate) mod lines;
 pub(crate) mod port;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cortado_engine::sql::SqlState;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::gaps::{LateGaps, ViewGaps};
 use cortado_protocol::job::{JobSpec, JobState, JobStatus, ListedJob};
-use cortado_protocol::stream::{LetterFilter, Vacuum, Vacuumed};
+use cortado_protocol::stream::{LateTimes, LetterFilter, Vacuum, Vacuumed};
 use cortado_protocol::stream::{SchemaFile, StreamRequest, StreamResponse, StreamStatus};
+use cortado_protocol::view::{Acknowledgement, ViewId, ViewRequest, ViewResponse};
 use cortado_protocol::{JobId, Rules};
 use cortado_report::newest;
 use cortado_stream::slots_of_stream;
 use tokio::time::Instant;
 
 use crate::requests::{self, Requests, status_after};
+use crate::views::requests::has_protocol_25;
 use crate::{Error, terms};
 
 /// Time limit for the end of a stopped stream's publishers. Those of nodes end by themselves.
@@ -264,6 +268,43 @@ pub async fn vacuum(
             _ => return Err(Error::unexpected()),
         }
     }
+}
+
+/// What a running stream and each of its views lack for good. It needs protocol 25.
+pub(crate) async fn gaps(
+    cluster: &dyn Requests,
+    job: JobId,
+) -> Result<(LateGaps, BTreeMap<ViewId, ViewGaps>), Error> {
+    match cluster.ask(ClientRequest::Stream(job, StreamRequest::View(ViewRequest::Gaps))).await?.0 {
+        ClientResponse::Stream(StreamResponse::View(ViewResponse::Gaps { late, views })) => {
+            Ok((late, views))
+        }
+        _ => Err(Error::unexpected()),
+    }
+}
+
+/// The events that came too late for a running stream; `None` unless all nodes can end their warnings.
+///
+/// # Errors
+/// Like [`Requests::ask`].
+pub async fn late_gaps(cluster: &dyn Requests, job: JobId) -> Result<Option<LateGaps>, Error> {
+    if !has_protocol_25(cluster).await? {
+        return Ok(None);
+    }
+    Ok(Some(gaps(cluster, job).await?.0))
+}
+
+/// Ends the warnings of these late events, among which are those that were acknowledged before.
+///
+/// # Errors
+/// Like [`Requests::ask`].
+pub async fn acknowledge_late(
+    cluster: &dyn Requests,
+    job: JobId,
+    late: LateTimes,
+) -> Result<(), Error> {
+    let request = StreamRequest::View(ViewRequest::Acknowledge(Acknowledgement::Late(late)));
+    status_after(cluster, ClientRequest::Stream(job, request)).await.map(drop)
 }
 
 /// Sentences about the members and the webhooks that may still hold what a vacuum has removed.

@@ -84,3 +84,30 @@ fn an_ended_stream_with_views_stays_until_it_is_dropped() {
     meter.csv("DROP STREAM usage CASCADE");
     assert_eq!(meter.rows("SHOW STREAMS"), json!([]));
 }
+
+#[test]
+fn a_shorter_retention_of_the_stream_drops_no_history_in_silence() {
+    let own = |days: &str| HOURLY.replace("hourly", "own").replace("400d", days);
+    let plain = HOURLY.replace("WITH (retention = '400d')", "");
+    let meter = Meter::up(1, &[&usage("horizon = '1h'"), &plain, &own("30d")]);
+    meter.post(&[prompt(1, "01-01T10:00", "acme", 1), prompt(2, "10-25T10:00", "acme", 10)]);
+    meter.sql("ALTER STREAM usage SET (retention = '20d')").run().exits(
+        0,
+        &["'hourly' keeps the retention 'forever'", "'own' has the retention '30d', so it drops"],
+    );
+    meter.csv(&plain.replace("hourly", "later"));
+    meter
+        .sql("ALTER STREAM usage SET (retention = '2d')")
+        .run()
+        .exits(0, &["'later' keeps the retention '20d'"]);
+    meter.post(&[prompt(3, "11-01T10:00", "acme", 100)]);
+    meter.await_retirement(1);
+    for (view, tokens) in [("hourly", 111), ("own", 110), ("later", 110)] {
+        assert_eq!(
+            meter.rows(&format!("SELECT sum(tokens) FROM {view}")),
+            json!([[tokens]]),
+            "{view}"
+        );
+    }
+    assert!(meter.csv("SHOW CREATE VIEW hourly")[0].contains("retention = 'forever'"));
+}

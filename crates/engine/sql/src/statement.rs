@@ -153,7 +153,13 @@ pub enum Statement {
         name: String,
         /// Whether it may be missing.
         if_exists: bool,
+        /// Whether plain views may read it, which are dropped with it.
+        cascade: bool,
     },
+    /// `ALTER STREAM name ACKNOWLEDGE WARNINGS`.
+    AcknowledgeStream(String),
+    /// `ALTER MATERIALIZED VIEW name ACKNOWLEDGE WARNINGS`.
+    AcknowledgeView(String),
     /// `SHOW VIEWS`.
     ShowViews,
     /// `SHOW MATERIALIZED VIEWS`.
@@ -271,6 +277,8 @@ impl Statement {
                 | Self::CreateView(_)
                 | Self::DropView { .. }
                 | Self::AlterView { .. }
+                | Self::AcknowledgeStream(_)
+                | Self::AcknowledgeView(_)
                 | Self::CreateSnapshot { .. }
         )
     }

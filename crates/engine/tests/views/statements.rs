@@ -57,7 +57,12 @@ fn streams_and_views_are_altered_dropped_and_shown() {
             r#"DROP STREAM IF EXISTS "Al:S" CASCADE"#,
             Statement::DropStream { name: "Al:s".into(), if_exists: true, cascade: true },
         ),
-        ("DROP MATERIALIZED VIEW v", Statement::DropView { name: "v".into(), if_exists: false }),
+        (
+            "DROP MATERIALIZED VIEW v CASCADE",
+            Statement::DropView { name: "v".into(), if_exists: false, cascade: true },
+        ),
+        ("ALTER STREAM s ACKNOWLEDGE WARNINGS", Statement::AcknowledgeStream("s".into())),
+        ("alter materialized view v acknowledge warnings", Statement::AcknowledgeView("v".into())),
         ("show streams", Statement::ShowStreams),
         ("SHOW MATERIALIZED VIEWS", Statement::ShowMaterializedViews),
     ] {

@@ -15,6 +15,7 @@ use cortado_engine::view::View;
 use cortado_protocol::rights::Right;
 use cortado_protocol::view::{ViewOptions, ViewRequest};
 
+use super::readers::NewColumns;
 use super::{Session, Turn};
 use crate::Error;
 use crate::answer::Answer;
@@ -79,6 +80,7 @@ impl Session {
             }
             ViewChange::Rename(new) => {
                 self.claim_name(turn, Kind::View, &named.stream.name_of(new)).await?;
+                self.check_renaming(turn, named).await?;
                 let options = ViewOptions { name: Some(new.clone()), ..ViewOptions::default() };
                 self.succeed(turn, &old, options, Bytes::new(), Vec::new()).await?;
                 return Ok(Answer::AlteredView(named.stream.name_of(new)));
@@ -116,6 +118,8 @@ impl Session {
         }
         turn.warn(draft.warnings());
         let definition = self.define(turn, draft).await?;
+        let view = View::open(&definition).map_err(Error::BadInput)?;
+        self.check_readers(turn, old.0.name_id(), NewColumns::OfView(&view)).await?;
         self.succeed(turn, &old, options, definition, Vec::new()).await?;
         Ok(Answer::AlteredView(old.0.name()))
     }

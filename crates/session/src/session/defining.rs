@@ -5,14 +5,16 @@ use std::collections::BTreeMap;
 use cortado_engine::sql::{
     self, Catalog, HIDDEN, NamedQuery, Query, SqlError, SqlState, Unprepared, quoted,
 };
-use cortado_protocol::catalog::{Content, Object, ObjectKind, Stripes};
+use cortado_protocol::catalog::{Object, ObjectKind, Stripes};
 
+use super::pins::pins_of;
 use super::temporary::check_lasting;
 use super::{Lookup, PLAN, Session, Turn, columns_of, not_planned, work_of};
 use crate::answer::Answer;
 use crate::error::Error;
 use crate::kind::Kind;
 use crate::listener::Event;
+use crate::plain_view::PlainView;
 use crate::remote::compat;
 
 impl Session {
@@ -59,19 +61,20 @@ impl Session {
                 format!("two columns are named '{}'; rename one with AS", columns[twice].1),
             ));
         }
-        let view = NamedQuery {
+        let pins = pins_of(&sources);
+        let query = NamedQuery {
             text: query.text.clone(),
             columns,
             sources: sources.full_names,
             settings: sources.catalog.settings,
         };
-        let content =
-            Some(Content { definition: serde_json::json!(view).to_string(), ..Content::default() });
+        let view = PlainView { query, pins };
+        let content = Some(view.content());
         let (id, owner, kind) =
             (self.backend.new_id().await?.job(), self.backend.me(), ObjectKind::View);
         let object =
             Object { id, name: name.to_owned(), owner, kind, exists: true, changed: 0, content };
-        if view.sources.values().any(|source| *source == object.full_name()) {
+        if view.query.sources.values().any(|source| *source == object.full_name()) {
             return Err(Error::coded(
                 SqlState::INVALID_DEFINITION,
                 format!("the view '{name}' would read itself"),
@@ -188,7 +191,7 @@ impl Session {
 }
 
 /// Whether a query may name a column, or may depend on all columns of a table. It errs toward yes.
-fn may_see(query: &str, column: &str) -> bool {
+pub(super) fn may_see(query: &str, column: &str) -> bool {
     let words = |text: &str| {
         Vec::from_iter(
             text.to_lowercase()

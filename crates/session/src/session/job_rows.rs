@@ -9,6 +9,7 @@ use cortado_protocol::rights::Right;
 use super::transactions::Attempts;
 use super::{PLAN, Session, Turn, work_of};
 use crate::error::Error;
+use crate::requests;
 use crate::script::Script;
 use crate::tables::Table;
 
@@ -70,8 +71,8 @@ impl Session {
     /// Deletes a job that has ended. If it has inserted rows, these go, too; if it has created a table, that goes.
     ///
     /// # Errors
-    /// [`Error::NotFound`] if there is no such job, and no table has its rows; otherwise like
-    /// [`Requests::ask`](crate::Requests::ask).
+    /// [`Error::NotFound`] if there is no such job, and no table has its rows; [`Error::Conflict`] if a plain view reads
+    /// what would go; otherwise like [`Requests::ask`](crate::Requests::ask).
     pub async fn delete_job(&mut self, job: JobId) -> Result<(), Error> {
         let port = self.backend.remote()?.port.clone();
         port.caller().may(Right::Change)?;
@@ -85,6 +86,9 @@ impl Session {
                 Err(error) => Err(error),
             };
         }
+        if !job.writes_table() {
+            self.check_unread(job).await?;
+        }
         let deleted = port.ask(request(job)).await.map(drop);
         let may_have_rows = job.writes_table()
             && matches!(
@@ -96,6 +100,19 @@ impl Session {
         }
         self.backend.end();
         if self.remove(job, Removal::Rows).await? { Ok(()) } else { deleted }
+    }
+
+    /// Refuses to delete a stream that a plain view reads. Without a catalog that answers, that view fails afterwards.
+    async fn check_unread(&mut self, job: JobId) -> Result<(), Error> {
+        match requests::spec(&*self.backend.remote()?.port, job).await {
+            Ok(spec) if spec.tables.is_empty() => {}
+            Err(error @ Error::Unreachable(_)) => return Err(error),
+            _ => return Ok(()),
+        }
+        let script = Script::default();
+        let checked = self.drop_readers(Turn::new(&script, 0, &()), &[job], None, false).await;
+        self.backend.end();
+        if matches!(checked, Err(Error::Unreachable(_))) { Ok(()) } else { checked }
     }
 
     /// Runs a step in a transaction of its own. Returns whether it has found anything of a load.

@@ -8,9 +8,10 @@ use cortado_engine::sql::{
     AtSnapshot, Catalog, INPUT, Language, SqlError, SqlState, Statement, StreamCut, StreamTable,
     TEMPORARY, Unprepared,
 };
-use cortado_protocol::catalog::{ObjectKind, Stripes};
+use cortado_protocol::catalog::{NameId, ObjectKind, Stripes};
 use cortado_stream::{hidden_columns, implied_columns};
 
+use super::pins::{REPLACEMENTS, why_gone};
 use super::{Lookup, Session, Turn};
 use crate::Error;
 use crate::files::Files;
@@ -21,9 +22,6 @@ use crate::sources::{EVENTS_OF, Sources, StreamSource, view_name};
 use crate::system::Layout;
 use crate::tables::Table;
 use crate::views::named::OpenView;
-
-/// How often a name is looked up while its view is replaced.
-const REPLACEMENTS: usize = 4;
 
 impl Session {
     /// Calls `prepare` until the catalog has all that it needs, beginning with the `expected` names. There is no plan for a
@@ -89,7 +87,10 @@ impl Session {
                 }
                 Err(Unprepared::NeedsTable(name, error)) => {
                     if !self.look_up(turn, &name, lookup, &mut sources).await? {
-                        let message = self.missing(Kind::Table, &name).await?;
+                        let message = match why_gone(&name) {
+                            Some(why) => why,
+                            None => self.missing(Kind::Table, &name).await?,
+                        };
                         return Err(turn.script.mistake(&SqlError { message, ..error }));
                     }
                 }
@@ -138,6 +139,16 @@ impl Session {
         lookup: Lookup,
         sources: &mut Sources,
     ) -> Result<bool, Error> {
+        match sources.pinned.get(name).copied() {
+            Some(NameId { stream, view: None }) => {
+                return self.add_stream(name, &stream.to_string(), sources).await;
+            }
+            Some(pinned) => {
+                return Ok(self.add_cached(name, lookup, Some(pinned), sources)
+                    || self.add_materialized(name, Some(pinned), sources).await?);
+            }
+            None => {}
+        }
         // Only what the caller owns hides a system relation.
         if let Some(layout) = Layout::named(name)
             && (name.contains('.')
@@ -178,41 +189,69 @@ impl Session {
         if let Some(stream) = alias.or_else(|| name.strip_prefix(EVENTS_OF)) {
             return self.add_stream(name, stream, sources).await;
         }
-        if let Some(port) = self.backend.port() {
-            match self.shared.views.get(port.caller(), name) {
-                Some(view) if lookup == Lookup::Cached => {
-                    sources.is_cached = true;
-                    add_view(sources, name, view);
-                    return Ok(true);
-                }
-                _ => self.shared.views.forget(port.caller(), name),
-            }
+        if self.add_cached(name, lookup, None, sources) {
+            return Ok(true);
         }
         if let Some(object) = self.backend.resolve_public(name).await?.filter(|of| of.exists) {
-            let Catalog { stored, queries, .. } = &mut sources.catalog;
             match object.kind {
-                ObjectKind::Table => drop(stored.insert(
-                    name.to_owned(),
-                    self.backend.table(object.id, Stripes::ALL).await?.stored(),
-                )),
+                ObjectKind::Table => {
+                    let table = self.backend.table(object.id, Stripes::ALL).await?.stored();
+                    sources.catalog.stored.insert(name.to_owned(), table);
+                }
                 ObjectKind::Snapshot => return Ok(false),
                 ObjectKind::View => {
-                    drop(queries.insert(name.to_owned(), self.backend.query(object.id).await?))
+                    let view = Box::pin(self.resolve_query(object.id)).await?;
+                    sources.catalog.queries.insert(name.to_owned(), view.query);
+                    sources.pinned.extend(view.ids);
                 }
             }
             sources.full_names.insert(name.to_owned(), object.full_name());
             return Ok(true);
         }
-        let Some(port) = self.backend.port() else { return Ok(false) };
-        if self.add_stream(name, name, sources).await? {
-            return Ok(true);
-        }
-        let mut opened = None;
+        Ok(self.backend.port().is_some()
+            && (self.add_stream(name, name, sources).await?
+                || self.add_materialized(name, None, sources).await?))
+    }
+
+    /// Adds the materialized view that the cache has under a name, unless a plain view has `pinned` another one.
+    fn add_cached(
+        &self,
+        name: &str,
+        lookup: Lookup,
+        pinned: Option<NameId>,
+        sources: &mut Sources,
+    ) -> bool {
+        let Some(port) = self.backend.port() else { return false };
+        let is_meant = |open: &Arc<OpenView>| {
+            let id = NameId { stream: open.stream.job(), view: Some(open.id) };
+            lookup == Lookup::Cached && pinned.is_none_or(|pinned| pinned == id)
+        };
+        let Some(view) = self.shared.views.get(port.caller(), name).filter(is_meant) else {
+            self.shared.views.forget(port.caller(), name);
+            return false;
+        };
+        sources.is_cached = true;
+        add_view(sources, name, view);
+        true
+    }
+
+    /// Adds the materialized view that a plain view has `pinned`, or else the one with a name.
+    async fn add_materialized(
+        &mut self,
+        name: &str,
+        pinned: Option<NameId>,
+        sources: &mut Sources,
+    ) -> Result<bool, Error> {
+        let (port, mut opened) = (Arc::clone(&self.backend.remote()?.port), None);
         // A successor may just have taken the view's place.
         for _ in 0..REPLACEMENTS {
-            let Some(named) = self.backend.streams().await?.1.view(view_name(name)) else {
-                break;
+            let found = match pinned {
+                Some(NameId { stream, view: Some(view) }) => {
+                    self.follow(stream, view, name).await?
+                }
+                _ => self.backend.streams().await?.1.view(view_name(name)),
             };
+            let Some(named) = found else { break };
             opened = named.open(&*port).await?.map(|view| (named, view));
             if opened.is_some() {
                 break;
@@ -222,7 +261,7 @@ impl Session {
         let Some((named, view)) = opened else { return Ok(false) };
         let full_name = if name == named.name() { named.full_name() } else { name.to_owned() };
         sources.full_names.insert(name.to_owned(), full_name);
-        if view.stream.is_running() && view_name(name) == name {
+        if view.stream.is_running() && view_name(name) == name && named.is_called(name) {
             self.shared.views.insert(port.caller(), name, Arc::clone(&view));
         }
         add_view(sources, name, view);

@@ -66,7 +66,9 @@ impl Session {
     }
 
     async fn of_query(&mut self, turn: Turn<'_>, view: &Object) -> Result<String, Error> {
-        let NamedQuery { mut text, columns, settings, .. } = self.backend.query(view.id).await?;
+        let resolved = self.resolve_query(view.id).await?;
+        let NamedQuery { mut text, columns, settings, .. } = resolved.query;
+        turn.warn(resolved.changes.iter().map(String::as_str));
         self.warn_of_settings(turn, &settings);
         let turn = Turn { settings: Some(&settings), ..turn };
         let (own, names): (Vec<_>, Vec<_>) =

@@ -96,7 +96,8 @@ impl Session {
             let member = Member::new(of.kind.into(), id, &of.owner, &of.name, vec![of.full_name()]);
             match of.kind {
                 ObjectKind::View => {
-                    snapshot.members.push(Member { query: Some(definition_of(&of)?), ..member })
+                    let query = Some(self.resolve_query(id).await?.query);
+                    snapshot.members.push(Member { query, ..member });
                 }
                 _ => snapshot.add(member, &self.backend.table(id, Stripes::NONE).await?),
             }

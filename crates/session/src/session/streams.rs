@@ -1,5 +1,6 @@
 //! `CREATE STREAM`, `ALTER STREAM`, `DROP STREAM` and `SHOW STREAMS`.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cortado_engine::Type;
@@ -9,6 +10,7 @@ use cortado_protocol::client::ClientRequest;
 use cortado_protocol::rights::Right;
 use cortado_protocol::stream::StreamRequest;
 
+use super::readers::NewColumns;
 use super::{Session, Turn};
 use crate::answer::Answer;
 use crate::kind::Kind;
@@ -86,6 +88,7 @@ impl Session {
             port.caller().may_with(Right::Change, &stream.listed.owner)?;
             self.backend.require_catalog().await?;
             self.claim_name(turn, Kind::Stream, &stream.name_of(new)).await?;
+            self.pin_views(&mut BTreeMap::new()).await?;
             requests::status_after(
                 &*port,
                 ClientRequest::Stream(stream.job(), StreamRequest::Rename(new.clone())),
@@ -122,6 +125,14 @@ impl Session {
         let from_ms = if has_horizon { self.time_after_all(turn, name).await? } else { i64::MIN };
         let files = cortado_stream::alter(&schema.plan, &schema.files, change, &readers, from_ms)
             .map_err(Error::BadInput)?;
+        let columns = schema.plan.columns_in(&files).map_err(Error::BadInput)?;
+        let typed = columns.typed();
+        if typed != schema.columns.typed() {
+            self.check_readers(turn, stream.listed.id, NewColumns::OfStream(&typed)).await?;
+        }
+        let [old, new] = [&schema.columns, &columns]
+            .map(|columns| schema.plan.with_options(columns).map_err(Error::BadInput));
+        self.keep_history(turn, &views, [old?.retention_ms(), new?.retention_ms()]).await?;
         streams::put_schemas(&*port, stream.job(), set.saturating_add(1), files).await?;
         if from_ms > i64::MIN {
             turn.listener.tell(Event::Note(&format!(
@@ -158,7 +169,7 @@ impl Session {
     }
 
     /// Checks that a stream can be dropped without `CASCADE`.
-    pub(super) async fn check_no_views(&mut self, name: &str) -> Result<(), Error> {
+    async fn check_no_views(&mut self, name: &str) -> Result<(), Error> {
         let (_, directory) = self.backend.streams().await?;
         let views = directory.views_under(name);
         if views.is_empty() {
@@ -176,12 +187,18 @@ impl Session {
         turn: Turn<'_>,
         name: &str,
         if_exists: bool,
+        cascade: bool,
     ) -> Result<Answer, Error> {
+        if !cascade {
+            self.check_no_views(name).await?;
+        }
         let (port, directory) = self.backend.streams().await?;
         let jobs = directory.history(name);
         if jobs.is_empty() {
             return self.nothing_to_drop(turn, Kind::Stream, name, if_exists).await;
         }
+        let ids = Vec::from_iter(jobs.iter().map(|listed| listed.id.stream));
+        self.drop_readers(turn, &ids, None, cascade).await?;
         // With views, the stream would first publish all their rows as final.
         if let Some(stream) = directory.stream(name).filter(NamedStream::is_running) {
             for view in directory.views_of(stream.job()) {

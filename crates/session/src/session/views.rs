@@ -120,12 +120,14 @@ impl Session {
         turn: Turn<'_>,
         name: &str,
         if_exists: bool,
+        cascade: bool,
     ) -> Result<Answer, Error> {
         let (port, directory) = self.backend.streams().await?;
         let Some(view) = directory.view(name) else {
             return self.nothing_to_drop(turn, Kind::View, name, if_exists).await;
         };
         view.stream.check_running()?;
+        self.drop_readers(turn, &[view.stream.job()], Some(view.name_id()), cascade).await?;
         view.delete(&*port).await?;
         Ok(Answer::Dropped { kind: Kind::View, name: name.to_owned() })
     }
@@ -144,11 +146,10 @@ impl Session {
         for (name, id) in
             if with_plain { self.backend.all(ObjectKind::View).await? } else { Vec::new() }
         {
-            let known = [
-                ("name", name),
-                ("state", "plain".to_owned()),
-                ("query", self.backend.query(id).await?.text),
-            ];
+            let view = self.resolve_query(id).await?;
+            let mut known =
+                vec![("name", name), ("state", "plain".to_owned()), ("query", view.query.text)];
+            known.extend((!view.changes.is_empty()).then(|| ("warning", view.changes.join("; "))));
             rows.push(
                 COLUMNS
                     .map(|(column, _)| {

@@ -10,9 +10,11 @@ use cortado_engine::sql::PUBLIC;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Name, NameId, NameState};
 use cortado_protocol::rights::{Caller, Role};
+use cortado_protocol::view::ViewId;
 
 use super::named::{NamedStream, NamedView};
 use crate::Error;
+use crate::plain_view::have_one_origin;
 use crate::requests::Requests;
 
 /// The streams and views that a caller may see, at one moment.
@@ -70,6 +72,30 @@ impl Directory {
             }
             stream => stream,
         })
+    }
+
+    /// The stream or the view that a query reads under a name, unless a table hides it.
+    pub(crate) async fn readable(
+        &self,
+        cluster: &dyn Requests,
+        name: &str,
+    ) -> Result<Option<NameId>, Error> {
+        let stream = self.readable_stream(cluster, name).await?.map(|stream| stream.listed.id);
+        Ok(stream.or_else(|| self.view(name).map(|view| view.name_id())))
+    }
+
+    /// The stream with an id, or else the only one that a restore has made of it.
+    pub(crate) fn stream_or_copy(&self, job: JobId) -> Option<NamedStream> {
+        self.of_job(job).and_then(|listed| self.named(listed)).or_else(|| {
+            let mut copies = self
+                .all_streams()
+                .filter(|of| of.state.has_data() && have_one_origin(of.id.stream, job));
+            self.named(copies.next().filter(|_| copies.next().is_none())?)
+        })
+    }
+
+    pub(crate) fn view_by_id(&self, stream: JobId, view: ViewId) -> Option<NamedView> {
+        self.views_where(|of| of.id == NameId { stream, view: Some(view) }).pop()
     }
 
     /// A stream with its shortest name, if it has data.

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use cortado_engine::sql::PUBLIC;
 use cortado_engine::view::View;
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Name, NameState};
+use cortado_protocol::catalog::{Name, NameId, NameState};
 use cortado_protocol::stream::SchemaFile;
 use cortado_protocol::view::{ViewId, ViewRequest, ViewResponse, ViewSpec, ViewStatus};
 use cortado_stream::{Columns, StreamPlan};
@@ -132,6 +133,22 @@ impl NamedView {
     /// The name that means it to all callers.
     pub(crate) fn full_name(&self) -> String {
         format!("{}{}", Name::prefix(&self.stream.listed.full), self.bare)
+    }
+
+    /// The name that reaches it also if a namesake hides it.
+    pub(crate) fn name_by_id(&self) -> String {
+        format!("{}:{}", self.stream.job(), self.bare)
+    }
+
+    /// Its id in the catalog. A successor has another one.
+    pub(crate) fn name_id(&self) -> NameId {
+        NameId { stream: self.stream.job(), view: Some(self.id) }
+    }
+
+    /// Whether a name is its own, behind any prefix.
+    pub(crate) fn is_called(&self, name: &str) -> bool {
+        let name = name.strip_prefix(PUBLIC).unwrap_or(name);
+        name[Name::prefix(name).len()..] == self.bare
     }
 
     /// Its state; `None` if it was dropped since it was listed.

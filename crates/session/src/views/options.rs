@@ -1,14 +1,13 @@
 //! The options of `CREATE MATERIALIZED VIEW … WITH (…)`.
 
 use cortado_engine::sql::{NewView, Parameter, Setting, SqlError, nearest};
-use cortado_protocol::view::ViewOptions;
-use cortado_protocol::view::ViewSpec;
+use cortado_protocol::view::{FOREVER_MS, ViewOptions, ViewSpec};
 use cortado_stream::{Webhook, parse_span, span_text};
 
 /// The least time between two publications of a view's rows, unless it has the option `refresh`.
 const REFRESH_MS: u64 = 1_000;
-/// A retention that no window outlives: about 270 years.
-const FOREVER: (&str, i64) = ("forever", 100_000 * 86_400_000);
+/// How a statement spells [`FOREVER_MS`].
+const FOREVER: &str = "forever";
 const KEYS: [&str; 9] = [
     "retention",
     "refresh",
@@ -53,7 +52,7 @@ pub(crate) fn changes(settings: &[Setting]) -> Result<ViewOptions, SqlError> {
     for setting in settings {
         let key = setting.key.as_str();
         match key {
-            "retention" if text(setting)? == FOREVER.0 => options.retention_ms = Some(FOREVER.1),
+            "retention" if text(setting)? == FOREVER => options.retention_ms = Some(FOREVER_MS),
             "retention" => options.retention_ms = Some(span(setting)?),
             "refresh" => options.refresh_ms = Some(span(setting)?.unsigned_abs()),
             "attempts" => drop(webhook.insert(key.to_owned(), count(setting)?.into())),
@@ -82,12 +81,19 @@ pub(crate) fn of_spec(spec: &ViewSpec) -> toml::Table {
     let mut options: toml::Table =
         spec.webhook.as_ref().and_then(|keys| keys.parse().ok()).unwrap_or_default();
     let refresh_ms = (spec.refresh_ms != REFRESH_MS).then_some(spec.refresh_ms.cast_signed());
-    for (key, span) in
-        [("retention", spec.retention_ms.filter(|ms| *ms != FOREVER.1)), ("refresh", refresh_ms)]
-    {
-        options.extend(span.map(|ms| (key.to_owned(), span_text(ms).into())));
+    let spans = [
+        ("retention", spec.retention_ms.map(retention_text)),
+        ("refresh", refresh_ms.map(span_text)),
+    ];
+    for (key, span) in spans {
+        options.extend(span.map(|text| (key.to_owned(), text.into())));
     }
     options
+}
+
+/// A retention as a statement spells it.
+pub(crate) fn retention_text(ms: i64) -> String {
+    if ms >= FOREVER_MS { FOREVER.to_owned() } else { span_text(ms) }
 }
 
 fn text(setting: &Setting) -> Result<&str, SqlError> {

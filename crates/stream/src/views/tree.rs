@@ -105,6 +105,12 @@ impl Tree {
         &self.history.unknown
     }
 
+    /// The number of retired events that it leaves out.
+    #[must_use]
+    pub fn retired_failures(&self) -> u64 {
+        self.failed.get(&RETIRED).copied().unwrap_or(0)
+    }
+
     /// From now on it keeps digests of its rows.
     pub fn keep_digests(&mut self) {
         if !self.history.digests.are_kept {

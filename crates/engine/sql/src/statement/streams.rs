@@ -25,7 +25,11 @@ impl Reader<'_> {
         Ok(Some(if self.takes(&[CREATE, STREAM]) {
             Statement::CreateStream(self.new_stream()?)
         } else if self.takes(&[ALTER, STREAM]) {
-            Statement::AlterStream { name: self.known_name("stream")?, change: self.change()? }
+            let name = self.known_name("stream")?;
+            match self.acknowledges()? {
+                true => Statement::AcknowledgeStream(name),
+                false => Statement::AlterStream { name, change: self.change()? },
+            }
         } else if self.takes(&[DROP, STREAM]) {
             let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.known_name("stream")?);
             Statement::DropStream {
@@ -38,7 +42,11 @@ impl Reader<'_> {
         } else if self.takes(&[CREATE, Keyword::OR, Keyword::REPLACE, MATERIALIZED, VIEW]) {
             Statement::CreateView(self.new_view(true)?)
         } else if self.takes(&[ALTER, MATERIALIZED, VIEW]) {
-            Statement::AlterView { name: self.known_name("view")?, change: self.view_change()? }
+            let name = self.known_name("view")?;
+            match self.acknowledges()? {
+                true => Statement::AcknowledgeView(name),
+                false => Statement::AlterView { name, change: self.view_change()? },
+            }
         } else if self.takes(&[Keyword::REFRESH, MATERIALIZED, VIEW]) {
             self.takes(&[Keyword::CONCURRENTLY]);
             Statement::AlterView { name: self.known_name("view")?, change: ViewChange::Refresh }
@@ -46,6 +54,7 @@ impl Reader<'_> {
             Statement::DropView {
                 if_exists: self.takes(&[IF, EXISTS]),
                 name: self.known_name("view")?,
+                cascade: !self.takes(&[RESTRICT]) && self.takes(&[CASCADE]),
             }
         } else if self.takes(&[SHOW, VIEWS]) {
             Statement::ShowViews
@@ -57,6 +66,13 @@ impl Reader<'_> {
         } else {
             return Ok(None);
         }))
+    }
+
+    fn acknowledges(&mut self) -> Result<bool, Problem> {
+        match self.takes_word("acknowledge") {
+            true if !self.takes_word("warnings") => self.expected("WARNINGS"),
+            acknowledges => Ok(acknowledges),
+        }
     }
 
     fn new_view(&mut self, replaces: bool) -> Result<NewView, Problem> {
@@ -73,7 +89,7 @@ impl Reader<'_> {
         } else if self.takes(&[SET]) {
             self.settings().map(ViewChange::Set)
         } else {
-            self.expected("SET or RENAME TO; CREATE OR REPLACE MATERIALIZED VIEW changes the query")
+            self.expected("SET, RENAME TO or ACKNOWLEDGE WARNINGS; CREATE OR REPLACE MATERIALIZED VIEW changes the query")
         }
     }
 

@@ -29,7 +29,8 @@ impl Stream {
         let views = log.views.current().filter_map(|view| {
             let tree = manifest?.trees.get(&view.id)?;
             let from_ms = manifest?.status(view.id, "").from_ms;
-            let mut gaps = ViewGaps { from_ms, ..ViewGaps::default() };
+            let mut gaps =
+                ViewGaps { failed: tree.retired_failures(), from_ms, unknown: BTreeMap::new() };
             for unknown in tree.unknown() {
                 unknown.columns.iter().for_each(|name| gaps.add_unknown(name, unknown.before_ms));
             }

@@ -1,0 +1,102 @@
+//! `ACKNOWLEDGE WARNINGS`, which ends the warnings of [gaps](cortado_protocol::gaps) that nothing can close any more.
+
+use std::sync::Arc;
+
+use cortado_engine::sql::SqlState;
+use cortado_protocol::gaps::ViewGaps;
+use cortado_protocol::rights::Right;
+use cortado_protocol::view::{ALL_TIMES, Acknowledgement, KeyRange, Snapshot, ViewRequest};
+
+use super::{Session, Turn};
+use crate::answer::Answer;
+use crate::error::Error;
+use crate::kind::Kind;
+use crate::listener::Event;
+use crate::sources::lacks_of_view;
+use crate::streams;
+use crate::views::named::{NamedStream, OpenView};
+use crate::views::{late, requests as views, snapshots};
+
+impl Session {
+    /// Ends the warnings of the events that came too late, for a stream and all its views.
+    pub(super) async fn acknowledge_stream(
+        &mut self,
+        turn: Turn<'_>,
+        name: &str,
+    ) -> Result<Answer, Error> {
+        let Some(stream) = self.backend.streams().await?.1.stream(name) else {
+            let message = self.missing(Kind::Stream, name).await?;
+            return Err(Error::coded(SqlState::UNDEFINED_TABLE, message));
+        };
+        let warnings = |of: &Snapshot| Vec::from_iter(late::of_stream(name, &ALL_TIMES, &of.late));
+        self.acknowledge(turn, &stream, None, warnings).await?;
+        Ok(Answer::Altered(name.to_owned()))
+    }
+
+    /// Ends the warnings of what a view alone lacks.
+    pub(super) async fn acknowledge_view(
+        &mut self,
+        turn: Turn<'_>,
+        name: &str,
+    ) -> Result<Answer, Error> {
+        let Some((named, open)) = self.changed_view(name).await? else {
+            let message = self.missing(Kind::View, name).await?;
+            return Err(Error::coded(SqlState::UNDEFINED_TABLE, message));
+        };
+        let warnings = |of: &Snapshot| lacks_of_view(name, &open, of, &KeyRange::all());
+        let left = self.acknowledge(turn, &named.stream, Some(&open), warnings).await?;
+        if left.late.events() > 0 {
+            turn.listener.tell(Event::Note(&format!(
+                "ALTER STREAM {} ACKNOWLEDGE WARNINGS ends the warnings of events that came too late",
+                named.stream.name
+            )));
+        }
+        if left.views.iter().any(|of| of.id == open.id && of.failed > 0) {
+            turn.listener.tell(Event::Note(
+                "the events that the view still leaves out are kept; correct them, or replace the view",
+            ));
+        }
+        Ok(Answer::AlteredView(named.name()))
+    }
+
+    /// Acknowledges the gaps of a stream, or of one of its views. Tells which `warnings` end and which stay, and returns
+    /// what queries are told from now on.
+    async fn acknowledge(
+        &mut self,
+        turn: Turn<'_>,
+        stream: &NamedStream,
+        view: Option<&OpenView>,
+        warnings: impl Fn(&Snapshot) -> Vec<String>,
+    ) -> Result<Arc<Snapshot>, Error> {
+        let port = Arc::clone(&self.backend.remote()?.port);
+        port.caller().may_with(Right::Change, &stream.listed.owner)?;
+        stream.check_running()?;
+        if !views::has_protocol_25(&*port).await? {
+            let message = "this statement needs all nodes to run this release; see `cortado nodes`";
+            return Err(Error::coded(SqlState::UNSUPPORTED, message));
+        }
+        let (wanted, none) = (Vec::from_iter(view.map(|view| view.id)), 0..0);
+        let look =
+            || snapshots::take((&*port, &self.shared), stream, &wanted, &none, turn.listener);
+        // The gaps come first, so that the caller is told of all that is acknowledged.
+        let (late, mut of_views) = streams::gaps(&*port, stream.job()).await?;
+        let before = look().await?.ok_or_else(Error::stale)?;
+        let gaps = match view {
+            None => (late.all.events() > 0).then_some(Acknowledgement::Late(late.all)),
+            Some(view) => of_views
+                .remove(&view.id)
+                .filter(|gaps| *gaps != ViewGaps::default())
+                .map(|gaps| Acknowledgement::View(view.id, gaps)),
+        };
+        if let Some(gaps) = gaps {
+            views::record(&*port, stream.job(), ViewRequest::Acknowledge(gaps)).await?;
+        }
+        let after = look().await?.ok_or_else(Error::stale)?;
+        let staying = warnings(&after);
+        for ended in warnings(&before).iter().filter(|warning| !staying.contains(warning)) {
+            turn.listener.tell(Event::Note(&format!("acknowledged: {ended}")));
+        }
+        turn.warn(staying.iter().map(String::as_str));
+        Ok(after)
+    }
+}
