@@ -1,6 +1,5 @@
 //! The file and the messages of a replica keep their bytes (`tests/golden`).
 
-use cortado_protocol::JobId;
 use cortado_protocol::catalog::{
     Commit, Counters, Edit, Fate, Heading, Lease, Name, NameId, NameState, ObjectKind, Stripes,
     Verdict,
@@ -8,6 +7,7 @@ use cortado_protocol::catalog::{
 use cortado_protocol::part::{Part, PartId, PartKind};
 use cortado_protocol::topology::{MemberMap, Topology};
 use cortado_protocol::view::ViewId;
+use cortado_protocol::{JobId, frame};
 use golden::{Format, Golden};
 
 use crate::log::StoredLog;
@@ -16,7 +16,7 @@ use crate::message::{
 };
 use crate::seat::{Seat, Seats};
 use crate::storage::{File, Identity};
-use crate::{Change, Phase, Released, State, Table};
+use crate::{Change, Phase, Released, Replica, State, Table};
 
 const BALLOT: Ballot = Ballot { number: 2, founder: Seat(3) };
 const EPOCH: Epoch = Epoch { catalog: 4, ballot: BALLOT };
@@ -187,6 +187,31 @@ fn the_file_keeps_its_bytes() {
     let log = StoredLog { term: 9, vote: Some(Seat(2)), snapshot: snapshot(), entries: entries() };
     golden.value("catalog", &File { identity, log: Some((EPOCH, log)) });
     details(&mut golden);
+    golden.check();
+}
+
+/// A node of release 0.2.0 has written the file, after `CREATE TABLE t`, `INSERT`, `CREATE VIEW v` and `CREATE SNAPSHOT s`.
+#[test]
+fn a_released_file_opens_whole() {
+    let (mut golden, me) = (Golden::new(Format::State, "catalog-file"), "node-1".parse().unwrap());
+    let file = golden.released("file");
+    assert_eq!(Replica::open(me, &file).unwrap().file(), file);
+
+    let (_, log) = frame::from_postcard::<File>(&file).unwrap().log.unwrap();
+    let mut state = log.snapshot.state;
+    for entry in &log.entries {
+        if let Entry::Change(change) = entry {
+            state.apply(change);
+        }
+    }
+    let objects = state.list(|_| true, &[]);
+    let mut kinds = Vec::from_iter(objects.iter().map(|object| (&*object.name, object.kind)));
+    kinds.sort_by_key(|(name, _)| *name);
+    let expected =
+        [("\0@s", ObjectKind::Snapshot), ("t", ObjectKind::Table), ("v", ObjectKind::View)];
+    assert_eq!(kinds, expected);
+
+    golden.bytes("file before the catalog begins", &Replica::new(me).file());
     golden.check();
 }
 

@@ -37,6 +37,13 @@ impl Files {
         Self { folder, write: std::env::var(WRITE).unwrap_or_default() }
     }
 
+    /// The value of the first sample with this name.
+    pub(crate) fn value(&self, versions: &[Version], part: &str, name: &str) -> Option<String> {
+        let path = |version| self.folder.join(format!("{version}/{part}.txt"));
+        let mut lines = versions.iter().filter_map(|version| read(&path(version)).ok()).flatten();
+        lines.find(|line| line.name == name).map(|line| line.value)
+    }
+
     /// Checks that today's samples are exactly the lines of these versions together.
     pub(crate) fn compare(
         &self,

@@ -5,6 +5,9 @@
 //! the length and a hash. The tests of public types are in `tests/golden/`. Those of private types
 //! are in the crates of these types, in files named `golden_tests.rs`.
 //!
+//! Where later code may write other bytes, because they are compressed or their format has a successor, a
+//! file has all bytes of the release, and the test [reads them](Golden::released).
+//!
 //! The files of a released version never change. To add a version:
 //!
 //! 1. Add its row to [`VERSIONS`].

@@ -57,6 +57,17 @@ impl Golden {
         }
     }
 
+    /// The bytes that a release has written for a sample. Today's code has to read them, and may write others.
+    ///
+    /// # Panics
+    /// Unless a file of the repository has all these bytes.
+    pub fn released(&mut self, name: &str) -> Vec<u8> {
+        let hex = Files::of_repository().value(&self.versions, self.part, name);
+        let hex = hex.unwrap_or_else(|| panic!("no file {}.txt has '{name}'", self.part));
+        self.text(name, &hex);
+        HEXLOWER.decode(hex.as_bytes()).unwrap_or_else(|error| panic!("'{name}': {error}"))
+    }
+
     /// The length and the hash of a value, as the files spell them.
     #[must_use]
     pub fn digest(bytes: &[u8]) -> String {

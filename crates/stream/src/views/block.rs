@@ -153,6 +153,9 @@ fn take_bytes(bytes: &[u8], range: &mut Range<usize>) -> Result<Range<usize>, Tr
 }
 
 #[cfg(test)]
+mod golden_tests;
+
+#[cfg(test)]
 mod tests {
     use super::*;
 

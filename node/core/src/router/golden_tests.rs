@@ -9,9 +9,9 @@ use cortado_protocol::expiry::{Forgotten, Reason};
 use cortado_protocol::frame::to_postcard;
 use cortado_protocol::refill::DiskMark;
 use cortado_protocol::rights::Role;
-use cortado_protocol::stream::Floors;
+use cortado_protocol::stream::{Floors, Seal};
 use cortado_protocol::topology::{MemberMap, Topology};
-use cortado_protocol::{Edge, JobId, NodeId};
+use cortado_protocol::{Coverage, Edge, JobId, NodeId};
 use golden::{Format, Golden};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -25,6 +25,7 @@ use crate::config::tests::config;
 use crate::effect::{Effect, StateFile};
 use crate::outbox::Out;
 use crate::streams::retention::Retention;
+use crate::streams::vote::{Ballot, Proposal};
 use crate::testing::{hello, node};
 
 const JOB: JobId = JobId(0x0189_0a5d_ac96_774b_bcce_b302_099a_8057);
@@ -74,6 +75,26 @@ fn state_files_have_their_released_bytes() {
     }
     let parts = StateFile::all().filter(|file| matches!(file, StateFile::Tombstones(_)));
     golden.text("parts of the tombstones", parts.count());
+    golden.check();
+}
+
+#[test]
+fn votes_on_seals_have_their_released_bytes() {
+    let (publisher, by) = (Edge::publisher("p", 1), Edge::output(node("b"), 2));
+    let seal = Some(Seal { end: 9, void: Coverage::range(7, 8) });
+    let proposal = Proposal { ballot: Ballot { number: 3, by }, seal };
+    let mut retention = retention();
+    retention.consider(JOB, publisher, proposal.clone());
+    retention.consider(JOB, publisher, Proposal { ballot: Ballot { number: 4, by }, seal: None });
+
+    let mut golden = Golden::new(Format::Protocol, "votes");
+    golden.value("Freeze", &proposal);
+    golden.value("Frozen", retention.vote(JOB, publisher).unwrap());
+    golden.check();
+
+    let (mut golden, bytes) = (Golden::new(Format::State, "votes"), retention.encode());
+    golden.bytes("retention with a vote", &bytes);
+    assert_eq!(saved(restored(StateFile::Retention, &bytes), StateFile::Retention), Some(bytes));
     golden.check();
 }
 

@@ -61,8 +61,10 @@ impl Records for Log {
     }
 }
 
-/// What the nodes store of the job.
+/// What the nodes exchange and store of a job.
 pub(crate) struct Run {
+    /// Of each stage but the last.
+    pub(crate) outputs: Vec<Output>,
     pub(crate) manifest: Manifest,
     pub(crate) chunks: Vec<Bytes>,
 }
@@ -74,7 +76,11 @@ pub(crate) fn run(corpus: &Corpus) -> Run {
         log.add(Edge::table(table), 0, &mapped.expect("few rows"));
     }
     let bound = BoundPlan::new(corpus.spec(), corpus.plan.rules()).expect("the files fit the plan");
-    let plan = Arc::new(BoundPlan { plan: corpus.plan.clone(), ..bound });
+    compute(&Arc::new(BoundPlan { plan: corpus.plan.clone(), ..bound }), &log)
+}
+
+/// Runs a job whose log has one batch of each table.
+pub(crate) fn compute(plan: &Arc<BoundPlan>, log: &Log) -> Run {
     let (stages, slots) = (Stages::new(&plan.plan, SLOTS as u8), SlotSet::first(SLOTS));
     let records = |source: &Read| {
         let of_source = log
@@ -107,14 +113,15 @@ pub(crate) fn run(corpus: &Corpus) -> Run {
             }
             TaskOutput::Computed(Computed::Merged(merged)) => {
                 let (ends, durability) =
-                    (vec![1; TABLES.len()], Durability { replicas: 3, min_copies: 2 });
+                    (vec![1; log.0.len()], Durability { replicas: 3, min_copies: 2 });
                 Task::End(
                     Ending { plan: plan.clone(), ends, durability, summaries: log.all() },
                     merged,
                 )
             }
             TaskOutput::Results(manifest, chunks) => {
-                return Run { manifest, chunks: chunks.iter().map(|(_, run)| read(run)).collect() };
+                let chunks = chunks.iter().map(|(_, run)| read(run)).collect();
+                return Run { outputs, manifest, chunks };
             }
             other => panic!("expected a stage or results, found {other:?}"),
         };

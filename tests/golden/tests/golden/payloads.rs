@@ -108,7 +108,7 @@ fn the_codes_of_dead_letters_have_their_released_bytes() {
 #[test]
 fn results_have_their_released_bytes() {
     let mut golden = Golden::new(Format::Payloads, "results");
-    let Run { manifest, chunks } = job::run(&Corpus::under(1));
+    let Run { manifest, chunks, .. } = job::run(&Corpus::under(1));
     let Manifest::Done { files, chunks: of_files, .. } = &manifest else { panic!("{manifest:?}") };
     let (of_files, of_rejects) = chunks.split_at(*of_files as usize);
     let mut rest = &of_files.concat()[..];
