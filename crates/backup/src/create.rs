@@ -78,7 +78,8 @@ impl Copier<'_> {
         lock: &Lock,
     ) -> Result<Summary, Error> {
         let mut before = self.look_at_target().await?;
-        let index = self.copy_in_rounds(session, selection).await?;
+        let mut index = self.copy_in_rounds(session, selection).await?;
+        index.protocol = listing::protocol(self.cluster).await?;
         if index.items().is_empty() && !before.is_empty() {
             return Err(Error::Conflict(format!(
                 "this backup would be empty, and the last one has {}; restore that one first, or name another target",

@@ -4,13 +4,24 @@ use cortado_protocol::backup::Image;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::stream::{Cursor, StreamRequest, StreamResponse, StreamStatus};
+use cortado_protocol::version::Versions;
 use cortado_protocol::view::ViewRequest;
-use cortado_protocol::{Edge, JobId, PROTOCOL_VERSION, Rules, frame};
+use cortado_protocol::{Edge, JobId, Rules, frame};
 use cortado_session::{Error, Requests, Session, streams, terms};
 use cortado_stream::{Cut, DEAD_PROCESSING};
 
 use crate::index::{File, Index, Stream};
 use crate::selection::{Item, Selection};
+
+/// The protocol in force. It only rises, so no entry that was read before needs a newer one.
+pub(crate) async fn protocol(cluster: &dyn Requests) -> Result<u32, Error> {
+    let (_, tail) = cluster.ask(ClientRequest::Cluster).await?;
+    Versions::decode(&tail).in_force.ok_or_else(|| {
+        Error::Unreachable(
+            "the nodes have not agreed on a protocol yet; see `cortado nodes`".into(),
+        )
+    })
+}
 
 /// The index of a backup whose files are not written yet. Those of streams come first, because a compaction may end them.
 pub(crate) async fn list(
@@ -19,7 +30,6 @@ pub(crate) async fn list(
     selection: &Selection,
 ) -> Result<Index, Error> {
     let mut index = Index {
-        protocol: PROTOCOL_VERSION,
         created_ms: terms::now_ms(),
         is_partial: !(selection.only.is_empty() && selection.except.is_empty()),
         ..Index::default()

@@ -13,10 +13,10 @@ use cortado_session::{Error, Requests, Session, terms};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::Serialize;
 
-use crate::entries;
 use crate::index::{DATA, File, Index, Stream, Summary};
 use crate::repository::{AT_ONCE, Repository, Watcher};
 use crate::selection::{Item, Selection, some_of};
+use crate::{entries, listing};
 
 /// Entries of one file that are under way at the same time.
 const ENTRIES_AT_ONCE: usize = 8;
@@ -34,8 +34,8 @@ pub struct Restored {
 /// Restores the backup with this id, or the newest one, into the cluster of an admin's session.
 ///
 /// # Errors
-/// [`Error::Conflict`] if a name is taken, unless the restore `skips_existing` ones. [`Error::Incomplete`] names a
-/// damaged or missing file.
+/// [`Error::Conflict`] if a name is taken, unless the restore `skips_existing` ones, or if the backup needs a newer
+/// protocol. [`Error::Incomplete`] names a damaged or missing file.
 pub async fn restore(
     cluster: &dyn Requests,
     session: &mut Session,
@@ -52,6 +52,13 @@ pub async fn restore(
         watcher.warn(&format!("backup {id} was made with --only or --except; --backup ID --skip-existing adds the objects of another one"));
     }
     let (objects, names) = session.pin().await?;
+    let in_force = listing::protocol(cluster).await?;
+    if in_force < index.protocol {
+        return Err(Error::Conflict(format!(
+            "backup {id} needs protocol {}, and the cluster has {in_force} in force, so nothing was restored; finish the upgrade (see `cortado nodes`)",
+            index.protocol
+        )));
+    }
     let existing = Vec::from_iter(
         objects.iter().map(Item::of_object).chain(Item::of_names(&names).map(|(item, _)| item)),
     );
