@@ -88,6 +88,15 @@ pub(crate) fn widen(columns: &mut [StoredColumn], misfits: &[(usize, Misfit)]) {
     }
 }
 
+/// What the scans of a plan read of one part.
+struct ReadPart {
+    wanted: Wanted,
+    /// Of the whole part.
+    bytes: u64,
+    /// A low guess for the widest scan.
+    likely_bytes: u64,
+}
+
 impl Plan {
     /// The parts that it writes, if it does.
     #[must_use]
@@ -108,33 +117,30 @@ impl Plan {
     /// What it reads of each part, with the bytes of the whole part.
     #[must_use]
     pub fn wanted_blocks(&self) -> Vec<(Wanted, u64)> {
+        self.read_parts().map(|part| (part.wanted, part.bytes)).collect()
+    }
+
+    /// A low guess at the bytes that it reads of parts which are not `at_hand`. Each part counts with its widest scan.
+    #[must_use]
+    pub fn likely_bytes(&self, at_hand: &Blocks) -> u64 {
+        let lacking = self.read_parts().filter(|part| !at_hand.contains_key(&part.wanted.part));
+        lacking.map(|part| part.likely_bytes).sum()
+    }
+
+    fn read_parts(&self) -> impl Iterator<Item = ReadPart> {
         let mut all = BTreeMap::new();
         for scan in &self.dataflow().scans {
             for source in &scan.sources {
                 let Source::Load { load, .. } = source else { continue };
                 let (part, slots, numbers) =
                     (load.job, load.slots, Coverage::range(0, load.batches));
-                let whole = Wanted { part, slots, numbers, offset: 0, scans: Vec::new() };
-                all.entry(part).or_insert((whole, load.bytes)).0.scans.push(scan.spans_in(load));
+                let wanted = Wanted { part, slots, numbers, offset: 0, scans: Vec::new() };
+                let unread = ReadPart { wanted, bytes: load.bytes, likely_bytes: 0 };
+                let read = all.entry(part).or_insert(unread);
+                read.wanted.scans.push(scan.spans_in(load));
+                read.likely_bytes = read.likely_bytes.max((scan.share * load.bytes as f64) as u64);
             }
         }
-        all.into_values().filter(|(wanted, _)| !wanted.numbers.is_empty()).collect()
-    }
-
-    /// A low guess at the bytes that it reads of parts which are not `at_hand`. Each part counts with its widest scan.
-    #[must_use]
-    pub fn likely_bytes(&self, at_hand: &Blocks) -> u64 {
-        let mut by_part = BTreeMap::<JobId, u64>::new();
-        for scan in &self.dataflow().scans {
-            for source in &scan.sources {
-                if let Source::Load { load, .. } = source
-                    && !at_hand.contains_key(&load.job)
-                {
-                    let widest = by_part.entry(load.job).or_default();
-                    *widest = (*widest).max((scan.share * load.bytes as f64) as u64);
-                }
-            }
-        }
-        by_part.values().sum()
+        all.into_values().filter(|part| !part.wanted.numbers.is_empty())
     }
 }
