@@ -255,13 +255,15 @@ class Bench:
         usage = Usage(self.scaled(3_000_000))
         [file], totals = usage.files(self.work), usage.totals()
         programs = [self.cortado, Path(os.environ["BENCH_AGAINST"]).resolve() / "cortado"]
-        rates: list[list[float]] = [[], []]
-        for _ in range(self.runs):
-            for program, own in zip(programs, rates, strict=True):
-                with start_meter(program, self.work / "cluster-meter") as meter:
-                    own.append(usage.events / meter.seconds_into_views(file))
-                    check("the totals", meter.totals("monthly"), totals)
-        yield Figure(f"{usage.events:,} events, per s: in the views ÷ with the other programs", *map(median, rates))
+
+        def rate(program: Path) -> float:
+            with start_meter(program, self.work / "cluster-meter") as meter:
+                seconds = meter.seconds_into_views(file)
+                check("the totals", meter.totals("monthly"), totals)
+            return usage.events / seconds
+
+        rates = in_turns(self.runs, *(partial(rate, program) for program in programs))
+        yield Figure(f"{usage.events:,} events, per s: in the views ÷ with the other programs", *rates)
 
 
 def peak_memory(meter: Meter) -> Figure:

@@ -10,7 +10,7 @@ from statistics import median
 from tempfile import NamedTemporaryFile
 
 import psycopg
-from figure import Figure
+from figure import Figure, in_turns
 from launch import parser_of, unwind_on_sigterm
 from meter.nodes import Meter, start_meter
 from meter.usage import check
@@ -50,8 +50,8 @@ def look_ups(meter: Meter, ours: Postgres, rows: int, runs: int, seconds: int) -
     script = f"\\set key random(0, {rows - 1})\n{LOOK_UP}:key;"
     request = Request("sql?keep=false", f'{{"sql": "{LOOK_UP}$1", "parameters": [{{key}}]}}', rows)
     load = (CLIENTS, seconds)
-    turns = [(ours.per_second(script, *load), send(meter, request, *load).per_second) for _ in range(runs)]
-    yield Figure("look-ups a second, against HTTP", *map(median, zip(*turns, strict=True)))
+    rates = in_turns(runs, lambda: ours.per_second(script, *load), lambda: send(meter, request, *load).per_second)
+    yield Figure("look-ups a second, against HTTP", *rates)
 
 
 def call(n: int) -> str:

@@ -162,7 +162,7 @@ impl World {
             self.copies.query_of(group).filter(|_| self.results_may_expire())
         {
             // Each node drops an expired result by itself. Only a deletion leaves a tombstone.
-            if self.nodes[node].process.as_ref().is_some_and(|of| of.core.is_forgotten(query)) {
+            if self.has_forgotten(node, query) {
                 self.copies.tombstones.entry(query).or_default().insert(node);
             }
             self.copies.forget(node, query);
@@ -202,6 +202,11 @@ impl World {
         }
     }
 
+    /// Whether a node runs, and has forgotten a job.
+    fn has_forgotten(&self, node: usize, job: JobId) -> bool {
+        self.nodes[node].process.as_ref().is_some_and(|process| process.core.is_forgotten(job))
+    }
+
     /// A node that drops a job's batches has written down that the job is done, and its result is on
     /// some disk. Later that record may rot, while the footer of its segment still has what it says.
     fn check_completion(&mut self, node: usize, job: JobId) {
@@ -237,7 +242,7 @@ impl World {
 
     /// A node frees a block of a part that is deleted, or that it has handed off.
     fn forget_block(&mut self, node: usize, key: EntryKey) {
-        if self.nodes[node].process.as_ref().is_some_and(|of| of.core.is_forgotten(key.job)) {
+        if self.has_forgotten(node, key.job) {
             return self.forget_load(node, key.job);
         }
         self.copies.held.get_mut(&key).map(|nodes| nodes.remove(&node));
