@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Upgrades three nodes of the last release one by one, while clients of both versions post, insert and query. The nodes
+# Upgrades three nodes of the last release one by one, while clients of both versions post, change and query. The nodes
 # first get today's program with max_protocol, then the release again, and then today's program for good.
 # Every answer must hold all that was acknowledged, and the sums at the end must be exact. Needs Python 3.
 #
@@ -14,7 +14,7 @@ if [[ $# -gt 0 ]]; then
     exit 2
 fi
 
-old=$("$(dirname "${BASH_SOURCE[0]}")/build_release.sh" 302e073)
+old=$("$(dirname "${BASH_SOURCE[0]}")/build_release.sh" e6832cd)
 new=${UPGRADE_BIN:+$(realpath "$UPGRADE_BIN")}
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 if [[ -z $new ]]; then

@@ -17,8 +17,9 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
+from changes import LEDGERS, SHOWN_BY, Editor, check_history, check_ledgers, define_history
 from load import METER, Inserter, Pipe, Sender, amount_of, check, check_meter, define_meter, publisher
-from programs import GIVE_UP_SECONDS, Failure, Outdated, Programs, expect, wait_for
+from programs import GIVE_UP_SECONDS, Failure, Programs, expect, wait_for
 from send import Client
 
 # The command of `cortado local` that ends each node.
@@ -82,12 +83,16 @@ def await_protocol(client: Programs, protocol: int) -> None:
     wait_for(f"protocol {protocol}", lambda: client.json("nodes")["protocol"] == protocol)
 
 
-def until_the_catalog(new: Programs, task: Task) -> None:
-    """Runs statements of the release's client, which is told to update once the catalog is in force."""
-    try:
-        task()
-    except Outdated:
-        expect(new.json("nodes")["protocol"] == new.protocol, "the release's client is refused too early")
+def add_rarer_records(clients: list[Programs], names: list[str]) -> None:
+    """Each client writes them once more, and reads all that any client has written so far."""
+    for client in clients:
+        names.append(f"meter_{len(names)}")
+        define_meter(client, names[-1])
+        define_history(client, f"{names[-1]}_history")
+    for client in clients:
+        for name in names:
+            check_meter(client, name)
+            check_history(client, f"{name}_history")
 
 
 def roll(cluster: Path, old: Programs, new: Programs, load: Load) -> None:
@@ -100,15 +105,16 @@ def roll(cluster: Path, old: Programs, new: Programs, load: Load) -> None:
             load.during(partial(new.once, "local", verb, node))
             load.during(partial(start, cluster, node, programs, protocol))
         load.during(partial(await_protocol, new, protocol))
-        for client in (old, new) if protocol == old.protocol else (new,):
-            meters.append(f"meter_{len(meters)}")
-            define_meter(client, meters[-1])
-            for meter in meters:
-                check_meter(client, meter)
+        add_rarer_records([old, new], meters)
+        if protocol == old.protocol:
+            # The way back includes the backups.
+            backups = str(cluster.parent / "backups")
+            new.run("backup", "create", backups)
+            old.once("backup", "verify", backups)
 
 
 def upgrade(cluster: Path, old: Programs, new: Programs, cleanup: ExitStack) -> None:
-    old.once("sql", METER)
+    old.once("sql", f"{METER}; {LEDGERS}")
     os.environ["TOKEN"] = old.json("init", "token", "gateway", "--role", "publisher", "--stream", "usage")["token"]
     http = Client([member["http_addr"] for member in old.json("nodes")["members"]])
     old_pipe, new_pipe = Pipe(old, cluster), Pipe(new, cluster)
@@ -117,14 +123,24 @@ def upgrade(cluster: Path, old: Programs, new: Programs, cleanup: ExitStack) -> 
     poster = Sender("post", lambda lines: http.post("streams/usage/events", lines.encode()))
     old_publisher, new_publisher = publisher(old), publisher(new)
     senders, inserters = [poster, old_pipe, new_pipe, old_publisher, new_publisher], [Inserter(old), Inserter(new)]
-    read_old, read_new = (partial(check, client, senders, inserters) for client in (old, new))
-    old_sql: list[Task] = [partial(until_the_catalog, new, task) for task in (inserters[0].write, read_old)]
-    of_old = Load([old_pipe.write], [old_publisher.write, *old_sql])
-    of_new = Load([new_pipe.write, poster.write], [new_publisher.write, inserters[1].write, read_new])
+    editors = [Editor(client, ledger) for client in (old, new) for ledger in SHOWN_BY]
+
+    def read(client: Programs) -> None:
+        check(client, senders, inserters)
+        check_ledgers(client, editors)
+
+    def statements(client: Programs) -> list[Task]:
+        writers: list[Inserter | Editor] = [*inserters, *editors]
+        return [*(writer.write for writer in writers if writer.programs is client), partial(read, client)]
+
+    read_new = partial(read, new)
+    of_old = Load([old_pipe.write], [old_publisher.write, *statements(old)])
+    of_new = Load([new_pipe.write, poster.write], [new_publisher.write, *statements(new)])
 
     roll(cluster, old, new, Load(of_old.steady + of_new.steady, of_old.commands + of_new.commands))
     old_pipe.close()
-    print("the stream gets the newest rules, which only new clients know")
+    read(old)
+    print("the stream gets the newest rules, which old clients may not know")
     of_new.during(partial(new.run, "events", "upgrade", "--stream", "usage"))
     of_new.during(read_new)
     new_pipe.close()
@@ -137,6 +153,9 @@ def upgrade(cluster: Path, old: Programs, new: Programs, cleanup: ExitStack) -> 
         print(f"{sender.name}: exactly {sender.sent} events with the amount {amount_of(sender.sent)}")
     for inserter in inserters:
         print(f"{inserter.table}: all {len(inserter.acknowledged)} acknowledged rows of {inserter.sent}, each once")
+    print(new.run("events", "check", "--stream", "ledger"), end="")
+    for editor in editors:
+        print(f"{editor.ledger}: all {editor.sent} changes of the {editor.programs.name} client")
 
 
 def check_stopped_nodes(cluster: Path, old: Programs) -> None:

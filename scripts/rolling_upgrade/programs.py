@@ -21,10 +21,6 @@ class Unavailable(Failure):
     """A command has ended with exit code 5, so its write may or may not be stored."""
 
 
-class Outdated(Failure):
-    """A statement needs the catalog, which the client does not know."""
-
-
 def expect(holds: bool, otherwise: str) -> None:
     if not holds:
         raise Failure(otherwise)
@@ -53,8 +49,6 @@ class Programs:
         )
         if done.returncode != 0:
             kind = Unavailable if done.returncode == UNAVAILABLE else Failure
-            if "in a catalog: update the program" in done.stderr:
-                kind = Outdated
             raise kind(f"the {self.name} client has exit code {done.returncode} for {arguments}: {done.stderr}")
         return done.stdout
 
