@@ -2,12 +2,12 @@
 # Makes the data folders of a release again: runs a cluster of its programs, stops it, and writes the
 # archives tests/releases/RELEASE/data-*.tar.xz. tests/releases/README.md says what they hold.
 #
-#   scripts/release_data.sh 302e073
+#   scripts/release_data.sh e6832cd
 #
 #   RELEASE_BIN=DIR    the release's cortado and cortado-node; by default they are built from git
 #   WEBHOOK_BIN=FILE   the program tests/src/bin/webhook.rs; by default it is built
 #
-# Needs git, GNU tar, xz, jq and curl. Stops everything that it has started, also after Ctrl-C.
+# Needs git, GNU tar, xz, jq, curl and psql. Stops everything that it has started, also after Ctrl-C.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -26,6 +26,8 @@ release=${1:-}
 . "$parts/streams.sh"
 # shellcheck source=scripts/release_data/sql.sh
 . "$parts/sql.sh"
+# shellcheck source=scripts/release_data/history.sh
+. "$parts/history.sh"
 
 # folder_of_6ca0030 STOP
 folder_of_6ca0030() {
@@ -72,8 +74,8 @@ folder_of_10ae1ea() {
     pack "$1"
 }
 
-# plans_of_302e073 STOP
-plans_of_302e073() {
+# folder_of_plans STOP
+folder_of_plans() {
     start_cluster
     write_datasets
     finish_job coffee coffee coffee
@@ -109,6 +111,24 @@ sql_of_302e073() {
     pack "$1"
 }
 
+# history_of_e6832cd STOP
+history_of_e6832cd() {
+    start_cluster --nodes 4 --zones 3
+    configure 'rereplicate_after_seconds = 5' 'job_ttl_seconds = 604800'
+    grant_logins
+    change_tables
+    retire_usage
+    sql 'CREATE SNAPSHOT october'
+    lose_a_member
+    replace_views
+    correct_usage
+    record_history
+    cortado backup create backup --json >answers/backup.json
+    stop_nodes "$1"
+    record_later_history
+    pack "$1"
+}
+
 bin=$(scripts/build_release.sh "$release")
 PATH=$bin:$PATH
 case $release in
@@ -122,7 +142,12 @@ case $release in
         ;;
     302e073)
         use_webhook
-        plans_of_302e073 stopped
+        folder_of_plans stopped
         sql_of_302e073 killed
+        ;;
+    e6832cd)
+        use_webhook
+        folder_of_plans stopped
+        history_of_e6832cd killed
         ;;
 esac

@@ -47,12 +47,13 @@ trap clean_up EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
-# start_cluster [OPTIONS]
+# start_cluster [OPTIONS]: three nodes, unless the options name a number.
 start_cluster() {
     work=$(mktemp -d)
     cd "$work" || return
     mkdir inputs answers
-    cortado local up --nodes 3 --timing shared --reviver none "$@"
+    [[ $* == *--nodes* ]] || set -- --nodes 3 "$@"
+    cortado local up --timing shared --reviver none "$@"
 }
 
 # configure LINE…: restarts the nodes with these lines in their configurations.

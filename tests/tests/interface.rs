@@ -12,12 +12,15 @@ mod http;
 mod library;
 mod outputs;
 mod plans;
+mod postgres;
 #[path = "../releases/10ae1ea/program.rs"]
 mod program_of_10ae1ea;
 #[path = "../releases/302e073/program.rs"]
 mod program_of_302e073;
 #[path = "../releases/6ca0030/program.rs"]
 mod program_of_6ca0030;
+#[path = "../releases/e6832cd/program.rs"]
+mod program_of_e6832cd;
 mod record;
 mod sample;
 mod settings;
@@ -71,15 +74,25 @@ fn released_plans_give_their_results() {
     }
 }
 
-#[test]
-fn released_statements_give_their_results() {
+/// Probes today's programs with the scripts that releases have in the folder of a part.
+fn assert_scripts_kept(part: &str, probe: fn(&Build, &Path) -> Lines) {
     let mut releases = Release::all();
-    releases.retain(|release| release.0.join("sql").is_dir());
+    releases.retain(|release| release.0.join(part).is_dir());
     assert!(!releases.is_empty());
     for release in releases {
-        let today = statements::probe(&Build::today(), &release.0.join("sql"));
-        assert_kept(&[release], "sql", &today);
+        let today = probe(&Build::today(), &release.0.join(part));
+        assert_kept(&[release], part, &today);
     }
+}
+
+#[test]
+fn released_statements_give_their_results() {
+    assert_scripts_kept("sql", statements::probe);
+}
+
+#[test]
+fn the_postgres_port_gives_its_released_answers() {
+    assert_scripts_kept("postgres", postgres::probe);
 }
 
 #[test]
@@ -172,6 +185,11 @@ fn the_program_of_302e073_runs() {
     check_program(program_of_302e073::run);
 }
 
+#[test]
+fn the_program_of_e6832cd_runs() {
+    check_program(program_of_e6832cd::run);
+}
+
 /// Writes the record of a release, from its checkout and the folder of its built programs:
 ///
 /// ```sh
@@ -179,7 +197,7 @@ fn the_program_of_302e073_runs() {
 ///     cargo nextest run --workspace --run-ignored only interface::record_a_release
 /// ```
 /// The release's plans are copied into the record if `tests/releases/inputs/` has a folder of their
-/// name. The statements in `tests/releases/NAME/sql/` have to be there before.
+/// name. The statements in `tests/releases/NAME/sql/` and `postgres/` have to be there before.
 #[test]
 #[ignore = "writes the record of a release"]
 fn record_a_release() {
@@ -197,6 +215,9 @@ fn record_a_release() {
     }
     if build.has("sql") {
         release.write("sql", &statements::probe(&build, &release.0.join("sql")));
+    }
+    if release.0.join("postgres").is_dir() {
+        release.write("postgres", &postgres::probe(&build, &release.0.join("postgres")));
     }
     release.write("commands", &commands::probe(&build));
     release.write("settings", &settings::probe(&build));

@@ -7,6 +7,7 @@
 mod access;
 mod answers;
 mod datasets;
+mod history;
 mod imports;
 mod jobs;
 mod keys;
@@ -99,5 +100,30 @@ tests_of!(
         views::views_go_on_with_their_states_revisions_and_webhook,
         keys::a_retry_across_the_change_of_rules_counts_once,
         keys::old_dead_letters_count_once_and_displace_nothing,
+    ]
+);
+
+tests_of!(
+    of_e6832cd_stopped,
+    "e6832cd/data-stopped",
+    [
+        jobs::members_and_jobs_are_as_they_were,
+        jobs::an_upload_goes_on,
+        access::certificates_and_tokens_keep_their_roles_and_revocations,
+        datasets::datasets_run_jobs_and_a_file_goes_on_by_tus,
+        streams::streams_are_as_they_were,
+        streams::a_stream_goes_on_with_its_cursors_schemas_and_audit_file,
+        streams::a_webhook_gets_the_rows_that_it_has_not_taken,
+        streams::retired_windows_stay_retired,
+    ]
+);
+
+tests_of!(
+    of_e6832cd_killed,
+    "e6832cd/data-killed",
+    [
+        history::all_is_as_it_was_before_and_after_the_absent_member_returns,
+        history::writes_go_on_and_a_refresh_keeps_the_retired_rows,
+        history::the_backup_is_whole_and_goes_on_in_an_empty_cluster,
     ]
 );

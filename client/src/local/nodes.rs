@@ -127,6 +127,12 @@ impl NodeFolder {
         self.config.http_port.map(|port| SocketAddr::new(self.config.advertise, port))
     }
 
+    /// Its address for PostgreSQL's clients.
+    #[must_use]
+    pub fn pg_addr(&self) -> Option<SocketAddr> {
+        self.config.pg_port.map(|port| SocketAddr::new(self.config.advertise, port))
+    }
+
     /// Its UDP ports: gossip, peers, clients.
     #[must_use]
     pub fn ports(&self) -> [u16; 3] {

@@ -40,7 +40,8 @@ impl Claim {
 /// Replaces each port of the nodes with a free one, in their configurations and in these profiles.
 pub(super) fn move_to_free(nodes: &[NodeFolder], profiles: &[PathBuf]) -> Vec<Claim> {
     let udp = nodes.iter().flat_map(NodeFolder::ports).map(|port| (port, false));
-    let tcp = nodes.iter().filter_map(NodeFolder::http_addr).map(|http| (http.port(), true));
+    let tcp = nodes.iter().flat_map(|node| [node.http_addr(), node.pg_addr()]).flatten();
+    let tcp = tcp.map(|address| (address.port(), true));
     let old: BTreeMap<u16, bool> = udp.chain(tcp).collect();
     let (mut moves, mut claims) = (BTreeMap::new(), Vec::new());
     let mut random = StdRng::seed_from_u64(std::process::id().into());

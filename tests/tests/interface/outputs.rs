@@ -28,6 +28,10 @@ pub(super) fn probe(build: &Build) -> Lines {
         tour.sql();
         tour.meter();
     }
+    if build.has("backup") {
+        tour.changes();
+        tour.backup();
+    }
     if build.has("tokens") {
         tour.access();
     }
@@ -189,6 +193,43 @@ impl Tour<'_> {
         self.see("events trace calls/acme --stream usage", &[]);
         self.see("events check --stream usage", &[]);
         self.see("events dead --stream usage", &[]);
+    }
+
+    /// Statements that change rows, and their errors.
+    fn changes(&mut self) {
+        self.probed.json(
+            "sql",
+            &["CREATE TABLE kept (n bigint PRIMARY KEY); INSERT INTO kept VALUES (1), (2)"],
+        );
+        for statement in [
+            "UPDATE kept SET n = 3 WHERE n = 1",
+            "DELETE FROM kept WHERE n = 2",
+            "SHOW CREATE TABLE kept",
+            "CREATE SNAPSHOT billed",
+            "SHOW SNAPSHOTS",
+            "INSERT INTO kept VALUES (3)",
+        ] {
+            let ran = self.probed.cortado("sql", &[statement]).run();
+            self.lines.insert(format!("exit code {}: `{statement}`", ran.code.unwrap()));
+            for value in values(&ran.stdout) {
+                self.note(&format!("sql `{statement}`"), &value);
+            }
+        }
+    }
+
+    fn backup(&mut self) {
+        let target = self.probed.path("backups");
+        for command in ["backup create", "backup list", "backup verify"] {
+            self.see(command, &[&target]);
+        }
+        self.exit("a restore of taken names", self.probed.cortado("backup restore", &[&target]));
+        self.probed.json("sql", &["DROP TABLE kept"]);
+        self.see("backup restore --only kept", &[&target]);
+        self.see("backup prune --keep 1", &[&target]);
+        self.exit(
+            "an unknown backup",
+            self.probed.cortado("backup restore --backup 9", &[&target]),
+        );
     }
 
     fn access(&mut self) {

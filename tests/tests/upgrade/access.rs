@@ -6,11 +6,16 @@ use tests::cluster::{Cortado, Released, job_id, path_text};
 use super::answers::{self, also_after_a_restart, assert_keeps};
 use super::jobs::{assert_result, id_of, ids};
 
-/// The value of the header `Authorization` with the token of this client.
-pub(super) fn bearer(cluster: &Released, name: &str) -> String {
+/// The token of this client.
+pub(super) fn token(cluster: &Released, name: &str) -> String {
     let made = std::fs::read(cluster.path(&format!("tokens/{name}.json"))).unwrap();
     let made: Value = serde_json::from_slice(&made).unwrap();
-    format!("Bearer {}", made["token"].as_str().unwrap())
+    made["token"].as_str().unwrap().to_owned()
+}
+
+/// The value of the header `Authorization` with that token.
+pub(super) fn bearer(cluster: &Released, name: &str) -> String {
+    format!("Bearer {}", token(cluster, name))
 }
 
 /// The certificate of 6ca0030 names no role; that of 10ae1ea is an admin's.

@@ -61,9 +61,11 @@ fn assert_recomputed(cluster: &Released, job: &str, name: &str) {
 
 fn assert_members(cluster: &Released) {
     let of_this_run =
-        ["answered_by", "supervisor", "client_addr", "http_addr", "generation", "jobs"];
-    let ignored =
-        [&of_this_run[..], &["protocol", "version", "oldest_protocol", "newest_protocol"]].concat();
+        ["answered_by", "supervisor", "client_addr", "http_addr", "pg_addr", "generation", "jobs"];
+    // Copied folders begin a new epoch of the catalog.
+    let of_catalog = ["epoch", "leader"];
+    let of_release = ["protocol", "version", "oldest_protocol", "newest_protocol"];
+    let ignored = [&of_this_run[..], &of_catalog, &of_release].concat();
     let old = answers::json(cluster, "nodes.json");
     await_keeps("nodes", &old, &ignored, || cluster.json(&["nodes"]));
 }

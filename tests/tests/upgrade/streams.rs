@@ -11,8 +11,8 @@ use super::answers::{self, also_after_a_restart, assert_keeps, await_keeps};
 const WINDOWS: &str = "analytics.window";
 
 /// Fields of a stream's status that describe the present coordinator, or depend on the time.
-const OF_THIS_RUN: [&str; 6] =
-    ["coordinator", "waits_for", "still_ms", "idle", "slowed", "webhooks"];
+const OF_THIS_RUN: [&str; 7] =
+    ["coordinator", "waits_for", "still_ms", "left_ms", "idle", "slowed", "webhooks"];
 
 /// The answer of `cortado events ARGUMENTS --stream STREAM --json`.
 pub(super) fn ask(cluster: &Released, stream: &str, arguments: &[&str]) -> Value {

@@ -140,12 +140,15 @@ fn a_node_can_be_held_to_an_older_protocol_only_before_it_has_promised_more() {
 }
 
 #[test]
-fn a_node_that_is_held_to_protocol_23_leaves_the_folder_of_302e073_as_it_is() {
-    let (folder, held) = (released("302e073/data-killed"), Protocols::up_to(23));
-    let before = files(&*folder);
-    cortado_upgrade::upgrade(&shared(&folder), folder::node(), held).unwrap();
-    assert!(files(&*folder) == before);
-    upgrade(&folder).unwrap();
-    assert_eq!(Formats::read(&shared(&folder)).unwrap(), Some(Formats::NEWEST));
-    assert_refused(&folder, held, &format!("protocol {PROTOCOL_VERSION}, and max_protocol is 23"));
+fn a_node_that_is_held_to_the_protocol_of_a_release_leaves_its_folder_as_it_is() {
+    for (archive, protocol) in [("302e073/data-killed", 23), ("e6832cd/data-killed", 24)] {
+        let (folder, held) = (released(archive), Protocols::up_to(protocol));
+        let before = files(&*folder);
+        cortado_upgrade::upgrade(&shared(&folder), folder::node(), held).unwrap();
+        assert!(files(&*folder) == before, "{archive}");
+        upgrade(&folder).unwrap();
+        assert_eq!(Formats::read(&shared(&folder)).unwrap(), Some(Formats::NEWEST));
+        let words = format!("protocol {PROTOCOL_VERSION}, and max_protocol is {protocol}");
+        assert_refused(&folder, held, &words);
+    }
 }

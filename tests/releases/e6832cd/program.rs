@@ -1,0 +1,92 @@
+//! A program that is written against the library of release e6832cd. It compiles against that release,
+//! so it must not change.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use cortado::sql::{Answer, Options, Rows, Session};
+use cortado::{Cluster, Error, Timing, local};
+
+const REPORTS: &str = include_str!("plans/coffee.sql");
+
+/// Starts a cluster in `dir`, and writes the coffee reports of `data` to `out`. Returns the number of
+/// rows that were stored.
+pub(crate) async fn run(dir: &Path, data: &Path, out: &Path) -> Result<u64, Error> {
+    let nodes = local::Options {
+        nodes: Some(1),
+        replicas: 3,
+        min_copies: 2,
+        timing: Timing::Auto,
+        revive: false,
+        allow_chaos: false,
+    };
+    local::up_in_zones(dir, &nodes, Some(1)).await?;
+    let cluster = Arc::new(Cluster::from_folder(dir)?);
+    let options = Options { data: data.to_owned(), ..Options::default() };
+    let mut session = Session::new(Arc::clone(&cluster), options).keeping(false);
+
+    std::fs::create_dir_all(out).unwrap();
+    for statement in REPORTS.split_terminator(";\n") {
+        let Answer::Copy { rows, to, .. } = session.run(statement).await? else {
+            panic!("{statement}")
+        };
+        std::fs::copy(rows.path(), out.join(to)).unwrap();
+    }
+    let mut stored = 0;
+    for name in ["transactions", "transaction_items", "users", "stores", "menu_items"] {
+        session.run(&format!("CREATE TABLE {name} AS SELECT * FROM '{name}/*.csv'")).await?;
+        let rows = query(&mut session, &format!("FROM {name}")).await?;
+        assert_eq!(rows.job, None);
+        for chunk in rows.chunks()? {
+            stored += chunk?.rows as u64;
+        }
+    }
+    change_a_table(&mut session).await?;
+    correct_a_stream(&mut session).await?;
+    cluster.close().await;
+    local::down(dir, true)?;
+    Ok(stored)
+}
+
+async fn query(session: &mut Session, text: &str) -> Result<Rows, Error> {
+    match session.run(text).await? {
+        Answer::Rows(rows) => Ok(rows),
+        other => panic!("{other:?}"),
+    }
+}
+
+async fn change_a_table(session: &mut Session) -> Result<(), Error> {
+    session.run("CREATE TABLE notes (id bigint PRIMARY KEY, note varchar(3))").await?;
+    session.run("INSERT INTO notes VALUES (1, 'a'), (2, 'too long')").await?;
+    assert_eq!(session.warnings().len(), 1);
+    assert!(session.run("INSERT INTO notes VALUES (1, 'b')").await.is_err());
+
+    assert!(matches!(session.run("BEGIN").await?, Answer::Began));
+    assert!(matches!(session.run("DELETE FROM notes").await?, Answer::Deleted { rows: 2, .. }));
+    assert!(matches!(session.run("ROLLBACK").await?, Answer::RolledBack));
+    let updated = session.run("UPDATE notes SET note = 'b' WHERE id = 2").await?;
+    assert!(matches!(updated, Answer::Updated { rows: 1, .. }));
+    assert!(matches!(
+        session.run("ALTER TABLE notes RENAME TO kept").await?,
+        Answer::AlteredTable(_)
+    ));
+
+    assert!(matches!(session.run("SET dialect = 'postgres'").await?, Answer::Set));
+    let halves = query(session, "SELECT id / 2 AS half, note FROM kept").await?;
+    assert_eq!(halves.csv()?, "half,note\n0,a\n1,b\n");
+    session.run("RESET dialect").await.map(drop)
+}
+
+async fn correct_a_stream(session: &mut Session) -> Result<(), Error> {
+    let meter = "CREATE STREAM usage (id text, time timestamp, tokens bigint, PRIMARY KEY (id)) WITH (time = 'time');
+                 CREATE MATERIALIZED VIEW total AS SELECT sum(tokens) AS tokens FROM usage;
+                 INSERT INTO usage VALUES ('a', '2025-10-07 09:15', 1200), ('b', '2025-10-07 09:16', 30)";
+    assert!(matches!(session.run(meter).await?, Answer::Inserted { rows: 2, .. }));
+    session.run("CREATE SNAPSHOT billed").await?;
+    let deleted = session.run("DELETE FROM usage WHERE id = 'b'").await?;
+    assert!(matches!(deleted, Answer::Deleted { rows: 1, .. }));
+    assert!(matches!(session.run("VACUUM usage").await?, Answer::Vacuumed));
+    let both = "SELECT total.tokens AS now, billed.tokens AS billed FROM total, total AT (SNAPSHOT => 'billed') AS billed";
+    assert_eq!(query(session, both).await?.csv()?, "now,billed\n1200,1230\n");
+    Ok(())
+}

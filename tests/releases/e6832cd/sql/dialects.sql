@@ -1,0 +1,14 @@
+SET dialect = 'cortado'; SELECT 7 / 2 AS half, 1 / 3.0 AS third, avg(id) AS mean FROM 'staff.csv';
+SET dialect = 'cortado'; SELECT team FROM 'staff.csv' GROUP BY team ORDER BY team DESC;
+SET dialect = 'cortado'; SELECT 'a_c' LIKE 'a\_c' AS escaped, 'a\xc' LIKE 'a\_c' AS plain;
+SET dialect = 'cortado'; SELECT (timestamp '2025-07-01 12:00' AT TIME ZONE 'Europe/Berlin')::text AS moved;
+SET dialect = 'cortado'; SELECT count(*), 1 AS One, max(name) FROM 'staff.csv';
+SET dialect = 'cortado'; SELECT substr('abcdef', -2, 5) AS part, round(2.5::float8) AS half, round(1.5, 2) AS digits, 2025.0::float8::text AS text;
+SET dialect = 'cortado'; CREATE TABLE short (t varchar(2)); INSERT INTO short VALUES ('abc'); SELECT * FROM short;
+SET dialect = 'postgres'; SELECT 7 / 2 AS half, 1 / 3.0 AS third, avg(id) AS mean FROM 'staff.csv';
+SET dialect = 'postgres'; SELECT team FROM 'staff.csv' GROUP BY team ORDER BY team DESC;
+SET dialect = 'postgres'; SELECT 'a_c' LIKE 'a\_c' AS escaped, 'a\xc' LIKE 'a\_c' AS plain;
+SET dialect = 'postgres'; SELECT (timestamp '2025-07-01 12:00' AT TIME ZONE 'Europe/Berlin')::text AS moved;
+SET dialect = 'postgres'; SELECT count(*), 1 AS One, max(name) FROM 'staff.csv';
+SET dialect = 'postgres'; SELECT substr('abcdef', -2, 5) AS part, round(2.5::float8) AS half, round(1.5, 2) AS digits, 2025.0::float8::text AS text;
+SET dialect = 'postgres'; CREATE TABLE short (t varchar(2)); INSERT INTO short VALUES ('abc'); SELECT * FROM short;
