@@ -29,6 +29,7 @@ mod planner;
 pub(crate) mod ranges;
 mod recast;
 mod recount;
+mod renaming;
 mod rows;
 mod rules;
 mod text_rows;

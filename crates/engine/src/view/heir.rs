@@ -4,16 +4,18 @@ use std::collections::BTreeSet;
 
 use cortado_protocol::view::UnknownColumns;
 
-use super::{View, recast};
+use super::meaning::Meanings;
+use super::{View, recast, renaming};
 
 /// How warnings name the condition of a view, among its columns.
 const HAVING: &str = "its HAVING condition";
 
 /// A view, and the one before it. Both have the same keys.
-#[derive(Clone, Copy)]
 pub struct Heir<'v> {
     pub(super) old: &'v View,
     pub(super) new: &'v View,
+    /// Those of the old view, with the names that its joined tables and their columns have now.
+    pub(super) old_meanings: Meanings,
 }
 
 /// A column of a view, or its condition.
@@ -29,9 +31,10 @@ impl<'v> Heir<'v> {
     /// `None` if the keys differ.
     #[must_use]
     pub fn new(old: &'v View, new: &'v View) -> Option<Self> {
-        let is_alike = old.plan.meanings.keys == new.plan.meanings.keys
+        let old_meanings = renaming::meanings(old, new);
+        let is_alike = old_meanings.keys == new.plan.meanings.keys
             && old.plan.window.is_some() == new.plan.window.is_some();
-        is_alike.then_some(Self { old, new })
+        is_alike.then_some(Self { old, new, old_meanings })
     }
 
     /// Whether published rows have the same `key`, which lists the values in the order of the columns.
@@ -48,7 +51,8 @@ impl<'v> Heir<'v> {
     /// The new columns that read aggregates, and whether the old view has the states of all of these.
     #[must_use]
     pub fn columns(&self) -> Vec<(String, bool)> {
-        let columns = outputs(self.new).filter(|output| !output.aggregates.is_empty());
+        let columns = outputs(self.new, &self.new.plan.meanings)
+            .filter(|output| !output.aggregates.is_empty());
         columns.map(|output| (output.name.to_owned(), self.has_states(&output))).collect()
     }
 
@@ -56,29 +60,31 @@ impl<'v> Heir<'v> {
     #[must_use]
     pub fn uses_all_states(&self) -> bool {
         let new = 0..self.new.plan.meanings.states.len();
-        (0..self.old.plan.meanings.states.len())
+        (0..self.old_meanings.states.len())
             .all(|old| new.clone().any(|new| self.is_same_state(old, new)))
     }
 
     /// The columns that keep their names, and compute other values from the states of the old view.
     #[must_use]
-    pub fn recomputed(&self) -> Vec<&'v str> {
+    pub fn recomputed(&self) -> Vec<&str> {
         let has_changed = |new: &Output<'_>| {
-            outputs(self.old).any(|old| old.name == new.name && old.expression != new.expression)
+            outputs(self.old, &self.old_meanings)
+                .any(|old| old.name == new.name && old.expression != new.expression)
         };
-        let changed = outputs(self.new).filter(|new| new.name != HAVING && has_changed(new));
+        let changed = outputs(self.new, &self.new.plan.meanings)
+            .filter(|new| new.name != HAVING && has_changed(new));
         changed.filter(|new| self.has_states(new)).map(|new| new.name).collect()
     }
 
     fn has_states(&self, output: &Output<'_>) -> bool {
-        let old = 0..self.old.plan.meanings.states.len();
+        let old = 0..self.old_meanings.states.len();
         output.aggregates.iter().all(|new| old.clone().any(|old| self.is_same_state(old, *new)))
     }
 
     fn is_same_state(&self, from: usize, to: usize) -> bool {
         let (old, new) = (&self.old.plan, &self.new.plan);
-        old.meanings.population.is_same(&new.meanings.population)
-            && old.meanings.states[from] == new.meanings.states[to]
+        self.old_meanings.population.is_same(&new.meanings.population)
+            && self.old_meanings.states[from] == new.meanings.states[to]
             && recast::is_possible(&old.grouping.aggregates[from], &new.grouping.aggregates[to])
     }
 
@@ -90,10 +96,12 @@ impl<'v> Heir<'v> {
         before: &[UnknownColumns],
         retired_ms: i64,
     ) -> Vec<UnknownColumns> {
-        let populations = [self.old, self.new].map(|view| &view.plan.meanings.population);
+        let populations = [&self.old_meanings.population, &self.new.plan.meanings.population];
         let mut all = Vec::<UnknownColumns>::new();
-        for new in outputs(self.new).filter(|new| !new.aggregates.is_disjoint(aggregates)) {
-            let same = outputs(self.old).filter(|old| {
+        for new in outputs(self.new, &self.new.plan.meanings)
+            .filter(|new| !new.aggregates.is_disjoint(aggregates))
+        {
+            let same = outputs(self.old, &self.old_meanings).filter(|old| {
                 old.expression == new.expression && populations[0].is_same(populations[1])
             });
             let warnings = same.flat_map(|old| {
@@ -109,15 +117,15 @@ impl<'v> Heir<'v> {
     }
 }
 
-fn outputs(view: &View) -> impl Iterator<Item = Output<'_>> {
+fn outputs<'o>(view: &'o View, meanings: &'o Meanings) -> impl Iterator<Item = Output<'o>> {
     let plan = &view.plan;
-    let columns = plan.columns.iter().zip(&plan.meanings.columns).zip(&plan.column_reads);
+    let columns = plan.columns.iter().zip(&meanings.columns).zip(&plan.column_reads);
     let columns = columns.map(|((column, expression), aggregates)| Output {
         name: &column.name,
         expression: *expression,
         aggregates,
     });
     let having =
-        Output { name: HAVING, expression: plan.meanings.having, aggregates: &plan.having_reads };
+        Output { name: HAVING, expression: meanings.having, aggregates: &plan.having_reads };
     columns.chain([having])
 }

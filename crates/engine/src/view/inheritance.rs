@@ -14,6 +14,7 @@ use cortado_protocol::view::UnknownColumns;
 
 use super::inherited::{EarlierState, EarlierValue, Inherited, Shelf};
 use super::lineage::Lineage;
+use super::meaning::Meanings;
 use super::merger::Merger;
 use super::recast::{self, StateTypes};
 use super::{Heir, View, key};
@@ -39,7 +40,8 @@ impl<'v> Inheritance<'v> {
     /// old view. Without `has_shelves`, it makes only states that nodes of protocol 24 can read.
     #[must_use]
     pub fn new(heir: Heir<'v>, mut lineage: Lineage, retired_ms: i64, has_shelves: bool) -> Self {
-        let (view, old, new) = (heir.new, &heir.old.plan.meanings, &heir.new.plan.meanings);
+        let (view, old, new) = (heir.new, &heir.old_meanings, &heir.new.plan.meanings);
+        lineage.rename([&heir.old.plan.meanings, old]);
         lineage.advance([old, new], retired_ms);
         let windows = |times: Range<i64>| {
             let end = view.first_whole(times.end).map_or(i128::MAX, i128::from);
@@ -65,7 +67,7 @@ impl<'v> Inheritance<'v> {
         retired: &[u8],
         has_events: bool,
     ) -> Result<Vec<u8>, FinalError> {
-        let (Heir { old, new }, window) = (self.heir, View::window_of(key));
+        let (Heir { old, new, .. }, window) = (&self.heir, View::window_of(key));
         let has_gap = self.gaps.iter().any(|gap| gap.contains(&i128::from(window)));
         let (mut before, mut after, mut state) = (old.merger(), new.merger(), Vec::new());
         if !retired.is_empty() {
@@ -103,12 +105,11 @@ impl<'v> Inheritance<'v> {
 
     /// All whole states of a row: those of the old aggregates, and then those on its shelf.
     fn earlier_states(&self, before: &mut Merger<'_>) -> Vec<EarlierState> {
-        let (plan, mut all) = (&self.heir.old.plan, Vec::new());
-        let known =
-            (0..plan.meanings.states.len()).filter(|at| !before.inherited.unknown.contains(at));
+        let (plan, meanings, mut all) = (&self.heir.old.plan, &self.heir.old_meanings, Vec::new());
+        let known = (0..meanings.states.len()).filter(|at| !before.inherited.unknown.contains(at));
         let own = Vec::from_iter(known.map(|at| EarlierState {
-            population: plan.meanings.population.clone(),
-            meaning: plan.meanings.states[at],
+            population: meanings.population.clone(),
+            meaning: meanings.states[at],
             types: StateTypes::of(&plan.grouping.aggregates[at]),
             bytes: before.state_of(at),
         }));
@@ -162,17 +163,19 @@ impl<'v> Inheritance<'v> {
         [before, after]: [&[u8]; 2],
         shelved: &mut Vec<EarlierValue>,
     ) -> Result<Option<Vec<u8>>, FinalError> {
-        let Heir { old, new } = self.heir;
+        let Heir { old, new, old_meanings } = &self.heir;
         let (mut merger, mut bare) = (old.merger(), Vec::new());
         merger.add(before)?;
         merger.replace_inherited(None, Shelf::default());
         merger.take(&mut bare);
-        let (shown, computed) = (old.values(key, before)?, old.values(key, &bare)?);
+        let (shown, computed) =
+            (old.values(key, before, old_meanings)?, old.values(key, &bare, old_meanings)?);
         let kept = Vec::from_iter(shown.iter().filter(|value| !computed.contains(value)));
         shelved.retain(|value| kept.iter().all(|other| other.meaning != value.meaning));
         shelved.splice(..0, kept.into_iter().cloned());
 
-        let (computed, unknown) = (new.values(key, after)?, new.unknown_aggregates(after)?);
+        let (computed, unknown) =
+            (new.values(key, after, &new.plan.meanings)?, new.unknown_aggregates(after)?);
         let (mut row, mut used) = (Vec::new(), Vec::new());
         for (at, own) in computed.iter().enumerate() {
             let takes_name = !new.plan.column_reads[at].is_disjoint(&unknown)
@@ -229,12 +232,16 @@ impl View {
     }
 
     /// The values of a row, whatever `HAVING` says; none if an expression fails.
-    fn values(&self, key: &[u8], state: &[u8]) -> Result<Vec<EarlierValue>, FinalError> {
+    fn values(
+        &self,
+        key: &[u8],
+        state: &[u8],
+        meanings: &Meanings,
+    ) -> Result<Vec<EarlierValue>, FinalError> {
         let row = match self.chunks(&[(key, state)], &|_| true) {
             Err(FinalError::Query(_)) => None,
             chunks => chunks?.into_iter().find(|chunk| chunk.rows > 0),
         };
-        let meanings = &self.plan.meanings;
         let vectors = row.iter().flat_map(|row| &row.vectors);
         let values = vectors.zip(self.columns()).zip(&meanings.columns);
         Ok(Vec::from_iter(values.map(|((vector, column), expression)| {

@@ -29,6 +29,18 @@ struct Era {
 }
 
 impl Lineage {
+    /// A definition has other hashes, because a joined table or a column of one has another name.
+    pub(super) fn rename(&mut self, [before, after]: [&Meanings; 2]) {
+        for era in self.eras.iter_mut().filter(|era| era.population == before.population) {
+            era.population.clone_from(&after.population);
+        }
+        for (old, new) in before.columns.iter().zip(&after.columns) {
+            if let Some(since_ms) = self.since_ms.remove(&before.population.meaning_of(*old)) {
+                self.since_ms.insert(after.population.meaning_of(*new), since_ms);
+            }
+        }
+    }
+
     /// One definition follows another one, while the events before a time are retired.
     pub(super) fn advance(&mut self, [old, new]: [&Meanings; 2], retired_ms: i64) {
         match self.eras.last_mut() {

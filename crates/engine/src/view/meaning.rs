@@ -48,7 +48,7 @@ impl Population {
 }
 
 /// The hashes of a view. All but the population leave out which rows are grouped.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Meanings {
     pub(super) population: Population,
     /// In the order of the grouping, each with its type, which decides the bytes of a key.

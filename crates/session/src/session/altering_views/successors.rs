@@ -30,7 +30,7 @@ impl Session {
         let new = (!definition.is_empty()).then(|| View::open(&definition));
         let new = new.transpose().map_err(Error::BadInput)?;
         let heir = Heir::new(&old.view, new.as_ref().unwrap_or(&old.view));
-        if let Some((heir, new)) = heir.zip(new.as_ref()) {
+        if let Some((heir, new)) = heir.as_ref().zip(new.as_ref()) {
             // A node of protocol 24 takes other rows of a table, or another dialect, for other aggregates.
             let is_safe = heir.uses_all_states()
                 && new.joined_tables().is_empty()

@@ -85,6 +85,10 @@ impl Maintenance<'_> {
     }
 
     pub(super) fn plan_heritages(&mut self) {
+        // A node that has not heard all members yet would drop the states that only protocol 25 keeps.
+        if self.facts.in_force().is_none() {
+            return;
+        }
         for view in self.log.views.all() {
             let is_due = self
                 .live
