@@ -176,7 +176,11 @@ impl ClientRequest {
             Self::Stream(
                 _,
                 StreamRequest::View(
-                    ViewRequest::Current(_) | ViewRequest::Gaps | ViewRequest::Acknowledge(_),
+                    ViewRequest::Current(_)
+                    | ViewRequest::Gaps
+                    | ViewRequest::Acknowledge(_)
+                    | ViewRequest::PageOfColumns(..)
+                    | ViewRequest::UnfilteredPageOfColumns(..),
                 ),
             ) => 25,
             Self::Catalog(_)

@@ -165,7 +165,8 @@ impl ClientRequest {
                     | ViewRequest::Current(_)
                     | ViewRequest::Gaps
                     | ViewRequest::Snapshot { .. }
-                    | ViewRequest::Page(_),
+                    | ViewRequest::Page(_)
+                    | ViewRequest::PageOfColumns(..),
                 )
                 | StreamRequest::Parts
                 | StreamRequest::Part(..)
@@ -181,7 +182,8 @@ impl ClientRequest {
                     | ViewRequest::Alter(..)
                     | ViewRequest::Replace(..)
                     | ViewRequest::Acknowledge(_)
-                    | ViewRequest::UnfilteredPage(_),
+                    | ViewRequest::UnfilteredPage(_)
+                    | ViewRequest::UnfilteredPageOfColumns(..),
                 )
                 | StreamRequest::Vacuum(_)
                 | StreamRequest::Rename(_)

@@ -3,7 +3,7 @@
 //! A query asks a stream's coordinator for a [`Snapshot`], which includes every batch that was acknowledged before.
 //! It then reads views page by page from the coordinator, or names the snapshot's batches in the plan of a job.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use bytes::Bytes;
@@ -128,6 +128,11 @@ pub enum ViewRequest {
     /// Ends the warnings of some gaps. Answered by the job's status once that is durable, or by a conflict if the stream
     /// does not have them.
     Acknowledge(Acknowledgement),
+    /// Like [`ViewRequest::Page`], but only the columns with these places are computed. The others may be null, and
+    /// their expressions can't fail.
+    PageOfColumns(PageRequest, BTreeSet<usize>),
+    /// The same for [`ViewRequest::UnfilteredPage`].
+    UnfilteredPageOfColumns(PageRequest, BTreeSet<usize>),
 }
 
 /// [Gaps](crate::gaps) that somebody has dealt with.

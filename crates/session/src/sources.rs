@@ -7,9 +7,10 @@ use std::sync::Arc;
 
 use cortado_engine::Plan;
 use cortado_engine::sql::Catalog;
+use cortado_engine::view::Having;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::NameId;
-use cortado_protocol::view::{KeyRange, PageRequest, Snapshot, ViewRequest};
+use cortado_protocol::view::{KeyRange, PageRequest, Snapshot};
 
 use crate::Error;
 use crate::listener::{Event, Listener};
@@ -108,12 +109,11 @@ impl Sources {
                 };
                 let first =
                     PageRequest { snapshot: snapshot.id, view: view.id, range, from: Vec::new() };
-                let kind = if name.starts_with(KEYS_OF) {
-                    ViewRequest::UnfilteredPage
-                } else {
-                    ViewRequest::Page
-                };
-                let Some(fetched) = Pages::fetch(port, job, kind, first, folder).await? else {
+                let having =
+                    if name.starts_with(KEYS_OF) { Having::Ignored } else { Having::Applies };
+                let read = (0..view.view.columns().len()).filter(|at| plan.reads_column(name, *at));
+                let wanted = (having, Some(read.collect()));
+                let Some(fetched) = Pages::fetch(port, job, wanted, first, folder).await? else {
                     return Ok(None);
                 };
                 pages.insert(name.clone(), fetched);

@@ -68,6 +68,39 @@ fn a_refresh_prices_the_kept_events_and_says_from_when() {
 }
 
 #[test]
+fn a_joined_table_and_its_columns_get_other_names() {
+    let view = |table: &str, key: &str, price: &str| {
+        format!(
+            "CREATE OR REPLACE MATERIALIZED VIEW cost AS
+             SELECT sum(tokens * c.{price}) AS cost FROM usage JOIN {table} c ON c.{key} = usage.subject"
+        )
+    };
+    let meter = with_history(Cluster::up(1), &[CUSTOMERS, &view("customers", "subject", "price")]);
+    for (change, view, cost) in [
+        (
+            "ALTER TABLE customers RENAME COLUMN price TO cents",
+            view("customers", "subject", "cents"),
+            json!(2_230),
+        ),
+        (
+            "ALTER TABLE customers RENAME COLUMN subject TO who",
+            view("customers", "who", "cents"),
+            json!(2_230),
+        ),
+        ("ALTER TABLE customers RENAME TO plans", view("plans", "who", "cents"), json!(2_230)),
+        ("SELECT 1", view("plans", "who", "cap"), Value::Null),
+    ] {
+        meter.csv(&format!("{change}; {view}"));
+        let answer = meter.ask("FROM cost").json();
+        assert_eq!(
+            (&answer["rows"][0][0], answer["warnings"] != json!([])),
+            (&cost, cost.is_null()),
+            "{view}"
+        );
+    }
+}
+
+#[test]
 fn a_replacement_can_be_taken_back_after_a_restart() {
     let first = MONTHLY.replace("GROUP", "WHERE subject NOT LIKE 'test%' GROUP");
     let meter = with_history(Cluster::up(1), &[&first]);
@@ -175,4 +208,14 @@ fn before_protocol_25_no_change_loses_history() {
     }
     meter.csv(&MONTHLY.replace("AS n", "AS n, count(*) AS calls"));
     assert_eq!(meter.csv("SELECT n, calls FROM monthly ORDER BY month"), ["10,", "1100,", "5,1"]);
+}
+
+#[test]
+fn a_failing_expression_breaks_only_its_column_and_its_row_can_be_deleted() {
+    let view = MONTHLY.replace("AS n", "AS n, 100 / (sum(tokens) - 10) AS rate");
+    let meter = with_history(Cluster::up(1), &[&view]);
+    meter.sql("FROM monthly").run().exits(1, &["divides by zero"]);
+    assert_eq!(meter.csv("SELECT n FROM monthly ORDER BY month"), ["10", "1100", "5"]);
+    meter.csv("DELETE FROM monthly WHERE n = 10");
+    assert_eq!(meter.csv("SELECT n, round(rate) FROM monthly ORDER BY month"), ["1100,0", "5,-20"]);
 }

@@ -22,7 +22,7 @@ pub(crate) struct Ranges {
     pub(crate) keys: BTreeMap<String, KeyRange>,
     /// In milliseconds since the Unix epoch.
     pub(crate) times: BTreeMap<String, Range<i64>>,
-    /// The places of the columns that are read of each stream.
+    /// The places of the columns that are read of each stream and view.
     pub(crate) columns: BTreeMap<String, BTreeSet<usize>>,
 }
 
@@ -45,13 +45,11 @@ impl Ranges {
                     let scan = Filtered { columns, conditions, scalars: &plan.scalars };
                     match &plan.tables[*table] {
                         Table::View(view) => ranges.add_keys(&view.name, scan.keys(view)),
-                        Table::Stream(stream) => {
-                            ranges.add_times(&stream.name, scan.times(stream));
-                            let read = ranges.columns.entry(stream.name.clone()).or_default();
-                            read.extend(columns.iter().map(|(_, place)| place));
-                        }
-                        Table::Stored(_) => {}
+                        Table::Stream(stream) => ranges.add_times(&stream.name, scan.times(stream)),
+                        Table::Stored(_) => continue,
                     }
+                    let read = ranges.columns.entry(plan.tables[*table].name().to_owned());
+                    read.or_default().extend(columns.iter().map(|(_, place)| place));
                 }
                 _ => open.extend(relation.inputs().into_iter().map(|input| (input, &[][..]))),
             }

@@ -1,9 +1,11 @@
 //! The rows of a view, as they come from its coordinator. All pages are fetched before a query computes anything, so
 //! the coordinator keeps the snapshot only briefly.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
+use cortado_engine::view::Having;
 use cortado_engine::{Block, Spool};
 use cortado_protocol::JobId;
 use cortado_protocol::view::{PageRequest, ViewRequest, ViewResponse};
@@ -24,11 +26,36 @@ pub(crate) struct Pages {
 }
 
 impl Pages {
-    /// Fetches the requested page and all later ones; `None` if the snapshot or the view is gone.
+    /// Fetches the requested page and all later ones; `None` if the snapshot or the view is gone. Only an
+    /// expression of the columns with the places in `read` can make it fail; `None` stands for all.
     pub(crate) async fn fetch(
         port: &Arc<dyn Port>,
         stream: JobId,
-        kind: fn(PageRequest) -> ViewRequest,
+        (having, read): (Having, Option<BTreeSet<usize>>),
+        first: PageRequest,
+        folder: &Path,
+    ) -> Result<Option<Self>, Error> {
+        let of_all = |page| match having {
+            Having::Applies => ViewRequest::Page(page),
+            Having::Ignored => ViewRequest::UnfilteredPage(page),
+        };
+        // All nodes know this kind of request, so most queries need no look at their versions.
+        match (Self::fetch_by(port, stream, of_all, first.clone(), folder).await, read) {
+            (Err(Error::Ended(_)), Some(ref read)) if views::has_protocol_25(&**port).await? => {
+                let of_some = |page| match having {
+                    Having::Applies => ViewRequest::PageOfColumns(page, read.clone()),
+                    Having::Ignored => ViewRequest::UnfilteredPageOfColumns(page, read.clone()),
+                };
+                Self::fetch_by(port, stream, of_some, first, folder).await
+            }
+            (fetched, _) => fetched,
+        }
+    }
+
+    async fn fetch_by(
+        port: &Arc<dyn Port>,
+        stream: JobId,
+        kind: impl Fn(PageRequest) -> ViewRequest + Send,
         mut request: PageRequest,
         folder: &Path,
     ) -> Result<Option<Self>, Error> {

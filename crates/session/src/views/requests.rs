@@ -23,7 +23,13 @@ pub(crate) async fn ask(
     request: ViewRequest,
 ) -> Result<Option<(ViewResponse, Bytes)>, Error> {
     // A page also fails for a row that can't be computed.
-    let is_page = matches!(request, ViewRequest::Page(_));
+    let is_page = matches!(
+        request,
+        ViewRequest::Page(_)
+            | ViewRequest::UnfilteredPage(_)
+            | ViewRequest::PageOfColumns(..)
+            | ViewRequest::UnfilteredPageOfColumns(..)
+    );
     match cluster.ask(ClientRequest::Stream(stream, StreamRequest::View(request))).await {
         Ok((ClientResponse::Stream(StreamResponse::View(answer)), tail)) => {
             Ok(Some((answer, tail)))

@@ -112,6 +112,7 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
         refresh_ms: Some(9),
         webhook: Some("attempts = 3".into()),
     };
+    let page = PageRequest { snapshot: 1, view: ViewId(2), range: KeyRange::all(), from: vec![3] };
     let letters = LetterFilter {
         ids: vec![Place { edge: Edge::publisher("p", 1), batch: 2, position: 3 }],
         text: Some("acme".into()),
@@ -124,12 +125,7 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
         StreamRequest::Rename("calls".into()),
         StreamRequest::View(ViewRequest::Alter(ViewId(2), options.clone())),
         StreamRequest::View(ViewRequest::Replace(succession(), options, "query".into())),
-        StreamRequest::View(ViewRequest::UnfilteredPage(PageRequest {
-            snapshot: 1,
-            view: ViewId(2),
-            range: KeyRange::all(),
-            from: vec![3],
-        })),
+        StreamRequest::View(ViewRequest::UnfilteredPage(page.clone())),
         StreamRequest::View(ViewRequest::Current(ViewId(2))),
         StreamRequest::View(ViewRequest::Gaps),
         StreamRequest::View(ViewRequest::Acknowledge(Acknowledgement::Late(late(2)))),
@@ -137,6 +133,8 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
             ViewId(4),
             view_gaps(),
         ))),
+        StreamRequest::View(ViewRequest::PageOfColumns(page.clone(), [0, 4].into())),
+        StreamRequest::View(ViewRequest::UnfilteredPageOfColumns(page, [1].into())),
     ]
     .map(|request| ClientRequest::Stream(JobId(1), request))
     .into_iter()

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use cortado_engine::blocks::Written;
 use cortado_engine::sql::{Query, Work, Write, quoted};
+use cortado_engine::view::Having;
 use cortado_protocol::part::PartId;
-use cortado_protocol::view::{ALL_TIMES, KeyRange, PageRequest, ViewRequest};
+use cortado_protocol::view::{ALL_TIMES, KeyRange, PageRequest};
 use cortado_protocol::{content_hash, frame};
 use futures_util::future::try_join;
 
@@ -80,7 +81,7 @@ impl Session {
                     from: Vec::new(),
                 };
                 pages.push(
-                    Pages::fetch(&port, job, ViewRequest::Page, first, &folder)
+                    Pages::fetch(&port, job, (Having::Applies, None), first, &folder)
                         .await
                         .and_then(|of| of.ok_or_else(Error::stale)),
                 );

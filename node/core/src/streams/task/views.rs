@@ -1,7 +1,7 @@
 //! The tasks of a coordinator for its views.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -41,7 +41,18 @@ pub enum ViewTask {
     /// Take a step of the sweep by which a view ends its keys, unless this successor goes on with them.
     Farewell(Segments, Arc<StoredView>, Sweep, OutputBatch),
     /// Read a page for a client.
-    Page(Segments, Readable, PageRequest, Having),
+    Page {
+        /// Its segments.
+        segments: Segments,
+        /// The view as of the client's snapshot.
+        view: Readable,
+        /// The rows that are wanted.
+        page: PageRequest,
+        /// Whether those are left out that `HAVING` hides.
+        having: Having,
+        /// The places of the columns that are wanted, unless all are.
+        columns: Option<BTreeSet<usize>>,
+    },
     /// Find the views of a stream that has ended, in the last batch of each edge of outputs.
     End(Vec<Located>),
     /// Find the baseline of a view in a checkpoint.
@@ -146,9 +157,14 @@ pub(super) fn execute(task: ViewTask, records: &dyn Records) -> Result<StreamOut
             };
             Ok(published(swept, readers, &pattern))
         }
-        ViewTask::Page(segments, view, PageRequest { range, from, .. }, having) => segments
-            .read(records, |reading| view.page(&range, &from, having, reading))
-            .map(StreamOutput::Page),
+        ViewTask::Page { segments, view, page, having, columns } => {
+            let wanted = |at| columns.as_ref().is_none_or(|columns| columns.contains(&at));
+            segments
+                .read(records, |reading| {
+                    view.page_of_columns(&page.range, &page.from, having, &wanted, reading)
+                })
+                .map(StreamOutput::Page)
+        }
         ViewTask::Checkpoint(located, view) => baseline_in(read(&located, records)?.batch, view),
         ViewTask::Baseline { segments, baseline, after: mut cursor, kept_from } => {
             let rows = segments

@@ -1,5 +1,7 @@
 //! Answers the requests of clients about views.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use cortado_engine::Budget;
 use cortado_engine::sql::SqlState;
@@ -99,16 +101,17 @@ impl Streams {
                     ..spec
                 })))
             }
-            ViewRequest::Page(ref page) | ViewRequest::UnfilteredPage(ref page) => {
-                let having = if matches!(request, ViewRequest::Page(_)) {
-                    Having::Applies
-                } else {
-                    Having::Ignored
-                };
-                match self.page(facts, job, page.clone(), having) {
-                    Some(task) => run(out, job, task, Purpose::Rows(origin)),
-                    None => now(response(ViewResponse::Expired)),
-                }
+            ViewRequest::Page(page) => {
+                self.page(facts, out, (origin, job), page, Having::Applies, None)
+            }
+            ViewRequest::UnfilteredPage(page) => {
+                self.page(facts, out, (origin, job), page, Having::Ignored, None)
+            }
+            ViewRequest::PageOfColumns(page, columns) => {
+                self.page(facts, out, (origin, job), page, Having::Applies, Some(columns))
+            }
+            ViewRequest::UnfilteredPageOfColumns(page, columns) => {
+                self.page(facts, out, (origin, job), page, Having::Ignored, Some(columns))
             }
             ViewRequest::List | ViewRequest::Snapshot { .. } if log.is_done() => {
                 let edges = facts.ledger.edges(job, Edge::is_output);
@@ -185,28 +188,29 @@ impl Streams {
         if stream.plan.has_columns() { Ok(stream) } else { Err(no_columns()) }
     }
 
-    /// The task that reads a page, if its snapshot is still there.
+    /// Reads a page, if its snapshot is still there.
     fn page(
         &mut self,
         facts: &Facts,
-        job: JobId,
+        out: &mut Outbox,
+        (origin, job): (Origin, JobId),
         page: PageRequest,
         having: Having,
-    ) -> Option<ViewTask> {
-        let view = facts.jobs[job].stream().views.get(page.view)?;
-        let readable = self.pins.get(facts.now, job, page.snapshot, page.view)?;
+        columns: Option<BTreeSet<usize>>,
+    ) -> Answer {
         let is_kept = |(edge, numbers): &(Edge, Coverage)| {
             numbers.iter().next().is_none_or(|first| first >= facts.ledger.floor(job, *edge))
         };
-        let is_whole = readable.runs.iter().flat_map(|run| &run.logged).all(is_kept);
-        is_whole.then(|| {
-            ViewTask::Page(
-                reading::segments(facts, job, view, &readable.runs),
-                readable.clone(),
-                page,
-                having,
-            )
-        })
+        let view = facts.jobs[job].stream().views.get(page.view);
+        let readable = self.pins.get(facts.now, job, page.snapshot, page.view);
+        let whole =
+            readable.filter(|view| view.runs.iter().flat_map(|run| &run.logged).all(is_kept));
+        let Some((view, readable)) = view.zip(whole) else {
+            return now(response(ViewResponse::Expired));
+        };
+        let segments = reading::segments(facts, job, view, &readable.runs);
+        let task = ViewTask::Page { segments, view: readable.clone(), page, having, columns };
+        run(out, job, task, Purpose::Rows(origin))
     }
 
     /// The views of a stream that has ended were read, if its end has them. The client wants their list, or a snapshot.
