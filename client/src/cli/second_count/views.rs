@@ -176,9 +176,10 @@ impl Source<'_> {
         let (mut ids, is_whole) =
             history::between_retirements(self.cluster, self.job, attempt).await?;
         ids.sort_unstable();
-        let mut statements = match stream::status(self.cluster, self.job).await?.deleted() {
-            0 => Vec::new(),
-            _ => stream::all_rows(self.cluster, self.job, STATEMENTS).await?,
+        let mut statements = match stream::all_rows(self.cluster, self.job, STATEMENTS).await {
+            // Nodes before protocol 24 have no such output.
+            Err(Error::NotFound(_)) => Vec::new(),
+            statements => statements?,
         };
         // Two coordinators may have reported one statement.
         let mut seen = BTreeSet::new();
