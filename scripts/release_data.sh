@@ -28,6 +28,8 @@ release=${1:-}
 . "$parts/sql.sh"
 # shellcheck source=scripts/release_data/history.sh
 . "$parts/history.sh"
+# shellcheck source=scripts/release_data/partition.sh
+. "$parts/partition.sh"
 
 # folder_of_6ca0030 STOP
 folder_of_6ca0030() {
@@ -129,6 +131,13 @@ history_of_e6832cd() {
     pack "$1"
 }
 
+partition_of_e6832cd() {
+    start_cluster --allow-chaos
+    cut_the_coordinator_off
+    stop_nodes stopped
+    pack partitioned
+}
+
 bin=$(scripts/build_release.sh "$release")
 PATH=$bin:$PATH
 case $release in
@@ -149,5 +158,6 @@ case $release in
         use_webhook
         folder_of_plans stopped
         history_of_e6832cd killed
+        partition_of_e6832cd
         ;;
 esac

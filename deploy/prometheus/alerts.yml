@@ -433,7 +433,7 @@ groups:
           summary: 'stream {{ $labels.stream }} has been stalled for {{ $value | humanizeDuration }} ({{ $labels.cause }})'
           description: >-
             It has work to do, and does not advance. `cortado events status` says why, and what to do. A stream
-            that is `full` or `suspended` takes no events meanwhile.
+            that is `full` or `suspended` takes no events meanwhile, and one that is `disputed` answers no queries.
 
       - alert: CortadoStreamWindowsSlow
         # A round takes 0.1 s at least, and usually less than one.

@@ -102,7 +102,7 @@ stop_nodes() {
     fi
 }
 
-# pack stopped|killed: writes the archive of nodes that have ended in this way.
+# pack NAME: writes the archive data-NAME.
 pack() {
     local archive=$repository/tests/releases/$release/data-$1.tar.xz
     kill_background

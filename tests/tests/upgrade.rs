@@ -11,6 +11,7 @@ mod history;
 mod imports;
 mod jobs;
 mod keys;
+mod partition;
 mod sql;
 mod streams;
 mod views;

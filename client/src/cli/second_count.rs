@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use cortado_protocol::JobId;
 use cortado_protocol::stream::StreamStatus;
-use cortado_protocol::stream::{Publisher, StoredEvent};
+use cortado_protocol::stream::{Publisher, StallCause, StoredEvent};
 use cortado_stream::Cut;
 use cortado_stream::{Comparison, Difference, Recount, Recounted, StreamPlan, time_text};
 use serde_json::{Map, Value, json};
@@ -72,10 +72,12 @@ pub(super) async fn check(
 ) -> Result<(), Error> {
     let status = stream::status(cluster, job).await?;
     let mut wrong = wrong_counts(&status);
+    let dispute = status.stall.as_ref().filter(|stall| stall.cause == StallCause::Disputed);
+    wrong.extend(dispute.map(|dispute| dispute.why.clone()));
     let mut value = json!(status.events);
     (value["duplicates"], value["deleted"]) = (status.duplicates().into(), status.deleted().into());
     let mut text = counts_text(&status);
-    if !only_counts {
+    if !only_counts && dispute.is_none() {
         let plan = history::plan(cluster, job).await?;
         let (Totals { counted, cut, stood }, differences, summary) = if plan.has_columns() {
             let compared = Source { cluster, job, plan: &plan }.compare(None, false).await?;

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::backup::Heritage;
 use crate::crash::Crash;
-use crate::stream::{Publisher, SchemaFile, Seal, StreamHeader};
+use crate::stream::{Publisher, SchemaFile, Seal, StreamHeader, Verdict};
 use crate::view::{Acknowledgement, Succession, ViewId, ViewSpec};
 use crate::{Coverage, Edge, JobId, NodeId, Rules};
 
@@ -264,6 +264,8 @@ pub enum JobEntry {
     Resumed,
     /// Queries do not warn of these gaps.
     Acknowledged(Acknowledgement),
+    /// Members had different contents under these numbers of a stream.
+    Verdicts(Vec<Verdict>),
 }
 
 impl JobEntry {
@@ -292,6 +294,10 @@ impl JobEntry {
     const VIEWS: u64 = Self::CLAIMS + (1 << 40);
     /// First number of the acknowledgements, which are numbered by a hash of 40 bits.
     const ACKNOWLEDGEMENTS: u64 = Self::VIEWS + (2 << 40);
+    /// First number of the verdicts, which are numbered in the same way.
+    const VERDICTS: u64 = Self::ACKNOWLEDGEMENTS + (1 << 40);
+    /// The numbers of the schema sets.
+    pub const SETS: Range<u64> = Self::SCHEMAS..Self::VERSIONS;
     /// All numbers are below this one.
     pub const NUMBERS: u64 = 1 << 44;
     /// The numbers of the entries that open publishers.
@@ -330,7 +336,7 @@ impl JobEntry {
             | Self::Rename(..)
             | Self::Restored(..)
             | Self::Resumed => 24,
-            Self::Acknowledged(_) => 25,
+            Self::Acknowledged(_) | Self::Verdicts(_) => 25,
             _ => 22,
         }
     }
@@ -396,14 +402,9 @@ impl JobEntry {
             Self::Seal { edge, .. } => Self::numbers_of(*edge)[1],
             Self::Crash(crash) => Self::CRASHES + crash.number(),
             Self::Claim(hash) => Self::CLAIMS + (hash & ((1 << 40) - 1)),
-            Self::Acknowledged(gaps) => {
-                let hash = crate::content_hash(&crate::frame::to_postcard(gaps));
-                Self::ACKNOWLEDGEMENTS + (hash & ((1 << 40) - 1))
-            }
-            Self::Pardon(crashes) => {
-                let hash = crate::content_hash(&crate::frame::to_postcard(crashes));
-                Self::PARDONS + (hash & ((1 << 40) - 1))
-            }
+            Self::Acknowledged(gaps) => Self::ACKNOWLEDGEMENTS + number_by_hash(gaps),
+            Self::Verdicts(verdicts) => Self::VERDICTS + number_by_hash(verdicts),
+            Self::Pardon(crashes) => Self::PARDONS + number_by_hash(crashes),
         }
     }
 
@@ -412,7 +413,13 @@ impl JobEntry {
     pub fn is_backed_up(number: u64) -> bool {
         ![Self::SPEC, Self::Resumed.number()].contains(&number)
             && !(Self::CRASHES..Self::VIEWS).contains(&number)
+            && number < Self::VERDICTS
     }
+}
+
+/// A hash of 40 bits.
+fn number_by_hash(value: &impl Serialize) -> u64 {
+    crate::content_hash(&crate::frame::to_postcard(value)) & ((1 << 40) - 1)
 }
 
 /// How a job ended. A node drops the batches of a job that is done, unless it is a stream or a load, when

@@ -15,7 +15,7 @@ use crate::limits::PAGE_INTERVALS;
 use crate::refill::{RefillRequest, Standing};
 use crate::rights::Caller;
 use crate::stage::StageMessage;
-use crate::stream::Floors;
+use crate::stream::{Floors, Holding};
 use crate::{Coverage, Edge, EntryKey, JobId, LogId, NodeId, Rules, Slot, SlotSet};
 
 /// First frame in both directions of a link; the sender's [`crate::version::Terms`] are the tail.
@@ -524,6 +524,24 @@ pub enum PeerMessage {
         /// The map's epoch.
         epoch: u64,
     },
+    /// From a stream's coordinator to all members: which contents do they have? Answered by [`Self::Compared`].
+    Compare {
+        /// The stream.
+        job: JobId,
+        /// The number of the question.
+        round: u64,
+        /// The entries. Each item gets its own sums.
+        asked: Vec<(Edge, Coverage)>,
+    },
+    /// What the sender has of those entries.
+    Compared {
+        /// The stream.
+        job: JobId,
+        /// From the question.
+        round: u64,
+        /// Up to two for each item of the question.
+        holdings: Vec<Holding>,
+    },
 }
 
 impl PeerMessage {
@@ -545,6 +563,7 @@ impl PeerMessage {
             | Self::Purged { .. }
             | Self::Proved { .. }
             | Self::Pace { .. } => 24,
+            Self::Compare { .. } | Self::Compared { .. } => 25,
             Self::Access(access) => access.since(),
             Self::Keep { fact, .. } => match &**fact {
                 Fact::Access(access) => access.since(),
@@ -576,7 +595,7 @@ pub enum NotStored {
     Full,
     /// The job is gone for good.
     Forgotten,
-    /// The ledger holds the same entry with other content: a bug or a changed dataset.
+    /// The ledger holds the same entry with other content: a changed dataset, or a number that was used twice.
     Conflict,
     /// The job's time to live is over at this node, and the members are deciding about it.
     Expiring,

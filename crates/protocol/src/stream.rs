@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::view::{ViewRequest, ViewResponse};
 use crate::{Coverage, Edge, NodeId, PartOf, Rules, Slot, frame};
 
+mod contents;
 mod digest;
 mod late;
 mod place;
@@ -17,6 +18,7 @@ mod rows;
 mod stall;
 mod vacuum;
 
+pub use contents::{Content, Holding, Verdict};
 pub use digest::Digest;
 pub use late::{LateSpan, LateTimes, Lateness, RetirementHold};
 pub use place::Place;
@@ -162,7 +164,7 @@ pub enum StreamRequest {
     },
     /// Like [`StreamRequest::Schemas`], for the set with this number.
     SchemaSet(u32),
-    /// Lets a suspended stream go on, or the webhooks of a restored one. Answered by the job's status once that is durable.
+    /// Lets a suspended or disputed stream go on, or the webhooks of a restored one. Answered by the job's status once that is durable.
     Resume,
     /// A request about views, for a stream that has columns.
     View(ViewRequest),

@@ -135,11 +135,13 @@ pub enum PlantedBug {
     JoinEarlierRound,
     /// Let members go out before the others have made their copies anew.
     EarlyOut,
+    /// Read a stream's batches without comparing the members' copies.
+    TrustOwnCopy,
 }
 
 impl PlantedBug {
     /// All planted faults.
-    pub const ALL: [Self; 22] = [
+    pub const ALL: [Self; 23] = [
         Self::AcknowledgeBeforeFsync,
         Self::SkipDuplicateCheck,
         Self::ForgetHandoff,
@@ -162,6 +164,7 @@ impl PlantedBug {
         Self::CollectListed,
         Self::JoinEarlierRound,
         Self::EarlyOut,
+        Self::TrustOwnCopy,
     ];
 }
 

@@ -80,6 +80,7 @@ mod retiring;
 mod streams;
 #[cfg(test)]
 mod tests;
+mod verdicts;
 mod versions;
 mod work;
 

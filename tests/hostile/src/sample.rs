@@ -33,8 +33,8 @@ use cortado_protocol::refill::{DiskMark, RefillRequest, RefillStep, Standing};
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::stage::{Exchanged, PieceAt, StageMessage, Starvation};
 use cortado_protocol::stream::{
-    Cursor, Floors, Place, Publisher, PublisherStatus, Refusal, SchemaFile, Seal, StreamRequest,
-    StreamResponse, StreamStatus, WebhookStatus,
+    Content, Cursor, Floors, Holding, Place, Publisher, PublisherStatus, Refusal, SchemaFile, Seal,
+    StreamRequest, StreamResponse, StreamStatus, WebhookStatus,
 };
 use cortado_protocol::topology::{MemberMap, Topology};
 use cortado_protocol::view::ViewId;
@@ -448,6 +448,21 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         })),
         empty(PeerMessage::Refilled { round: 2 }),
         empty(PeerMessage::Proved { epoch: 4 }),
+        empty(PeerMessage::Compare {
+            job,
+            round: 2,
+            asked: vec![(Edge::JOB, Coverage::range(3, 5))],
+        }),
+        empty(PeerMessage::Compared {
+            job,
+            round: 2,
+            holdings: vec![Holding {
+                edge: Edge::JOB,
+                numbers: Coverage::range(3, 4),
+                has_meta: true,
+                content: Content { source: 6, meta: 7 },
+            }],
+        }),
         empty(PeerMessage::Catalog),
         empty(PeerMessage::Pace { job: JobId(7), limits: vec![(Edge::RESULT, 9)] }),
         empty(PeerMessage::AskHeld { job, round: 2 }),

@@ -53,6 +53,10 @@ pub fn aimed_at(bug: PlantedBug, seed: u64) -> Scenario {
             let views = Views { round_part: 2 << 20, head_start: ms(2_000), pace: ms(200) };
             Scenario { views: Some(views), travel_us: 20_000, ..stream }
         }
+        PlantedBug::TrustOwnCopy => {
+            let views = Views { round_part: 2 << 20, head_start: ms(2_000), pace: ms(1_000) };
+            Scenario { views: Some(views), faults: every(4_500, 3, Fault::Twins), ..stream }
+        }
         // A node that is cut off answers from the tables that it has seen last.
         PlantedBug::StaleRead => Scenario {
             sessions: 4,

@@ -98,6 +98,7 @@ impl World {
                 let node = self.some_running();
                 node.map(|node| self.cut_gossip(node)).is_some() && self.nodes.len() > 1
             }
+            Fault::Twins => self.some_running().map(|node| self.leave_twins(node)).is_some(),
             Fault::Resume => {
                 let client = self.rng.random_range(0..self.clients.len());
                 self.resume_client(client)

@@ -35,6 +35,7 @@ mod scratch;
 mod shrink;
 mod sql;
 mod stream;
+mod twins;
 mod upgrade;
 mod versions;
 mod world;

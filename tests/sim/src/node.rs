@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_core::task::Records;
-use cortado_core::{Config, Core, RecordRef, StateFile};
+use cortado_core::{Config, Core, Group, RecordRef, StateFile};
 use cortado_engine::{ScratchError, ScratchFile};
 use cortado_log::{Fate, Log, LogConfig, LogReader, MemStorage};
 use cortado_membership::{
     DetectorConfig, Identity, KnownPeer, Membership, Profile, next_generation,
 };
+use cortado_protocol::entry::Entry;
 use cortado_protocol::version::Protocols;
 use cortado_protocol::{LogId, NodeId};
 use rand::RngExt;
@@ -117,6 +118,10 @@ pub(crate) fn node_index(id: NodeId) -> Option<usize> {
     id.as_str().strip_prefix("node-")?.parse::<usize>().ok()?.checked_sub(1)
 }
 
+fn log_config(reserve_bytes: u64) -> LogConfig {
+    LogConfig { first_segment_bytes: 16 << 10, segment_bytes: 64 << 10, reserve_bytes }
+}
+
 impl SimNode {
     pub(crate) fn new(index: usize, protocols: Protocols) -> Self {
         Self {
@@ -158,8 +163,7 @@ impl SimNode {
         for (file, (_, bytes)) in &self.files {
             core.restore_state(*file, bytes).expect("a file is as it was saved");
         }
-        let log_config =
-            LogConfig { first_segment_bytes: 16 << 10, segment_bytes: 64 << 10, reserve_bytes };
+        let log_config = log_config(reserve_bytes);
         let mut copies = Vec::new();
         let mut deliver = |record: RecordRef, meta: &cortado_log::RecordMeta, head: &[u8]| {
             core.restore(record, meta.wall_ms, head).expect("the log delivers whole heads");
@@ -208,6 +212,19 @@ impl SimNode {
             live: Vec::new(),
         });
         Some(copies)
+    }
+
+    /// Adds entries to the log that an earlier process has left, as far as the disk takes them.
+    pub(crate) fn append_while_down(&self, entries: &[Entry], unix_ms: u64) {
+        let Some(LogId(id)) = self.log_id else { return };
+        let opened = Log::open(self.storage.clone(), log_config(0), id, &mut |_, _, _| {});
+        let Ok((mut log, _)) = opened else { return };
+        for entry in entries {
+            let bytes = entry.encode();
+            let (head, rest) = bytes.split_at(Entry::head_len(&bytes));
+            let _ = log.append(1, Group::of(&entry.head.key).number(), unix_ms, &[head, rest]);
+        }
+        let _ = log.sync();
     }
 
     /// When a task is done that takes the first free worker for so long.

@@ -83,6 +83,9 @@ pub enum Fault {
     CutGossip,
     /// Between two nodes no data arrives for some seconds, and then all of it. Datagrams pass.
     Mute,
+    /// A node dies, and comes back with other contents under the numbers of a stream's batches. Only some scenarios can
+    /// bear that: a twin must not reach W disks, and is no copy.
+    Twins,
 }
 
 impl Fault {
@@ -377,7 +380,25 @@ impl Scenario {
         if seed % 17 == 12 {
             Self::with_outage(seed)
         } else {
-            Self { zones: zones(seed, drawn.nodes), ..drawn }
+            Self { zones: zones(seed, drawn.nodes), ..drawn }.with_twins(seed)
+        }
+    }
+
+    /// The same with twins, if it has a stream on three nodes that lose no copies.
+    fn with_twins(self, seed: u64) -> Self {
+        let mut faults = self
+            .faults
+            .iter()
+            .map(|(_, fault)| fault)
+            .chain(self.strikes.iter().map(|of| &of.fault));
+        let keeps_copies = self.steps.is_empty()
+            && !faults.any(|fault| {
+                matches!(fault, Fault::Wipe | Fault::FlipBit | Fault::Join | Fault::Drain)
+            });
+        let compares = self.upgrade.is_none() && !self.absence;
+        match self.publishers > 0 && self.nodes == 3 && keeps_copies && compares {
+            true => self.with(!seed, Fault::Twins, 2),
+            false => self,
         }
     }
 

@@ -49,6 +49,9 @@ pub struct World {
     pub(crate) aim: Option<usize>,
     /// The copy of a disk that a loss puts back.
     pub(crate) old_copy: Option<DiskCopy>,
+    /// The nodes that get twins at their next start, and the batches that have one.
+    pub(crate) twins_due: BTreeSet<usize>,
+    pub(crate) twins: BTreeSet<EntryKey>,
     pub(crate) slow_fetches_until: Duration,
     /// Disks that the steps of a loss have replaced.
     pub(crate) lost_disks: usize,
@@ -252,6 +255,8 @@ impl World {
             absent: None,
             aim: None,
             old_copy: None,
+            twins_due: BTreeSet::new(),
+            twins: BTreeSet::new(),
             slow_fetches_until: Duration::ZERO,
             lost_disks: 0,
             replaced: None,
@@ -482,6 +487,7 @@ impl World {
         if self.nodes[node].process.is_some() || self.lost.contains(&node) {
             return;
         }
+        self.plant_twins(node);
         let (now, unix_ms) = (self.now, self.unix_ms(node));
         // As with `init node`, a node that joins later has only first nodes as seeds, and expects one member more.
         let first = self.config.expected_nodes;

@@ -92,6 +92,17 @@ fn views_are_the_models_under_mixed_faults() {
 }
 
 #[test]
+fn the_acknowledged_copy_counts_although_a_node_comes_back_with_another_one() {
+    for seed in 0..12 {
+        let scenario = aimed_at(PlantedBug::TrustOwnCopy, seed);
+        let nodes = 3 + seed as usize % 3;
+        // Beyond three nodes, a twin can spread to W disks while a member is away.
+        let faults = scenario.faults[..if nodes == 3 { 3 } else { 1 }].to_vec();
+        assert!(run(seed, Scenario { nodes, faults, ..scenario }).seen[&Fault::Twins] > 0);
+    }
+}
+
+#[test]
 fn the_runs_of_large_views_cause_no_endless_compactions() {
     run(418, Scenario::with_views(418));
 }

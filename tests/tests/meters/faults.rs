@@ -1,5 +1,7 @@
 //! Answers while nodes die: they include every acknowledged event, or there are none.
 
+mod statements;
+
 use serde_json::{Value, json};
 
 use super::meter::{HOURLY, Meter, prompt, usage};

@@ -40,7 +40,7 @@ Examples:
         #[command(flatten)]
         stream: StreamArgument,
     },
-    /// Let the webhooks of a restored stream go on, or a stream that was suspended because it has crashed nodes
+    /// Let the webhooks of a restored stream go on, or a stream that is suspended or disputed
     Resume {
         #[command(flatten)]
         stream: StreamArgument,

@@ -26,12 +26,20 @@ pub enum StallCause {
     Watermark,
     /// Old data is not dropped.
     Retirement,
+    /// Members have different contents under one number, and their copies do not say which one counts.
+    Disputed,
 }
 
 impl StallCause {
     /// All causes.
-    pub const ALL: [Self; 5] =
-        [Self::Suspended, Self::Full, Self::Publishing, Self::Watermark, Self::Retirement];
+    pub const ALL: [Self; 6] = [
+        Self::Suspended,
+        Self::Full,
+        Self::Publishing,
+        Self::Watermark,
+        Self::Retirement,
+        Self::Disputed,
+    ];
 
     /// The name of the cause for programs.
     #[must_use]
@@ -42,6 +50,7 @@ impl StallCause {
             Self::Publishing => "publishing",
             Self::Watermark => "watermark",
             Self::Retirement => "retirement",
+            Self::Disputed => "disputed",
         }
     }
 }

@@ -447,6 +447,7 @@ impl JobLog {
             }
             JobEntry::Resumed => self.stream_mut().is_resumed = true,
             JobEntry::Acknowledged(gaps) => self.stream_mut().acknowledge(gaps),
+            JobEntry::Verdicts(verdicts) => self.stream_mut().add_verdicts(verdicts),
             JobEntry::Cancel => self.cancelled = true,
             JobEntry::View(id, spec) => self.stream_mut().views.add(id, spec),
             JobEntry::DropView(id) => self.stream_mut().views.drop(id),
@@ -497,6 +498,13 @@ impl JobLog {
                 }
             }
         }
+    }
+
+    /// Takes back a schema set or the opening of a publisher, whose number belongs to another entry.
+    pub(crate) fn retract(&mut self, number: u64) {
+        let stream = self.stream_mut();
+        stream.schemas.retain(|set, _| JobEntry::number_of_set(*set) != number);
+        stream.publishers.retain(|edge, _| JobEntry::numbers_of(*edge)[0] != number);
     }
 
     fn specify(&mut self, spec: JobSpec, rules: Rules, wall_ms: u64) {

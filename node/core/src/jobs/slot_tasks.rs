@@ -547,6 +547,11 @@ impl SlotTasks {
         }
     }
 
+    /// A batch of a stream has another content now, so its ids are read again.
+    pub(crate) fn forget_ids(&mut self, job: JobId) {
+        self.ids.forget(job);
+    }
+
     /// The job was dropped.
     pub(crate) fn forget(&mut self, job: JobId) {
         self.sent.retain(|_, sent| sent.job != job);

@@ -117,11 +117,12 @@ impl Core {
         let mut keys: Vec<_> = durable.iter().map(|durable| durable.key).collect();
         keys.dedup();
         self.apply(durable);
+        let touched: BTreeSet<_> = keys.iter().map(|key| key.job).collect();
+        touched.iter().for_each(|job| self.follow_verdicts(*job));
         self.standings.wrote();
         for key in &keys {
             self.handoff.offer_foreign(&self.facts, *key);
         }
-        let touched: BTreeSet<_> = keys.iter().map(|key| key.job).collect();
         for key in keys {
             self.plan_job(key.job);
             self.slot_tasks.after_append(&self.facts, &mut self.out, key.job);
@@ -196,6 +197,9 @@ impl Core {
     pub(super) fn on_not_stored(&mut self, from: NodeId, key: EntryKey, reason: NotStored) {
         self.coordination.lacks_room(self.facts.now, key.job, (from, reason));
         self.streams.lacks_room(self.facts.now, key, (from, reason));
+        if reason == NotStored::Conflict {
+            self.streams.on_conflict(key.job);
+        }
         let failed = self.replicator.on_not_stored(&mut self.out, from, key, reason);
         self.entry_failed(failed);
     }
@@ -206,7 +210,11 @@ impl Core {
         if let Some(says) = job_entry(entry) {
             let Facts { jobs, ledger, now, wall_ms, .. } = &mut self.facts;
             let is_over = ledger.is_about_over(key.job, &says);
+            let has_verdicts = matches!(says, JobEntry::Verdicts(_));
             jobs.acknowledged(key.job, *now, *wall_ms, says);
+            if has_verdicts {
+                self.spread_verdicts(entry);
+            }
             self.plan_job(key.job);
             if is_over {
                 self.drop_publishers(key.job);

@@ -10,6 +10,7 @@ use crate::jobs::purpose::{Asked, Fetch};
 use crate::storage::handoff::{self, Have};
 use crate::storage::state_files::Question;
 use crate::streams::coordinator::barrier::{self, Held};
+use crate::streams::coordinator::comparison;
 use crate::streams::retention::Promised;
 
 impl Core {
@@ -92,6 +93,12 @@ impl Core {
             }
             PeerMessage::Held { job, round, ends, retired_ms } => {
                 self.on_held(from, job, round, &Held { ends: Cut::from_iter(ends), retired_ms });
+            }
+            PeerMessage::Compare { job, round, asked } => {
+                self.out.send(from, comparison::answer(&self.facts, job, round, &asked));
+            }
+            PeerMessage::Compared { job, round, holdings } => {
+                self.on_compared((from, job, round), holdings);
             }
             PeerMessage::Retire { job, before_ms, generation } => {
                 self.on_retire(from, job, (before_ms, generation));

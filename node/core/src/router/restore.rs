@@ -14,6 +14,7 @@ use crate::cluster::roster::Roster;
 use crate::cluster::standing::Standings;
 use crate::effect::{Effect, StateFile};
 use crate::jobs::log::{JobLog, drops_batches, job_entry};
+use crate::storage::intake;
 use crate::storage::ledger::Restored;
 use crate::storage::record::{Group, RecordRef};
 use crate::streams::retention::Retention;
@@ -125,18 +126,33 @@ impl Core {
             return Ok(());
         }
         self.let_result_win(job, says.as_ref());
-        match self.facts.ledger.restore(head, record) {
-            Restored::Conflict => says = None,
-            Restored::Retired(Some(group)) => self.restored_in_vain(group),
-            Restored::Held | Restored::Retired(None) => {}
+        if !self.index_restored(head, record) {
+            says = None;
         }
+        let has_verdicts = matches!(says, Some(JobEntry::Verdicts(_)));
         // Now, so that the indexes of all jobs that are done do not pile up until the log is read.
         if matches!(&says, Some(JobEntry::Manifest(manifest)) if drops_batches(job, manifest)) {
             self.facts.ledger.restore_complete(job);
         }
         let at = (record.segment, record.offset);
         self.facts.jobs.restore(job, at, self.restoring.idle_since(job, at), wall_ms, says);
+        if has_verdicts {
+            self.follow_verdicts(job);
+        }
         Ok(())
+    }
+
+    /// Takes a record into the ledger. Returns `false` if another content has its number.
+    fn index_restored(&mut self, head: &EntryHead, record: RecordRef) -> bool {
+        if intake::is_overruled(&self.facts, head) {
+            self.facts.ledger.job_mut(head.key.job).edge_mut(head.key.edge).log(&head.key);
+            return false;
+        }
+        let restored = self.facts.ledger.restore(head, record);
+        if let Restored::Retired(Some(group)) = restored {
+            self.restored_in_vain(group);
+        }
+        restored != Restored::Conflict
     }
 
     /// A record of a group was found that is not needed any more: the log may drop it.

@@ -2,7 +2,7 @@
 //! answers the sender. The router calls it.
 
 use bytes::Bytes;
-use cortado_protocol::entry::Entry;
+use cortado_protocol::entry::{Entry, EntryHead};
 use cortado_protocol::job::{JobEntry, Manifest};
 use cortado_protocol::peer::{NotStored, PeerMessage};
 use cortado_protocol::{Edge, EntryKey, JobId, META_SLOT, NodeId};
@@ -13,6 +13,7 @@ use crate::jobs::log::{JobLog, job_entry};
 use crate::jobs::notices::Notices;
 use crate::outbox::Outbox;
 use crate::storage::ledger::Offered;
+use crate::storage::ledger::index::contents::content_of;
 
 /// Checks an entry that was sent for storage. Entries that are only `moved` were acknowledged before, or
 /// will be by others.
@@ -48,7 +49,7 @@ pub(crate) fn entry(
     None
 }
 
-/// Answers an entry of something that is forgotten, done or retired; returns whether it did.
+/// Answers an entry of something that is forgotten, done, overruled or retired; returns whether it did.
 fn answer_if_outdated(sender: &mut Notices<'_>, entry: &Entry, moved: bool) -> bool {
     let (facts, key) = (sender.facts, entry.head.key);
     let refusal = |reason| PeerMessage::NotStored { key, reason };
@@ -68,6 +69,8 @@ fn answer_if_outdated(sender: &mut Notices<'_>, entry: &Entry, moved: bool) -> b
         if let Some(promise) = facts.retention.request(key.job) {
             sender.send(promise);
         }
+    } else if is_overruled(facts, &entry.head) {
+        sender.send(refusal(NotStored::Conflict));
     } else if is_retired(facts, entry) {
         sender.retired();
         let (log, entries) = (facts.config.log, vec![(key, entry.head.slots)]);
@@ -86,6 +89,13 @@ fn is_too_late(facts: &Facts, entry: &Entry) -> bool {
         let oldest = entry.delta(META_SLOT).and_then(|bytes| OutputBatch::peek_oldest(&bytes));
         oldest.is_none_or(|oldest| oldest <= promised)
     })
+}
+
+/// Whether a verdict has given the entry's number to another content.
+pub(crate) fn is_overruled(facts: &Facts, head: &EntryHead) -> bool {
+    let EntryKey { job, edge, number } = head.key;
+    let winner = facts.jobs.get(job).and_then(|log| log.stream().verdicts.get(&(edge, number)));
+    winner.is_some_and(|winner| !winner.admits(content_of(head)))
 }
 
 /// Whether this is an entry of the job log about a publisher that is over.

@@ -12,7 +12,7 @@ use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::CHUNK_BYTES;
 use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::peer::{NotStored, PeerMessage};
-use cortado_protocol::stream::Floors;
+use cortado_protocol::stream::{Content, Floors};
 use cortado_protocol::table::LoadId;
 use cortado_protocol::{Edge, EntryKey, JobId, NodeId, SlotSet};
 
@@ -98,7 +98,7 @@ pub(crate) enum Taken {
     New,
     /// Nothing of it is new, or this node does not want it.
     Nothing,
-    /// There is no room for it.
+    /// There is no room for it, or another content has its number.
     Refused(NotStored),
 }
 
@@ -447,12 +447,17 @@ impl Ledger {
         }
         match compared {
             Comparison::Conflict(slot) => {
-                tracing::error!(?key, ?slot, %from, "two different entries under one number; both kept");
+                if key.edge == Edge::JOB && JobEntry::OPENING.contains(&key.number) {
+                    // Only the opening that W disks confirm is used.
+                    tracing::info!(?key, %from, "two publishers have asked for one generation");
+                } else {
+                    tracing::error!(?key, ?slot, %from, "two different entries under one number; both kept");
+                }
                 // Logged but not indexed: kept for inspection, and never counted.
                 self.edge_of(key).log(&key);
                 log(out, &key, false, bytes);
                 out.send(from, PeerMessage::NotStored { key, reason: NotStored::Conflict });
-                return Taken::Nothing;
+                return Taken::Refused(NotStored::Conflict);
             }
             Comparison::Known => {}
             Comparison::New(fresh) if fresh == slots => self.append(out, &entry, bytes, moved),
@@ -576,6 +581,19 @@ impl Ledger {
             out.send(to, PeerMessage::NotStored { key, reason: NotStored::Full });
         }
         Some(key)
+    }
+
+    /// Drops the durable records of a stream that have other contents than these. Returns their edges and numbers.
+    pub(crate) fn overrule(
+        &mut self,
+        job: JobId,
+        winners: &BTreeMap<(Edge, u64), Content>,
+    ) -> Vec<(Edge, u64)> {
+        let Some(held) = self.known_mut(job) else { return Vec::new() };
+        let had_loser = |((edge, number), winner): &(&(Edge, u64), &Content)| {
+            held.edge_of(*edge).is_some_and(|index| index.overrule(*number, **winner))
+        };
+        winners.iter().filter(had_loser).map(|(place, _)| *place).collect()
     }
 
     /// Removes a damaged record, given with its head, from the index; returns whether it was there.

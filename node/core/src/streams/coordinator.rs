@@ -44,8 +44,10 @@ pub(crate) mod barrier;
 mod close_latency;
 mod committed;
 mod compaction;
+pub(crate) mod comparison;
 mod deliveries;
 mod delivering;
+mod disputes;
 mod duties;
 mod events;
 mod folds;
@@ -147,6 +149,7 @@ impl Streams {
         });
         stream.follow_options(facts, out, job, plan);
         let _within = stream.span.clone().entered();
+        stream.compare(facts, out, job);
         stream.state.expect(now, log.stream());
         let suspension =
             log.blame().and_then(Blame::suspension).filter(|_| facts.has_protocol_23());
@@ -201,6 +204,7 @@ impl Streams {
         let Some(stream) = self.all.get_mut(&job) else { return Next::Nothing };
         for (edge, numbers) in batches {
             stream.committed.add(edge, &numbers);
+            stream.comparison.acknowledged(edge, &numbers);
         }
         self.drive(facts, out, job)
     }
@@ -295,6 +299,7 @@ impl Streams {
     pub(crate) fn after_restart(&mut self, peer: NodeId) {
         self.reads.give_up_of(None, |node| node == peer);
         for stream in self.all.values_mut() {
+            stream.comparison.after_restart(peer);
             if let Step::Fold { slots, .. } = &mut stream.step {
                 slots.give_up_of(|node| node == peer);
             }
@@ -438,6 +443,9 @@ impl Streams {
     pub(crate) fn entry_durable(&mut self, facts: &Facts, out: &mut Outbox, key: EntryKey) -> Next {
         let Some(stream) = self.all.get_mut(&key.job) else { return Next::Nothing };
         let _within = stream.span.clone().entered();
+        if key.edge == Edge::JOB {
+            stream.comparison.acknowledged(key.edge, &Coverage::range(key.number, key.number + 1));
+        }
         let of = |entry: &Entry| entry.head.key == key;
         match &mut stream.step {
             Step::Write { entry, .. } if of(entry) => stream.written(facts, out),
@@ -525,12 +533,7 @@ impl Stream {
             if !matches!(self.step, Step::Idle) {
                 return;
             }
-            let edge = new_edge(facts, out, job);
-            let queries = std::mem::take(&mut self.queries);
-            *self = Self {
-                queries,
-                ..Self::new(facts.now, edge, (Arc::clone(&plan), self.slots), self.span.clone())
-            };
+            self.begin_again(facts, out, job);
         }
         (self.plan, self.set) = (plan, log.newest_set());
     }

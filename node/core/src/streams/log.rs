@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use cortado_protocol::backup::Heritage;
-use cortado_protocol::stream::{Floors, LateTimes, Publisher, SchemaFile, Seal};
+use cortado_protocol::limits::MEMBERS;
+use cortado_protocol::stream::{Content, Floors, LateTimes, Publisher, SchemaFile, Seal, Verdict};
 use cortado_protocol::view::Acknowledgement;
 use cortado_protocol::{Edge, Rules, frame};
 use cortado_stream::{Columns, SchemaSet, StreamPlan};
@@ -52,6 +53,8 @@ pub(crate) struct StreamLog {
     pub(crate) publishers: BTreeMap<Edge, Publisher>,
     /// Which batches count of publishers that were sealed.
     pub(crate) seals: BTreeMap<Edge, Seal>,
+    /// The contents that count under the edges and numbers of which members had several.
+    pub(crate) verdicts: BTreeMap<(Edge, u64), Content>,
     /// The schema sets.
     pub(crate) schemas: StoredSets,
     /// The views.
@@ -80,6 +83,14 @@ impl StreamLog {
             }
             Acknowledgement::Late(_) => {}
             Acknowledgement::View(view, gaps) => self.views.acknowledge(view, &gaps),
+        }
+    }
+
+    /// Adds verdicts. If two coordinators have decided a tie in different ways, all nodes take the same content.
+    pub(crate) fn add_verdicts(&mut self, verdicts: Vec<Verdict>) {
+        for Verdict { edge, number, content } in verdicts {
+            let winner = self.verdicts.entry((edge, number)).or_insert(content);
+            *winner = content.max(*winner);
         }
     }
 
@@ -124,9 +135,11 @@ impl StreamLog {
         self.name.as_ref().map_or(0, |(version, _)| *version)
     }
 
-    /// The version of the next change of a name or of options.
-    pub(crate) fn next_version(&self) -> u32 {
-        self.name_version().max(self.views.version()).saturating_add(1)
+    /// The version of the next change of a name or of options. `rank` is the coordinator's place among all members, so
+    /// that two coordinators give no version to different changes.
+    pub(crate) fn next_version(&self, rank: usize) -> u32 {
+        let (last, members) = (self.name_version().max(self.views.version()), MEMBERS as u32);
+        (last / members + 1).saturating_mul(members).saturating_add(rank as u32)
     }
 
     /// The quota that is in force, in the stream with this plan.

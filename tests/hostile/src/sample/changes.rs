@@ -6,8 +6,8 @@ use cortado_protocol::gaps::{LateGaps, ViewGaps};
 use cortado_protocol::job::{JobEntry, JobSpec};
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::{
-    Floors, LateSpan, LateTimes, LetterFilter, Place, StreamRequest, StreamResponse, Vacuum,
-    Vacuumed,
+    Content, Floors, LateSpan, LateTimes, LetterFilter, Place, StreamRequest, StreamResponse,
+    Vacuum, Vacuumed, Verdict,
 };
 use cortado_protocol::view::{
     Acknowledgement, KeyRange, PageRequest, Succession, ViewId, ViewOptions, ViewRequest,
@@ -76,7 +76,7 @@ fn view_gaps() -> ViewGaps {
 
 /// The entries of a job log that change a stream or a view.
 #[must_use]
-pub fn changing_entries() -> [JobEntry; 8] {
+pub fn changing_entries() -> [JobEntry; 9] {
     [
         JobEntry::Successor {
             view: ViewId(4),
@@ -91,6 +91,11 @@ pub fn changing_entries() -> [JobEntry; 8] {
         JobEntry::Resumed,
         JobEntry::Acknowledged(Acknowledgement::Late(late(2))),
         JobEntry::Acknowledged(Acknowledgement::View(ViewId(4), view_gaps())),
+        JobEntry::Verdicts(vec![Verdict {
+            edge: Edge::publisher("p", 1),
+            number: 2,
+            content: Content { source: 3, meta: 5 },
+        }]),
     ]
 }
 

@@ -17,6 +17,8 @@ const JOB: JobId = JobId(0x0189_0a5d_ac96_774b_bcce_b302_099a_8057);
 /// The node's clock, in milliseconds since the Unix epoch.
 const NOW_MS: i64 = 1_000_000_000;
 
+mod statements;
+
 /// A node whose disk and workers take no time, with a stream and its publisher `p`.
 struct Single {
     core: Core,
@@ -28,23 +30,30 @@ struct Single {
     next: u64,
     /// The schema set that its batches name.
     set: u32,
+    /// The tickets of the state files that wait for the disk, while it holds them back.
+    unsaved: Option<Vec<u64>>,
 }
 
 impl Single {
     /// `keys` are further keys of the plan's `[stream]`, and `streams` is the memory for all streams.
     fn new(keys: &str, streams: usize) -> Self {
-        let memory = Budget { streams, ..Budget::of(1 << 30, 1) };
-        let config =
-            Config { replicas: 1, min_copies: 1, expected_nodes: 1, memory, ..config("a", 1) };
-        let (core, now, records) = (Core::new(config), Duration::from_secs(1), Vec::new());
-        let mut single = Self { core, now, records, reply: None, outcome: None, next: 0, set: 0 };
-        single.input(Input::Members(Members { version: 1, ..Members::alone(node("a")) }));
-        single.wait(2);
-        let plan_toml = format!(
+        let plan = format!(
             "name = 's'\n[stream]\nid = 'i'\ntime = 't'\nlateness = '0s'\n{keys}\n\
              [[windows]]\noutput = 'w'\nevery = '1s'\ngroup_by = ['g']\n\
              [[rollups]]\noutput = 'r'\nevery = '2s'\nper = ['g']\nby = 'g'\n"
         );
+        Self::with_plan(plan, streams)
+    }
+
+    fn with_plan(plan_toml: String, streams: usize) -> Self {
+        let memory = Budget { streams, ..Budget::of(1 << 30, 1) };
+        let config =
+            Config { replicas: 1, min_copies: 1, expected_nodes: 1, memory, ..config("a", 1) };
+        let (core, now) = (Core::new(config), Duration::from_secs(1));
+        let (records, reply, outcome, unsaved) = Default::default();
+        let mut single = Self { core, now, records, reply, outcome, next: 0, set: 0, unsaved };
+        single.input(Input::Members(Members { version: 1, ..Members::alone(node("a")) }));
+        single.wait(2);
         let (owner, plan_name) = (ME.to_owned(), "s".to_owned());
         let spec = JobSpec { job: JOB, owner, plan_name, plan_toml, slots: 2, tables: Vec::new() };
         single.takes(ClientRequest::submit(Rules::NEWEST, spec));
@@ -72,7 +81,10 @@ impl Single {
                     RecordRef { segment: 1, offset, len },
                 )]));
             }
-            Effect::Save { ticket, .. } => return Some(Input::Saved(ticket)),
+            Effect::Save { ticket, .. } => match &mut self.unsaved {
+                Some(unsaved) => unsaved.push(ticket),
+                None => return Some(Input::Saved(ticket)),
+            },
             Effect::Run(id, task) => {
                 return Some(Input::TaskDone(id, crate::jobs::task::execute(*task, &self.records)));
             }

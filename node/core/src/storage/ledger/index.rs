@@ -17,6 +17,7 @@ use crate::storage::excerpt::Fingerprint;
 use crate::storage::record::{Group, RecordRef};
 
 mod chunk;
+pub(crate) mod contents;
 
 pub(crate) use chunk::Location;
 use chunk::{Chunk, Held};

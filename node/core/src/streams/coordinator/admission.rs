@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cortado_engine::mebi;
 use cortado_protocol::client::BatchOutcome;
+use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::{Admission, PeerMessage, StreamAdmission, StreamNeeds};
 use cortado_protocol::stream::StallCause;
 use cortado_protocol::{Edge, JobId, NodeId, frame};
@@ -24,7 +25,7 @@ const SETS: usize = 8;
 impl Streams {
     /// Answers a mapper that has batches of a stream; returns whether this node coordinates the stream.
     pub(crate) fn admit(
-        &self,
+        &mut self,
         facts: &Facts,
         out: &mut Outbox,
         (to, job): (NodeId, JobId),
@@ -32,20 +33,28 @@ impl Streams {
     ) -> bool {
         let Some((log, ..)) = super::open_stream(facts, job) else { return false };
         let Some(plan) = &log.plan else { return false };
+        // Another entry may still take the number of one that fewer than W disks have.
+        let mut comparison = self.all.get_mut(&job).map(|stream| &mut stream.comparison);
+        let mut is_durable =
+            |number| comparison.as_mut().is_some_and(|of| of.may_use(facts, number));
         let sets = needs.sets.iter().filter_map(|set| log.stream().schemas.get_key_value(set));
-        let sets = sets.take(SETS);
+        let sets = sets.filter(|(set, _)| is_durable(JobEntry::number_of_set(**set)));
+        let sets = Vec::from_iter(sets.take(SETS));
         // The owners refuse the batches of a publisher that is over, and tell it to go on.
         let is_opened = |edge: &Edge| {
-            log.stream().publishers.contains_key(edge) || facts.ledger.is_over(job, *edge)
+            facts.ledger.is_over(job, *edge)
+                || log.stream().publishers.contains_key(edge)
+                    && is_durable(JobEntry::numbers_of(*edge)[0])
         };
+        let publishers = needs.publishers.iter().copied().filter(is_opened).collect();
         let held = self.all.get(&job).and_then(|stream| stream.held.as_ref());
         let admission = Admission::Stream(StreamAdmission {
             rules: plan.plan.rules(),
-            sets: sets.clone().map(|(number, set)| (*number, set.rules)).collect(),
-            publishers: needs.publishers.iter().copied().filter(is_opened).collect(),
+            sets: sets.iter().map(|(number, set)| (**number, set.rules)).collect(),
+            publishers,
             held: held.map(|held| format!("{}: {}", BatchOutcome::HELD, held.why)),
         });
-        let files: Vec<_> = sets.map(|(number, set)| (number, &set.files)).collect();
+        let files: Vec<_> = sets.iter().map(|(number, set)| (number, &set.files)).collect();
         out.send_with(
             to,
             PeerMessage::JobIs { job, admission },

@@ -47,6 +47,15 @@ impl Stream {
         if std::mem::take(&mut self.must_leave_edge) || is_void {
             self.edge = new_edge(facts, out, job);
         }
+        let verdicts = self.comparison.take_verdicts();
+        if !verdicts.is_empty() {
+            tracing::warn!(%job, ?verdicts, "members have different contents under one number");
+            return self.record(job, &JobEntry::Verdicts(verdicts));
+        }
+        // Copies that are fetched meanwhile could outvote the acknowledged ones.
+        if !self.is_undisputed(facts, log.stream()) {
+            return Next::Nothing;
+        }
         self.committed.look(facts, out, reads, (job, &self.state));
         let may_write =
             !is_suspended && self.is_settled_here(facts, job) && !self.may_miss_retirement(facts);
@@ -106,9 +115,20 @@ impl Stream {
         {
             return None;
         }
-        let is_committed = |edge, number| self.committed.has(&self.state, edge, number);
-        let task = reading::summaries(facts, job, &self.state, is_committed)?;
-        Some(self.read(out, job, task))
+        let mut is_unchecked = false;
+        let may_read = |edge, number| {
+            let counts =
+                facts.seal(job, edge).is_some() || self.committed.has(&self.state, edge, number);
+            let is_checked = self.comparison.has_checked(facts, edge, number);
+            is_unchecked |= counts && !is_checked;
+            counts && is_checked
+        };
+        let task = reading::summaries(facts, job, &self.state, may_read);
+        if is_unchecked {
+            self.comparison.need();
+            self.comparison.go_on(facts, out, job, self.state.included());
+        }
+        task.map(|task| self.read(out, job, task)).or(is_unchecked.then_some(Next::Nothing))
     }
 
     /// Fetches what was missing at the last look, too. Other entries are on their way.

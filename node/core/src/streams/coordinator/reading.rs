@@ -70,13 +70,13 @@ pub(super) fn run(facts: &Facts, job: JobId, edge: Edge, from: u64, hidden: u64)
     }
 }
 
-/// The task that reads the summaries of the next committed batches, if there are any. Publishers take turns,
+/// The task that reads the summaries of the next batches that may be read, if there are any. Publishers take turns,
 /// beginning with the one that has waited longest, so that none can keep the others from being read.
 pub(super) fn summaries(
     facts: &Facts,
     job: JobId,
     state: &State,
-    is_committed: impl Fn(Edge, u64) -> bool,
+    mut may_read: impl FnMut(Edge, u64) -> bool,
 ) -> Option<StreamTask> {
     if state.is_full() || awaited_checkpoint(facts, job, state).is_some() {
         return None;
@@ -89,7 +89,7 @@ pub(super) fn summaries(
             index.meta_from(next).filter(|(number, _)| seal.is_none_or(|of| of.counts(*number)));
         for (turn, (number, record)) in counting.take(AT_ONCE).enumerate() {
             next = seal.map_or(next, |seal| seal.next(next));
-            if number != next || seal.is_none() && !is_committed(edge, number) {
+            if number != next || !may_read(edge, number) {
                 break;
             }
             next += 1;

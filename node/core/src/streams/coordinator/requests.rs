@@ -76,8 +76,10 @@ impl Streams {
                 Ok(JobEntry::Resumed)
             }
             StreamRequest::Image => return image::answer(facts, job, self.all.get(&job)),
-            StreamRequest::Resume => pardon(facts, log),
-            StreamRequest::Rename(name) => changes::rename(log, name),
+            StreamRequest::Resume => {
+                self.forced_verdicts(job).map_or_else(|| pardon(facts, log), Ok)
+            }
+            StreamRequest::Rename(name) => changes::rename(facts, log, name),
             StreamRequest::Parts => return now(self.parts(facts, job)),
             StreamRequest::Part(part, slot) => {
                 return self
@@ -248,10 +250,7 @@ impl Streams {
     /// Metrics of the streams that this node coordinates, except those whose earlier outputs are
     /// still being read.
     pub(crate) fn metrics(&self, facts: &Facts) -> Vec<StreamMetrics> {
-        let known = self
-            .all
-            .iter()
-            .filter(|(_, stream)| stream.state.has_caught_up() || stream.is_suspended());
+        let known = self.all.iter().filter(|(_, stream)| stream.has_status());
         let metrics = |(job, stream): (&JobId, &Stream)| {
             let log = facts.jobs.get(*job)?;
             let brief = log.brief.as_ref()?;
@@ -275,7 +274,7 @@ impl Streams {
             let message = "the stream's coordinator has just begun";
             return now(ClientResponse::error(ErrorKind::Unavailable, message));
         };
-        if !stream.state.has_caught_up() && !stream.is_suspended() {
+        if !stream.has_status() {
             let message = "the stream's coordinator still reads batches that were published before";
             return now(ClientResponse::error(ErrorKind::Unavailable, message));
         }

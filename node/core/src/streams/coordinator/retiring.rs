@@ -198,8 +198,13 @@ impl Stream {
             .iter()
             .flat_map(|manifest| manifest.trees.values())
             .any(|tree| matches!(tree.succession(), Some((_, Stage::Complete))));
+        // Until then, each new coordinator folds all batches behind the last checkpoint again.
+        let is_repaired =
+            manifest.is_some_and(|manifest| self.state.views.has_overruled(&manifest.cut));
         self.state.compacting().map_or(
-            has_successor || self.vacuum.as_ref().is_some_and(Vacuuming::wants_checkpoint),
+            has_successor
+                || is_repaired
+                || self.vacuum.as_ref().is_some_and(Vacuuming::wants_checkpoint),
             |of| of.is_complete,
         )
     }

@@ -154,8 +154,10 @@ impl Stream {
             return;
         }
         let (log, read) = (facts.jobs[job].stream(), self.state.cut());
-        let ready =
-            self.queries.take(|query| obstacle(&self.state, &self.plan, log, query).is_none());
+        let for_all = self.obstacle_for_all(facts, job);
+        let ready = self.queries.take(|query| {
+            for_all.is_none() && obstacle(&self.state, &self.plan, log, query).is_none()
+        });
         for alike in ready.chunk_by(|a, b| a.scope.times == b.scope.times) {
             let is_wanted = |view| alike.iter().any(|query| query.scope.views.contains(&view));
             if let Some(pinned) = self.snapshot(log, &alike[0].scope.times, is_wanted) {
@@ -166,7 +168,10 @@ impl Stream {
         for query in self.queries.take(|query| query.is_overdue(facts.now)) {
             let message = format!(
                 "there is no exact answer yet: {}",
-                obstacle(&self.state, &self.plan, log, &query).unwrap_or_default()
+                for_all
+                    .as_deref()
+                    .or(obstacle(&self.state, &self.plan, log, &query))
+                    .unwrap_or_default()
             );
             out.answer(
                 query.origin,
@@ -176,6 +181,18 @@ impl Stream {
             self.queries.keep(query, &read);
         }
         self.queries.go_on(facts, out, job, &read);
+    }
+
+    /// What all queries wait for, if anything.
+    fn obstacle_for_all(&self, facts: &Facts, job: JobId) -> Option<String> {
+        if let Some(dispute) = self.comparison.undecided(facts, job) {
+            Some(dispute.why)
+        } else if !self.is_undisputed(facts, facts.jobs[job].stream()) {
+            Some("the members are comparing their copies".to_owned())
+        } else {
+            self.may_retire_under_statement(facts, job)
+                .then(|| "a statement is open, and a checkpoint is on its way".to_owned())
+        }
     }
 
     /// The batches of a cut that have the events of some times from `from_ms` on, without their number.

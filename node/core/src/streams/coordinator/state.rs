@@ -363,6 +363,12 @@ impl State {
                 self.gone.take().map_or_else(Self::default, |left| Self::resumed(now, left, fence));
             self.gone_late_times = late_times;
         }
+        let is_past =
+            |edge, number| self.gone.as_ref().is_some_and(|gone| gone.cut.has(edge, number));
+        let overruled = log.verdicts.keys().copied();
+        self.views.overruled = overruled
+            .filter(|(edge, number)| edge.is_publisher() && !is_past(*edge, *number))
+            .collect();
         let known: Vec<_> = self.publishers(log).map(Publisher::edge).collect();
         for edge in known {
             self.sources.entry(edge).or_insert_with(|| Source::new(now));

@@ -29,8 +29,10 @@ pub(super) fn live_status(
     (log, stream): (&JobLog, &Stream),
 ) -> StreamStatus {
     let status = status_of(facts, job, (log, stream));
-    let waits_for = waits_for(facts, (log, stream), &status);
-    let stall = stall(facts, stream, &status, waits_for.as_deref());
+    let dispute = stream.comparison.undecided(facts, job);
+    let waits_for = dispute.as_ref().map(|of| of.why.clone());
+    let waits_for = waits_for.or_else(|| self::waits_for(facts, (log, stream), &status));
+    let stall = dispute.or_else(|| stall(facts, stream, &status, waits_for.as_deref()));
     let hold = stream.state.retirement_hold(log.stream(), &stream.plan, facts.now);
     let unlettered = status.publishers.iter().filter_map(|of| {
         let (edge, end) =

@@ -16,6 +16,7 @@ use tracing::Span;
 use super::barrier::Queries;
 use super::close_latency::CloseLatency;
 use super::committed::Committed;
+use super::comparison::Comparison;
 use super::deliveries::Deliveries;
 use super::pace::Pace;
 use super::promises::{Retiring, Sealing};
@@ -40,6 +41,9 @@ pub(super) struct Stream {
     pub(super) state: State,
     /// Which batches of publishers may be read.
     pub(super) committed: Committed,
+    /// Whether the members have the same contents, and how many of the log's verdicts the state reflects.
+    pub(super) comparison: Comparison,
+    pub(super) verdicts: usize,
     pub(super) step: Step,
     /// The duty whose turn is next.
     pub(super) duty: Duty,
@@ -186,7 +190,7 @@ pub(super) enum Step {
         batch: Box<OutputBatch>,
         sent: bool,
     },
-    /// An entry of the job log is replicated: a seal, a pardon or a view.
+    /// An entry of the job log is replicated: a seal, a pardon, verdicts or a view.
     Record {
         entry: Entry,
         sent: bool,
@@ -234,6 +238,8 @@ impl Stream {
             slots,
             state: State::default(),
             committed: Committed::default(),
+            comparison: Comparison::default(),
+            verdicts: 0,
             step: Step::Idle,
             duty: Duty::Read,
             edge,
@@ -276,6 +282,13 @@ impl Stream {
         }
     }
 
+    /// Forgets all that it has read, like a new coordinator. Queries go on waiting.
+    pub(super) fn begin_again(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
+        let (edge, plan) = (new_edge(facts, out, job), Arc::clone(&self.plan));
+        let new = Self::new(facts.now, edge, (plan, self.slots), self.span.clone());
+        *self = Self { queries: std::mem::take(&mut self.queries), set: self.set, ..new };
+    }
+
     /// The edge and the first number of the round that is not on enough disks yet.
     pub(super) fn writes(&self) -> Option<(Edge, u64)> {
         match &self.step {
@@ -287,6 +300,11 @@ impl Stream {
     /// Whether it folds and publishes nothing, because it has crashed nodes.
     pub(super) fn is_suspended(&self) -> bool {
         self.held.as_ref().is_some_and(|held| held.cause == StallCause::Suspended)
+    }
+
+    /// Whether it has read what was published before, or stands still and has to say why.
+    pub(super) fn has_status(&self) -> bool {
+        self.state.has_caught_up() || self.is_suspended() || self.comparison.is_undecided()
     }
 
     /// Begins a step that a task computes.

@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use cortado_protocol::SlotSet;
 use cortado_protocol::entry::{EntryHead, Source};
+use cortado_protocol::stream::Content;
 
 use crate::storage::excerpt::{Fingerprint, check_of};
 use crate::storage::record::{Group, RecordRef};
@@ -60,6 +61,11 @@ impl Held {
     /// The fingerprint of its head, unless slots were dropped. `slots` are those that the record speaks for.
     pub(super) fn fingerprint(&self, slots: SlotSet) -> Option<Fingerprint> {
         (!self.reduced).then_some(Fingerprint { source: self.source, slots, check: self.check })
+    }
+
+    /// Its content. That needs `check` only if nothing was sent, and then no other slot than the meta slot has a delta.
+    pub(super) fn content(&self, number: u64, has_meta: bool) -> Content {
+        Content::of(number, self.source, has_meta.then_some(self.check))
     }
 
     /// Whether an entry has the same deltas as this record, as far as that can be compared. `slots`

@@ -22,7 +22,7 @@ use crate::streams::view_log::StoredView;
 use crate::tables::names;
 
 /// The entry that gives a stream another name, behind the prefix of its client.
-pub(super) fn rename(log: &JobLog, name: String) -> Result<JobEntry, ClientError> {
+pub(super) fn rename(facts: &Facts, log: &JobLog, name: String) -> Result<JobEntry, ClientError> {
     not_ended(log)?;
     let name =
         [log.brief.as_ref().map_or("", |brief| Name::prefix(brief.plan_name())), &name].concat();
@@ -35,7 +35,14 @@ pub(super) fn rename(log: &JobLog, name: String) -> Result<JobEntry, ClientError
         )));
     }
     let known = log.stream().name.as_ref().filter(|(_, known)| *known == name);
-    Ok(JobEntry::Rename(known.map_or(log.stream().next_version(), |(version, _)| *version), name))
+    Ok(JobEntry::Rename(
+        known.map_or_else(|| next_version(facts, log), |(version, _)| *version),
+        name,
+    ))
+}
+
+fn next_version(facts: &Facts, log: &JobLog) -> u32 {
+    log.stream().next_version(facts.roster.all().filter(|node| *node < facts.config.node).count())
 }
 
 /// Checks that all nodes can take the batches of a publisher, if they are those of a statement.
@@ -109,11 +116,8 @@ pub(super) fn alter(
     }
     let spec = with_options(&view.spec, ViewOptions { name: None, ..options })?;
     check_webhook(facts, log, &spec)?;
-    let version = if spec == view.spec && view.version > 0 {
-        view.version
-    } else {
-        log.stream().next_version()
-    };
+    let version =
+        if spec == view.spec && view.version > 0 { view.version } else { next_version(facts, log) };
     Ok(Answer::Record(
         JobEntry::ViewOptions {
             view: view.id,

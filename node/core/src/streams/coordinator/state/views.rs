@@ -20,6 +20,10 @@ pub(crate) struct Views {
     pub(crate) live: Option<Box<Live>>,
     /// The most advanced manifest that follows from each checkpoint.
     saved: BTreeMap<Option<i64>, Saved>,
+    /// The manifest of the checkpoint in force.
+    of_checkpoint: Option<Saved>,
+    /// The batches behind that checkpoint that have a verdict. A later manifest may have folded a content that lost.
+    pub(super) overruled: Vec<(Edge, u64)>,
     swept: BTreeMap<Edge, Swept>,
     /// What all published rows together include.
     pub(crate) published: Cut,
@@ -41,7 +45,7 @@ struct Swept {
 /// A manifest in the log.
 #[derive(Debug)]
 struct Saved {
-    batches: u64,
+    cut: Cut,
     /// How many output batches of each edge its coordinator had read.
     outputs: BTreeMap<Edge, u64>,
     manifest: Compressed,
@@ -140,8 +144,13 @@ impl Swept {
 }
 
 impl Saved {
+    fn of(batch: &OutputBatch, manifest: &Compressed) -> Self {
+        let outputs = batch.outputs.iter().copied().collect();
+        Self { cut: batch.cut.clone(), outputs, manifest: manifest.clone() }
+    }
+
     fn rank(&self) -> (u64, u64) {
-        (self.batches, self.outputs.values().sum())
+        (self.cut.batches(), self.outputs.values().sum())
     }
 }
 
@@ -166,10 +175,9 @@ impl Views {
             }
             Some(Attachment::Manifest { checkpoint_ms, manifest }) => {
                 self.swept.entry(edge).or_default().is_saved = true;
-                let outputs = batch.outputs.iter().copied().collect();
-                let saved = Saved { batches: cut.batches(), outputs, manifest: manifest.clone() };
+                let saved = Saved::of(batch, manifest);
                 if self.saved.get(checkpoint_ms).is_none_or(|known| known.rank() < saved.rank()) {
-                    self.live.take_if(|live| live.manifest.cut.batches() < saved.batches);
+                    self.live.take_if(|live| live.manifest.cut.batches() < cut.batches());
                     self.saved.insert(*checkpoint_ms, saved);
                 }
             }
@@ -178,7 +186,16 @@ impl Views {
     }
 
     /// A checkpoint on this edge is in force. Only states that follow from it count.
-    pub(super) fn take_checkpoint(&mut self, edge: Edge, checkpoint_ms: Option<i64>) {
+    pub(super) fn take_checkpoint(
+        &mut self,
+        edge: Edge,
+        checkpoint_ms: Option<i64>,
+        batch: &OutputBatch,
+    ) {
+        self.of_checkpoint = match &batch.attachment {
+            Some(Attachment::Manifest { manifest, .. }) => Some(Saved::of(batch, manifest)),
+            _ => None,
+        };
         self.saved = self.saved.split_off(&checkpoint_ms);
         self.live.take_if(|live| live.edge != Some(edge));
     }
@@ -193,12 +210,20 @@ impl Views {
         self.swept.values().any(|of| of.views.contains_key(&view))
     }
 
+    /// Whether a cut has a batch that has got a verdict since the checkpoint.
+    pub(crate) fn has_overruled(&self, cut: &Cut) -> bool {
+        self.overruled.iter().any(|(edge, number)| cut.has(*edge, *number))
+    }
+
     /// The manifest to go on from, if one of the checkpoint in force was read.
     pub(super) fn latest(
         &self,
         checkpoint_ms: Option<i64>,
     ) -> Result<Option<Manifest>, FrameError> {
-        let Some(saved) = self.saved.get(&checkpoint_ms) else {
+        let saved = self.saved.get(&checkpoint_ms).and_then(|saved| {
+            if self.has_overruled(&saved.cut) { self.of_checkpoint.as_ref() } else { Some(saved) }
+        });
+        let Some(saved) = saved else {
             return Ok(checkpoint_ms.is_none().then(Manifest::default));
         };
         let mut manifest = Manifest::unpack(&saved.manifest)?;

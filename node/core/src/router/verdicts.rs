@@ -1,0 +1,42 @@
+//! Verdicts: this node drops its copies of a stream's entries whose numbers belong to other contents.
+
+use cortado_protocol::entry::Entry;
+use cortado_protocol::peer::PeerMessage;
+use cortado_protocol::stream::Holding;
+use cortado_protocol::{Edge, JobId, NodeId};
+
+use super::Core;
+use crate::facts::Facts;
+
+impl Core {
+    /// A member says which contents it has of a stream that this node coordinates.
+    pub(super) fn on_compared(&mut self, asked: (NodeId, JobId, u64), holdings: Vec<Holding>) {
+        self.streams.on_compared(&self.facts, asked, holdings);
+        self.drive_stream(asked.1);
+    }
+
+    /// Verdicts are on W disks. Any member may have a copy that lost, also one that owns no part of the job log.
+    pub(super) fn spread_verdicts(&mut self, entry: &Entry) {
+        for member in self.facts.others() {
+            self.out.send_with(member, PeerMessage::Moved, entry.encode());
+        }
+        self.follow_verdicts(entry.head.key.job);
+        self.handoff.sweep_now();
+    }
+
+    /// Drops the copies that a stream's verdicts rule out. They stay in the log, and peers send those that count.
+    pub(super) fn follow_verdicts(&mut self, job: JobId) {
+        let Facts { jobs, ledger, .. } = &mut self.facts;
+        let Some(log) = jobs.get_mut(job).filter(|log| !log.stream().verdicts.is_empty()) else {
+            return;
+        };
+        for (edge, number) in ledger.overrule(job, &log.stream().verdicts) {
+            tracing::warn!(%job, ?edge, number, "another content counts under this number");
+            self.slot_tasks.forget_ids(job);
+            if edge == Edge::JOB {
+                log.retract(number);
+                self.answers.not_fresh();
+            }
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! What a stream does about the outcome of its [comparison](super::comparison): it waits, records verdicts, and forgets
+//! what it has read of the copies that lost.
+
+use cortado_protocol::job::JobEntry;
+use cortado_protocol::stream::Holding;
+use cortado_protocol::{JobId, NodeId};
+
+use super::Streams;
+use super::stream::{Step, Stream};
+use crate::facts::Facts;
+use crate::outbox::Outbox;
+use crate::streams::log::StreamLog;
+
+impl Streams {
+    /// A member says which contents it has.
+    pub(crate) fn on_compared(
+        &mut self,
+        facts: &Facts,
+        (from, job, round): (NodeId, JobId, u64),
+        holdings: Vec<Holding>,
+    ) {
+        if let Some(stream) = self.all.get_mut(&job) {
+            stream.comparison.heard(facts, (from, job, round), holdings);
+        }
+    }
+
+    /// A member has refused an entry, because it has another content under that number.
+    pub(crate) fn on_conflict(&mut self, job: JobId) {
+        if let Some(stream) = self.all.get_mut(&job) {
+            stream.comparison.need();
+        }
+    }
+
+    /// The entry by which an operator ends the disputes that the copies do not decide, if there are any.
+    pub(super) fn forced_verdicts(&self, job: JobId) -> Option<JobEntry> {
+        let verdicts = self.all.get(&job)?.comparison.forced();
+        (!verdicts.is_empty()).then_some(JobEntry::Verdicts(verdicts))
+    }
+}
+
+impl Stream {
+    /// Takes in new verdicts, and goes on with the comparison.
+    pub(super) fn compare(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
+        let verdicts = &facts.jobs[job].stream().verdicts;
+        if self.verdicts != verdicts.len() && matches!(self.step, Step::Idle) {
+            let was_read = |(edge, number): &_| {
+                (facts.ledger.floor(job, *edge)..self.state.read_of(*edge)).contains(number)
+            };
+            if verdicts.keys().any(was_read) {
+                self.begin_again(facts, out, job);
+            }
+            self.verdicts = verdicts.len();
+        }
+        self.comparison.go_on(facts, out, job, self.state.included());
+    }
+
+    /// Whether it may fold, publish and answer: all that it has read is what the members have.
+    pub(super) fn is_undisputed(&self, facts: &Facts, log: &StreamLog) -> bool {
+        self.verdicts == log.verdicts.len() && self.comparison.is_settled(facts)
+    }
+}
