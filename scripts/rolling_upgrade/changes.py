@@ -62,7 +62,7 @@ def check_ledgers(reader: Programs, editors: list[Editor]) -> None:
                 )
 
 
-def define_history(programs: Programs, name: str) -> None:
+def define_history(programs: Programs, replacer: Programs, name: str) -> None:
     """Writes a view with a retired day that is replaced, refreshed and renamed, a plain view of it, and a snapshot."""
     days = "date_trunc('day', time)::date AS day, sum(amount * price) AS cost"
     events = f"FROM {name}, {name}_price GROUP BY ALL"
@@ -76,12 +76,15 @@ def define_history(programs: Programs, name: str) -> None:
     programs.once("events", "publish", "--stream", name, "--from", "-", stdin=lines)
     status = ["events", "status", "--stream", name]
     wait_for("a retired day", lambda: (programs.json(*status)["retired_before"] or "") > "2025-10-12")
-    programs.once(
+    replacer.once(
         "sql",
         f"""CREATE OR REPLACE MATERIALIZED VIEW {name}_draft AS SELECT {days}, count(*) AS calls {events};
             UPDATE {name}_price SET price = 3;
-            REFRESH MATERIALIZED VIEW {name}_draft;
-            ALTER MATERIALIZED VIEW {name}_draft RENAME TO {name}_days;
+            REFRESH MATERIALIZED VIEW {name}_draft""",
+    )
+    programs.once(
+        "sql",
+        f"""ALTER MATERIALIZED VIEW {name}_draft RENAME TO {name}_days;
             CREATE VIEW {name}_bill AS SELECT * FROM {name}_days;
             CREATE SNAPSHOT {name}""",
     )

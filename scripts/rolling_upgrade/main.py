@@ -83,13 +83,15 @@ def await_protocol(client: Programs, protocol: int) -> None:
     wait_for(f"protocol {protocol}", lambda: client.json("nodes")["protocol"] == protocol)
 
 
-def add_rarer_records(clients: list[Programs], names: list[str]) -> None:
+def add_rarer_records(old: Programs, new: Programs, names: list[str]) -> None:
     """Each client writes them once more, and reads all that any client has written so far."""
-    for client in clients:
+    is_held = new.json("nodes")["protocol"] == old.protocol
+    for client in (old, new):
         names.append(f"meter_{len(names)}")
         define_meter(client, names[-1])
-        define_history(client, f"{names[-1]}_history")
-    for client in clients:
+        # Under the release's protocol, a new client refuses a replacement that would lose retired states.
+        define_history(client, old if is_held else client, f"{names[-1]}_history")
+    for client in (old, new):
         for name in names:
             check_meter(client, name)
             check_history(client, f"{name}_history")
@@ -105,7 +107,7 @@ def roll(cluster: Path, old: Programs, new: Programs, load: Load) -> None:
             load.during(partial(new.once, "local", verb, node))
             load.during(partial(start, cluster, node, programs, protocol))
         load.during(partial(await_protocol, new, protocol))
-        add_rarer_records([old, new], meters)
+        add_rarer_records(old, new, meters)
         if protocol == old.protocol:
             # The way back includes the backups.
             backups = str(cluster.parent / "backups")
