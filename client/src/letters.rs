@@ -6,11 +6,12 @@ use std::time::Instant;
 use bytes::Bytes;
 use cortado_protocol::JobId;
 use cortado_protocol::stream::{Place, PublisherStatus};
+use cortado_publisher::now_ms;
 use cortado_report::text_of;
-use cortado_stream::parse_time;
+use cortado_stream::{SchemaSet, parse_time, valid_event};
 use serde_json::{Map, Value};
 
-use crate::{Cluster, Error, stream};
+use crate::{Cluster, Error, history, rules, stream};
 
 /// Waits until the dead letters of all batches that the coordinator has now are published.
 pub(crate) async fn await_rows(cluster: &Cluster, job: JobId) -> Result<(), Error> {
@@ -51,6 +52,28 @@ pub(crate) async fn rows(
         wanted && seen.insert(text_of(row, "dead_id").to_owned())
     });
     Ok(all)
+}
+
+/// The rows of the events that came too late, each with the event's time, as far as that is known.
+pub(crate) async fn late_rows(
+    cluster: &Cluster,
+    job: JobId,
+) -> Result<Vec<(Map<String, Value>, i64)>, Error> {
+    let plan = history::plan(cluster, job).await?;
+    let (_, files) = stream::schemas(cluster, job).await?;
+    let schemas = SchemaSet::compile(&plan, &files, rules::to_follow(cluster, job).await?);
+    let schemas = schemas.map_err(|error| Error::BadInput(error.to_string()))?;
+    // A row of release 0.2.0 has the time only in its event.
+    let time_in_event = |row: &Map<String, Value>| {
+        let line =
+            whole(row).filter(|_| row.contains_key("event_id") && !plan.has_arrival_times())?;
+        Some(valid_event(&plan, &schemas, now_ms(), &line)?.at_ms)
+    };
+    let with_time = |row| {
+        let at_ms = parse_time(text_of(&row, "time")).or_else(|| time_in_event(&row))?;
+        Some((row, at_ms))
+    };
+    Ok(rows(cluster, job, None).await?.into_iter().filter_map(with_time).collect())
 }
 
 /// The complete event from a dead letter's row, if the row contains it. The row can be kept longer than the

@@ -7,7 +7,6 @@ use cortado_protocol::stream::{LateTimes, LetterFilter, Place};
 use cortado_report::text_of;
 use cortado_session::streams;
 use cortado_stream::compaction::RowFilter;
-use cortado_stream::parse_time;
 use serde_json::{Map, Value, json};
 
 use super::args::DeadArguments;
@@ -151,11 +150,9 @@ async fn late_after_deleting(
     let filter =
         RowFilter { views: None, letters: ids.iter().copied().collect(), text: text.clone() };
     let (mut deleted_ms, mut staying_ms) = (Vec::new(), Vec::new());
-    for row in letters::rows(cluster, job, None).await? {
-        let times =
-            if filter.id_if_named(&row).is_some() { &mut deleted_ms } else { &mut staying_ms };
-        // Only the row of a late event has a time.
-        times.extend(parse_time(text_of(&row, "time")));
+    for (row, at_ms) in letters::late_rows(cluster, job).await? {
+        if filter.id_if_named(&row).is_some() { &mut deleted_ms } else { &mut staying_ms }
+            .push(at_ms);
     }
     let late = gaps.after_deleting(&deleted_ms, &staying_ms);
     Ok((late.events() > gaps.acknowledged.events()).then_some(late))

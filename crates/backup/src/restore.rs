@@ -9,7 +9,7 @@ use cortado_protocol::job::JobSpec;
 use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::rights::Right;
 use cortado_protocol::{Edge, JobId, SlotSet, home_slot};
-use cortado_session::{Error, Requests, Session, terms};
+use cortado_session::{Error, Requests, Session, follow_restore, restored_id, terms};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::Serialize;
 
@@ -124,10 +124,7 @@ fn narrow(index: &mut Index, selection: &Selection, existing: &[Item]) -> Vec<It
 
 /// The new id of each part and each stream.
 async fn new_ids(session: &mut Session, index: &Index) -> Result<BTreeMap<JobId, JobId>, Error> {
-    // The revisions of views follow from the time in the id of their stream.
-    const TIME: u128 = u128::MAX << 80;
-    let of_stream =
-        |of: &Stream| (of.spec.job, JobId(of.spec.job.0 & TIME | terms::new_job_id().0 & !TIME));
+    let of_stream = |of: &Stream| (of.spec.job, restored_id(of.spec.job));
     let mut ids = BTreeMap::from_iter(index.streams.iter().map(of_stream));
     for (id, part) in index.parts() {
         let kind = if part.is_mask() { PartKind::Mask } else { PartKind::Rows };
@@ -204,6 +201,7 @@ async fn give_names(
             .iter_mut()
             .flat_map(|of| &mut of.parts)
             .for_each(|part| part.id = ids[&part.id]);
+        follow_restore(object, ids)?;
     }
     session.import(index.objects).await?;
     let created_ms = index.created_ms.unsigned_abs();

@@ -5,7 +5,7 @@
 use cortado_protocol::catalog::{CatalogRequest, Commit, Edit, Heading, Object, Objects};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, wait_for};
+use tests::cluster::{Cluster, path_text, wait_for};
 
 use super::meter::{Meter, prompt, usage};
 
@@ -61,6 +61,7 @@ fn no_change_of_columns_breaks_a_plain_view_or_changes_its_meaning() {
     meter.csv(
         "CREATE TABLE plans AS SELECT 'acme' AS customer, 500 AS cap;
          CREATE VIEW above AS SELECT (SELECT count(*) FROM usage WHERE tokens > cap) AS n FROM plans;
+         CREATE VIEW over_cap AS SELECT (SELECT count(*) FROM tokens WHERE n > cap) AS n FROM plans;
          CREATE VIEW kinds AS SELECT count(DISTINCT model) * 1 AS n FROM usage GROUP BY ALL;
          CREATE VIEW rows_of_calls AS SELECT count(*) AS n FROM calls",
     );
@@ -70,6 +71,10 @@ fn no_change_of_columns_breaks_a_plain_view_or_changes_its_meaning() {
         (
             "CREATE OR REPLACE MATERIALIZED VIEW tokens AS SELECT sum(tokens) AS total FROM usage",
             "the view 'invoice' could not be read any more",
+        ),
+        (
+            "CREATE OR REPLACE MATERIALIZED VIEW tokens AS SELECT sum(tokens) AS n, sum(2 * tokens) AS cap FROM usage",
+            "the view 'over_cap' would mean something else",
         ),
     ] {
         meter.sql(statement).run().exits(2, &[why]);
@@ -155,6 +160,30 @@ fn the_plain_views_of_release_0_2_are_pinned_and_stay_with_a_stream_that_ends() 
     meter.sql("FROM raw").run().exits(0, &["no events of the one that has the name 'usage' now"]);
     check(&meter, "raw", 1_000);
     meter.cluster.cortado(&["delete", &job]).run().exits(2, &["the view 'invoice' reads"]);
+}
+
+#[test]
+fn a_restored_plain_view_reads_the_restored_stream() {
+    let meter = billed(Cluster::up(1));
+    let vault = path_text(&meter.cluster.path("vault"));
+    let backup = |arguments: &[&str]| meter.cluster.cortado(&["backup"]).args(arguments).run().ok();
+    meter.csv(SWAP);
+    backup(&["create", &vault]);
+    meter.csv("DROP STREAM usage CASCADE");
+    backup(&["restore", &vault, "--only", "usage"]);
+    backup(&["restore", &vault, "--skip-existing"]);
+    meter.csv("INSERT INTO usage (source, id, time, tokens) VALUES ('api', '3', '2024-11-01', 7)");
+    check(&meter, "invoice", 1_007);
+
+    // The present stream stays beside a second copy.
+    meter.csv(
+        "CREATE VIEW present AS SELECT n FROM former; DROP VIEW invoice; DROP VIEW raw;
+         DROP MATERIALIZED VIEW tokens; ALTER MATERIALIZED VIEW former RENAME TO newer;
+         ALTER STREAM usage RENAME TO beside",
+    );
+    backup(&["restore", &vault]);
+    check(&meter, "present", 1_007);
+    check(&meter, "invoice", 1_000);
 }
 
 #[test]

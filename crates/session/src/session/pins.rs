@@ -6,7 +6,7 @@ use std::sync::Arc;
 use cortado_engine::sql::{AtSnapshot, NamedQuery, PUBLIC};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{NameId, Object, ObjectKind, Stripes};
-use cortado_protocol::rights::Right;
+use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_protocol::view::{ViewId, ViewRequest, ViewResponse};
 
 use super::Session;
@@ -16,6 +16,7 @@ use crate::plain_view::PlainView;
 use crate::sources::Sources;
 use crate::system::Layout;
 use crate::tables::definition_of;
+use crate::views::directory::Directory;
 use crate::views::named::NamedView;
 use crate::views::requests as views;
 
@@ -168,7 +169,7 @@ impl Session {
             // No query can read it.
             let Ok(mut view) = definition_of::<PlainView>(&object) else { continue };
             let pins = view.pins.len();
-            let is_complete = self.add_pins(&mut view).await?;
+            let is_complete = self.add_pins(&mut view, &object.owner).await?;
             if view.pins.len() > pins {
                 let content = Some(view.content());
                 self.backend.transaction().await?.put(Object { content, ..object });
@@ -184,8 +185,11 @@ impl Session {
     }
 
     /// Returns whether all sources of the view exist.
-    async fn add_pins(&mut self, view: &mut PlainView) -> Result<bool, Error> {
-        let ((port, directory), mut is_complete) = (self.backend.streams().await?, true);
+    async fn add_pins(&mut self, view: &mut PlainView, owner: &str) -> Result<bool, Error> {
+        let ((port, listed), mut is_complete) = (self.backend.streams().await?, true);
+        // A name behind `public.` is stored as its owner has written it.
+        let directory =
+            Directory::new(&Caller::new(owner, Role::Client), Arc::clone(&listed.names));
         for (written, full) in &view.query.sources {
             let is_other = view.pins.contains_key(written)
                 || AtSnapshot::of(full).is_some()

@@ -41,7 +41,7 @@ pub(crate) async fn ask(
     }
 }
 
-/// Whether all nodes keep the states that a view does not use, and can read a column as a wider type.
+/// Whether all nodes know the requests and the records of release 0.3.0.
 pub(crate) async fn has_protocol_25(cluster: &dyn Requests) -> Result<bool, Error> {
     let (_, versions) = cluster.ask(ClientRequest::Cluster).await?;
     Ok(Versions::decode(&versions).usable() >= 25)
