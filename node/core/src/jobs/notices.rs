@@ -113,7 +113,11 @@ impl Notices<'_> {
         let all = EdgeCoverage { edge: Edge::JOB, slots: SlotSet::META, coverage: opening.clone() };
         let held = facts.ledger.edge(job, Edge::JOB).map(|log| log.held_of(&all, false));
         held.iter().flatten().for_each(|part| publishers.union(&part.coverage));
-        let publishers = publishers.and(&opening);
+        // What is over lingers here for readers. The coordinator may have dropped it, and would wait for it in vain.
+        let is_over = |edge: &Edge| facts.retention.floors(job).is_some_and(|at| at.is_over(*edge));
+        let opened = facts.jobs.get(job).into_iter().flat_map(|log| log.stream().publishers.keys());
+        let over = opened.filter(|edge| is_over(edge)).map(|edge| JobEntry::numbers_of(*edge)[0]);
+        let publishers = publishers.and(&opening).minus(&over.collect());
         let outputs = facts.ledger.edges(job, Edge::is_output);
         let outputs = outputs.map(|(edge, index)| (edge, index.end())).collect();
         let tail = granted_ms.as_ref().map(frame::to_postcard).unwrap_or_default();

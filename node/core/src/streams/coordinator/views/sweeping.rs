@@ -67,7 +67,11 @@ impl Maintenance<'_> {
 
     /// Takes a step of the sweep that has waited longest.
     pub(super) fn sweep(&mut self, out: &mut Outbox) -> bool {
-        let Some(oldest_ms) = self.stream.row_ballot(self.facts, self.job) else { return false };
+        let Some(oldest_ms) = self.stream.row_ballot(self.facts, self.job) else {
+            // The wait for a checkpoint is no work, so it earns no pause.
+            self.live.paces.values_mut().for_each(|pace| pace.began_at = self.facts.now);
+            return false;
+        };
         let sweeps = self.log.views.all().filter_map(|view| {
             Some((view, self.live.manifest.trees.get(&view.id)?.sweep.as_ref()?))
         });
