@@ -189,6 +189,10 @@ impl<P: Port> Lane<P> {
                 "a node has refused an event, so nothing was stored",
             )),
             Outcome::Closed => Ok(false),
+            // An earlier attempt may have stored the commit, and lost its answer.
+            Outcome::Held(reason) if number == 0 => {
+                Err(ClientError::new(ErrorKind::Unavailable, reason))
+            }
             Outcome::Held(reason) => {
                 Err(ClientError::new(ErrorKind::Conflict, format!("{reason}; nothing was stored")))
             }

@@ -26,6 +26,8 @@ struct Stream {
     durable: Vec<u32>,
     /// The numbers of the batches that get no answer.
     unanswered: Vec<u64>,
+    /// The number of a batch that meets a full stream.
+    held: Option<u64>,
     /// The generation and the number of each batch that was sent.
     sent: Vec<(u32, u64)>,
 }
@@ -68,6 +70,7 @@ impl Port for &Mutex<Stream> {
         stream.sent.push((header.stream.unwrap().generation, header.number));
         match stream.unanswered.contains(&header.number) {
             true => Err(ClientError::new(ErrorKind::Unavailable, "no answer")),
+            false if stream.held == Some(header.number) => Ok(Outcome::Held("full".into())),
             false => Ok(Outcome::Durable { rejected: 0 }),
         }
     }
@@ -113,4 +116,14 @@ async fn an_abandoned_statement_commits_no_line() {
     lane.send("{}\n".into()).await.unwrap();
     lane.abandon().await;
     assert_eq!(stream.lock().unwrap().sent, [(0, 1), (0, WITHDRAWAL)]);
+}
+
+#[tokio::test]
+async fn a_full_stream_refuses_lines_but_leaves_a_commit_unknown() {
+    for (held, kind) in [(1, ErrorKind::Conflict), (0, ErrorKind::Unavailable)] {
+        let stream = Mutex::new(Stream { held: Some(held), ..Stream::default() });
+        let mut lane = Lane::open(&stream, 1..2, 7).await.unwrap();
+        assert_eq!(lane.send("{}\n".into()).await.is_ok(), held == 0);
+        assert_eq!(lane.commit(&record(), 0).await.unwrap_err().kind, kind);
+    }
 }
