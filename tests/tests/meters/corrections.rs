@@ -82,6 +82,11 @@ fn an_import_is_all_or_nothing_and_a_copy_is_faithful() {
         meter.csv("SELECT count(*), sum(tokens), max(region) FROM copy"),
         ["10001,20005,eu"]
     );
+
+    meter.write("versions.csv", "id,time\n6.1,2024-11-05 10:00:00\n");
+    let joined =
+        "INSERT INTO copy (source, id, time) SELECT 'v', 'x-' || id, time FROM 'versions.csv'";
+    meter.sql(joined).run().exits(0, &["--types 'id=text'"]);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cortado_expr::{Function, Op, fuel};
+use cortado_expr::{Function, NodeId, Op, fuel};
 use cortado_logical::{ColumnId, Relation};
 use cortado_types::Type;
 
@@ -90,7 +90,7 @@ impl Binder<'_> {
                 (Type::Float, to) if to.shown_scale().is_some() => Loss::Digits,
                 _ => continue,
             };
-            let lineage = self.lineage(rows, [from].into());
+            let lineage = self.trace(rows, [from].into(), loss == Loss::Characters);
             let is_computed = self.is_computed(&lineage, &needed);
             let Lineage { same, mut origins, .. } = lineage;
             origins.retain(|(.., guessed)| match loss {
@@ -111,21 +111,36 @@ impl Binder<'_> {
         }
     }
 
-    fn lineage(&self, rows: &Rows, mut same: BTreeSet<ColumnId>) -> Lineage {
+    fn lineage(&self, rows: &Rows, same: BTreeSet<ColumnId>) -> Lineage {
+        self.trace(rows, same, false)
+    }
+
+    /// The column that an expression is, perhaps as a text. `with_parts` adds the columns that it joins to a text.
+    fn columns_in(&self, node: NodeId, with_parts: bool) -> Vec<ColumnId> {
+        let (scalars, mut open, mut columns) = (&self.plan.scalars, vec![node], Vec::new());
+        while let Some(node) = open.pop() {
+            fuel::spend(1);
+            match scalars.op(node) {
+                Op::Call(Function::Cast { .. }, value) if scalars.ty(node) == Type::Text => {
+                    columns.extend(scalars.as_column(value[0]));
+                }
+                Op::Call(Function::Concat, parts) if with_parts => open.extend(parts.iter()),
+                _ => columns.extend(scalars.as_column(node)),
+            }
+        }
+        columns
+    }
+
+    fn trace(&self, rows: &Rows, mut same: BTreeSet<ColumnId>, with_parts: bool) -> Lineage {
         let scalars = &self.plan.scalars;
         fuel::spend(scalars.program.nodes.len() / 8);
-        let column_of = |node| match scalars.op(node) {
-            Op::Call(Function::Cast { .. }, value) if scalars.ty(node) == Type::Text => {
-                scalars.as_column(value[0])
-            }
-            _ => scalars.as_column(node),
-        };
         let (mut open, mut used, mut origins) = (vec![&rows.relation], BTreeSet::new(), Vec::new());
         while let Some(relation) = open.pop() {
             match relation {
                 Relation::Project { columns, .. } => {
                     let passed = columns.iter().filter(|(id, _)| same.contains(id));
-                    same.extend(Vec::from_iter(passed.filter_map(|(_, node)| column_of(*node))));
+                    let sources = passed.flat_map(|(_, node)| self.columns_in(*node, with_parts));
+                    same.extend(Vec::from_iter(sources));
                 }
                 Relation::Union { columns, inputs } => {
                     let places = Vec::from_iter(
