@@ -35,6 +35,23 @@ pub(crate) async fn list(cluster: &Cluster, job: JobId) -> Result<Vec<ViewStatus
     }
 }
 
+/// The present name of a view, unless it was dropped or not all nodes can follow its replacements.
+pub(crate) async fn name_now(
+    cluster: &Cluster,
+    job: JobId,
+    view: ViewId,
+) -> Result<Option<String>, Error> {
+    if cluster.view_with_versions().await?.1.usable() < 25 {
+        return Ok(None);
+    }
+    let current = match ask(cluster, job, ViewRequest::Current(view)).await?.0 {
+        ClientResponse::Stream(StreamResponse::View(ViewResponse::Current(current))) => current,
+        other => return Err(unexpected(&other)),
+    };
+    let mut views = list(cluster, job).await?.into_iter();
+    Ok(views.find(|view| Some(view.id) == current).map(|view| view.name))
+}
+
 /// The acknowledged batches that may have events of these times.
 pub(crate) async fn batches_in(
     cluster: &Cluster,

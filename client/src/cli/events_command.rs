@@ -223,7 +223,7 @@ async fn metrics(
     })
 }
 
-/// Prints rows, without those that two coordinators published at the same time.
+/// Prints rows, without those that two coordinators published at the same time. It follows a view to its next name.
 async fn tail(
     cluster: &Cluster,
     job: JobId,
@@ -232,11 +232,28 @@ async fn tail(
     no_follow: bool,
     output: Output,
 ) -> Result<(), Error> {
-    let mut news = News::after(cursor.clone());
+    let mut view = None;
+    if !no_follow && history::plan(cluster, job).await?.has_columns() {
+        // If the list fails, the request for rows says why.
+        let mut views = views::list(cluster, job).await.unwrap_or_default().into_iter();
+        view = views.find(|view| view.name == name).map(|view| view.id);
+    }
+    let (mut news, mut name) = (News::after(cursor.clone()), name.to_owned());
     loop {
-        let answer = match stream::rows(cluster, job, name, cursor.clone()).await {
-            Err(Error::NotFound(why)) if cursor != Cursor::default() => {
-                return Err(Error::NotFound(format!("'{name}' or its stream was dropped: {why}")));
+        let answer = match stream::rows(cluster, job, &name, cursor.clone()).await {
+            Err(Error::NotFound(why)) => {
+                if let Some(view) = view
+                    && let Ok(Some(new)) = views::name_now(cluster, job, view).await
+                    && new != name
+                {
+                    output::note(&format!("the view '{name}' is now called '{new}'"));
+                    name = new;
+                    continue;
+                }
+                return Err(Error::NotFound(match cursor == Cursor::default() {
+                    true => why,
+                    false => format!("'{name}' or its stream was dropped or renamed: {why}"),
+                }));
             }
             answer => answer?,
         };
