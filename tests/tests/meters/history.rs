@@ -88,6 +88,12 @@ fn a_joined_table_and_its_columns_get_other_names() {
             json!(2_230),
         ),
         ("ALTER TABLE customers RENAME TO plans", view("plans", "who", "cents"), json!(2_230)),
+        (
+            "CREATE TABLE others AS FROM plans; UPDATE others SET cents = 7",
+            view("others", "who", "cents"),
+            Value::Null,
+        ),
+        ("SELECT 1", view("plans", "who", "cents"), json!(2_230)),
         ("SELECT 1", view("plans", "who", "cap"), Value::Null),
     ] {
         meter.csv(&format!("{change}; {view}"));
@@ -158,6 +164,7 @@ fn readers_hear_of_the_keys_that_a_replacement_or_a_name_ends() {
     let meter = Meter::up(1, &[&usage("horizon = '1h'"), &view("subject")]);
     meter.post(&[prompt(1, "11-01T10:00", "acme", 200), prompt(2, "11-01T10:00", "small", 300)]);
     let mut followed = Vec::<Value>::new();
+    let live = meter.cluster.cortado(&["events", "tail", "v", "--stream", "usage"]).spawn();
     for (change, name, keys) in [
         ("SELECT 1".to_owned(), "v", &["v/acme", "v/small"][..]),
         (view("model"), "v", &["v/small"]),
@@ -177,10 +184,16 @@ fn readers_hear_of_the_keys_that_a_replacement_or_a_name_ends() {
                 meter.events(&["tail", name, "--no-follow", "--after", &after]).json_lines(),
             );
             let delivered = webhook.taken().into_iter().map(|(_, row)| row);
-            (is_whole(held(followed.clone())) && is_whole(held(delivered))).then_some(())
+            let printed = live.stdout();
+            let printed = printed.lines().filter_map(|line| serde_json::from_str(line).ok());
+            [held(followed.clone()), held(delivered), held(printed)]
+                .into_iter()
+                .all(is_whole)
+                .then_some(())
         });
         meter.events(&["check"]);
     }
+    assert!(live.kill().stderr.contains("the view 'v' is now called 'w'"));
 }
 
 #[test]
@@ -203,7 +216,8 @@ fn a_summed_column_becomes_fractional() {
 fn before_protocol_25_no_change_loses_history() {
     let meter = with_history(Cluster::up_held(1, 24), &[MONTHLY]);
     let narrow = MONTHLY.replace("GROUP", "WHERE tokens > 5 GROUP");
-    for refused in [&narrow, "ALTER STREAM usage ALTER COLUMN tokens TYPE numeric"] {
+    let respelled = MONTHLY.replace("sum(tokens)", "sum(tokens::decimal(30, 2))");
+    for refused in [&narrow, &respelled, "ALTER STREAM usage ALTER COLUMN tokens TYPE numeric"] {
         meter.sql(refused).run().exits(2, &["protocol 25"]);
     }
     meter.csv(&MONTHLY.replace("AS n", "AS n, count(*) AS calls"));

@@ -5,10 +5,12 @@
 //! events that the unguarded query has counted.
 //!
 //! States and manifests store these hashes, so they must not change between releases.
+//!
+//! A *spelling* is a hash of the exact operations and types. Nodes of protocol 24 see a difference wherever it differs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cortado_expr::{Aggregate, Arithmetic, Comparison, Function, NodeId, Op};
+use cortado_expr::{Aggregate, Arithmetic, Comparison, Function, NodeId, Op, State};
 use cortado_logical::{ColumnId, JoinKind, Relation, Scalars, Table};
 use cortado_protocol::content_hash;
 use cortado_types::wire::Cell;
@@ -25,7 +27,7 @@ pub(super) struct Population {
     /// The stream and the joined tables, whatever rows these have.
     source: u64,
     conditions: BTreeSet<u64>,
-    /// Conditions without which an expression fails, so that the view leaves the event out.
+    /// Conditions without which an event fails, or adds nothing to any aggregate.
     implied: BTreeSet<u64>,
 }
 
@@ -57,37 +59,50 @@ pub(super) struct Meanings {
     pub(super) states: Vec<u64>,
     pub(super) columns: Vec<u64>,
     pub(super) having: u64,
+    /// The spellings of the keys, and those of the aggregates with their rows.
+    pub(super) spelled_keys: Vec<u64>,
+    pub(super) spelled_states: Vec<u64>,
 }
 
 impl Meanings {
     pub(super) fn of(halves: &Halves, scalars: &Scalars, tables: &[Table]) -> Self {
-        let mut reader =
-            Reader { scalars, tables, columns: BTreeMap::new(), scans: BTreeMap::new() };
+        let (columns, scans) = Default::default();
+        let mut reader = Reader { scalars, tables, columns, scans, spelling: 0 };
         let mut population = reader.relation(&halves.input);
         let (mut keys, mut states, mut groups) = (Vec::new(), Vec::new(), BTreeMap::new());
-        let mut argument = |node| {
-            let meaning = reader.node(node);
-            population.implied.extend(meaning.divisors.iter().copied().map(is_not_zero));
-            meaning.hash
-        };
+        let (mut spelled_keys, mut spelled_states) = (Vec::new(), Vec::new());
         for (id, node) in &halves.keys {
-            let key = argument(*node);
-            keys.push((key, scalars.ty(*node)));
-            groups.insert(*id, Meaning::plain(key));
+            let key = reader.node(*node);
+            keys.push((key.hash, scalars.ty(*node)));
+            spelled_keys.push(key.spelling);
+            groups.insert(*id, Meaning::plain(key.hash));
         }
+        let mut needed = Vec::new();
         for (id, aggregate) in &halves.aggregates {
-            let state = hash(&state_name(aggregate), aggregate.arguments().map(&mut argument));
+            let arguments = Vec::from_iter(aggregate.arguments().map(|node| reader.node(node)));
+            let state = hash(&state_name(aggregate), arguments.iter().map(|node| node.hash));
+            let spellings = arguments.iter().map(|node| node.spelling).chain([reader.spelling]);
+            spelled_states.push(hash(&format!("{:?}", aggregate.over(|_| 0)), spellings));
+            let value = arguments.into_iter().next().filter(|_| skips_nulls(aggregate));
+            needed.push(value.map(|value| value.needed).unwrap_or_default());
             let outcome =
                 format!("{:?} {}", aggregate.kind.rule().outcome, json!(aggregate.selection));
             let kind = aggregate.selection.map(|_| aggregate.kind.rule().name).unwrap_or_default();
             states.push(state);
             groups.insert(*id, Meaning::plain(hash(&format!("{outcome} {kind}"), [state])));
         }
+        let needed = needed.into_iter().reduce(|all, more| &all & &more).unwrap_or_default();
+        population.implied = needed.into_iter().map(is_not_zero).collect();
         reader.columns.append(&mut groups);
         let columns = halves.results.iter().map(|node| reader.node(*node).hash).collect();
         let having = hash("having", reader.conditions(&halves.having));
-        Self { population, keys, states, columns, having }
+        Self { population, keys, states, columns, having, spelled_keys, spelled_states }
     }
+}
+
+fn skips_nulls(aggregate: &Aggregate) -> bool {
+    use State::{Greatest, Least, Moments, Nothing, Sum};
+    matches!(aggregate.kind.rule().state, Nothing | Sum | Least | Greatest | Moments)
 }
 
 fn state_name(aggregate: &Aggregate) -> String {
@@ -153,8 +168,11 @@ fn type_name(ty: Type) -> String {
 #[derive(Clone, Debug, Default)]
 struct Meaning {
     hash: u64,
+    spelling: u64,
     /// It fails if one of these is zero.
     divisors: BTreeSet<u64>,
+    /// It has no value if one of these is zero or null.
+    needed: BTreeSet<u64>,
     /// If it is `nullif(x, 0)`: the hash of `x`.
     guarded: Option<u64>,
 }
@@ -166,12 +184,11 @@ impl Meaning {
 
     /// `CASE WHEN condition THEN then ELSE other END`.
     fn choice(condition: &Self, then: &Self, other: &Self) -> Self {
-        let guards: [(_, _, fn(u64) -> u64); 2] =
-            [(then, other, is_not_zero), (other, then, is_zero)];
+        let guards = [(then, other, is_not_zero as fn(u64) -> u64), (other, then, is_zero)];
         for (value, fallback, guard) in guards {
             let mut value = value.clone();
             let protected = value.divisors.iter().copied().find(|d| guard(*d) == condition.hash);
-            if let Some(divisor) = protected.filter(|_| [null(), zero()].contains(&fallback.hash)) {
+            if let Some(divisor) = protected.filter(|_| fallback.hash == null()) {
                 value.divisors.remove(&divisor);
                 return value;
             }
@@ -181,6 +198,7 @@ impl Meaning {
             hash: hash("if", [condition.hash, then.hash, other.hash]),
             divisors: condition.divisors.clone(),
             guarded: is_nullif.then_some(other.hash),
+            ..Self::default()
         }
     }
 }
@@ -191,18 +209,27 @@ struct Reader<'r> {
     columns: BTreeMap<ColumnId, Meaning>,
     /// The number of scans of each table so far.
     scans: BTreeMap<usize, u64>,
+    /// That of all operators so far.
+    spelling: u64,
 }
 
 impl Reader<'_> {
     fn node(&self, root: NodeId) -> Meaning {
-        let mut known = BTreeMap::new();
+        let mut known = BTreeMap::<NodeId, Meaning>::new();
         // The operands of a node come before it.
         for id in self.scalars.program.below([root]) {
-            let meaning = match (self.scalars.op(id), self.scalars.program.literal(id)) {
+            let (op, ty) = (self.scalars.op(id), self.scalars.ty(id));
+            let spelled = |meaning: Meaning, name: String| {
+                let operands = op.operands().into_iter().map(|node| known[&node].spelling);
+                Meaning { spelling: hash(&format!("{name} {ty:?}"), operands), ..meaning }
+            };
+            let meaning = match (op, self.scalars.program.literal(id)) {
                 (Op::Column(column), _) => self.columns.get(column).cloned().unwrap_or_default(),
-                (Op::Null, _) => Meaning::plain(null()),
-                (_, Some(literal)) => Meaning::plain(literal_hash(literal, self.scalars.ty(id))),
-                _ => self.operation(id, &known),
+                (Op::Null, _) => spelled(Meaning::plain(null()), String::new()),
+                (_, Some(literal)) => {
+                    spelled(Meaning::plain(literal_hash(literal, ty)), format!("{literal:?}"))
+                }
+                _ => spelled(self.operation(id, &known), format!("{:?}", op.with_operands(|_| 0))),
             };
             known.insert(id, meaning);
         }
@@ -215,6 +242,10 @@ impl Reader<'_> {
         let mut hashes = Vec::from_iter(operands.iter().map(|operand| operand.hash));
         let mut divisors =
             BTreeSet::from_iter(operands.iter().flat_map(|operand| &operand.divisors).copied());
+        let mut needed = BTreeSet::new();
+        if matches!(op, Op::Arithmetic(..) | Op::Call(Function::Quotient, _)) {
+            needed.extend(operands.iter().flat_map(|operand| &operand.needed));
+        }
         let mut shape = op.with_operands(|_| 0);
         match (&mut shape, &operands[..]) {
             (_, [only]) if keeps_value(op, self.scalars.ty(nodes[0]), self.scalars.ty(id)) => {
@@ -225,16 +256,17 @@ impl Reader<'_> {
             }
             (Op::Compare(how, ..), [left, right]) => {
                 let hash = comparison(*how, left.hash, right.hash);
-                return Meaning { hash, divisors, guarded: None };
+                return Meaning { hash, divisors, ..Meaning::default() };
             }
             (
                 Op::Arithmetic(Arithmetic::Divide | Arithmetic::Remainder, ..)
                 | Op::Call(Function::Quotient, _),
                 [_, divisor],
-            ) => match divisor.guarded {
-                Some(value) => hashes[1] = value,
-                None => _ = divisors.insert(divisor.hash),
-            },
+            ) => {
+                hashes[1] = divisor.guarded.unwrap_or(divisor.hash);
+                divisors.extend(divisor.guarded.is_none().then_some(divisor.hash));
+                needed.insert(hashes[1]);
+            }
             (Op::Arithmetic(Arithmetic::Add | Arithmetic::Multiply, ..), _) => {
                 hashes.sort_unstable()
             }
@@ -262,7 +294,7 @@ impl Reader<'_> {
         if !ignores_widths(op) {
             name.extend(nodes.iter().chain([&id]).map(|node| type_name(self.scalars.ty(*node))));
         }
-        Meaning { hash: hash(&name, hashes), divisors, guarded: None }
+        Meaning { hash: hash(&name, hashes), divisors, needed, ..Meaning::default() }
     }
 
     fn text(&self, node: NodeId) -> Option<&str> {
@@ -282,6 +314,12 @@ impl Reader<'_> {
         all
     }
 
+    /// Adds an operator with these expressions to the spelling.
+    fn spell(&mut self, name: &str, nodes: &[NodeId]) {
+        let nodes = nodes.iter().map(|node| self.node(*node).spelling);
+        self.spelling = hash(name, nodes.chain([self.spelling]));
+    }
+
     fn relation(&mut self, relation: &Relation) -> Population {
         let of_source = |source| Population { source, ..Population::default() };
         match relation {
@@ -295,12 +333,14 @@ impl Reader<'_> {
             }
             Relation::Filter { input, conditions } => {
                 let mut rows = self.relation(input);
+                self.spell("filter", conditions);
                 rows.conditions.append(&mut self.conditions(conditions));
                 rows
             }
             // Only the optimizer gives a join keys.
             Relation::Join(join) => {
                 let (left, right) = (self.relation(&join.left), self.relation(&join.right));
+                self.spell(&format!("{:?}", join.kind), &join.conditions);
                 let mut conditions = self.conditions(&join.conditions);
                 let source = match join.kind {
                     JoinKind::Inner => {
@@ -316,7 +356,7 @@ impl Reader<'_> {
                         ));
                         let source = hash(&name.to_string(), [left.source, matched]);
                         if let JoinKind::Mark(column) = kind {
-                            self.columns.insert(column, Meaning::plain(source));
+                            self.define(column, source, self.spelling);
                         }
                         source
                     }
@@ -324,9 +364,10 @@ impl Reader<'_> {
                 Population { conditions, ..of_source(source) }
             }
             Relation::Values { columns, rows } => {
+                self.spell(&format!("{} rows", rows.len()), &rows.concat());
                 for (at, id) in columns.iter().enumerate() {
                     let values = hash("values", rows.iter().map(|row| self.node(row[at]).hash));
-                    self.columns.insert(*id, Meaning::plain(values));
+                    self.define(*id, values, hash("column", [self.spelling, at as u64]));
                 }
                 of_source(hash("rows", [rows.len() as u64]))
             }
@@ -342,12 +383,18 @@ impl Reader<'_> {
             Table::Stored(_) => hash(table.name(), [*scans]),
             _ => hash("events", []),
         };
-        let fields = table.fields();
+        let (fields, ordinal) = (table.fields(), self.scans.values().sum());
+        self.spelling = hash("scan", [source, self.spelling]);
         for (id, field) in columns.iter().map(|(id, at)| (*id, &fields[*at])) {
             let ty = if field.ty.is_number() { String::new() } else { type_name(field.ty) };
-            self.columns.insert(id, Meaning::plain(hash(&field.name, [source, hash(&ty, [])])));
+            let spelling = hash(&format!("{field:?}"), [source, ordinal]);
+            self.define(id, hash(&field.name, [source, hash(&ty, [])]), spelling);
         }
         source
+    }
+
+    fn define(&mut self, column: ColumnId, hash: u64, spelling: u64) {
+        self.columns.insert(column, Meaning { spelling, ..Meaning::plain(hash) });
     }
 }
 

@@ -1,15 +1,18 @@
 //! Recognizes joined tables and their columns under new names.
 //!
-//! A name has replaced another one if it has that one's place, and neither list has both.
+//! A name has replaced another one if it has that one's place, neither list has both, and the two views have copied the same
+//! values under these names.
 
 use cortado_expr::fuel::{self, Budget};
 use cortado_logical::Table;
+use cortado_protocol::wide_hash;
 use cortado_sql::Query;
+use cortado_types::Field;
 
-use super::View;
 use super::bound::BoundView;
 use super::definition::Frozen;
 use super::meaning::Meanings;
+use super::{View, key};
 
 /// The meanings of a view, with the names that a later view has for its joined tables and their columns.
 pub(super) fn meanings(old: &View, new: &View) -> Meanings {
@@ -38,8 +41,13 @@ fn renamed(old: &View, new: &View) -> Option<Meanings> {
             continue;
         };
         let columns = [column_names(before), column_names(after)];
-        // Another table may just have taken the place of this one.
-        if name == table.name || columns[0] == columns[1] {
+        // Another table or column may just have taken the place of this one.
+        let read = before.kept.iter().map(|field| (field, new_name(&field.name, &columns)));
+        let pairs = read.filter_map(|(old, name)| {
+            Some((old.clone(), after.kept.iter().find(|new| new.name == name)?.clone()))
+        });
+        let (old_fields, new_fields): (Vec<_>, Vec<_>) = pairs.unzip();
+        if digest(before, &old_fields)? == digest(after, &new_fields)? {
             table.name = name;
             table
                 .columns
@@ -48,6 +56,17 @@ fn renamed(old: &View, new: &View) -> Option<Meanings> {
         }
     }
     Some(Meanings::of(&bound.halves, &bound.scalars, &tables))
+}
+
+/// A hash of some columns of a copy, whatever order its rows have.
+fn digest(copy: &Frozen, fields: &[Field]) -> Option<u128> {
+    let chunk = copy.rows.decode(&copy.kept).ok()?.pick(fields).ok()?;
+    let of_row = |row| {
+        let mut bytes = Vec::new();
+        chunk.vectors.iter().for_each(|vector| key::put_value(&mut bytes, vector.cell(row)));
+        wide_hash(&bytes)
+    };
+    Some((0..chunk.rows).map(of_row).fold(0, u128::wrapping_add))
 }
 
 fn column_names(copy: &Frozen) -> Vec<&String> {

@@ -115,7 +115,23 @@ fn other_spellings_and_guards_keep_a_state() {
         (
             ("sum(210 // tokens)", ""),
             ("sum(CASE WHEN tokens = 0 THEN 0 ELSE 210 // tokens END)", ""),
+            "",
+        ),
+        (
+            ("sum(210 // tokens)", ""),
+            ("sum(CASE WHEN tokens = 0 THEN NULL ELSE 210 // tokens END)", ""),
             "44",
+        ),
+        // The condition also leaves out the events whose divisor is null.
+        (
+            ("sum(tokens) + sum(3 // price)", ""),
+            ("sum(tokens) + sum(3 // price)", "WHERE price <> 0"),
+            "",
+        ),
+        (
+            ("sum(coalesce(3 // price, 1))", ""),
+            ("sum(coalesce(3 // price, 1))", "WHERE price <> 0"),
+            "",
         ),
         (("sum(210 // tokens)", ""), ("sum(210 // tokens)", "WHERE tokens <> 0"), "44"),
         (("sum(210 // tokens)", ""), ("sum(210 // tokens)", "WHERE tokens > 7"), ""),
@@ -135,6 +151,26 @@ fn other_spellings_and_guards_keep_a_state() {
         assert_eq!(view.replace(&query(new)), format!("acme,{value}"), "{new:?}");
         assert_eq!(view.warned().is_empty(), !value.is_empty(), "{new:?}");
         assert_eq!((view.replace(&query(old)), view.warned()), (before, vec![]), "{new:?}");
+    }
+}
+
+#[test]
+fn older_nodes_inherit_only_what_is_spelled_alike() {
+    let open = |columns, rest| View::open(&define(&total(columns, rest))).unwrap();
+    let (columns, rest) = ("9 // tokens AS k, sum(tokens * 2)", "WHERE tokens > 1 AND price > 0");
+    let old = open(columns, rest);
+    for (columns, rest, is_alike) in [
+        ("9 // tokens AS other, count(*), sum(tokens * 2) AS n", rest, (true, true)),
+        ("9 // tokens AS k, sum(2 * tokens)", rest, (true, false)),
+        ("9 // tokens AS k, sum(tokens * 2), avg(tokens * 2)", rest, (true, false)),
+        ("9 // tokens AS k, count(*)", rest, (true, false)),
+        (columns, "WHERE price > 0 AND tokens > 1", (true, false)),
+        ("9 // nullif(tokens, 0) AS k, sum(tokens * 2)", rest, (false, true)),
+    ] {
+        let new = open(columns, rest);
+        let heir = Heir::new(&old, &new).unwrap();
+        let found = (heir.has_same_spelling_of_keys(), heir.has_same_spelling_of_states());
+        assert_eq!(found, is_alike, "{columns} {rest}");
     }
 }
 

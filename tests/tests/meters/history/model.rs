@@ -14,6 +14,9 @@ use tests::cluster::{Webhook, wait_for};
 use super::held;
 use crate::meters::meter::{Meter, prompt, usage};
 
+/// The tokens of an event, and their price.
+type Priced = (i64, i64);
+
 const SUBJECTS: [&str; 3] = ["acme", "birch", "cedar"];
 /// The aggregate of each column, whose place [`Model::value`] knows.
 const AGGREGATES: [&str; 3] = ["sum(tokens * cents)", "max(tokens)", "count(*)"];
@@ -171,8 +174,8 @@ impl Model {
         }
     }
 
-    /// The tokens and the prices of the events that count, by the subject and the month.
-    fn groups(&self, has_months: bool) -> BTreeMap<(&str, Option<usize>), Vec<(i64, i64)>> {
+    /// The events that count, by the subject and the month.
+    fn groups(&self, has_months: bool) -> BTreeMap<(&str, Option<usize>), Vec<Priced>> {
         let mut groups = BTreeMap::<_, Vec<_>>::new();
         for event in &self.events {
             let prices = self.retired.get(event.round).map_or(&self.copy, |(_, prices)| prices);
@@ -185,7 +188,7 @@ impl Model {
         groups
     }
 
-    fn value(column: usize, events: &[(i64, i64)]) -> i64 {
+    fn value(column: usize, events: &[Priced]) -> i64 {
         match column {
             0 => events.iter().map(|(tokens, cents)| tokens * cents).sum(),
             1 => events.iter().map(|(tokens, _)| *tokens).fold(0, i64::max),

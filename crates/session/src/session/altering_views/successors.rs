@@ -30,14 +30,11 @@ impl Session {
         let new = (!definition.is_empty()).then(|| View::open(&definition));
         let new = new.transpose().map_err(Error::BadInput)?;
         let heir = Heir::new(&old.view, new.as_ref().unwrap_or(&old.view));
-        if let Some((heir, new)) = heir.as_ref().zip(new.as_ref()) {
-            // A node of protocol 24 takes other rows of a table, or another dialect, for other aggregates.
-            let is_safe = heir.uses_all_states()
-                && new.joined_tables().is_empty()
-                && new.settings() == old.view.settings();
-            if !is_safe && has_retired(&*port, named).await? {
-                require_protocol_25(&*port, named).await?;
-            }
+        if let Some(heir) = heir.as_ref().filter(|_| new.is_some())
+            && (!heir.has_same_spelling_of_keys()
+                || !heir.has_same_spelling_of_states() && has_retired(&*port, named).await?)
+        {
+            require_protocol_25(&*port, named).await?;
         }
         let succession = Succession {
             statement: terms::random(),
