@@ -114,8 +114,9 @@ fn an_event_that_came_too_late_is_erased_with_its_letter() {
     meter.post(&[prompt(1, "11-01T10:00", "acme", 1)]);
     meter.post(&[prompt(2, "11-07T10:00", "acme", 1)]);
     meter.await_retirement(1);
-    meter.post(&[prompt(3, "11-02T10:00", ERASED, 1)]);
+    meter.post(&[prompt(3, "11-02T10:00", ERASED, 1), prompt(4, "11-02T10:00", "acme", 1)]);
     meter.csv("VACUUM usage");
+    meter.sql("SELECT count(*) FROM usage").run().exits(0, &["leaves out 2 events"]);
     assert_eq!(
         meter.events(&["dead", "delete", "--containing", ERASED, "--json"]).json()["deleted"],
         1
