@@ -103,6 +103,11 @@ fn the_acknowledged_copy_counts_although_a_node_comes_back_with_another_one() {
 }
 
 #[test]
+fn no_client_reads_events_while_their_copies_are_compared() {
+    assert!(run(9_500_380, Scenario::of_seed(9_500_380)).seen[&Fault::Twins] > 0);
+}
+
+#[test]
 fn the_runs_of_large_views_cause_no_endless_compactions() {
     run(418, Scenario::with_views(418));
 }

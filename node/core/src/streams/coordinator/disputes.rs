@@ -31,6 +31,15 @@ impl Streams {
         }
     }
 
+    /// Why clients can't read the batches of a running stream now, if some copy may have another content.
+    pub(super) fn doubt(&self, facts: &Facts, job: JobId) -> Option<String> {
+        match self.all.get(&job) {
+            Some(stream) => stream.doubt(facts, job),
+            None => (facts.is_running_stream(job) && facts.has_protocol_25())
+                .then(|| "the stream's coordinator has just begun".to_owned()),
+        }
+    }
+
     /// The entry by which an operator ends the disputes that the copies do not decide, if there are any.
     pub(super) fn forced_verdicts(&self, job: JobId) -> Option<JobEntry> {
         let verdicts = self.all.get(&job)?.comparison.forced();
@@ -57,5 +66,13 @@ impl Stream {
     /// Whether it may fold, publish and answer: all that it has read is what the members have.
     pub(super) fn is_undisputed(&self, facts: &Facts, log: &StreamLog) -> bool {
         self.verdicts == log.verdicts.len() && self.comparison.is_settled(facts)
+    }
+
+    /// Why it may not, as a sentence.
+    pub(super) fn doubt(&self, facts: &Facts, job: JobId) -> Option<String> {
+        self.comparison.undecided(facts, job).map(|dispute| dispute.why).or_else(|| {
+            (!self.is_undisputed(facts, facts.jobs[job].stream()))
+                .then(|| "the members are comparing their copies".to_owned())
+        })
     }
 }

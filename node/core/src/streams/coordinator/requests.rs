@@ -50,6 +50,13 @@ impl Streams {
         request: StreamRequest,
     ) -> Answer {
         let log = &facts.jobs[job];
+        let reads_batches = matches!(
+            request,
+            StreamRequest::Events { .. } | StreamRequest::Dead(_) | StreamRequest::Image
+        );
+        if reads_batches && let Some(why) = self.doubt(facts, job) {
+            return now(ClientResponse::error(ErrorKind::Unavailable, why));
+        }
         let checked = match request {
             StreamRequest::Status if log.is_done() => {
                 let summaries = summaries(facts, job);

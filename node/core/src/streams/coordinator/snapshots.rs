@@ -185,14 +185,10 @@ impl Stream {
 
     /// What all queries wait for, if anything.
     fn obstacle_for_all(&self, facts: &Facts, job: JobId) -> Option<String> {
-        if let Some(dispute) = self.comparison.undecided(facts, job) {
-            Some(dispute.why)
-        } else if !self.is_undisputed(facts, facts.jobs[job].stream()) {
-            Some("the members are comparing their copies".to_owned())
-        } else {
+        self.doubt(facts, job).or_else(|| {
             self.may_retire_under_statement(facts, job)
                 .then(|| "a statement is open, and a checkpoint is on its way".to_owned())
-        }
+        })
     }
 
     /// The batches of a cut that have the events of some times from `from_ms` on, without their number.
