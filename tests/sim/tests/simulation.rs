@@ -8,7 +8,7 @@ use cortado_protocol::Rules;
 use cortado_protocol::version::Protocols;
 use sim::{
     Changes, Checked, Fault, Lasting, Loss, Outage, Outcome, Retention, Scenario, Statements,
-    Strike, World, aimed_at,
+    Strike, Views, World, aimed_at,
 };
 
 const LIMIT: Duration = Duration::from_secs(180);
@@ -85,6 +85,15 @@ fn views_are_the_models_under_mixed_faults() {
     let mut all = Checked::default();
     for seed in 0..40 {
         all += run(seed, Scenario::with_views(seed)).views;
+    }
+    // Few drawn runs have an event for a retired window. Here most corrections come that late.
+    for seed in 0..5 {
+        let (lasting, correction) = (Some(Lasting::Mixed), Some(Duration::from_secs(15)));
+        let (head_start, pace) = (Duration::from_secs(1), Duration::ZERO);
+        let views = Some(Views { round_part: 2 << 20, head_start, pace });
+        let crashing = Scenario::calm(3, 0).with(seed, Fault::Crash, 2);
+        let retiring = Scenario { publishers: 3, retention: Retention::Time, lasting, ..crashing };
+        all += run(seed, Scenario { views, correction, ..retiring }).views;
     }
     let Checked { rows, deletions, snapshots, queries, scans, too_late, corrected, parts } = all;
     assert!(rows > 1_000 && snapshots > 100 && queries > 100, "{all:?}");
