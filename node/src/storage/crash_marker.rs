@@ -7,7 +7,7 @@
 //! ended a process since, and this process had much memory, the jobs that used most of it are suspects. A
 //! thread that panics writes down its panic itself. Any other end of a process is no evidence against a
 //! job. The notes are not synced, because they only have to outlive the process.
-//! `node/core/src/jobs/crashes.rs` uses them.
+//! `crates/core/src/jobs/crashes.rs` uses them.
 
 #[cfg(test)]
 mod golden_tests;

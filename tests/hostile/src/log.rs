@@ -12,7 +12,7 @@ const SMALL: LogConfig =
     LogConfig { first_segment_bytes: 4096 + 1400, segment_bytes: 4096 + 2400, reserve_bytes: 0 };
 const ID: u128 = 0xC0FFEE;
 /// Offset of the records in a segment, and length of a record's header; see
-/// `node/log/src/format.rs`.
+/// `crates/log/src/format.rs`.
 const DATA_START: usize = 4096;
 const RECORD_HEADER_BYTES: usize = 64;
 /// The place that stands for a segment's footer.

@@ -34,7 +34,18 @@ pub(crate) fn members(root: &Path) -> Result<Vec<String>> {
     let manifest = std::fs::read_to_string(root.join("Cargo.toml")).context("no workspace")?;
     let members = manifest.lines().find_map(|line| line.strip_prefix("members = ["));
     let members = members.context("the workspace names no members in one line")?;
-    Ok(members.split('"').skip(1).step_by(2).map(str::to_owned).collect())
+    let mut folders = Vec::new();
+    for member in members.split('"').skip(1).step_by(2) {
+        let Some(parent) = member.strip_suffix("/*") else {
+            folders.push(member.to_owned());
+            continue;
+        };
+        for entry in std::fs::read_dir(root.join(parent))? {
+            folders.push(format!("{parent}/{}", entry?.file_name().display()));
+        }
+    }
+    folders.sort();
+    Ok(folders)
 }
 
 /// Name and root file of every crate of a workspace. A program beside a library counts as another
