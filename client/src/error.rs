@@ -71,19 +71,19 @@ impl Error {
 
 impl From<cortado_dataset::Error> for Error {
     fn from(error: cortado_dataset::Error) -> Self {
-        cortado_session::Error::from(error).into()
+        cortado_sdk::Error::from(error).into()
     }
 }
 
 impl From<ClientError> for Error {
     fn from(error: ClientError) -> Self {
-        cortado_session::Error::from(error).into()
+        cortado_sdk::Error::from(error).into()
     }
 }
 
-impl From<cortado_session::Error> for Error {
-    fn from(error: cortado_session::Error) -> Self {
-        use cortado_session::Error as Of;
+impl From<cortado_sdk::Error> for Error {
+    fn from(error: cortado_sdk::Error) -> Self {
+        use cortado_sdk::Error as Of;
         match error {
             Of::Mistake { shown: why, .. }
             | Of::BadInput(why)

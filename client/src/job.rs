@@ -12,10 +12,10 @@ use cortado_protocol::limits::NUMBERS;
 use cortado_protocol::listing::JobRow;
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{JobId, Rules};
+use cortado_sdk::streams::await_cancelled;
+pub use cortado_sdk::terms::new_job_id;
+use cortado_sdk::terms::slots_for;
 use cortado_session::losses;
-use cortado_session::streams::await_cancelled;
-pub use cortado_session::terms::new_job_id;
-use cortado_session::terms::slots_for;
 use cortado_stream::StreamPlan;
 
 use crate::cluster::unexpected;

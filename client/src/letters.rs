@@ -6,8 +6,8 @@ use std::time::Instant;
 use bytes::Bytes;
 use cortado_protocol::JobId;
 use cortado_protocol::stream::{Place, PublisherStatus};
-use cortado_publisher::now_ms;
 use cortado_report::text_of;
+use cortado_sdk::publisher::now_ms;
 use cortado_stream::{SchemaSet, parse_time, valid_event};
 use serde_json::{Map, Value};
 

@@ -37,7 +37,7 @@ mod views;
 pub use cortado_dataset as dataset;
 
 pub use cluster::{Cluster, DEFAULT_PATIENCE, Target};
-pub use cortado_session::{Observer, Progress};
+pub use cortado_sdk::{Observer, Progress};
 pub use dataset::TableWork;
 pub use durability::Durability;
 pub use error::Error;

@@ -7,7 +7,7 @@
 //! made again. So they are sent batch by batch, and a publisher that starts again gets the next
 //! generation of its edge.
 //!
-//! The crate `cortado-publisher` has the rules for generations, and sends the batches of a pipe. This module sends
+//! [`cortado_sdk::publisher`] has the rules for generations, and sends the batches of a pipe. This module sends
 //! batches that can be made again, many at a time.
 
 use std::sync::Arc;
@@ -16,9 +16,9 @@ use std::time::Duration;
 
 use cortado_protocol::JobId;
 use cortado_protocol::stream::{Publisher, Seal};
-use cortado_publisher::generation::{Opened, follow, go_on, open_repeatable};
-pub(crate) use cortado_publisher::now_ms;
-use cortado_publisher::repeatable_schemas;
+use cortado_sdk::publisher::generation::{Opened, follow, go_on, open_repeatable};
+pub(crate) use cortado_sdk::publisher::now_ms;
+use cortado_sdk::publisher::repeatable_schemas;
 use cortado_stream::StreamPlan;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -114,7 +114,7 @@ impl Publishing<'_> {
                     "the batches that publisher '{}' has sent are retired, so this input can't be compared with them; its first {floor} batches are skipped",
                     publisher.name
                 );
-                cortado_publisher::Port::waits(&self.port, &why);
+                cortado_sdk::publisher::Port::waits(&self.port, &why);
             }
             let newest = known.keys().max().copied().or(floor.checked_sub(1));
             let (sender, mut reads) = mpsc::channel(AHEAD);

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use cortado_protocol::Rules;
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::rights::Caller;
-use cortado_session::{Reply, Requests};
+use cortado_sdk::{Reply, Requests};
 
 use crate::{Cluster, Error, rules};
 
@@ -36,7 +36,7 @@ impl<C: Borrow<Cluster> + Send + Sync> Requests for Through<C> {
 pub(crate) fn reply<'a, T>(
     call: impl Future<Output = Result<T, Error>> + Send + 'a,
 ) -> Reply<'a, T> {
-    use cortado_session::Error as To;
+    use cortado_sdk::Error as To;
     Box::pin(async {
         call.await.map_err(|error| match error {
             Error::BadInput(why) => To::BadInput(why),

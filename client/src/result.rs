@@ -16,7 +16,7 @@ use std::sync::Arc;
 use cortado_engine::Plan;
 use cortado_protocol::job::{JobState, JobStatus, Manifest, ResultFile};
 use cortado_protocol::{ContentHasher, JobId};
-use cortado_session::Chunks;
+use cortado_sdk::Chunks;
 
 pub use self::format::ResultFormat;
 pub(crate) use self::format::write_report;

@@ -2,7 +2,7 @@
 
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::{JobId, Rules};
-use cortado_session::terms;
+use cortado_sdk::terms;
 
 use crate::cluster::unexpected;
 use crate::{Cluster, Error};

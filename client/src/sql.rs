@@ -17,8 +17,9 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use cortado_protocol::job::JobStatus;
+use cortado_sdk::{Observer, Progress};
 pub use cortado_session::{Answer, Kind, Options, Reading, Rows, Stage};
-use cortado_session::{Event, Listener, Observer, Progress, Script};
+use cortado_session::{Event, Listener, Script};
 
 pub(crate) use self::port::{session_here, session_on};
 use crate::{Cluster, Error};

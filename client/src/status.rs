@@ -55,5 +55,5 @@ pub(crate) async fn of_known_job<T, F: Future<Output = Result<T, Error>>>(
 /// The error for a job that failed or was cancelled; `None` while it runs or if it is done.
 #[must_use]
 pub fn ended(status: &JobStatus) -> Option<Error> {
-    cortado_session::Error::ended(status).map(Into::into)
+    cortado_sdk::Error::ended(status).map(Into::into)
 }

@@ -14,7 +14,7 @@ use cortado_protocol::stream::{
 };
 use cortado_protocol::{Edge, JobId, Rules, frame};
 use cortado_report::object_of;
-use cortado_session::streams::{self, NewStream, Started};
+use cortado_sdk::streams::{self, NewStream, Started};
 use cortado_stream::{Cut, EVENTS, EVENTS_SCHEMAS, SchemaSet, StreamPlan};
 use serde_json::Value;
 

@@ -35,7 +35,7 @@ impl Watcher for ProgressBar {
 /// Shows the progress of some work. `left` says what an interruption leaves.
 async fn watch<T>(
     left: &str,
-    work: impl AsyncFnOnce(&ProgressBar) -> Result<T, cortado_session::Error>,
+    work: impl AsyncFnOnce(&ProgressBar) -> Result<T, cortado_sdk::Error>,
 ) -> Result<T, Error> {
     let (bar, mut signals) = (ProgressBar::after(QUIET), Signals::catch()?);
     let outcome = tokio::select! {

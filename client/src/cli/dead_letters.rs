@@ -5,7 +5,7 @@ use std::sync::Arc;
 use cortado_protocol::JobId;
 use cortado_protocol::stream::{LateTimes, LetterFilter, Place};
 use cortado_report::text_of;
-use cortado_session::streams;
+use cortado_sdk::streams;
 use cortado_stream::compaction::RowFilter;
 use serde_json::{Map, Value, json};
 

@@ -7,7 +7,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::stream::Cursor;
 use cortado_protocol::stream::LetterFilter;
 use cortado_report::{MetricFilter, News, Stream, latest_metrics, text_of};
-use cortado_session::streams::open_publishers;
+use cortado_sdk::streams::open_publishers;
 use serde_json::{Value, json};
 
 use super::args::{DeadCommand, EventsCommand};

@@ -10,7 +10,8 @@ use cortado_engine::sql::SqlState;
 use cortado_protocol::job::{JobSpec, TableFiles};
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::{JobId, Rules};
-use cortado_session::{Answer, Options, Planned, Script, Session, terms};
+use cortado_sdk::terms;
+use cortado_session::{Answer, Options, Planned, Script, Session};
 use serde_json::json;
 
 use super::args::{ResumeArguments, RunArguments, Types};

@@ -109,7 +109,7 @@ fn check(script: &Script, detach: bool) -> Result<(), Error> {
 }
 
 /// Gives programs the SQLSTATE of an error. Standard output has only rows.
-fn tell_code(error: &cortado_session::Error, output: Output) {
+fn tell_code(error: &cortado_sdk::Error, output: Output) {
     if output.json {
         output::note(
             &json!({ "error": error.to_string(), "code": error.code().to_string() }).to_string(),

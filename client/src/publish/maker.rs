@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_protocol::stream::{Digest, Publisher, Seal};
 use cortado_protocol::{JobId, Rules, content_hash};
-use cortado_publisher::{Events, Framer, Line, Stamp, Watermark, now_ms};
+use cortado_sdk::publisher::{Events, Framer, Line, Stamp, Watermark, now_ms};
 use cortado_stream::{SchemaSet, StreamPlan};
 use tokio::sync::mpsc;
 

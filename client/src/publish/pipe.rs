@@ -1,7 +1,7 @@
 //! Publishes standard input, whose batches can't be made again.
 
 use cortado_protocol::Rules;
-use cortado_publisher::{Events, Framer, Live, LiveOptions, Naming};
+use cortado_sdk::publisher::{Events, Framer, Live, LiveOptions, Naming};
 use cortado_stream::StreamPlan;
 use tokio::sync::mpsc;
 

@@ -10,7 +10,7 @@ use cortado_protocol::client::{
 };
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::stream::StreamRequest;
-use cortado_publisher::{Outcome, Port};
+use cortado_sdk::publisher::{Outcome, Port};
 use tokio::sync::{Mutex, mpsc};
 use tokio::task::JoinSet;
 

@@ -5,7 +5,7 @@ use std::io::{self, Cursor, Read};
 use std::path::PathBuf;
 
 use cortado_protocol::Rules;
-use cortado_publisher::{Framer, Line};
+use cortado_sdk::publisher::{Framer, Line};
 use cortado_stream::StreamPlan;
 
 use super::options::Input;

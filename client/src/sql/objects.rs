@@ -10,7 +10,8 @@ use cortado_engine::sql::Prepared;
 use cortado_protocol::Rules;
 use cortado_protocol::job::TableFiles;
 use cortado_s3::{Bucket, Listed, SCHEME};
-use cortado_session::{Error, Finder, OwnFiles, Reply};
+use cortado_sdk::{Error, Reply};
+use cortado_session::{Finder, OwnFiles};
 use futures_util::{TryStreamExt, stream};
 
 /// Objects that are read at the same time.

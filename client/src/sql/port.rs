@@ -9,8 +9,9 @@ use bytes::Bytes;
 use cortado_protocol::JobId;
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::job::{JobSpec, JobStatus};
-use cortado_publisher::Outcome;
-use cortado_session::{Observer, Options, Port, Progress, Reply, Session};
+use cortado_sdk::publisher::Outcome;
+use cortado_sdk::{Observer, Progress, Reply};
+use cortado_session::{Options, Port, Session};
 
 use super::objects::FilesAndObjects;
 use crate::publish::port::ClusterPort;
@@ -38,7 +39,7 @@ impl Port for Through<Arc<Cluster>> {
         payload: Bytes,
     ) -> Reply<'_, Outcome> {
         Box::pin(async move {
-            Ok(cortado_publisher::Port::send(
+            Ok(cortado_sdk::publisher::Port::send(
                 &ClusterPort::new(&self.0, stream, &()),
                 header,
                 payload,

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use cortado_protocol::JobId;
 use cortado_protocol::stream::{PublisherStatus, StallCause, StreamStatus};
-use cortado_session::streams::PUBLISHERS_END;
+use cortado_sdk::streams::PUBLISHERS_END;
 
 use super::status;
 use crate::{Cluster, Error};

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cortado_protocol::rights::Right;
-use cortado_session::{Error, Requests, Session};
+use cortado_sdk::{Error, Requests};
+use cortado_session::Session;
 use futures_util::{StreamExt, stream};
 use serde::Serialize;
 

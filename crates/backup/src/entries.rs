@@ -7,7 +7,7 @@ use cortado_protocol::client::ClientRequest;
 use cortado_protocol::entry::{Entry, EntryHead};
 use cortado_protocol::limits::HEAD_BYTES;
 use cortado_protocol::{JobId, SlotSet, frame};
-use cortado_session::{Error, Requests};
+use cortado_sdk::{Error, Requests};
 
 use crate::repository::decode;
 

@@ -7,7 +7,8 @@ use cortado_protocol::stream::{Cursor, StreamRequest, StreamResponse, StreamStat
 use cortado_protocol::version::Versions;
 use cortado_protocol::view::ViewRequest;
 use cortado_protocol::{Edge, JobId, Rules, frame};
-use cortado_session::{Error, Requests, Session, streams, terms};
+use cortado_sdk::{Error, Requests, streams, terms};
+use cortado_session::Session;
 use cortado_stream::{Cut, DEAD_PROCESSING};
 
 use crate::index::{File, Index, Stream};

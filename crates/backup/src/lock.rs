@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_s3::Bucket;
-use cortado_session::{Error, terms};
+use cortado_sdk::{Error, terms};
 use tokio::task::JoinSet;
 
 use crate::storage::{Storage, error_of, make_folder};

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use cortado_protocol::JobId;
-use cortado_session::{Requests, streams};
+use cortado_sdk::{Requests, streams};
 use futures_util::{StreamExt, stream};
 
 use crate::repository::AT_ONCE;

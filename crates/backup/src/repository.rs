@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use cortado_protocol::entry::Entry;
 use cortado_protocol::{PROTOCOL_VERSION, frame};
-use cortado_session::{Error, terms};
+use cortado_sdk::{Error, terms};
 
 use crate::format::{self, DAMAGED, NEWER};
 use crate::index::{DATA, File, Index};

@@ -9,7 +9,8 @@ use cortado_protocol::job::JobSpec;
 use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::rights::Right;
 use cortado_protocol::{Edge, JobId, SlotSet, home_slot};
-use cortado_session::{Error, Requests, Session, follow_restore, restored_id, terms};
+use cortado_sdk::{Error, Requests, terms};
+use cortado_session::{Session, follow_restore, restored_id};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::Serialize;
 

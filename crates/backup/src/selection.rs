@@ -4,7 +4,8 @@ use std::fmt;
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Name, Object};
-use cortado_session::{Error, Kind, snapshot_name};
+use cortado_sdk::Error;
+use cortado_session::{Kind, snapshot_name};
 use serde::{Serialize, Serializer};
 
 /// A table, a plain view, a snapshot, or a stream with its views.

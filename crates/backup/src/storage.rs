@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use cortado_s3::Bucket;
-use cortado_session::{Error, blocking};
+use cortado_sdk::{Error, blocking};
 
 /// How the name of a file begins while it is written.
 pub(crate) const UNFINISHED: &str = ".unfinished-";

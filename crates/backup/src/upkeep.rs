@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cortado_session::Error;
+use cortado_sdk::Error;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::Serialize;
 

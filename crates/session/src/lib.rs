@@ -11,10 +11,7 @@
 
 mod answer;
 mod backend;
-mod blocking;
-mod chunks;
 mod csv;
-mod error;
 mod files;
 mod finder;
 mod input;
@@ -28,11 +25,9 @@ pub mod losses;
 mod pipes;
 mod plain_view;
 mod port;
-mod progress;
 mod rejects;
 mod remote;
 mod report;
-mod requests;
 mod rows;
 mod script;
 mod session;
@@ -40,17 +35,24 @@ pub mod shared;
 mod snapshot;
 mod sources;
 mod staging;
-pub mod streams;
+mod streams;
 mod system;
 pub mod tables;
 mod temporary;
-pub mod terms;
 mod views;
 
+mod blocking {
+    pub(crate) use cortado_sdk::blocking;
+}
+mod error {
+    pub(crate) use cortado_sdk::Error;
+}
+
+use cortado_sdk::requests;
+// Released programs name the first three, and `terms::new_job_id`, by this crate.
+pub use cortado_sdk::{Error, Observer, Progress, Reply, Requests, terms};
+
 pub use self::answer::{Answer, Stage};
-pub use self::blocking::blocking;
-pub use self::chunks::Chunks;
-pub use self::error::Error;
 pub use self::files::{Options, Reading};
 pub use self::finder::{Finder, OwnFiles};
 pub use self::input::InputWriter;
@@ -61,10 +63,8 @@ pub use self::listener::{Event, Listener};
 pub use self::lock::lock;
 pub use self::plain_view::{follow_restore, restored_id};
 pub use self::port::{Allowance, Port};
-pub use self::progress::{Observer, Progress};
 pub use self::rejects::check_accepted;
 pub use self::report::{Report, ReportRows};
-pub use self::requests::{Reply, Requests};
 pub use self::rows::{Rows, RowsReader, RowsWriter, type_name};
 pub use self::script::Script;
 pub use self::session::{Planned, Session};

@@ -8,7 +8,7 @@ use cortado_engine::Receipt;
 use cortado_protocol::JobId;
 
 use crate::lock::lock;
-use crate::progress::{Observer, Progress};
+use crate::{Observer, Progress};
 
 /// A step of a statement.
 #[derive(Clone, Copy, Debug)]

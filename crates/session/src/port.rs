@@ -9,9 +9,9 @@ use bytes::Bytes;
 use cortado_protocol::JobId;
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::job::{JobSpec, JobStatus};
-use cortado_publisher::Outcome;
+use cortado_sdk::publisher::Outcome;
 
-use crate::progress::Observer;
+use crate::Observer;
 use crate::requests::{Reply, Requests};
 
 /// What a query over views may use in a process that others share.
@@ -43,7 +43,7 @@ pub trait Port: Requests {
         observer: &'a dyn Observer,
     ) -> Reply<'a, JobStatus>;
 
-    /// Sends one batch of a statement to a stream, like [`cortado_publisher::Port::send`].
+    /// Sends one batch of a statement to a stream, like [`cortado_sdk::publisher::Port::send`].
     fn send_events(
         &self,
         _stream: JobId,

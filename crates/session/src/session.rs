@@ -59,7 +59,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::ObjectKind;
 use cortado_protocol::job::{JobSpec, JobStatus, TableFiles};
 use cortado_protocol::part::PartId;
-use cortado_publisher::Withdrawal;
+use cortado_sdk::publisher::Withdrawal;
 use serde::{Deserialize, Serialize};
 
 use crate::answer::Answer;

@@ -20,7 +20,7 @@ use cortado_protocol::limits::CHUNK_BYTES;
 use cortado_protocol::listing::{JobRow, Listing};
 use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_report::{Job, Rejected};
-use cortado_session::streams::await_cancelled;
+use cortado_sdk::streams::await_cancelled;
 use futures_util::{TryStreamExt, stream};
 use serde::Deserialize;
 use utoipa::IntoParams;

@@ -18,7 +18,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::{Bytes, BytesMut};
 use cortado_protocol::job::ListedJob;
 use cortado_protocol::rights::{Caller, Right, Role};
-use cortado_publisher::Events;
+use cortado_sdk::publisher::Events;
 use serde::Deserialize;
 use utoipa::IntoParams;
 

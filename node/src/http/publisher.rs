@@ -12,7 +12,7 @@ use cortado_protocol::client::{
 use cortado_protocol::job::{BatchHeader, JobState};
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{JobId, Rules};
-use cortado_publisher::{Events, Live, Outcome, Port, Stored};
+use cortado_sdk::publisher::{Events, Live, Outcome, Port, Stored};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use axum::http::StatusCode;
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::{JobId, NodeId, Rules};
-use cortado_publisher::{Events, Live, LiveOptions, Naming, Stored, newest_rules};
+use cortado_sdk::publisher::{Events, Live, LiveOptions, Naming, Stored, newest_rules};
 use cortado_stream::StreamPlan;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};

@@ -99,9 +99,11 @@ impl Backend {
             first_row: 0,
         });
         self.keep([(manifest, [(0, block.into())].into())].into()).await?;
-        let definition =
-            json!(Definition { created_ms: cortado_publisher::now_ms(), members: members.len() })
-                .to_string();
+        let definition = json!(Definition {
+            created_ms: cortado_sdk::publisher::now_ms(),
+            members: members.len()
+        })
+        .to_string();
         let (name, content) =
             (format!("{PREFIX}{name}"), Some(Content { definition, parts, ..Content::default() }));
         self.transaction().await?.put(Object {

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use cortado_protocol::ContentHasher;
 use cortado_protocol::job::{JobStatus, Manifest};
+use cortado_sdk::Chunks;
 
 use crate::Error;
-use crate::chunks::Chunks;
 use crate::csv::CsvWriter;
 use crate::job::{Done, parse_receipt};
 use crate::port::Port;

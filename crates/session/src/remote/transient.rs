@@ -4,9 +4,9 @@ use cortado_protocol::JobId;
 use cortado_protocol::client::ClientRequest;
 
 use super::{Remote, fetching};
+use crate::Progress;
 use crate::job::{Done, Job};
 use crate::listener::{Event, Listener};
-use crate::progress::Progress;
 use crate::requests::status_after;
 use crate::{Error, terms};
 

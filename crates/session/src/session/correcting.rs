@@ -10,7 +10,7 @@ use cortado_engine::view::ValueReader;
 use cortado_engine::{Field, Type};
 use cortado_protocol::Rules;
 use cortado_protocol::rights::Right;
-use cortado_publisher::newest_rules;
+use cortado_sdk::publisher::newest_rules;
 use cortado_stream::{Column, hidden_columns};
 
 use super::returning::refuse_returning;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use cortado_engine::sql::{Query, SqlState};
 use cortado_protocol::Edge;
 use cortado_protocol::stream::StreamStatus;
-use cortado_publisher::{Lane, now_ms};
+use cortado_sdk::publisher::{Lane, now_ms};
 use cortado_stream::statement::Record;
 use cortado_stream::time_text;
 

@@ -160,7 +160,7 @@ impl Session {
         else {
             return Ok(i64::MIN);
         };
-        let now_ms = cortado_publisher::now_ms();
+        let now_ms = cortado_sdk::publisher::now_ms();
         Ok(if now_ms - newest_ms < LIVE_MS {
             newest_ms.max(now_ms) + LIVE_MS
         } else {

@@ -13,7 +13,7 @@ use cortado_engine::zoned::{self, TimeZone};
 use cortado_engine::{Type, instant};
 use cortado_protocol::Rules;
 use cortado_protocol::limits::{EVENT_BYTES, EVENTS_BATCH_BYTES, EVENTS_PER_BATCH};
-use cortado_publisher::now_ms;
+use cortado_sdk::publisher::now_ms;
 use cortado_stream::statement::Target;
 use cortado_stream::{Assigner, SchemaSet, check_inserted, hidden_columns, parse_time};
 

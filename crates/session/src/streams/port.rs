@@ -8,7 +8,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::stream::StreamRequest;
-use cortado_publisher::Outcome;
+use cortado_sdk::publisher::Outcome;
 
 use crate::Error;
 use crate::port::Port;
@@ -16,7 +16,7 @@ use crate::port::Port;
 #[derive(Clone)]
 pub(crate) struct StreamPort(pub(crate) Arc<dyn Port>, pub(crate) JobId);
 
-impl cortado_publisher::Port for StreamPort {
+impl cortado_sdk::publisher::Port for StreamPort {
     fn job(&self) -> JobId {
         self.1
     }

@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use bytes::Bytes;
 use cortado_dataset::unpack_zstd;
 use cortado_protocol::Rules;
-use cortado_publisher::{Events, Framer, Line};
+use cortado_sdk::publisher::{Events, Framer, Line};
 use cortado_stream::StreamPlan;
 use flate2::bufread::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
 

@@ -6,7 +6,7 @@
 
 use axum::http::HeaderMap;
 use cortado_protocol::Rules;
-use cortado_publisher::{Events, Line};
+use cortado_sdk::publisher::{Events, Line};
 use cortado_stream::{StreamPlan, tag};
 use ring::digest::{Context, SHA256, digest};
 use serde_json::Value;

@@ -1,7 +1,7 @@
 //! The answer to a request whose events are durable.
 
 use cortado_protocol::stream::Place;
-use cortado_publisher::{Events, Stored};
+use cortado_sdk::publisher::{Events, Stored};
 use cortado_stream::{Kind, StreamPlan, TOO_LATE, dead_letters};
 use serde::Serialize;
 use utoipa::ToSchema;

@@ -12,7 +12,7 @@ use cortado_protocol::job::BatchHeader;
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::rights::Caller;
 use cortado_protocol::{JobId, Rules};
-use cortado_publisher::Outcome;
+use cortado_sdk::publisher::Outcome;
 use cortado_session::{Allowance, Error, Observer, Options, Port, Reply, Requests, Session};
 use tempfile::TempDir;
 
@@ -130,7 +130,9 @@ impl Port for SessionPort {
 
     fn send_events(&self, job: JobId, header: BatchHeader, payload: Bytes) -> Reply<'_, Outcome> {
         let port = InsidePort { inside: self.inside.clone(), job };
-        Box::pin(async move { Ok(cortado_publisher::Port::send(&port, header, payload).await?) })
+        Box::pin(
+            async move { Ok(cortado_sdk::publisher::Port::send(&port, header, payload).await?) },
+        )
     }
 
     fn lengthen(&self) -> Reply<'_, ()> {

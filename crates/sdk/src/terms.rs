@@ -7,10 +7,10 @@ use cortado_protocol::client::{ClusterView, MemberState};
 use cortado_protocol::content_hash;
 use cortado_protocol::version::Versions;
 use cortado_protocol::{JobId, Rules};
-pub use cortado_publisher::now_ms;
 use tokio::time::Instant;
 
 use crate::Error;
+pub use crate::publisher::now_ms;
 
 /// How long a member that answers may stay unheard before new work goes on with the older rules.
 const HEARD_WITHIN: Duration = Duration::from_secs(2);
@@ -19,10 +19,13 @@ const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 /// What a cluster gives new work.
 #[derive(Clone, Copy)]
-pub(crate) struct Terms {
-    pub(crate) slots: u8,
-    pub(crate) rules: Rules,
-    pub(crate) durability: Durability,
+pub struct Terms {
+    /// The usual number of slots of a job.
+    pub slots: u8,
+    /// The newest rules that all members have.
+    pub rules: Rules,
+    /// The copies that the cluster makes.
+    pub durability: Durability,
 }
 
 /// A new job's id: a UUIDv7 (RFC 9562 §5.7), so that ids sort by time.
@@ -32,7 +35,8 @@ pub fn new_job_id() -> JobId {
 }
 
 /// The id of a transient query that begins now.
-pub(crate) fn new_query_id(keeps: bool) -> JobId {
+#[must_use]
+pub fn new_query_id(keeps: bool) -> JobId {
     JobId::query(now().as_millis() as u64, keeps, random())
 }
 

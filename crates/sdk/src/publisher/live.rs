@@ -12,12 +12,12 @@ use cortado_protocol::stream::{Place, Publisher, StreamRequest, StreamStatus};
 use cortado_stream::{SchemaSet, StreamPlan};
 use tokio::time::timeout;
 
-use crate::events::{Events, Line};
-use crate::generation::{NotOpened, Opened, await_seal, open_next, stopped};
-use crate::header::{Stamp, now_ms};
-use crate::port::{Outcome, Port, status_in};
-use crate::schemas;
-use crate::watermark::Watermark;
+use crate::publisher::events::{Events, Line};
+use crate::publisher::generation::{NotOpened, Opened, await_seal, open_next, stopped};
+use crate::publisher::header::{Stamp, now_ms};
+use crate::publisher::port::{Outcome, Port, status_in};
+use crate::publisher::schemas;
+use crate::publisher::watermark::Watermark;
 
 /// Shortest and longest pause between two looks at the stream's status. In between, it is a tenth of the time
 /// without batches.

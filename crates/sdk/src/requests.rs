@@ -31,7 +31,7 @@ pub trait Requests: Send + Sync {
 }
 
 /// The state of a job once a request is carried out.
-pub(crate) async fn status_after(
+pub async fn status_after(
     cluster: &dyn Requests,
     request: ClientRequest,
 ) -> Result<JobStatus, Error> {
@@ -42,7 +42,7 @@ pub(crate) async fn status_after(
 }
 
 /// The state of a job, if there is such a job.
-pub(crate) async fn state(cluster: &dyn Requests, job: JobId) -> Result<Option<JobState>, Error> {
+pub async fn state(cluster: &dyn Requests, job: JobId) -> Result<Option<JobState>, Error> {
     match status_after(cluster, ClientRequest::Status { job, wait_ms: 0 }).await {
         Err(Error::NotFound(_)) => Ok(None),
         status => Ok(Some(status?.state)),
@@ -50,7 +50,7 @@ pub(crate) async fn state(cluster: &dyn Requests, job: JobId) -> Result<Option<J
 }
 
 /// The specification of a job.
-pub(crate) async fn spec(cluster: &dyn Requests, job: JobId) -> Result<JobSpec, Error> {
+pub async fn spec(cluster: &dyn Requests, job: JobId) -> Result<JobSpec, Error> {
     match cluster.ask(ClientRequest::Spec(job)).await? {
         (ClientResponse::Spec(spec), _) => Ok(spec),
         _ => Err(Error::unexpected()),
@@ -58,7 +58,7 @@ pub(crate) async fn spec(cluster: &dyn Requests, job: JobId) -> Result<JobSpec, 
 }
 
 /// One chunk of a result.
-pub(crate) async fn chunk(cluster: &dyn Requests, job: JobId, chunk: u64) -> Result<Bytes, Error> {
+pub async fn chunk(cluster: &dyn Requests, job: JobId, chunk: u64) -> Result<Bytes, Error> {
     match cluster.ask(ClientRequest::Result { job, chunk }).await? {
         (ClientResponse::Chunk, bytes) => Ok(bytes),
         _ => Err(Error::unexpected()),
@@ -66,7 +66,7 @@ pub(crate) async fn chunk(cluster: &dyn Requests, job: JobId, chunk: u64) -> Res
 }
 
 /// All jobs of a list, in the order of their ids. `page_after` makes the request for the jobs after an id.
-pub(crate) async fn list(
+pub async fn list(
     cluster: &dyn Requests,
     page_after: fn(Option<JobId>) -> ClientRequest,
 ) -> Result<Listing<ListedJob>, Error> {
@@ -84,11 +84,7 @@ pub(crate) async fn list(
 }
 
 /// Deletes a job, and cancels it first unless it `has_ended`. A job that is gone already is no error.
-pub(crate) async fn delete(
-    cluster: &dyn Requests,
-    job: JobId,
-    has_ended: bool,
-) -> Result<(), Error> {
+pub async fn delete(cluster: &dyn Requests, job: JobId, has_ended: bool) -> Result<(), Error> {
     let cancel = (!has_ended).then_some(ClientRequest::Cancel(job));
     for request in cancel.into_iter().chain([ClientRequest::Delete(job)]) {
         match cluster.ask(request).await {

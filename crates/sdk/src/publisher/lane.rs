@@ -16,9 +16,9 @@ use cortado_protocol::stream::{Publisher, StreamRequest, StreamStatus};
 use cortado_stream::statement::{Record, WITHDRAWAL};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::generation::{await_seal, next, of_name};
-use crate::header::{Stamp, now_ms};
-use crate::port::{Outcome, PAUSE, Port, status};
+use crate::publisher::generation::{await_seal, next, of_name};
+use crate::publisher::header::{Stamp, now_ms};
+use crate::publisher::port::{Outcome, PAUSE, Port, status};
 
 /// Time between two signs of life. The coordinator takes a silent statement back.
 const HEARTBEAT: Duration = Duration::from_secs(3);

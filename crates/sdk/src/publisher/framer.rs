@@ -15,9 +15,9 @@
 //! ```
 //! # use cortado_protocol::Rules;
 //! let plan = cortado_stream::StreamPlan::parse(cortado_stream::EVENTS).unwrap();
-//! let mut framer = cortado_publisher::Framer::new(plan, Rules::NEWEST);
+//! let mut framer = cortado_sdk::publisher::Framer::new(plan, Rules::NEWEST);
 //! let mut lines = Vec::new();
-//! let mut keep = |_, line: cortado_publisher::Line<'_>| lines.push(line.text.to_vec());
+//! let mut keep = |_, line: cortado_sdk::publisher::Line<'_>| lines.push(line.text.to_vec());
 //! framer.push(br#"[{"a":1}, {"a""#, &mut keep);
 //! framer.push(br#":2}]"#, &mut keep);
 //! framer.finish(&mut keep);
@@ -38,7 +38,7 @@ use cortado_protocol::limits::EVENT_BYTES;
 use cortado_stream::StreamPlan;
 use memchr::{memchr, memchr_iter, memchr2};
 
-use crate::events::Line;
+use crate::publisher::events::Line;
 use broken::{Broken, Context};
 use line_ends::{BOM, LineEnds, RS};
 use scanner::{Scanned, Scanner};

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use cortado_protocol::client::ClientError;
 use cortado_stream::{SchemaSet, StreamPlan, is_valid};
 
-use crate::events::Events;
-use crate::schemas::blocking;
+use crate::publisher::events::Events;
+use crate::publisher::schemas::blocking;
 
 /// See the module's description.
 #[derive(Clone, Debug)]
@@ -75,7 +75,7 @@ mod tests {
     use cortado_protocol::Rules;
 
     use super::*;
-    use crate::events::Line;
+    use crate::publisher::events::Line;
 
     const PLAN: &str = "name = 's'\n[stream]\nid = 'i'\ntime = { field = 't', format = 'unix_ms' }\n\
                         [[windows]]\noutput = 'w'\nevery = '1s'\ngroup_by = ['g']";

@@ -7,7 +7,7 @@ use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::stream::{Publisher, SchemaFile, StreamRequest, StreamResponse};
 use cortado_stream::{SchemaSet, StreamPlan};
 
-use crate::port::{Port, ask_patiently, unexpected};
+use crate::publisher::port::{Port, ask_patiently, unexpected};
 
 /// A schema set as a node sends it.
 pub(crate) struct Fetched {

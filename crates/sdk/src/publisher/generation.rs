@@ -14,8 +14,8 @@ use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::stream::{Publisher, PublisherStatus, Seal, StreamRequest, StreamStatus};
 use tokio::time::{sleep, timeout};
 
-use crate::header::{Stamp, now_ms};
-use crate::port::{PAUSE, Port, ask_patiently, status, unexpected};
+use crate::publisher::header::{Stamp, now_ms};
+use crate::publisher::port::{PAUSE, Port, ask_patiently, status, unexpected};
 
 /// Pause between two looks for a seal.
 const SEAL_PAUSE: Duration = Duration::from_millis(500);

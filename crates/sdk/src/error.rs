@@ -78,7 +78,7 @@ impl Error {
     }
 
     /// What the user can fix, with its code.
-    pub(crate) fn coded(code: SqlState, message: impl std::fmt::Display) -> Self {
+    pub fn coded(code: SqlState, message: impl std::fmt::Display) -> Self {
         Self::BadInput(code.tag(message))
     }
 
@@ -89,7 +89,8 @@ impl Error {
     }
 
     /// The error for a name that an unfinished load has.
-    pub(crate) fn being_created(Object { id, name, .. }: &Object) -> Self {
+    #[must_use]
+    pub fn being_created(Object { id, name, .. }: &Object) -> Self {
         Self::Conflict(SqlState::DUPLICATE_TABLE.tag(format!("the job {id} has begun to create the table '{name}', from another statement, other files or \
              another release; `cortado resume {id} --data DIR` continues it, and `DROP TABLE {name}` gives it up")))
     }

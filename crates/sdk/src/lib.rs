@@ -1,0 +1,27 @@
+//! What the client, the HTTP server and backups share to work with a cluster.
+//!
+//! | part | job |
+//! |---|---|
+//! | [`requests`], [`streams`], [`views`] | typed requests about jobs, streams and views |
+//! | [`terms`] | the id, the slots and the rules of new work |
+//! | [`publisher`] | cuts input into events, and sends them in numbered batches |
+//! | [`Error`] | why a call has failed, by what the caller can do |
+//!
+//! This crate opens no socket. Everything leaves through a trait that the caller implements: the client over QUIC,
+//! and a node inside its own process.
+
+mod blocking;
+mod chunks;
+mod error;
+mod progress;
+pub mod publisher;
+pub mod requests;
+pub mod streams;
+pub mod terms;
+pub mod views;
+
+pub use self::blocking::blocking;
+pub use self::chunks::Chunks;
+pub use self::error::Error;
+pub use self::progress::{Observer, Progress};
+pub use self::requests::{Reply, Requests};

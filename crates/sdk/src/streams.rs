@@ -1,0 +1,314 @@
+//! Starts streams and changes their schemas, for `cortado events` and for SQL.
+
+mod compat;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use cortado_engine::sql::SqlState;
+use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::gaps::{LateGaps, ViewGaps};
+use cortado_protocol::job::{JobSpec, JobState, JobStatus, ListedJob};
+use cortado_protocol::stream::{LateTimes, LetterFilter, Vacuum, Vacuumed};
+use cortado_protocol::stream::{SchemaFile, StreamRequest, StreamResponse, StreamStatus};
+use cortado_protocol::view::{Acknowledgement, ViewId, ViewRequest, ViewResponse};
+use cortado_protocol::{JobId, Rules};
+use cortado_report::newest;
+use cortado_stream::slots_of_stream;
+use tokio::time::Instant;
+
+use crate::requests::{self, Requests, status_after};
+use crate::views::has_protocol_25;
+use crate::{Error, terms};
+
+/// Time limit for the end of a stopped stream's publishers. Those of nodes end by themselves.
+pub const PUBLISHERS_END: Duration = Duration::from_secs(4);
+/// Pause between two looks at a stream that was stopped.
+const LOOK_EVERY: Duration = Duration::from_millis(200);
+
+/// A stream that is to run.
+#[derive(Clone, Copy, Debug)]
+pub struct NewStream<'a> {
+    /// Its name.
+    pub name: &'a str,
+    /// The text of its plan.
+    pub text: &'a str,
+    /// Its first schema set.
+    pub schemas: &'a [SchemaFile],
+}
+
+/// The stream that runs under a name after [`start`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Started {
+    /// It is new.
+    New(JobId),
+    /// It ran already, with the same plan.
+    Running(JobId),
+    /// It ran already, with another plan.
+    OtherPlan,
+}
+
+/// Makes a stream, unless a stream with its name runs. Waits for the end of a stopped one.
+///
+/// # Errors
+/// [`Error::BadInput`] if one of this name was stopped and waits for publishers; otherwise like [`Requests::ask`].
+pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started, Error> {
+    let found = find(cluster, new.name).await?;
+    if let Some(ended) = found.as_ref().filter(|found| found.state != JobState::Running) {
+        // Its coordinator tells the catalog of the end before it answers.
+        requests::state(cluster, ended.job).await?;
+    }
+    let before = found.filter(|found| found.state == JobState::Running).map(|found| found.job);
+    if let Some(job) = before
+        && !has_ended(cluster, new.name, job).await?
+    {
+        return adopt(cluster, job, new).await;
+    }
+    let (view, rules) = cluster.terms().await?;
+    let slots = match rules {
+        Rules::V1 => view.slots,
+        _ => slots_of_stream(view.members.len(), view.slots),
+    };
+    let job = terms::new_job_id();
+    let spec = JobSpec {
+        job,
+        owner: String::new(),
+        plan_name: new.name.to_owned(),
+        plan_toml: new.text.to_owned(),
+        slots,
+        tables: Vec::new(),
+    };
+    let has_catalog = compat::has_catalog(cluster, rules).await?;
+    let is_rival = |other: &JobId| *other != job && Some(*other) != before;
+    match status_after(cluster, ClientRequest::submit(rules, spec)).await {
+        Err(taken) if taken.code() == SqlState::DUPLICATE_TABLE => {
+            let other = running(cluster, new.name).await?.filter(is_rival).ok_or(taken)?;
+            return adopt(cluster, other, new).await;
+        }
+        submitted => drop(submitted?),
+    }
+    if !has_catalog && let Some(other) = running(cluster, new.name).await?.filter(is_rival) {
+        compat::give_way(cluster, job).await?;
+        return adopt(cluster, other, new).await;
+    }
+    put_first_set(cluster, job, new.schemas).await?;
+    Ok(Started::New(job))
+}
+
+/// The jobs of all streams that the caller may see, in the order of their ids.
+pub async fn list(cluster: &dyn Requests) -> Result<Vec<ListedJob>, Error> {
+    list_until(cluster, |_| false).await
+}
+
+/// The same, but some may be missing if the others are enough for the caller.
+async fn list_until(
+    cluster: &dyn Requests,
+    are_enough: impl Fn(&[ListedJob]) -> bool,
+) -> Result<Vec<ListedJob>, Error> {
+    let began = Instant::now();
+    loop {
+        let mut listing =
+            requests::list(cluster, |after| ClientRequest::JobStates { after }).await?;
+        listing.jobs.retain(|job| job.is_stream);
+        match listing.gap.filter(|_| !are_enough(&listing.jobs)) {
+            None => return Ok(listing.jobs),
+            Some(gap) if began.elapsed() >= cluster.patience() => {
+                return Err(Error::Unreachable(gap));
+            }
+            Some(_) => tokio::time::sleep(LOOK_EVERY).await,
+        }
+    }
+}
+
+/// The stream of a name: the one that runs, otherwise the newest.
+///
+/// # Errors
+/// [`Error::Unreachable`] if none is found to run, and silent members may have one; otherwise like [`Requests::ask`].
+pub async fn find(cluster: &dyn Requests, name: &str) -> Result<Option<ListedJob>, Error> {
+    let pick = |streams: &[ListedJob]| newest(streams, name, &cluster.caller().name).cloned();
+    let runs =
+        |streams: &[ListedJob]| pick(streams).is_some_and(|of| of.state == JobState::Running);
+    Ok(pick(&list_until(cluster, runs).await?))
+}
+
+async fn running(cluster: &dyn Requests, name: &str) -> Result<Option<JobId>, Error> {
+    let found = find(cluster, name).await?;
+    Ok(found.filter(|found| found.state == JobState::Running).map(|found| found.job))
+}
+
+/// Takes a running stream for the new one, if it has the same plan.
+async fn adopt(cluster: &dyn Requests, job: JobId, new: NewStream<'_>) -> Result<Started, Error> {
+    if requests::spec(cluster, job).await?.plan_toml != new.text {
+        return Ok(Started::OtherPlan);
+    }
+    put_first_set(cluster, job, new.schemas).await?;
+    Ok(Started::Running(job))
+}
+
+/// Whether a stream has ended. A stopped stream ends when its last windows are published. Waits for that, but
+/// not for publishers that may never return.
+async fn has_ended(cluster: &dyn Requests, name: &str, job: JobId) -> Result<bool, Error> {
+    let began = Instant::now();
+    loop {
+        let status = status(cluster, job).await?;
+        if status.ended || !status.stopping {
+            return Ok(status.ended);
+        }
+        let open: Vec<_> = open_publishers(&status).collect();
+        if !open.is_empty() && began.elapsed() >= PUBLISHERS_END {
+            return Err(Error::BadInput(format!(
+                "stream '{name}' was stopped and ends when these publishers have ended, or are silent for a \
+                 while: {}. Try again then, or choose another name with --stream",
+                open.join(", ")
+            )));
+        }
+        if began.elapsed() >= cluster.patience() {
+            return Err(Error::Unreachable(format!(
+                "stream '{name}' was stopped and has not ended yet. It is safe to try again"
+            )));
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+}
+
+/// Waits for the end of a stream whose cancellation was answered with `status`. Returns its last status, in which
+/// it still runs if `patience` is over.
+///
+/// # Errors
+/// That of `look`, which asks for the status.
+pub async fn await_cancelled<E, F: Future<Output = Result<JobStatus, E>>>(
+    mut status: JobStatus,
+    patience: Duration,
+    look: impl Fn() -> F,
+) -> Result<JobStatus, E> {
+    let began = Instant::now();
+    while status.state == JobState::Running && began.elapsed() < patience {
+        tokio::time::sleep(LOOK_EVERY).await;
+        status = look().await?;
+    }
+    Ok(status)
+}
+
+/// The publishers that have not ended, by name.
+pub fn open_publishers(status: &StreamStatus) -> impl Iterator<Item = &str> {
+    let open = status.publishers.iter().filter(|publisher| !publisher.ended);
+    open.map(|publisher| publisher.publisher.name.as_str())
+}
+
+/// Puts the schemas in force if there are none yet: the client that made the stream may have died.
+async fn put_first_set(
+    cluster: &dyn Requests,
+    job: JobId,
+    files: &[SchemaFile],
+) -> Result<(), Error> {
+    if status(cluster, job).await?.schema_set.is_none() {
+        put_schemas(cluster, job, 0, files.to_vec()).await?;
+    }
+    Ok(())
+}
+
+/// Puts a schema set in force, with the newest rules that all members have.
+///
+/// # Errors
+/// If a schema has a mistake, or another set has this number; otherwise like [`Requests::ask`].
+pub async fn put_schemas(
+    cluster: &dyn Requests,
+    job: JobId,
+    set: u32,
+    files: Vec<SchemaFile>,
+) -> Result<(), Error> {
+    let (_, rules) = cluster.terms().await?;
+    let request = ClientRequest::Stream(job, StreamRequest::put_schemas(rules, set, files));
+    status_after(cluster, request).await.map(drop)
+}
+
+/// The number and the files of the newest schema set.
+///
+/// # Errors
+/// [`Error::NotFound`] if there is none; otherwise like [`Requests::ask`].
+pub async fn schemas(cluster: &dyn Requests, job: JobId) -> Result<(u32, Vec<SchemaFile>), Error> {
+    match cluster.ask(ClientRequest::Stream(job, StreamRequest::Schemas)).await? {
+        (ClientResponse::Stream(StreamResponse::Schemas { set, files }), _) => Ok((set, files)),
+        _ => Err(Error::unexpected()),
+    }
+}
+
+/// The status of a stream.
+///
+/// # Errors
+/// Like [`Requests::ask`].
+pub async fn status(cluster: &dyn Requests, job: JobId) -> Result<StreamStatus, Error> {
+    match cluster.ask(ClientRequest::Stream(job, StreamRequest::Status)).await? {
+        (ClientResponse::Stream(StreamResponse::Status(status)), tail) => {
+            Ok(status.with_tail(&tail))
+        }
+        _ => Err(Error::unexpected()),
+    }
+}
+
+/// Compacts a stream, deletes some dead letters, and waits until the members have cleaned their logs.
+///
+/// # Errors
+/// Like [`Requests::ask`].
+pub async fn vacuum(
+    cluster: &dyn Requests,
+    job: JobId,
+    letters: LetterFilter,
+) -> Result<Vacuumed, Error> {
+    let request =
+        ClientRequest::Stream(job, StreamRequest::Vacuum(Vacuum { id: terms::random(), letters }));
+    loop {
+        match cluster.ask(request.clone()).await?.0 {
+            ClientResponse::Stream(StreamResponse::Vacuumed(Some(outcome))) => return Ok(outcome),
+            ClientResponse::Stream(StreamResponse::Vacuumed(None)) => {
+                tokio::time::sleep(LOOK_EVERY / 4).await
+            }
+            _ => return Err(Error::unexpected()),
+        }
+    }
+}
+
+/// What a running stream and each of its views lack for good. It needs protocol 25.
+pub async fn gaps(
+    cluster: &dyn Requests,
+    job: JobId,
+) -> Result<(LateGaps, BTreeMap<ViewId, ViewGaps>), Error> {
+    match cluster.ask(ClientRequest::Stream(job, StreamRequest::View(ViewRequest::Gaps))).await?.0 {
+        ClientResponse::Stream(StreamResponse::View(ViewResponse::Gaps { late, views })) => {
+            Ok((late, views))
+        }
+        _ => Err(Error::unexpected()),
+    }
+}
+
+/// The events that came too late for a running stream; `None` unless all nodes can end their warnings.
+///
+/// # Errors
+/// Like [`Requests::ask`].
+pub async fn late_gaps(cluster: &dyn Requests, job: JobId) -> Result<Option<LateGaps>, Error> {
+    if !has_protocol_25(cluster).await? {
+        return Ok(None);
+    }
+    Ok(Some(gaps(cluster, job).await?.0))
+}
+
+/// Ends the warnings of these late events, among which are those that were acknowledged before.
+///
+/// # Errors
+/// Like [`Requests::ask`].
+pub async fn acknowledge_late(
+    cluster: &dyn Requests,
+    job: JobId,
+    late: LateTimes,
+) -> Result<(), Error> {
+    let request = StreamRequest::View(ViewRequest::Acknowledge(Acknowledgement::Late(late)));
+    status_after(cluster, ClientRequest::Stream(job, request)).await.map(drop)
+}
+
+/// Sentences about the members and the webhooks that may still hold what a vacuum has removed.
+#[must_use]
+pub fn left_by(Vacuumed { absent, undelivered, .. }: &Vacuumed) -> Vec<String> {
+    let absent = absent.iter().map(|node| format!("node {node} is away, and may still have deleted values; repeat this when it is back, or wipe its disk"));
+    let undelivered = undelivered.iter().map(|view| format!("the view '{view}' keeps earlier rows until its webhook has taken them; repeat this then"));
+    absent.chain(undelivered).collect()
+}
