@@ -41,13 +41,8 @@ pub mod tables;
 mod temporary;
 mod views;
 
-mod blocking {
-    pub(crate) use cortado_sdk::blocking;
-}
-mod error {
-    pub(crate) use cortado_sdk::Error;
-}
-
+use cortado_sdk as blocking;
+use cortado_sdk as error;
 use cortado_sdk::requests;
 // Released programs name the first three, and `terms::new_job_id`, by this crate.
 pub use cortado_sdk::{Error, Observer, Progress, Reply, Requests, terms};
