@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
@@ -12,11 +13,9 @@ use cortado_protocol::catalog::CatalogStatus;
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::{JobId, NodeId};
+use cortado_session::inside::{self, Inside, Node};
 use cortado_session::{Error, Session};
 use tokio::sync::oneshot;
-
-use crate::network::clients::Inside;
-use crate::session;
 
 /// The owner of its jobs. No client can have this name.
 const NAME: &str = "(compactor)";
@@ -41,8 +40,12 @@ struct Compactor {
 }
 
 /// Starts the thread. It ends when the sender is dropped.
-pub(crate) fn start(me: NodeId, inside: &Inside, data: &Path) -> io::Result<oneshot::Sender<()>> {
-    let (inside, folder) = (inside.of(Caller::new(NAME, Role::Admin)), data.join(FOLDER));
+pub(crate) fn start(
+    me: NodeId,
+    node: Arc<dyn Node>,
+    data: &Path,
+) -> io::Result<oneshot::Sender<()>> {
+    let (inside, folder) = (Inside::new(node, Caller::new(NAME, Role::Admin)), data.join(FOLDER));
     let ((stop, stopped), (idle_at, settled, failed, pinned)) =
         (oneshot::channel(), Default::default());
     let compactor = Compactor {
@@ -56,12 +59,12 @@ pub(crate) fn start(me: NodeId, inside: &Inside, data: &Path) -> io::Result<ones
     };
     let work =
         async |session| tokio::select! { _ = stopped => {}, () = compactor.run(session) => {} };
-    std::thread::Builder::new().name("compactor".into()).stack_size(session::STACK_BYTES).spawn(
+    std::thread::Builder::new().name("compactor".into()).stack_size(inside::STACK_BYTES).spawn(
         move || {
             lend_stack();
             // It exists only if an earlier process has compacted.
             let _ = fs::remove_dir_all(&folder);
-            if let Err(error) = session::run(inside, &folder, work) {
+            if let Err(error) = inside::run(inside, &folder, work) {
                 tracing::error!(%error, "this node can't compact tables");
             }
         },

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
+use cortado_http::Readers;
 use cortado_membership::Profile;
 use cortado_protocol::topology::Zone;
 use cortado_protocol::version::Protocols;
@@ -254,18 +255,6 @@ pub enum LogFormat {
     Text,
     /// One JSON object a line.
     Json,
-}
-
-/// The readers over HTTP.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Readers {
-    /// Everyone with a token, also on this machine.
-    Tokens,
-    /// Programs on this machine.
-    Local,
-    /// Everyone with access to the port.
-    Everyone,
 }
 
 const fn local() -> Readers {

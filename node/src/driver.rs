@@ -8,9 +8,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use cortado_core::is_below_floors;
-use cortado_core::{
-    Core, ENTRY_RECORD, Effect, Group, Input, Members, Metrics, MovedRecord, RecordRef,
-};
+use cortado_core::{Core, ENTRY_RECORD, Effect, Group, Input, Members, MovedRecord, RecordRef};
 use cortado_log::{Append, AppendError, Collected, CommitQueue, Committed, Moved, Purge};
 use cortado_membership::{Lead, MemberState, View};
 use cortado_protocol::NodeId;
@@ -31,6 +29,7 @@ use crate::storage::state_writer::Keeper;
 use crate::system::clock::unix_ms;
 use crate::telemetry::health::Ping;
 use crate::telemetry::log_throttle::Seldom;
+use crate::telemetry::monitor::Snapshot;
 use crate::telemetry::watch::Beat;
 use crate::workers::{Done, Workers};
 
@@ -61,16 +60,6 @@ pub struct Inputs {
     pub snapshots: Receiver<oneshot::Sender<Snapshot>>,
     /// Orders of the operator.
     pub stop: watch::Receiver<Stop>,
-}
-
-/// Metrics of the node at one moment.
-pub struct Snapshot {
-    /// Metrics of the core.
-    pub metrics: Metrics,
-    /// Refused connections and datagrams, by port and kind.
-    pub refused: refused::Totals,
-    /// Queues: their names, lengths and limits.
-    pub load: Vec<(&'static str, usize, usize)>,
 }
 
 /// The operator's order.

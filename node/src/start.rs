@@ -4,24 +4,25 @@ use std::collections::VecDeque;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::mpsc::RecvTimeoutError;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
 use cortado_core::{Budget, Config, Core};
+use cortado_http::{Certificate, Http};
 use cortado_local::NodeDir;
 use cortado_log::{Committer, LogConfig};
 use cortado_membership::{Identity, KnownPeer};
 use cortado_protocol::event::Happening;
 use cortado_protocol::{LogId, NodeId};
 use cortado_transport::{NodeTls, first_expiry};
+use tokio::runtime::Builder;
 use tokio::sync::{mpsc, watch};
 
 use crate::chaos::Chaos;
 use crate::compactor;
 use crate::config::{Settings, TlsFiles};
 use crate::driver::{Driver, Ended, Inputs, Stop};
-use crate::http::{self, Certificate, Http, HttpConfig, Known};
 use crate::network::clients::{self, Clients};
 use crate::network::gossip::{Gossip, GossipConfig, Memory};
 use crate::network::peers::{self, Peers, PeersConfig};
@@ -36,17 +37,22 @@ use crate::storage::state_writer::Keeper;
 use crate::supervision::supervisor::{Supervision, Surroundings};
 use crate::system::clock::unix_ms;
 use crate::system::priority::behind;
+use crate::system::runtime::SideRuntime;
+use crate::system::{confinement, machine};
 use crate::telemetry::error_text::sentence;
 use crate::telemetry::health::HealthPort;
 use crate::telemetry::history::History;
 use crate::telemetry::log_throttle::Seldom;
 use crate::telemetry::meters::Meters;
+use crate::telemetry::monitor::{NodeMonitor, Running};
 use crate::telemetry::traces::Traces;
 use crate::telemetry::watch::{Beat, Watch};
 use crate::workers::{Workers, long_tasks};
 
 /// Appends that may wait for the log's thread before more are refused.
 const LOG_QUEUE: usize = 4096;
+/// Most bytes of the caches of statements.
+const CACHE_BYTES: usize = 256 << 20;
 
 /// A node whose log takes longer than this to read joins the membership meanwhile. Most logs are read
 /// sooner, and the members are spared a second identity of the node.
@@ -105,19 +111,25 @@ pub async fn run(
         }
     };
     let meters = Arc::new(meters);
-    let config = HttpConfig::of(&settings)?;
+    let config = http_config(&settings)?;
     let of_http = config.as_ref().and_then(|config| config.certificate.clone());
     let (new_expiry, http_expiry) = watch::channel(read_http_expiry(&settings));
     // Ends with the sender, which the caller has.
     tokio::spawn(follow_files(tls.clone(), of_http, new_expiry, reloads));
-    let http = match config {
-        None => None,
-        Some(config) => {
-            let (doctor, history, meters) = (health.doctor(), history.clone(), Arc::clone(&meters));
-            let known = Known { doctor, history, meters, tls: tls.clone(), http_expiry };
-            Some(Http::open(config, known)?)
-        }
+    let monitor = Arc::new(NodeMonitor {
+        node: settings.node,
+        doctor: health.doctor(),
+        history: history.clone(),
+        meters: Arc::clone(&meters),
+        tls: tls.clone(),
+        http_expiry,
+        running: OnceLock::new(),
+    });
+    let open = |config| {
+        let runtime = SideRuntime::new(&mut Builder::new_current_thread())?;
+        Http::open(config, Arc::clone(&monitor) as _, runtime)
     };
+    let http = config.map(open).transpose()?;
     let config = core_config(&settings, generation);
     let (memory, terms) = (config.memory, config.terms());
     let mut core = Core::new(config);
@@ -212,14 +224,19 @@ pub async fn run(
         chaos.follow(gossip.views());
     }
     let (wanted, snapshots) = mpsc::channel(1);
+    let inside = clients.inside();
+    monitor.running.get_or_init(|| Running {
+        inside: Arc::clone(&inside),
+        views: gossip.views(),
+        leaders: gossip.leaders(),
+        snapshots: wanted,
+        log: committer.meter(),
+    });
     if let Some(http) = &http {
-        http.started(http::Started {
-            inside: clients.inside(),
+        http.started(cortado_http::Started {
+            node: inside,
             views: gossip.views(),
-            leaders: gossip.leaders(),
-            snapshots: wanted,
             access: tokens,
-            log: committer.meter(),
             data: settings.data.clone(),
             reserve: settings.disk_reserve_mib << 20,
         });
@@ -227,7 +244,7 @@ pub async fn run(
             tracing::info!(%page, "answers over HTTP");
         }
     }
-    let _compactor = compactor::start(settings.node, &clients.inside(), &settings.data)
+    let _compactor = compactor::start(settings.node, clients.inside(), &settings.data)
         .context("can't start the compactor")?;
     tracing::info!(node = %settings.node, cluster = %settings.cluster, generation, "started");
 
@@ -419,6 +436,32 @@ fn core_config(settings: &Settings, generation: u64) -> Config {
         },
         planted: None,
     }
+}
+
+/// The settings of HTTP, if it or the PostgreSQL port is wanted.
+fn http_config(settings: &Settings) -> anyhow::Result<Option<cortado_http::Config>> {
+    if settings.http_port.or(settings.pg_port).is_none() {
+        return Ok(None);
+    }
+    let mut hosts = settings.http_hosts.clone();
+    hosts.extend(["localhost".to_owned(), settings.node.to_string()]);
+    let files = settings.http_certificate();
+    let certificate = files.map(|(chain, key)| Certificate::load(chain, key)).transpose()?;
+    Ok(Some(cortado_http::Config {
+        node: settings.node,
+        revision: env!("CORTADO_REVISION"),
+        bind: settings.http_bind,
+        http_port: settings.http_port,
+        pg_port: settings.pg_port,
+        readers: settings.http_readers,
+        hosts,
+        events_bytes: usize::from(settings.http_events_mib) << 20,
+        slow_statement: Duration::from_millis(settings.slow_statement_ms),
+        cache_bytes: (settings.memory() / 16).min(CACHE_BYTES),
+        reader_bytes: confinement::memory(),
+        spare_files: machine::most_files().saturating_sub(machine::RESERVED_FILES.into()),
+        certificate: certificate.map(Arc::new),
+    }))
 }
 
 /// Reads certificates and authorities from their files again on request.

@@ -6,5 +6,6 @@ pub mod history;
 pub mod log_throttle;
 pub mod logging;
 pub mod meters;
+pub mod monitor;
 pub mod traces;
 pub mod watch;

@@ -18,11 +18,15 @@ const ALERTS: &str = include_str!("../../deploy/prometheus/alerts.yml");
 const CASES: &str = include_str!("../../deploy/prometheus/alerts_test.yml");
 const DASHBOARD: &str = include_str!("../../deploy/grafana/dashboard.json");
 const FIGURES: &str = concat!(
-    include_str!("../../node/src/http/metrics/streams.rs"),
-    include_str!("../../node/src/http/metrics.rs"),
+    include_str!("../../crates/http/src/metrics.rs"),
+    include_str!("../../node/src/telemetry/monitor/streams.rs"),
+    include_str!("../../node/src/telemetry/monitor.rs"),
 );
 const LAG_FILE: &str = include_str!("../../client/src/cli/lag_file.rs");
-const METERS: &str = include_str!("../../node/src/telemetry/meters.rs");
+const METERS: &str = concat!(
+    include_str!("../../node/src/telemetry/meters.rs"),
+    include_str!("../../crates/http/src/metrics/meters.rs")
+);
 
 /// Calls that give a metric, and the suffixes that its name gets.
 const CALLS: [(&str, &str, &[&str]); 8] = [

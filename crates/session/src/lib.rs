@@ -15,6 +15,7 @@ mod csv;
 mod files;
 mod finder;
 mod input;
+pub mod inside;
 mod job;
 mod json;
 mod kind;

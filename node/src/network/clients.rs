@@ -29,7 +29,7 @@ use tokio::task::{JoinHandle, JoinSet};
 
 use crate::system::lock::lock;
 use gate::Gate;
-pub use inside::Inside;
+pub use inside::InsideGate;
 use share::Shares;
 pub use shared::ClientEvent;
 use shared::{BATCHES, InsideBatch, Shared, Waiting, WaitingBatch};
@@ -130,8 +130,8 @@ impl Clients {
 
     /// Sends requests to this node as a client does, from within this process.
     #[must_use]
-    pub fn inside(&self) -> Inside {
-        Inside::new(Arc::clone(&self.shared))
+    pub fn inside(&self) -> Arc<InsideGate> {
+        Arc::new(InsideGate::new(Arc::clone(&self.shared)))
     }
 
     /// Requests and batches that are read and not answered, and their limits.

@@ -55,30 +55,6 @@ pub fn reserve_files() {
     let _ = rustix::io::fcntl_dupfd_cloexec(io::stderr(), i32::from(RESERVED_FILES) - 1);
 }
 
-/// The space of the disk where a folder is, in bytes.
-#[derive(Clone, Copy, Debug)]
-pub struct DiskSpace {
-    /// Bytes that this process may still use.
-    pub free: u64,
-    /// Used bytes, of all programs.
-    pub used: u64,
-    /// The size of the disk.
-    pub size: u64,
-}
-
-impl DiskSpace {
-    /// As of now.
-    ///
-    /// # Errors
-    /// If the system does not say.
-    pub fn of(folder: &Path) -> io::Result<Self> {
-        let stat = rustix::fs::statvfs(folder)?;
-        let bytes = |blocks: u64| blocks.saturating_mul(stat.f_frsize);
-        let used = bytes(stat.f_blocks.saturating_sub(stat.f_bfree));
-        Ok(Self { free: bytes(stat.f_bavail), used, size: bytes(stat.f_blocks) })
-    }
-}
-
 /// The system's metrics of this process.
 #[derive(Clone, Copy, Debug)]
 pub struct Process {

@@ -13,6 +13,7 @@ use std::time::Duration;
 use cortado_local::explained;
 use cortado_report::escaped;
 use tracing_appender::non_blocking::{ErrorCounter, NonBlockingBuilder, WorkerGuard};
+use tracing_subscriber::filter::Directive;
 use tracing_subscriber::fmt::format::JsonFields;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
@@ -66,6 +67,20 @@ pub fn last_words(text: String) {
     }
 }
 
+/// Parses a filter. Released filters name HTTP `cortado_node::http`, so what they say about that module, or about the
+/// whole daemon, holds for `cortado_http` too.
+fn parse_filter(text: &str) -> Option<EnvFilter> {
+    let for_http = text.split(',').filter_map(|directive| {
+        let rest = directive.strip_prefix("cortado_node")?;
+        let rest = rest.strip_prefix("::http").or((!rest.starts_with(':')).then_some(rest))?;
+        // A directive with a comma in its brackets is not whole here.
+        format!("cortado_http{rest}").parse::<Directive>().ok()
+    });
+    // Of two directives with one target the later one holds.
+    let added: String = for_http.map(|directive| format!("{directive},")).collect();
+    format!("{added}{text}").parse().ok()
+}
+
 /// The log of this process. Dropping it writes the queued lines, if that is possible.
 pub struct Log {
     filter: reload::Handle<EnvFilter, Registry>,
@@ -84,8 +99,8 @@ impl Log {
         decide(format, node);
         // A panic ends the process, so the hook waits for no reader.
         std::panic::set_hook(Box::new(|panic| last_words(explained(panic.to_string()))));
-        let filter = EnvFilter::try_from_env(VARIABLE).or_else(|_| wanted.parse());
-        let filter = filter.unwrap_or_else(|_| "info".into());
+        let filter = std::env::var(VARIABLE).ok().and_then(|text| parse_filter(&text));
+        let filter = filter.or_else(|| parse_filter(wanted)).unwrap_or_else(|| "info".into());
         let (filter, handle) = reload::Layer::new(filter);
         let (writer, guard) = NonBlockingBuilder::default()
             .buffered_lines_limit(LINES)
@@ -114,7 +129,7 @@ impl Log {
             return;
         }
         // The form of the filter was checked when the configuration was read.
-        if let Ok(filter) = wanted.parse::<EnvFilter>()
+        if let Some(filter) = parse_filter(wanted)
             && let Err(error) = self.filter.reload(filter)
         {
             tracing::error!(%error, "can't change what is logged");
@@ -129,6 +144,25 @@ impl Log {
                 dropped,
                 "lines of the log were dropped since the start: nobody reads it, or the disk is full"
             );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_filter_that_names_http_in_the_daemon_holds_for_its_crate() {
+        for (text, expected) in [
+            ("info,cortado_node::http=debug", Some("cortado_http=debug")),
+            ("cortado_node::http::serve=trace", Some("cortado_http::serve=trace")),
+            ("warn,cortado_node=info", Some("cortado_http=info")),
+            ("cortado_http=warn,cortado_node=debug", Some("cortado_http=warn")),
+            ("cortado_node::network=debug", None),
+        ] {
+            let filter = parse_filter(text).unwrap().to_string();
+            assert_eq!(filter.split(',').find(|it| it.starts_with("cortado_http")), expected);
         }
     }
 }

@@ -15,9 +15,6 @@ use crate::telemetry::traces::Traces;
 const ACKNOWLEDGE: [f64; 12] =
     [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 5.0, 30.0];
 
-/// The same of the time of statements and posts.
-const REQUEST: [f64; 14] =
-    [0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 5.0, 30.0, 300.0];
 /// The same of the time of tasks: a task on a batch takes milliseconds, one on a large job minutes.
 const TASK: [f64; 12] = [0.001, 0.002, 0.005, 0.02, 0.05, 0.1, 0.5, 1.0, 5.0, 20.0, 60.0, 300.0];
 
@@ -33,16 +30,14 @@ pub struct Meters {
     batches: Counts,
     batch_bytes: Counter<u64, AtomicU64>,
     acknowledge: Histogram,
-    http: Counts,
     tasks: Times,
-    requests: Times,
     traces: Traces,
 }
 
 impl Default for Meters {
     fn default() -> Self {
         let mut registry = Registry::with_prefix("cortado");
-        let (batches, http) = (Counts::default(), Counts::default());
+        let batches = Counts::default();
         let batch_bytes = Counter::<u64, AtomicU64>::default();
         let acknowledge = Histogram::new(ACKNOWLEDGE);
         // Exists from the start, so that the first one appears as an increase.
@@ -55,16 +50,11 @@ impl Default for Meters {
         registry.register_with_unit("batch_durable", help, Unit::Bytes, batch_bytes.clone());
         let help = "Time from a batch's arrival to its acknowledgement";
         registry.register_with_unit("batch_acknowledge", help, Unit::Seconds, acknowledge.clone());
-        let help = "Answers over HTTP, by class of their status";
-        registry.register("http_answers", help, http.clone());
         let tasks: Times = Family::new_with_constructor(|| Histogram::new(TASK));
         let help = "Time that the workers took for a task, without waiting for a worker";
         registry.register_with_unit("task", help, Unit::Seconds, tasks.clone());
-        let requests: Times = Family::new_with_constructor(|| Histogram::new(REQUEST));
-        let help = "Time from a request with SQL or events to the head of its answer";
-        registry.register_with_unit("http_request", help, Unit::Seconds, requests.clone());
         let traces = Traces::default();
-        Self { registry, batches, batch_bytes, acknowledge, http, tasks, requests, traces }
+        Self { registry, batches, batch_bytes, acknowledge, tasks, traces }
     }
 }
 
@@ -83,21 +73,6 @@ impl Meters {
             self.batch_bytes.inc_by(bytes as u64);
             self.acknowledge.observe(took.as_secs_f64());
         }
-    }
-
-    /// A request over HTTP was answered.
-    pub fn http(&self, status: u16) {
-        let class = match status {
-            0..=399 => "2xx",
-            400..=499 => "4xx",
-            _ => "5xx",
-        };
-        self.http.get_or_create(&[("class", class)]).inc();
-    }
-
-    /// A request of this kind was answered.
-    pub fn request(&self, kind: &'static str, took: Duration) {
-        self.requests.get_or_create(&[("kind", kind)]).observe(took.as_secs_f64());
     }
 
     /// Receives the steps of jobs.

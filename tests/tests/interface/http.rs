@@ -45,7 +45,11 @@ pub(super) fn probe(build: &Build) -> Lines {
         LAST_METRICS.iter().all(|metric| text.contains(metric)).then_some(text)
     });
     metrics(&mut lines, &text);
-    metrics_in_sources(&mut lines, &build.sources.join("node/src/http"));
+    // Older releases have no crate for HTTP.
+    let folders = ["node/src", "crates/http/src"].map(|folder| build.sources.join(folder));
+    for folder in folders.iter().filter(|folder| folder.exists()) {
+        metrics_in_sources(&mut lines, folder);
+    }
     lines
 }
 

@@ -10,7 +10,8 @@ use cortado_protocol::client::{
     ANSWER_TIMEOUT, BatchOutcome, ClientError, ClientRequest, ClientResponse, ErrorKind,
 };
 use cortado_protocol::job::BatchHeader;
-use cortado_protocol::rights::{Caller, Role};
+use cortado_protocol::rights::Caller;
+use cortado_session::inside::{Answer, Node};
 use tokio::sync::oneshot;
 
 use super::gate::Gate;
@@ -22,76 +23,57 @@ const REQUESTS: usize = 256;
 /// What a request may take of the gate's bytes.
 const REQUEST_BYTES: usize = 64 << 10;
 
-/// Sends requests to this node as a client does.
-#[derive(Clone, Debug)]
-pub struct Inside {
+/// Takes the requests of clients in this process.
+#[derive(Debug)]
+pub struct InsideGate {
     shared: Arc<Shared>,
     gate: Gate,
-    caller: Caller,
 }
 
-impl Inside {
+impl Node for InsideGate {
+    fn ask(&self, caller: Caller, request: ClientRequest) -> Answer<'_, (ClientResponse, Bytes)> {
+        Box::pin(async move {
+            let _room = self.gate.enter(REQUEST_BYTES).await;
+            let (sender, answered) = oneshot::channel();
+            let ticket = next_ticket(&self.shared);
+            // Below that of the request over HTTP, which has its id.
+            let span =
+                tracing::error_span!("inside", job = request.job().map(tracing::field::display));
+            let event = ClientEvent::Request { ticket, caller, request, span };
+            match self.report(ticket, Waiting::Inside(sender), event, answered).await? {
+                (ClientResponse::Error(error), _) => Err(error),
+                answer => Ok(answer),
+            }
+        })
+    }
+
+    fn send(
+        &self,
+        caller: Caller,
+        job: JobId,
+        header: BatchHeader,
+        payload: Bytes,
+    ) -> Answer<'_, BatchOutcome> {
+        Box::pin(async move {
+            let (answer, answered) = oneshot::channel();
+            let (ticket, caller) = (next_ticket(&self.shared), Arc::new(caller));
+            let (since, bytes, of) = (Instant::now(), payload.len(), (job, header.trace));
+            let waiting = Waiting::InsideBatch(InsideBatch { answer, since, bytes, of });
+            let event = ClientEvent::Batch { ticket, job, caller, header, payload };
+            self.report(ticket, waiting, event, answered).await
+        })
+    }
+}
+
+impl InsideGate {
     pub(super) fn new(shared: Arc<Shared>) -> Self {
-        let gate = Gate::new(REQUESTS, REQUESTS * REQUEST_BYTES);
-        // HTTP checks the right to read before it sends a request.
-        Self { shared, gate, caller: Caller::new("", Role::Reader) }
-    }
-
-    /// The same, for a caller of this name and role.
-    #[must_use]
-    pub fn of(&self, caller: Caller) -> Self {
-        Self { caller, ..self.clone() }
-    }
-
-    /// In whose name it asks.
-    #[must_use]
-    pub fn caller(&self) -> &Caller {
-        &self.caller
+        Self { shared, gate: Gate::new(REQUESTS, REQUESTS * REQUEST_BYTES) }
     }
 
     /// Requests under way, and how many may be.
     #[must_use]
     pub fn load(&self) -> (usize, usize) {
         (self.gate.taken(), REQUESTS)
-    }
-
-    /// Sends a request, and waits for the answer and its tail. An error response is returned as an
-    /// error.
-    ///
-    /// # Errors
-    /// The error response of the node, or a timeout.
-    pub async fn ask(
-        &self,
-        request: ClientRequest,
-    ) -> Result<(ClientResponse, Bytes), ClientError> {
-        let _room = self.gate.enter(REQUEST_BYTES).await;
-        let (sender, answered) = oneshot::channel();
-        let (ticket, caller) = (next_ticket(&self.shared), self.caller.clone());
-        // Below that of the request over HTTP, which has its id.
-        let span = tracing::error_span!("inside", job = request.job().map(tracing::field::display));
-        let event = ClientEvent::Request { ticket, caller, request, span };
-        match self.report(ticket, Waiting::Inside(sender), event, answered).await? {
-            (ClientResponse::Error(error), _) => Err(error),
-            answer => Ok(answer),
-        }
-    }
-
-    /// Sends a batch, and waits for its outcome.
-    ///
-    /// # Errors
-    /// A timeout. The batch may still be durable.
-    pub async fn send(
-        &self,
-        job: JobId,
-        header: BatchHeader,
-        payload: Bytes,
-    ) -> Result<BatchOutcome, ClientError> {
-        let (answer, answered) = oneshot::channel();
-        let (ticket, caller) = (next_ticket(&self.shared), Arc::new(self.caller.clone()));
-        let (since, bytes, of) = (Instant::now(), payload.len(), (job, header.trace));
-        let waiting = Waiting::InsideBatch(InsideBatch { answer, since, bytes, of });
-        let event = ClientEvent::Batch { ticket, job, caller, header, payload };
-        self.report(ticket, waiting, event, answered).await
     }
 
     async fn report<T>(

@@ -1,0 +1,81 @@
+//! `/data`: the newest windows and totals of a stream, from what this node keeps of them.
+
+use std::sync::Arc;
+
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Extension, Query, State};
+use axum::http::HeaderMap;
+use axum::response::Response;
+use cortado_protocol::rights::{Caller, Right};
+use cortado_report::Events;
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+use utoipa::IntoParams;
+
+use crate::answer::{Answer, Problem, Refused};
+use crate::names::find;
+use crate::site::Site;
+use crate::streams::{plan, seen_streams, status_of};
+
+/// Which stream is wanted.
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct DataQuery {
+    /// Its name; by default `events`, or else the first stream by name.
+    stream: Option<String>,
+}
+
+/// The newest window of a stream; `windows`: the newest ones, oldest first; `totals`: its events by what
+/// became of them.
+#[utoipa::path(get, path = "/data", tag = "streams", params(DataQuery), responses(
+    (status = 200, body = Object),
+    (status = 400, body = Problem, description = "a parameter is wrong"),
+    (status = 404, body = Problem, description = "there is no such stream"),
+    (status = 409, body = Problem, description = "it was cancelled"),
+    (status = 503, body = Problem, description = "its coordinator does not answer yet"),
+))]
+pub(crate) async fn data(
+    State(site): State<Arc<Site>>,
+    Extension(caller): Extension<Caller>,
+    wanted: Result<Query<DataQuery>, QueryRejection>,
+    headers: HeaderMap,
+) -> Result<Response, Refused> {
+    let Query(wanted) = wanted.map_err(|error| Refused::bad(error.body_text()))?;
+    let question = format!("data {}", wanted.stream.as_deref().unwrap_or_default());
+    let question = site.question(&question, &caller);
+    let ask = newest_windows(Arc::clone(&site), caller, wanted.stream);
+    site.answer(&question, &headers, ask).await
+}
+
+async fn newest_windows(
+    site: Arc<Site>,
+    caller: Caller,
+    wanted: Option<String>,
+) -> Result<Answer, Refused> {
+    let name = match wanted {
+        Some(name) => name,
+        None => default_stream(&site, &caller).await?,
+    };
+    let job = find(&site, &caller, &name, Right::Look).await?;
+    let plan = plan(&site, job).await?;
+    let none = || Refused::not_found("this stream has no windows");
+    let output = plan.window_outputs().next().ok_or_else(none)?.to_owned();
+    let windows = site.feeds.of(site.inside()?, job, &output).windows().await?;
+    // A coordinator that has just begun does not know the totals yet.
+    let totals = status_of(&site, job).await.ok().map(|status| Events::from(status.events));
+    let mut data: Map<String, Value> = windows.last().cloned().unwrap_or_default();
+    data.insert("stream".into(), name.into());
+    data.insert("totals".into(), json!(totals));
+    data.insert("windows".into(), windows.into_iter().map(Value::Object).collect());
+    Ok(Answer::json(&data))
+}
+
+async fn default_stream(site: &Arc<Site>, caller: &Caller) -> Result<String, Refused> {
+    let mut all = seen_streams(site, caller).await?;
+    let at = all.iter().position(|of| of.stream == "events").unwrap_or_default();
+    if all.is_empty() {
+        return Err(Refused::not_found("there is no stream"));
+    }
+    Ok(all.swap_remove(at).stream)
+}

@@ -1,0 +1,69 @@
+//! Cleanup: the work on datasets that no request causes.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use cortado_protocol::JobId;
+use cortado_protocol::rights::{Caller, Role};
+
+use super::disk::on_disk;
+use super::folder::{self, KEPT};
+use super::sending::Sending;
+use super::store::Datasets;
+use cortado_session::inside::Inside;
+
+/// Pause between two searches for old datasets.
+const LOOK_EVERY: Duration = Duration::from_secs(10 * 60);
+
+/// Continues the jobs that read datasets when the last process ended, and deletes old datasets, until the
+/// node ends. The `abandoned` jobs are not continued.
+pub(crate) async fn clean_up(datasets: Arc<Datasets>, inside: Inside, abandoned: Vec<JobId>) {
+    let root = datasets.root.clone();
+    let unfinished = on_disk(move || {
+        let mut all = Vec::new();
+        for (owner, dataset) in folder::all(&root)? {
+            for job in dataset.jobs()? {
+                if abandoned.contains(&job) {
+                    dataset.end(job, None)?;
+                } else {
+                    all.push((owner.clone(), dataset.clone(), job));
+                }
+            }
+        }
+        Ok(all)
+    });
+    match unfinished.await {
+        Ok(all) => {
+            for (owner, dataset, job) in all {
+                let inside = inside.of(Caller::new(owner, Role::Client));
+                let reads = Arc::clone(&datasets.reads);
+                tokio::spawn(
+                    Sending { inside, folder: dataset.path.clone(), job, reads }.run(dataset),
+                );
+            }
+        }
+        Err(error) => tracing::error!(?error, "datasets can't be read"),
+    }
+    loop {
+        tokio::time::sleep(LOOK_EVERY).await;
+        let root = datasets.root.clone();
+        if let Err(error) = on_disk(move || forget_old(&root)).await {
+            tracing::warn!(?error, "old datasets can't be deleted");
+        }
+    }
+}
+
+/// Deletes datasets that did not change for long and that no job reads.
+fn forget_old(root: &Path) -> io::Result<()> {
+    for (owner, dataset) in folder::all(root)? {
+        let (_, changed) = dataset.files()?;
+        let age = SystemTime::now().duration_since(changed).unwrap_or_default();
+        if age > KEPT && dataset.jobs()?.is_empty() {
+            std::fs::remove_dir_all(&dataset.path)?;
+            tracing::info!(owner, dataset = dataset.name, "deleted: nobody has used it for a day");
+        }
+    }
+    Ok(())
+}

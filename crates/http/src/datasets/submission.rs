@@ -1,0 +1,155 @@
+//! Submits jobs that read a dataset of this node.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Query, State};
+use axum::http::header::LOCATION;
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse, Response};
+use cortado_protocol::JobId;
+use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::job::JobSpec;
+use cortado_protocol::version::Versions;
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use super::asked::Asked;
+use super::disk::on_disk;
+use super::reading::{Files, Question};
+use super::sending::Sending;
+use crate::answer::{Answer, Problem, Refused};
+use crate::guard::Holder;
+use crate::site::Site;
+use crate::{body, jobs};
+
+/// What the job reads, and how.
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct What {
+    /// A dataset on this node.
+    dataset: String,
+    /// `coffee` for the plan that is built in, without a body.
+    plan: Option<String>,
+    /// The job's id, a UUID of the client's choice. A repeated request with it returns the same
+    /// job.
+    #[param(pattern = "^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$")]
+    job: Option<String>,
+}
+
+/// A job that was submitted.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct Submitted {
+    /// Its id.
+    job: String,
+    /// What the files were taken for where the plan does not say it.
+    note: String,
+    /// What may be meant otherwise than it is read, such as a last row that looks like a total.
+    warnings: Vec<String>,
+}
+
+/// Submits a job: the body is its plan (TOML). This node sends what the plan names in the dataset, which must not
+/// change until the job has ended.
+#[utoipa::path(post, path = "/api/v1/jobs", tag = "jobs",
+    params(What),
+    request_body(content = String, content_type = "application/toml"),
+    security(("token" = [])),
+    responses(
+        (status = 201, body = Submitted, description = "`Location` is the job"),
+        (status = 400, body = Problem, description = "the plan or the files have a mistake"),
+        (status = 401, body = Problem, description = "no token"),
+        (status = 403, body = Problem, description = "a reader submits no jobs"),
+        (status = 404, body = Problem, description = "there is no such dataset on this node"),
+        (status = 408, body = Problem, description = "the body came too slowly"),
+        (status = 409, body = Problem, description = "a file has not arrived as a whole, or the job has another plan"),
+        (status = 413, body = Problem, description = "more than 512 KiB"),
+        (status = 503, body = Problem, description = "the cluster takes no jobs now"),
+    )
+)]
+pub(crate) async fn submit(
+    State(site): State<Arc<Site>>,
+    holder: Result<Holder, Refused>,
+    what: Result<Query<What>, QueryRejection>,
+    headers: HeaderMap,
+    mut body: Body,
+) -> Result<Response, Refused> {
+    let submitted = begin(&site, holder, what, (&headers, &mut body)).await;
+    if submitted.is_err() {
+        body::drop_rest(&mut body).await;
+    }
+    let submitted = submitted?;
+    let location = [(LOCATION, format!("/api/v1/jobs/{}", submitted.job))];
+    let answer = Answer::json(&submitted).to(&HeaderMap::new());
+    Ok((StatusCode::CREATED, location, answer).into_response())
+}
+
+async fn begin(
+    site: &Site,
+    holder: Result<Holder, Refused>,
+    what: Result<Query<What>, QueryRejection>,
+    (headers, body): (&HeaderMap, &mut Body),
+) -> Result<Submitted, Refused> {
+    let Query(What { dataset, plan, job }) =
+        what.map_err(|error| Refused::bad(error.body_text()))?;
+    let caller = holder.as_ref().map(|Holder(caller)| caller.clone()).map_err(Clone::clone)?;
+    let asked = Asked::new(site, holder, &dataset)?;
+    if !asked.dataset.exists() {
+        return Err(asked.not_found());
+    }
+    let job = match job {
+        Some(chosen) => jobs::job_id(&chosen)?,
+        None => JobId(uuid::Uuid::now_v7().as_u128()),
+    };
+    let text = body::read(headers, body).await?;
+    let text = match (plan.as_deref(), text.is_empty()) {
+        (Some("coffee"), true) => cortado_engine::COFFEE.to_owned(),
+        (None, false) => {
+            String::from_utf8(text.into()).map_err(|_| Refused::bad("the plan is no UTF-8 text"))?
+        }
+        _ => {
+            let message = "expected a plan as the body, or ?plan=coffee and no body";
+            return Err(Refused::bad(message));
+        }
+    };
+    let Asked { datasets, dataset } = asked;
+    let of = dataset.clone();
+    if let Some(message) = on_disk(move || of.incomplete()).await? {
+        return Err(Refused::new(StatusCode::CONFLICT, message));
+    }
+    let inside = site.inside()?.of(caller);
+    let (slots, rules) = match inside.ask(ClientRequest::Cluster).await? {
+        (ClientResponse::Cluster(view), tail) => (view.slots, Versions::decode(&tail).rules()),
+        (other, _) => return Err(Refused::unexpected(&other)),
+    };
+    let files = {
+        let _place = datasets.reads.permits.acquire().await;
+        let question = Question::Files { folder: dataset.path.clone(), plan: text, rules };
+        datasets.reads.find::<Files>(question).await?.map_err(Refused::bad)?
+    };
+    let spec = JobSpec {
+        job,
+        owner: String::new(),
+        plan_name: files.name,
+        plan_toml: files.plan,
+        slots,
+        tables: files.tables,
+    };
+    // The same request may be under way twice.
+    let _lock = datasets.locks.take(&dataset.marker(job)).await;
+    let of = dataset.clone();
+    let is_new = on_disk(move || of.begin(job)).await?;
+    if let Err(error) = inside.ask(ClientRequest::submit(rules, spec)).await {
+        if is_new {
+            on_disk(move || dataset.end(job, None)).await?;
+        }
+        return Err(error.into());
+    }
+    site.cache.job_changed();
+    if is_new {
+        let reads = Arc::clone(&datasets.reads);
+        tokio::spawn(Sending { inside, folder: dataset.path.clone(), job, reads }.run(dataset));
+    }
+    Ok(Submitted { job: job.to_string(), note: files.note, warnings: files.warnings })
+}

@@ -1,0 +1,238 @@
+//! Checks the right of each request, finds out its client, and adds headers to every answer.
+//!
+//! A page of another site in the reader's browser must neither read from this node nor change anything. So
+//! the `Host` must be an address or a known name (against DNS rebinding). Only pages of members may read the
+//! answers (CORS) or send requests that change something. And such requests need a token, which no browser
+//! adds by itself: there are no cookies.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use axum::extract::{ConnectInfo, FromRequestParts, Request, State};
+use axum::http::header::{
+    ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
+    ACCESS_CONTROL_REQUEST_METHOD, AUTHORIZATION, CONTENT_SECURITY_POLICY, HOST, ORIGIN,
+    REFERRER_POLICY, VARY, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS, X_FRAME_OPTIONS,
+};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use cortado_protocol::rights::{Caller, Right, Role};
+
+use crate::answer::Refused;
+use crate::body::drop_meanwhile;
+use crate::node::Readers;
+use crate::site::{Shown, Site};
+
+/// Passes a request on with its caller, or refuses it.
+pub(crate) async fn guard(
+    State(site): State<Arc<Site>>,
+    ConnectInfo(from): ConnectInfo<SocketAddr>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let origin = request.headers().get(ORIGIN).cloned();
+    let is_member = match &origin {
+        Some(origin) => Some(is_page_of_a_member(&site, origin, request.headers()).await),
+        None => None,
+    };
+    let asks_before = request.method() == Method::OPTIONS
+        && is_member == Some(true)
+        && request.headers().contains_key(ACCESS_CONTROL_REQUEST_METHOD);
+    let mut response = match check(&site, from.ip(), &request, is_member) {
+        // A browser asks before a page of another member shows a token (CORS).
+        Ok(_) if asks_before => StatusCode::NO_CONTENT.into_response(),
+        Ok(Asks { caller, token }) => {
+            request.extensions_mut().insert(caller);
+            request.extensions_mut().insert(token);
+            next.run(request).await
+        }
+        Err(refused) => {
+            drop_meanwhile(request.into_body());
+            refused.into_response()
+        }
+    };
+    site.meters.http(response.status().as_u16());
+    let is_unknown = response.status() == StatusCode::UNAUTHORIZED;
+    let headers = response.headers_mut();
+    let mut set = |name, value| headers.insert(name, HeaderValue::from_static(value));
+    set(X_CONTENT_TYPE_OPTIONS, "nosniff");
+    set(REFERRER_POLICY, "no-referrer");
+    set(X_FRAME_OPTIONS, "DENY");
+    set(VARY, "Origin, Accept, Accept-Encoding, Authorization");
+    if is_unknown {
+        set(WWW_AUTHENTICATE, "Bearer");
+    }
+    if asks_before {
+        set(ACCESS_CONTROL_ALLOW_METHODS, "GET, HEAD, POST, PUT, PATCH, DELETE");
+        set(
+            ACCESS_CONTROL_ALLOW_HEADERS,
+            "authorization, content-type, idempotency-key, last-event-id, tus-resumable, upload-length, \
+             upload-metadata, upload-offset",
+        );
+    }
+    headers
+        .entry(CONTENT_SECURITY_POLICY)
+        .or_insert(HeaderValue::from_static("default-src 'none'; frame-ancestors 'none'; sandbox"));
+    if let Some(origin) = origin.filter(|_| is_member == Some(true)) {
+        headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);
+    }
+    response
+}
+
+/// The origin of a request.
+struct Asks {
+    caller: Caller,
+    token: Shown,
+}
+
+impl Asks {
+    /// A reader without a token.
+    fn reader() -> Self {
+        Self { caller: Caller::new("", Role::Reader), token: Shown(None) }
+    }
+}
+
+fn check(
+    site: &Site,
+    from: IpAddr,
+    request: &Request,
+    is_member: Option<bool>,
+) -> Result<Asks, Refused> {
+    let headers = request.headers();
+    let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+    if !is_known(host, &site.hosts) {
+        return Err(Refused::new(
+            StatusCode::MISDIRECTED_REQUEST,
+            format!(
+                "this node is not known as '{host}'; http_hosts in its configuration has the names"
+            ),
+        ));
+    }
+    if is_member == Some(false) && !request.method().is_safe() {
+        let message = "only pages of this cluster's nodes may change something";
+        return Err(Refused::new(StatusCode::FORBIDDEN, message));
+    }
+    // A browser's question before a page shows a token has none.
+    if request.method() == Method::OPTIONS {
+        return Ok(Asks::reader());
+    }
+    if headers.contains_key(AUTHORIZATION) {
+        let asks = holder(site, headers)?;
+        // A publisher has none of the rights of other roles. The handler of events checks its streams.
+        if !posts_events(request) {
+            asks.caller.may(Right::Any)?;
+        }
+        return Ok(asks);
+    }
+    let path = request.uri().path();
+    let is_page = path == "/" || path.starts_with("/page/");
+    let is_here = from.to_canonical().is_loopback();
+    let is_free = match site.readers {
+        Readers::Everyone => true,
+        Readers::Local => is_here,
+        Readers::Tokens => false,
+    };
+    // These paths report the health of the process to programs that can't keep a secret.
+    let is_probe = is_here && ["/healthz", "/readyz"].contains(&path);
+    if is_free || is_page || is_probe {
+        return Ok(Asks::reader());
+    }
+    let who = match site.readers {
+        Readers::Tokens => "nobody reads from this node without a token",
+        Readers::Local | Readers::Everyone => {
+            "only programs on this node's own machine read without a token"
+        }
+    };
+    let message = format!(
+        "{who}: send `Authorization: Bearer TOKEN` (`cortado init token` makes one); http_readers in the \
+         node's configuration says who needs none"
+    );
+    Err(Refused::new(StatusCode::UNAUTHORIZED, message))
+}
+
+fn posts_events(request: &Request) -> bool {
+    let name = request.uri().path().strip_prefix("/api/v1/streams/");
+    let name = name.and_then(|rest| rest.strip_suffix("/events"));
+    request.method() == Method::POST && name.is_some_and(|name| !name.contains('/'))
+}
+
+/// The owner of the token in the request.
+fn holder(site: &Site, headers: &HeaderMap) -> Result<Asks, Refused> {
+    let shown = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
+    let token = shown.and_then(|shown| {
+        let (scheme, token) = shown.split_once(' ')?;
+        scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
+    });
+    let holder = token.map(|token| site.holder(token)).transpose()?.flatten();
+    let asks = |(id, caller)| Asks { caller, token: Shown(Some(id)) };
+    holder.map(asks).ok_or_else(|| {
+        Refused::new(
+            StatusCode::UNAUTHORIZED,
+            "this is no token of this cluster, or it was revoked; `cortado init token` makes one",
+        )
+    })
+}
+
+/// A caller with a token: requests that change something need one.
+pub(crate) struct Holder(pub(crate) Caller);
+
+impl FromRequestParts<Arc<Site>> for Holder {
+    type Rejection = Refused;
+
+    async fn from_request_parts(parts: &mut Parts, _: &Arc<Site>) -> Result<Self, Refused> {
+        let caller = parts.extensions.get::<Caller>().filter(|caller| !caller.name.is_empty());
+        let none = || {
+            Refused::new(
+                StatusCode::UNAUTHORIZED,
+                "what changes something takes a token: send `Authorization: Bearer TOKEN`; `cortado \
+                 init token` makes one",
+            )
+        };
+        caller.cloned().map(Self).ok_or_else(none)
+    }
+}
+
+/// Whether a `Host` is an address, or one of these names.
+fn is_known(host: &str, names: &[String]) -> bool {
+    let name = match host.rsplit_once(':') {
+        Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
+        _ => host,
+    };
+    let address = name.trim_start_matches('[').trim_end_matches(']');
+    address.parse::<IpAddr>().is_ok() || names.iter().any(|known| known.eq_ignore_ascii_case(name))
+}
+
+async fn is_page_of_a_member(site: &Site, origin: &HeaderValue, headers: &HeaderMap) -> bool {
+    let origin = origin.to_str().ok().and_then(|origin| origin.split_once("://"));
+    let Some((_, host)) = origin.filter(|(scheme, _)| *scheme == site.scheme()) else {
+        return false;
+    };
+    // This node's own page, under one of its names or through a tunnel.
+    if headers.get(HOST).is_some_and(|asked| asked == host) && is_known(host, &site.hosts) {
+        return true;
+    }
+    // A reader may have typed the name.
+    let port = host.strip_prefix("localhost:");
+    let address = port.map_or_else(|| host.to_owned(), |port| format!("127.0.0.1:{port}"));
+    site.is_member(&address).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_addresses_and_known_names_are_hosts() {
+        let names = ["localhost".to_owned(), "node-1".to_owned()];
+        for host in ["127.0.0.1:5000", "127.0.0.1", "[::1]:80", "[::1]", "LocalHost:5000", "node-1"]
+        {
+            assert!(is_known(host, &names), "{host}");
+        }
+        for host in ["", "evil.example", "evil.example:5000", "localhost.evil.example", "node-1:x"]
+        {
+            assert!(!is_known(host, &names), "{host}");
+        }
+    }
+}

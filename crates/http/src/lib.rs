@@ -1,0 +1,178 @@
+//! The HTTP API of a node: the live page, the same reports as `cortado … --json`, SQL, datasets, events and the
+//! outputs of streams. It also listens on the PostgreSQL port, which shares the tokens and limits of SQL over HTTP.
+//!
+//! It sends the same requests as any client, and only to its own node. What it needs from that node is handed in:
+//! [`Config`] and [`Monitor`] at the start, and [`Started`] once the node has read its log.
+//!
+//! ```text
+//! serve (connections) ──▶ guard (who asks, from where) ──▶ routes ──┬─▶ cache ──▶ ask this node
+//!                                                                   └─▶ feeds: one reader of an
+//!                                                                       output for all of its readers
+//! ```
+
+mod answer;
+mod body;
+mod cache;
+mod cluster;
+mod data;
+mod datasets;
+mod feed;
+mod feeds;
+mod guard;
+mod jobs;
+mod lock;
+mod metrics;
+mod names;
+mod node;
+mod openapi;
+mod page;
+mod postgres;
+mod publish;
+mod publisher;
+mod publishers;
+mod reader;
+mod request_id;
+mod rollups;
+mod routes;
+mod serve;
+mod site;
+mod sql;
+mod streams;
+#[cfg(test)]
+mod tests;
+mod tls;
+
+use std::io;
+use std::net::SocketAddr;
+use std::ops::Deref;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+
+use cortado_engine::sql::SqlState;
+use cortado_postgres::Failure;
+use cortado_protocol::rights::{Caller, Role};
+use cortado_session::inside::Inside;
+use tokio::net::TcpListener;
+use tokio::runtime::Runtime;
+use tokio::sync::watch;
+
+use datasets::cleanup::clean_up;
+pub use datasets::reading::{READ_DATASET, read_dataset};
+pub use metrics::sheet::{Sheet, Value};
+pub use node::{Config, Metrics, Monitor, Readers, Started};
+use site::Site;
+use sql::abandoned;
+pub use tls::Certificate;
+
+/// Serves HTTP on a thread of its own, so that HTTP requests and batches do not delay each other. Dropping it
+/// ends the thread.
+pub struct Http {
+    site: Arc<Site>,
+    addr: Option<SocketAddr>,
+    stopping: watch::Sender<bool>,
+    runtime: tokio::runtime::Handle,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Http {
+    /// Starts to listen. Until [`Http::started`], only the health of the node is answered.
+    /// The thread drives `runtime`, and drops it at its end. That drop must not wait for tasks that block.
+    ///
+    /// # Errors
+    /// If the port can't be used, or the system refuses a thread.
+    pub fn open(
+        config: Config,
+        monitor: Arc<dyn Monitor>,
+        runtime: impl Deref<Target = Runtime> + Send + 'static,
+    ) -> io::Result<Self> {
+        let (handle, spare_files) = (runtime.handle().clone(), config.spare_files);
+        let bind = |port: Option<u16>, purpose: &str| {
+            let Some(addr) = port.map(|port| SocketAddr::new(config.bind, port)) else {
+                return Ok(None);
+            };
+            let _entered = handle.enter();
+            listen(addr).map(Some).map_err(|error| {
+                io::Error::new(
+                    error.kind(),
+                    format!("can't listen on {addr} for {purpose}: {error}"),
+                )
+            })
+        };
+        let http = bind(config.http_port, "HTTP")?;
+        let addr = http.as_ref().map(TcpListener::local_addr).transpose()?;
+        let postgres = bind(config.pg_port, "PostgreSQL clients")?;
+        let (site, (stopping, mut stop)) =
+            (Arc::new(Site::new(config, monitor)), watch::channel(false));
+        if let Some(listener) = postgres {
+            let places = site.places.beside(spare_files);
+            let (site, refusal) = (
+                Arc::clone(&site),
+                Failure::fatal(
+                    SqlState::TOO_BUSY,
+                    format!("this node has {} connections", places.limit),
+                ),
+            );
+            handle.spawn(serve::run(
+                listener,
+                places,
+                move |socket, _| postgres::serve(Arc::clone(&site), socket),
+                refusal.encoded(),
+                stop.clone(),
+            ));
+        }
+        let (router, certificate) = (routes::router(Arc::clone(&site)), site.certificate.clone());
+        let serve =
+            move |socket, from| serve::http(socket, from, router.clone(), certificate.clone());
+        let (places, refusal) = (site.places.clone(), serve::refusal(site.places.limit));
+        let served = async move {
+            match http {
+                Some(listener) => serve::run(listener, places, serve, refusal, stop).await,
+                None => _ = stop.changed().await,
+            }
+        };
+        let thread = std::thread::Builder::new().name("http".to_owned()).spawn(move || {
+            runtime.block_on(served);
+            // Does not wait for a check of a disk that hangs.
+            drop(runtime);
+        })?;
+        Ok(Self { site, addr, stopping, runtime: handle, thread: Some(thread) })
+    }
+
+    /// The address of HTTP, with the real port; `None` if there is only the PostgreSQL port.
+    #[must_use]
+    pub fn local_addr(&self) -> Option<SocketAddr> {
+        self.addr
+    }
+
+    /// The URL of the page.
+    #[must_use]
+    pub fn page(&self) -> Option<String> {
+        self.addr.map(|addr| format!("{}://{addr}/", self.site.scheme()))
+    }
+
+    /// From now on, all requests are answered.
+    pub fn started(&self, started: Started) {
+        let inside = Inside::new(Arc::clone(&started.node), Caller::new("", Role::Admin));
+        let abandoned = abandoned::take_over(&started.data, &inside, &self.runtime);
+        self.site.started(started);
+        if let Ok(datasets) = self.site.datasets() {
+            self.runtime.spawn(clean_up(datasets, inside, abandoned));
+        }
+    }
+}
+
+fn listen(addr: SocketAddr) -> io::Result<TcpListener> {
+    let listener = std::net::TcpListener::bind(addr)?;
+    listener.set_nonblocking(true).and_then(|()| TcpListener::from_std(listener))
+}
+
+impl Drop for Http {
+    fn drop(&mut self) {
+        self.stopping.send_replace(true);
+        if let Some(thread) = self.thread.take()
+            && thread.join().is_err()
+        {
+            tracing::error!("the thread of HTTP had failed");
+        }
+    }
+}

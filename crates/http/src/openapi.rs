@@ -1,0 +1,77 @@
+//! The description of everything that can be asked (OpenAPI 3.1), made from the handlers.
+
+use std::sync::LazyLock;
+
+use axum::http::HeaderMap;
+use axum::response::Response;
+use utoipa::openapi::security::{Http, HttpAuthScheme, SecurityScheme};
+use utoipa::{Modify, OpenApi};
+
+use crate::answer::{Answer, JSON};
+use crate::datasets::{files, submission, tus};
+use crate::sql::statements;
+use crate::{cluster, data, jobs, metrics, publish, streams};
+
+#[derive(OpenApi)]
+#[openapi(
+    info(title = "Cortado", description = "What a node answers over HTTP."),
+    modifiers(&Tokens),
+    paths(
+        cluster::nodes,
+        cluster::ring,
+        cluster::log,
+        cluster::alive,
+        cluster::ready,
+        cluster::version,
+        jobs::jobs,
+        jobs::job,
+        submission::submit,
+        jobs::cancel,
+        jobs::delete,
+        jobs::rejects,
+        jobs::result,
+        statements::sql,
+        files::all,
+        files::one,
+        files::delete,
+        files::put,
+        files::remove,
+        tus::options,
+        tus::create,
+        tus::head,
+        tus::patch,
+        streams::streams,
+        streams::status,
+        streams::metrics,
+        streams::dead,
+        streams::output,
+        publish::events,
+        data::data,
+        metrics::metrics,
+        document,
+    )
+)]
+pub(crate) struct Document;
+
+/// What a client shows.
+struct Tokens;
+
+impl Modify for Tokens {
+    fn modify(&self, document: &mut utoipa::openapi::OpenApi) {
+        let scheme = SecurityScheme::Http(Http::new(HttpAuthScheme::Bearer));
+        let components = document.components.get_or_insert_default();
+        components.add_security_scheme("token", scheme);
+    }
+}
+
+/// This description.
+#[utoipa::path(get, path = "/api/v1/openapi.json", tag = "node", responses(
+    (status = 200, body = Object),
+))]
+pub(crate) async fn document(headers: HeaderMap) -> Response {
+    static TEXT: LazyLock<Answer> = LazyLock::new(|| {
+        let text = Document::openapi().to_json().expect("the description serializes to memory");
+        Answer::new(JSON, text.into())
+    });
+    TEXT.to(&headers)
+}

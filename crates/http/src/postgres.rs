@@ -1,0 +1,159 @@
+//! The PostgreSQL port. It shares the tokens, the certificate, the turns and the caches of SQL over HTTP.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use cortado_engine::sql::{SqlState, Statement, bytes_beside_rows};
+use cortado_postgres::{Connection, Credential, Failure, Host, Login, Tokens, greet};
+use cortado_protocol::rights::{Caller, Right, Role};
+use cortado_session::{Error, Options, Reply, Script, Session};
+use tokio::net::TcpStream;
+use tokio::runtime::Handle;
+use tokio::sync::oneshot;
+
+use crate::answer::Refused;
+use crate::body::BODY_BYTES;
+use crate::lock::lock;
+use crate::site::{Shown, Site};
+use crate::sql::port::{session_of, too_busy};
+use crate::sql::request::{BRIEF_BYTES, SQL_BYTES};
+use crate::sql::running::log_if_slow;
+use crate::sql::threads;
+use crate::sql::turns::{RequestTurn, Turn};
+
+/// A client that has logged in.
+struct Client {
+    site: Arc<Site>,
+    caller: Caller,
+    token: Shown,
+    turn: Arc<RequestTurn>,
+    upload: Mutex<Option<Turn>>,
+}
+
+/// Serves a connection to its end.
+pub(crate) async fn serve(site: Arc<Site>, socket: TcpStream) {
+    let tls = site.certificate.as_ref().map(|certificate| certificate.for_postgres());
+    let greeted = greet(socket, tls, |user| tokens_of(&site, user), &site.cancellers);
+    let Some(login) = Box::pin(greeted).await else { return };
+    let (client, session) = match admit(&site, &login) {
+        Ok(admitted) => admitted,
+        Err(why) => return login.refuse(why).await,
+    };
+    let mut open =
+        Connection::open(login, session, Arc::clone(&client) as _, &site.cancellers).await;
+    while let Some(mut connection) = open {
+        let waited = client.unless_revoked(async {
+            connection.wait().await?;
+            client.turn.begin().await;
+            Ok(())
+        });
+        if let Err(why) = waited.await {
+            return Box::pin(connection.close(Some(why))).await;
+        }
+        let (client, (give_back, given_back)) = (Arc::clone(&client), oneshot::channel());
+        let spawned = threads::spawn(move || {
+            _ = give_back.send(Handle::current().block_on(client.work(connection)))
+        });
+        open = given_back.await.ok().flatten().filter(|_| spawned.is_ok());
+    }
+}
+
+fn starting(refused: Refused) -> Failure {
+    Failure::fatal(SqlState::STARTING, refused.into_message())
+}
+
+/// The tokens with which a user may log in.
+fn tokens_of(site: &Site, user: &str) -> Result<Tokens, Failure> {
+    let access = site.access().map_err(starting)?;
+    let own = access.tokens().filter(|token| token.name == user && token.role != Role::Publisher);
+    Ok(own.map(|token| (token.id, access.scram_keys(token.id))).collect())
+}
+
+fn admit(site: &Arc<Site>, login: &Login) -> Result<(Arc<Client>, Session), Failure> {
+    let holder = match &login.credential {
+        Credential::Password(token) => site.holder(token),
+        Credential::Proved(id) => site.access().map(|access| {
+            access.token(*id).map(|token| (*id, Caller::new(&*token.name, token.role)))
+        }),
+    };
+    let (id, caller) = holder
+        .map_err(starting)?
+        .filter(|(_, caller)| caller.name == login.user)
+        .ok_or_else(Failure::wrong_password)?;
+    caller.may(Right::Any).map_err(|refusal| Failure::fatal(SqlState::LOGIN, refusal.message))?;
+    let turn = Arc::new(site.turns.of(&caller.name));
+    let session = session_of(site, &caller, None, &turn, Options::default())
+        .map_err(|problem| starting(problem.into()))?;
+    Ok((
+        Arc::new(Client {
+            site: Arc::clone(site),
+            caller,
+            token: Shown(Some(id)),
+            turn,
+            upload: Mutex::default(),
+        }),
+        session,
+    ))
+}
+
+impl Client {
+    async fn unless_revoked<T>(
+        &self,
+        work: impl Future<Output = Result<T, Failure>>,
+    ) -> Result<T, Failure> {
+        tokio::select! {
+            biased;
+            is_revoked = self.site.until_revoked(self.token) => {
+                let why = if is_revoked { "the token was revoked" } else { "the node stops" };
+                Err(Failure::fatal(SqlState::SHUTDOWN, why))
+            }
+            outcome = work => outcome,
+        }
+    }
+
+    /// Uses one turn. Returns the connection, unless it has ended.
+    async fn work(&self, mut connection: Box<Connection>) -> Option<Box<Connection>> {
+        let stays = self.unless_revoked(connection.work()).await;
+        lock(&self.upload).take();
+        self.turn.end().await;
+        if stays == Ok(true) {
+            return Some(connection);
+        }
+        connection.close(stays.err()).await;
+        None
+    }
+}
+
+impl Host for Client {
+    fn script(&self, text: &str) -> Result<Script, Error> {
+        if text.len() > SQL_BYTES && bytes_beside_rows(text) > SQL_BYTES {
+            return Err(Error::BadInput(SqlState::LIMIT.tag("a query has at most 128 KiB, beside the rows of INSERT … VALUES; send its statements one by one")));
+        }
+        let script = self.site.shared.script(text)?;
+        if script.statements().iter().any(Statement::is_change) {
+            self.caller.may(Right::Submit)?;
+        }
+        Ok(script)
+    }
+
+    fn make_room(&self, bytes: usize) -> Reply<'_, ()> {
+        Box::pin(async move {
+            if bytes > BODY_BYTES && lock(&self.upload).is_none() {
+                self.caller.may(Right::Change)?;
+                let turn = self.turn.upload().await.map_err(too_busy)?;
+                *lock(&self.upload) = Some(turn);
+            }
+            if bytes > BRIEF_BYTES {
+                self.turn.lengthen().await.map_err(too_busy)?;
+            }
+            Ok(())
+        })
+    }
+
+    fn ran(&self, script: &Script, at: usize, took: Duration, error: Option<&Error>) {
+        log_if_slow(&self.site, &self.caller, (script, at), took, None, error);
+        if script.statements()[at].is_change() {
+            self.site.cache.job_changed();
+        }
+    }
+}

@@ -1,0 +1,232 @@
+//! The task that runs one publisher of this node. Requests that are posted while a batch is under way share the
+//! next one. The publisher ends when its stream is to end, but never within a request.
+
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use axum::http::StatusCode;
+use bytes::Bytes;
+use cortado_protocol::client::{
+    BatchOutcome, ClientError, ClientRequest, ClientResponse, ErrorKind,
+};
+use cortado_protocol::job::{BatchHeader, JobState};
+use cortado_protocol::stream::StreamRequest;
+use cortado_protocol::{JobId, Rules};
+use cortado_sdk::publisher::{Events, Live, Outcome, Port, Stored};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{sleep, timeout};
+
+use crate::answer::Refused;
+use crate::lock::lock;
+use cortado_session::inside::Inside;
+
+/// Time until a request to this node has to be answered, or a batch has to be durable.
+const PATIENCE: Duration = Duration::from_secs(30);
+/// Time for a batch with all that it may need first: a generation, or a seal.
+const BATCH_TIME: Duration = Duration::from_secs(40);
+/// How long a batch waits at a stream that takes no events. Meanwhile the mapper asks whether that still holds.
+const HELD_TIME: Duration = Duration::from_millis(500);
+/// How long an answer waits for the coordinator to say whether the stream was cancelled.
+const CONFIRM_TIME: Duration = Duration::from_millis(250);
+/// Shortest and longest pause before a batch is sent again.
+const PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(1));
+
+/// The events of one request.
+pub(crate) struct Post {
+    /// Their batches. A post without any only opens the publisher.
+    pub(crate) batches: Arc<[Events]>,
+    /// Receives the outcome of each batch. Its place is that of the request's first line in it.
+    pub(crate) answer: oneshot::Sender<Result<Vec<Stored>, Refused>>,
+}
+
+/// The port to a stream through this node.
+#[derive(Clone)]
+pub(crate) struct InsidePort {
+    pub(crate) inside: Inside,
+    pub(crate) job: JobId,
+}
+
+impl InsidePort {
+    /// Whether the coordinator says at once that the stream was cancelled.
+    async fn is_cancelled(&self) -> bool {
+        let ask = self.inside.ask(ClientRequest::Status { job: self.job, wait_ms: 0 });
+        match timeout(CONFIRM_TIME, ask).await {
+            Ok(Ok((ClientResponse::Status(status), _))) => status.state == JobState::Cancelled,
+            _ => false,
+        }
+    }
+}
+
+impl Port for InsidePort {
+    fn job(&self) -> JobId {
+        self.job
+    }
+
+    fn patience(&self) -> Duration {
+        PATIENCE
+    }
+
+    async fn ask(&self, request: StreamRequest) -> Result<(ClientResponse, Bytes), ClientError> {
+        self.inside.ask(ClientRequest::Stream(self.job, request)).await
+    }
+
+    async fn send(&self, header: BatchHeader, payload: Bytes) -> Result<Outcome, ClientError> {
+        let (began, mut pause, mut is_held) = (Instant::now(), PAUSES.0, true);
+        loop {
+            let reason = match self.inside.send(self.job, header.clone(), payload.clone()).await {
+                Ok(BatchOutcome::Durable { rejected, .. }) => {
+                    return Ok(Outcome::Durable { rejected });
+                }
+                Ok(BatchOutcome::Refused(error)) => match error.kind {
+                    ErrorKind::Ended => return Ok(Outcome::Closed),
+                    ErrorKind::Unavailable => error.message,
+                    _ => return Err(error),
+                },
+                Ok(BatchOutcome::Retry { reason }) => reason,
+                Err(error) => error.message,
+            };
+            // Any other attempt may have stored a part of the batch.
+            is_held &= reason.starts_with(BatchOutcome::HELD);
+            if is_held && began.elapsed() >= HELD_TIME {
+                return Ok(Outcome::Held(reason));
+            } else if began.elapsed() >= PATIENCE {
+                return Err(ClientError::new(ErrorKind::Unavailable, reason));
+            }
+            sleep(pause).await;
+            pause = (pause * 2).min(PAUSES.1);
+        }
+    }
+}
+
+/// See the module's description.
+pub(crate) struct Publisher {
+    pub(crate) port: InsidePort,
+    pub(crate) live: Live<InsidePort>,
+    pub(crate) state: Arc<Mutex<State>>,
+}
+
+/// What those who prepare a request know of a publisher.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct State {
+    /// The rules of its next batch, while it is open.
+    pub(crate) rules: Option<Rules>,
+    /// When it began to send the batch that is under way.
+    pub(crate) busy_since: Option<Instant>,
+}
+
+impl Publisher {
+    /// Sends posted events, until the generation has ended and no event is left.
+    pub(crate) async fn run(mut self, mut posts: mpsc::Receiver<Post>) {
+        let mut next = posts.recv().await;
+        while let Some(first) = next.take() {
+            lock(&self.state).busy_since = Some(Instant::now());
+            if first.batches.is_empty() {
+                // Requests go on with their own publishers.
+                let _ = self.live.open().await;
+            } else if let [events] = &first.batches[..] {
+                let (mut events, mut sharing) = (events.clone(), vec![first]);
+                while let Ok(post) = posts.try_recv() {
+                    if !matches!(&post.batches[..], [more] if events.try_append(more)) {
+                        next = Some(post);
+                        break;
+                    }
+                    sharing.push(post);
+                }
+                answer_all(sharing, &self.publish(&[events]).await);
+            } else {
+                // The client may have left.
+                let _ = first.answer.send(self.publish(&first.batches).await);
+            }
+            *lock(&self.state) = State { rules: self.live.rules(), busy_since: None };
+            if next.is_none() {
+                next = self.wait(&mut posts).await;
+            }
+        }
+    }
+
+    async fn wait(&mut self, posts: &mut mpsc::Receiver<Post>) -> Option<Post> {
+        while self.live.is_open() {
+            tokio::select! {
+                            post = posts.recv() => return post,
+                            // The next request learns the reason of a refusal by itself.
+                            () = sleep(self.live.look_in()) => drop(self.look().await),
+            }
+            lock(&self.state).rules = self.live.rules();
+        }
+        posts.try_recv().ok()
+    }
+
+    /// Looks at the stream; ends the generation and refuses events if the stream is to end.
+    async fn look(&mut self) -> Result<(), Refused> {
+        self.live.look().await?;
+        if !self.live.is_stopping() {
+            return Ok(());
+        }
+        // After a failure the generation stays open, and the next look ends it.
+        let _ = self.live.end().await;
+        Err(Refused::new(StatusCode::CONFLICT, "the stream was stopped: it takes no more events"))
+    }
+
+    /// Sends the batches of requests. A mapper still takes batches for a moment after its stream was cancelled,
+    /// when the name may belong to a new stream already. So the coordinator is asked meanwhile.
+    async fn publish(&mut self, batches: &[Events]) -> Result<Vec<Stored>, Refused> {
+        self.look().await?;
+        let port = self.port.clone();
+        match tokio::join!(self.send(batches), port.is_cancelled()) {
+            (_, true) => Err(Refused::new(
+                StatusCode::CONFLICT,
+                "the stream was cancelled: it takes no more events",
+            )),
+            (sent, false) => sent,
+        }
+    }
+
+    async fn send(&mut self, batches: &[Events]) -> Result<Vec<Stored>, Refused> {
+        let mut all = Vec::with_capacity(batches.len());
+        for events in batches {
+            let late = |_| Err(ClientError::new(ErrorKind::Unavailable, "no outcome in time"));
+            match timeout(BATCH_TIME, self.live.send(events)).await.unwrap_or_else(late) {
+                Ok(stored) => all.push(stored),
+                // Nothing is stored.
+                Err(error)
+                    if all.is_empty()
+                        && self.live.is_open()
+                        && error.kind == ErrorKind::Unavailable =>
+                {
+                    return Err(error.into());
+                }
+                Err(error) => return Err(refusal(error, !all.is_empty())),
+            }
+        }
+        Ok(all)
+    }
+}
+
+/// Answers the requests that shared one batch.
+fn answer_all(posts: Vec<Post>, outcome: &Result<Vec<Stored>, Refused>) {
+    let mut position = 0;
+    for Post { batches, answer } in posts {
+        let mut own = outcome.clone();
+        own.iter_mut().flatten().for_each(|stored| stored.place.position = position);
+        position += batches.iter().map(Events::len).sum::<usize>() as u32;
+        // The client may have left.
+        let _ = answer.send(own);
+    }
+}
+
+/// The answer to a request with a batch that is not durable. A status below 500 promises that nothing is stored.
+fn refusal(error: ClientError, is_in_part: bool) -> Refused {
+    match error.kind {
+        kind if kind == ErrorKind::Unavailable || is_in_part => Refused::new(
+            StatusCode::SERVICE_UNAVAILABLE,
+            format!(
+                "it is not known which of these events count ({error}): post them again; events with one id \
+                 count once within the plan's horizon"
+            ),
+        ),
+        ErrorKind::Ended => {
+            Refused::new(StatusCode::CONFLICT, format!("{error}: it takes no more events"))
+        }
+        _ => error.into(),
+    }
+}

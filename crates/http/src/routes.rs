@@ -1,0 +1,69 @@
+//! The routes: the handler of each path.
+
+use std::sync::Arc;
+
+use axum::extract::DefaultBodyLimit;
+use axum::middleware::{from_fn, from_fn_with_state};
+use axum::routing::{Router, get, post, put};
+use tower_http::compression::CompressionLayer;
+
+use crate::answer::Refused;
+use crate::datasets::{files, submission, tus};
+use crate::guard::guard;
+use crate::names::again_if_replaced;
+use crate::request_id::identify;
+use crate::site::Site;
+use crate::sql::statements;
+use crate::{cluster, data, jobs, metrics, openapi, page, publish, streams};
+
+pub(crate) fn router(site: Arc<Site>) -> Router {
+    Router::new()
+        .route("/", get(page::index))
+        .route("/page/{file}", get(page::file))
+        .route("/data", get(data::data))
+        .route("/metrics", get(metrics::metrics))
+        .route("/healthz", get(cluster::alive))
+        .route("/readyz", get(cluster::ready))
+        .route("/version", get(cluster::version))
+        .route("/api/v1/nodes", get(cluster::nodes))
+        .route("/api/v1/ring", get(cluster::ring))
+        .route("/api/v1/log", get(cluster::log))
+        .route("/api/v1/jobs", get(jobs::jobs).post(submission::submit))
+        .route("/api/v1/jobs/{id}", get(jobs::job).delete(jobs::delete))
+        .route("/api/v1/jobs/{id}/cancel", post(jobs::cancel))
+        .route("/api/v1/jobs/{id}/rejects", get(jobs::rejects))
+        .route("/api/v1/jobs/{id}/results/{file}", get(jobs::result))
+        .route("/api/v1/sql", post(statements::sql))
+        .route("/api/v1/datasets", get(files::all))
+        .route(
+            "/api/v1/datasets/{name}",
+            get(files::one).post(tus::create).delete(files::delete).options(tus::options),
+        )
+        .route(
+            "/api/v1/datasets/{name}/{*path}",
+            put(files::put).head(tus::head).patch(tus::patch).delete(files::remove),
+        )
+        .route("/api/v1/streams", get(streams::streams))
+        .route("/api/v1/streams/{name}/status", get(streams::status))
+        .route("/api/v1/streams/{name}/events", post(publish::events))
+        .route("/api/v1/streams/{name}/metrics", get(streams::metrics))
+        .route("/api/v1/streams/{name}/dead/{id}", get(streams::dead))
+        .route("/api/v1/streams/{name}/{output}", get(streams::output))
+        .route("/api/v1/openapi.json", get(openapi::document))
+        .fallback(async || {
+            Refused::not_found(
+                "there is nothing here; / has a page, /api/v1/openapi.json what can be asked",
+            )
+        })
+        .method_not_allowed_fallback(async || {
+            let status = axum::http::StatusCode::METHOD_NOT_ALLOWED;
+            Refused::new(status, "this path knows other methods; see /api/v1/openapi.json")
+        })
+        .layer(from_fn_with_state(Arc::clone(&site), again_if_replaced))
+        .layer(DefaultBodyLimit::max(0))
+        .layer(CompressionLayer::new())
+        .layer(from_fn_with_state(Arc::clone(&site), guard))
+        .layer(from_fn(tus::add_version))
+        .layer(from_fn(identify))
+        .with_state(site)
+}

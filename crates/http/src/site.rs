@@ -1,0 +1,229 @@
+//! The state that all handlers share.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::Response;
+use bytes::Bytes;
+use cortado_membership::View;
+use cortado_postgres::Cancellers;
+use cortado_protocol::NodeId;
+use cortado_protocol::access::Access;
+use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::rights::{Caller, Role};
+use cortado_session::Shared;
+use cortado_session::inside::Inside;
+use ring::digest::{SHA256, digest};
+use tokio::sync::{SetOnce, watch};
+use tokio::time::{Instant, timeout, timeout_at};
+
+use crate::answer::{Answer, Refused};
+use crate::cache::{Cache, SHORT};
+use crate::datasets::store::Datasets;
+use crate::feeds::Feeds;
+use crate::metrics::meters::Meters;
+use crate::node::{Config, Monitor, Readers, Started};
+use crate::publishers::Publishers;
+use crate::rollups::Rollups;
+use crate::serve::Places;
+use crate::sql::turns::Turns;
+use crate::tls::Certificate;
+
+/// How long a node that has just started waits for its peers before it refuses a page as that of a
+/// stranger.
+const GREETING: Duration = Duration::from_secs(2);
+
+/// The id of the token that a request shows, if it shows one.
+#[derive(Clone, Copy)]
+pub(crate) struct Shown(pub(crate) Option<u64>);
+
+/// The node, once it has read its log.
+struct Start {
+    parts: Started,
+    inside: Inside,
+    datasets: Arc<Datasets>,
+    at: Instant,
+}
+
+/// The state that all handlers and connections share.
+pub(crate) struct Site {
+    pub(crate) node: NodeId,
+    pub(crate) readers: Readers,
+    pub(crate) hosts: Vec<String>,
+    pub(crate) events_bytes: usize,
+    pub(crate) certificate: Option<Arc<Certificate>>,
+    pub(crate) revision: &'static str,
+    pub(crate) monitor: Arc<dyn Monitor>,
+    pub(crate) meters: Meters,
+    reader_bytes: u64,
+    pub(crate) cache: Cache,
+    pub(crate) feeds: Feeds,
+    pub(crate) rollups: Rollups,
+    pub(crate) publishers: Publishers,
+    pub(crate) turns: Arc<Turns>,
+    pub(crate) cancellers: Cancellers,
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) slow_statement: Duration,
+    pub(crate) places: Places,
+    started: SetOnce<Start>,
+}
+
+impl Site {
+    pub(crate) fn new(config: Config, monitor: Arc<dyn Monitor>) -> Self {
+        Self {
+            node: config.node,
+            readers: config.readers,
+            hosts: config.hosts,
+            events_bytes: config.events_bytes,
+            certificate: config.certificate,
+            revision: config.revision,
+            monitor,
+            meters: Meters::default(),
+            reader_bytes: config.reader_bytes,
+            cache: Cache::default(),
+            feeds: Feeds::default(),
+            rollups: Rollups::default(),
+            publishers: Publishers::default(),
+            turns: Arc::default(),
+            cancellers: Cancellers::default(),
+            shared: Arc::new(Shared::within(config.cache_bytes)),
+            slow_statement: config.slow_statement,
+            places: Places::within(config.spare_files),
+            started: SetOnce::new(),
+        }
+    }
+
+    pub(crate) fn started(&self, parts: Started) {
+        let datasets =
+            Arc::new(Datasets::new(parts.data.join("datasets"), parts.reserve, self.reader_bytes));
+        // The guard checks the right to read before a request is sent.
+        let inside = Inside::new(Arc::clone(&parts.node), Caller::new("", Role::Reader));
+        // Only the first call has an effect.
+        let _ = self.started.set(Start { parts, inside, datasets, at: Instant::now() });
+    }
+
+    /// The parts of the node, once it has read its log.
+    pub(crate) fn parts(&self) -> Option<&Started> {
+        self.started.get().map(|start| &start.parts)
+    }
+
+    /// `http` or `https`: all nodes of a cluster use the same.
+    pub(crate) fn scheme(&self) -> &'static str {
+        if self.certificate.is_some() { "https" } else { "http" }
+    }
+
+    /// Open connections.
+    pub(crate) fn connections(&self) -> u64 {
+        self.places.taken() as u64
+    }
+
+    /// Sends requests to this node, once it has read its log.
+    pub(crate) fn inside(&self) -> Result<&Inside, Refused> {
+        Ok(&self.start()?.inside)
+    }
+
+    fn start(&self) -> Result<&Start, Refused> {
+        let starting = || Refused::new(StatusCode::SERVICE_UNAVAILABLE, "the node reads its log");
+        self.started.get().ok_or_else(starting)
+    }
+
+    /// The datasets that were sent to this node.
+    pub(crate) fn datasets(&self) -> Result<Arc<Datasets>, Refused> {
+        Ok(Arc::clone(&self.start()?.datasets))
+    }
+
+    /// The node's data folder.
+    pub(crate) fn data(&self) -> Result<&Path, Refused> {
+        Ok(&self.start()?.parts.data)
+    }
+
+    /// Asks this node.
+    pub(crate) async fn ask(
+        &self,
+        request: ClientRequest,
+    ) -> Result<(ClientResponse, Bytes), Refused> {
+        Ok(self.inside()?.ask(request).await?)
+    }
+
+    /// The key of a question in the caches. It contains the client, because clients see only their own
+    /// jobs.
+    pub(crate) fn question(&self, question: &str, caller: &Caller) -> String {
+        match caller.role {
+            Role::Client => format!("{question} of {}", caller.name),
+            Role::Publisher => format!("{question} of a publisher"),
+            Role::Reader | Role::Admin => question.to_owned(),
+        }
+    }
+
+    /// The tokens. No new list arrives while this is held.
+    pub(crate) fn access(&self) -> Result<watch::Ref<'_, Access>, Refused> {
+        Ok(self.start()?.parts.access.borrow())
+    }
+
+    /// The caller with this token, and the token's id; `None` if the token is not valid.
+    pub(crate) fn holder(&self, token: &str) -> Result<Option<(u64, Caller)>, Refused> {
+        let access = self.access()?;
+        let holder = || {
+            let (id, secret) = token.strip_prefix("cortado_")?.split_once('_')?;
+            let id = u64::from_str_radix(id, 16).ok()?;
+            let known = access.token(id)?;
+            let shown = digest(&SHA256, secret.as_bytes());
+            // Compares the hash of a random secret, so the time of the comparison reveals nothing
+            // useful.
+            let is_right = shown.as_ref() == known.hash;
+            is_right.then(|| (id, Caller::new(&*known.name, known.role)))
+        };
+        Ok(holder())
+    }
+
+    /// Whether a token with the role publisher names this stream.
+    pub(crate) fn may_post(&self, Shown(token): Shown, stream: &str) -> bool {
+        let Some((id, parts)) = token.zip(self.parts()) else { return false };
+        let access = parts.access.borrow();
+        access.scopes().get(&id).is_some_and(|streams| streams.iter().any(|name| name == stream))
+    }
+
+    /// Ends when a token is revoked; never without one. Returns false if the node stops first.
+    pub(crate) async fn until_revoked(&self, Shown(token): Shown) -> bool {
+        let (Some(id), Some(started)) = (token, self.parts()) else {
+            return std::future::pending().await;
+        };
+        let mut access = started.access.clone();
+        // The sender lives as long as the node.
+        access.wait_for(|access| access.token(id).is_none()).await.is_ok()
+    }
+
+    /// The answer to a question. Requests soon after each other share it.
+    pub(crate) async fn answer(
+        &self,
+        question: &str,
+        headers: &HeaderMap,
+        ask: impl Future<Output = Result<Answer, Refused>> + Send + 'static,
+    ) -> Result<Response, Refused> {
+        Ok(self.cache.answers.get(question, SHORT, ask).await?.to(headers))
+    }
+
+    /// The HTTP addresses of members.
+    pub(crate) fn members(&self) -> Vec<String> {
+        self.parts().map(|parts| addresses(&parts.views.borrow())).unwrap_or_default()
+    }
+
+    /// Whether a member answers HTTP at this address. A node that has just started gives its peers a moment
+    /// to appear.
+    pub(crate) async fn is_member(&self, address: &str) -> bool {
+        let heard = async {
+            let Start { parts, at, .. } = self.started.wait().await;
+            let mut views = parts.views.clone();
+            let is_known = |view: &View| addresses(view).iter().any(|known| known == address);
+            matches!(timeout_at(*at + GREETING, views.wait_for(is_known)).await, Ok(Ok(_)))
+        };
+        timeout(2 * GREETING, heard).await.unwrap_or(false)
+    }
+}
+
+fn addresses(view: &View) -> Vec<String> {
+    let addresses = view.members.iter().filter_map(|member| member.identity.http_addr);
+    addresses.map(|addr| addr.to_string()).collect()
+}

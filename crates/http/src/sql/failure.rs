@@ -1,0 +1,89 @@
+//! The response to a statement that has failed.
+
+use std::io::ErrorKind;
+
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use cortado_session::Error;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::answer::{Refused, refusal};
+
+/// Why a statement has failed.
+#[derive(Default, Serialize, ToSchema)]
+pub(crate) struct SqlProblem {
+    #[serde(skip)]
+    status: StatusCode,
+    /// What happened and what to do, as a sentence.
+    error: String,
+    /// The SQLSTATE of a statement that has failed, such as `42P01`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    code: Option<Box<str>>,
+    /// The line of the mistake, from 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    line: Option<usize>,
+    /// Its character in the line, from 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    column: Option<usize>,
+    /// The number of the statement, from 1. Those before it have run. Without it, none has.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) statement: Option<usize>,
+    /// The statement's job, if the cluster has accepted one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) job: Option<String>,
+}
+
+impl From<Refused> for SqlProblem {
+    fn from(refused: Refused) -> Self {
+        let (status, mut error) = (refused.status(), refused.into_message());
+        if error.contains("--types") || error.contains("--read") {
+            error.push_str(
+                r#" (over HTTP, --types and --read are "types" and "read" in a JSON body)"#,
+            );
+        }
+        Self { status, error, ..Self::default() }
+    }
+}
+
+impl From<SqlProblem> for Refused {
+    fn from(problem: SqlProblem) -> Self {
+        Self::new(problem.status, problem.error)
+    }
+}
+
+impl From<Error> for SqlProblem {
+    fn from(error: Error) -> Self {
+        Self { code: Some(error.code().to_string().into()), ..Self::without_code(error) }
+    }
+}
+
+impl SqlProblem {
+    fn without_code(error: Error) -> Self {
+        let status = match error {
+            Error::Mistake { error, .. } => {
+                let (line, column) = error.place.map(|at| (at.line, at.column)).unzip();
+                return Self { line, column, ..Refused::bad(error.to_string()).into() };
+            }
+            Error::Io { source, .. } if source.kind() == ErrorKind::StorageFull => {
+                let message = "this node's disk has no room for the rows; ask for fewer, or use `cortado sql`";
+                return Refused::new(StatusCode::INSUFFICIENT_STORAGE, message).into();
+            }
+            // The path is the node's own.
+            Error::Io { source, .. } => return Refused::from(source).into(),
+            Error::BadInput(_) => StatusCode::BAD_REQUEST,
+            Error::Forbidden(_) => StatusCode::FORBIDDEN,
+            Error::NotFound(_) => StatusCode::NOT_FOUND,
+            Error::Conflict(_) | Error::Ended(_) => StatusCode::CONFLICT,
+            Error::Incomplete(_) => StatusCode::BAD_GATEWAY,
+            Error::Unreachable(_) => StatusCode::SERVICE_UNAVAILABLE,
+        };
+        Refused::new(status, error.to_string()).into()
+    }
+}
+
+impl IntoResponse for SqlProblem {
+    fn into_response(self) -> Response {
+        refusal(self.status, &self)
+    }
+}

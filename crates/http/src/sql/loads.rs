@@ -1,0 +1,27 @@
+//! Deletes a load, whose rows may lie in any part of its table.
+
+use std::io;
+
+use cortado_protocol::JobId;
+use cortado_protocol::rights::Caller;
+
+use super::abandoned;
+use super::failure::SqlProblem;
+use crate::answer::Refused;
+use crate::site::Site;
+use cortado_session::inside;
+
+pub(crate) async fn delete_load(site: &Site, caller: Caller, load: JobId) -> Result<(), Refused> {
+    let turn = site.turns.take(&caller.name).await?;
+    turn.lengthen().await?;
+    let (inside, data) = (site.inside()?.of(caller), site.data()?.to_owned());
+    let deleted = tokio::task::spawn_blocking(move || {
+        let _turn = turn;
+        inside::run(inside, &abandoned::folder(&data), async |mut session| {
+            session.delete_job(load).await
+        })
+    });
+    let deleted = deleted.await.map_err(io::Error::other)??;
+    site.cache.job_changed();
+    deleted.map_err(|error| SqlProblem::from(error).into())
+}

@@ -1,0 +1,67 @@
+//! Keeps what a session reports, for the response.
+
+use std::sync::Mutex;
+
+use cortado_session::{Error, Event, Listener, Observer, Progress, check_accepted};
+
+use super::outcome::{Remarks, SqlCut};
+use crate::lock::lock;
+
+/// See the module's description.
+#[derive(Default)]
+pub(super) struct Notes {
+    pub(super) remarks: Mutex<Remarks>,
+    /// Why the statement counts as failed although its job is done.
+    pub(super) failure: Mutex<Option<Error>>,
+    /// The notes, the warnings and the rejected rows of the statements before.
+    earlier: Mutex<(usize, usize, u64)>,
+}
+
+impl Notes {
+    /// Forgets the job and the cuts of the statement before.
+    pub(super) fn begin_statement(&self) {
+        let mut remarks = lock(&self.remarks);
+        (remarks.job, remarks.receipt) = (None, None);
+        remarks.cuts.clear();
+        *lock(&self.earlier) = (remarks.notes.len(), remarks.warnings.len(), remarks.rejected_rows);
+    }
+}
+
+/// A response has no place for progress.
+impl Observer for Notes {
+    fn note(&self, _: Progress<'_>) {}
+}
+
+impl Listener for Notes {
+    fn tell(&self, event: Event<'_>) {
+        let mut remarks = lock(&self.remarks);
+        match event {
+            Event::Note(note) => remarks.notes.push(note.to_owned()),
+            Event::Warning(warning) => remarks.warnings.push(warning.to_owned()),
+            Event::Submitted(job) => remarks.job = Some(job.to_string()),
+            Event::Again => {
+                let (notes, warnings, rejected) = *lock(&self.earlier);
+                remarks.notes.truncate(notes);
+                remarks.warnings.truncate(warnings);
+                remarks.cuts.clear();
+                (remarks.job, remarks.receipt, remarks.rejected_rows) = (None, None, rejected);
+            }
+            Event::Done { receipt, .. } => {
+                remarks.receipt = Some(receipt.sentence());
+                remarks.rejected_rows +=
+                    receipt.tables.iter().map(|of| of.rows_rejected).sum::<u64>();
+                if let Err(error) = check_accepted(receipt) {
+                    *lock(&self.failure) = Some(error);
+                }
+            }
+            Event::Cut { stream, cut, batches } => {
+                remarks.cuts.push(SqlCut {
+                    stream: stream.to_owned(),
+                    cut: cut.to_owned(),
+                    batches,
+                });
+            }
+            Event::Read { .. } | Event::Filling { .. } | Event::Left { .. } => {}
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! Carries the jobs of a session to this node, with the rights of the caller.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use bytes::Bytes;
+use cortado_engine::sql::SqlState;
+use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
+use cortado_protocol::job::BatchHeader;
+use cortado_protocol::job::{JobSpec, JobStatus};
+use cortado_protocol::rights::Caller;
+use cortado_protocol::{JobId, Rules};
+use cortado_sdk::publisher::Outcome;
+use cortado_session::{Allowance, Error, Observer, Options, Port, Reply, Requests, Session};
+use tempfile::TempDir;
+
+use super::abandoned;
+use super::failure::SqlProblem;
+use super::turns::RequestTurn;
+use crate::answer::Refused;
+use crate::datasets::queried::{Hold, Queried};
+use crate::datasets::sending::{End, Sending};
+use crate::datasets::store::Datasets;
+use crate::lock::lock;
+use crate::publisher::InsidePort;
+use crate::site::Site;
+use cortado_session::inside::Inside;
+use cortado_session::inside::WAIT_MS;
+
+/// See the module's description.
+struct SessionPort {
+    inside: Inside,
+    datasets: Arc<Datasets>,
+    queried: Arc<Queried>,
+    turn: Arc<RequestTurn>,
+    /// The folder for temporary files.
+    folder: PathBuf,
+    /// The datasets of the last job that reads files, and the note about that job.
+    hold: Mutex<Option<(Hold, TempDir)>>,
+}
+
+/// A session in a caller's name, whose paths begin in one dataset or in all.
+pub(crate) fn session_of(
+    site: &Site,
+    caller: &Caller,
+    dataset: Option<String>,
+    turn: &Arc<RequestTurn>,
+    options: Options,
+) -> Result<Session, SqlProblem> {
+    let (datasets, folder) = (site.datasets()?, abandoned::folder(site.data()?));
+    let queried = Arc::new(Queried::new(Arc::clone(&datasets), caller.clone(), dataset));
+    let options = Options { data: queried.folder()?, temporary: folder.clone(), ..options };
+    let port = SessionPort {
+        inside: site.inside()?.of(caller.clone()),
+        datasets,
+        queried: Arc::clone(&queried),
+        turn: Arc::clone(turn),
+        folder,
+        hold: Mutex::default(),
+    };
+    Ok(Session::new(Arc::new(port), queried, Arc::clone(&site.shared), options))
+}
+
+pub(crate) fn too_busy(refused: Refused) -> Error {
+    Error::Unreachable(SqlState::TOO_BUSY.tag(refused.into_message()))
+}
+
+impl SessionPort {
+    fn sending(&self, job: JobId, root: &Path) -> Sending {
+        let (inside, reads) = (self.inside.clone(), Arc::clone(&self.datasets.reads));
+        Sending { inside, folder: root.to_owned(), job, reads }
+    }
+}
+
+impl Requests for SessionPort {
+    fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)> {
+        Requests::ask(&self.inside, request)
+    }
+
+    fn terms(&self) -> Reply<'_, (ClusterView, Rules)> {
+        self.inside.terms()
+    }
+
+    fn caller(&self) -> &Caller {
+        self.inside.caller()
+    }
+
+    fn patience(&self) -> Duration {
+        self.inside.patience()
+    }
+}
+
+impl Port for SessionPort {
+    fn upload<'a>(
+        &'a self,
+        spec: &'a Arc<JobSpec>,
+        root: &'a Path,
+        _: &'a dyn Observer,
+    ) -> Reply<'a, ()> {
+        Box::pin(async move {
+            let hold = abandoned::note(&self.folder, spec.job)
+                .and_then(|note| Ok((self.queried.hold(spec.job)?, note)));
+            *lock(&self.hold) = Some(hold.map_err(|source| Error::io("write in", root, source))?);
+            match self.sending(spec.job, root).upload().await {
+                // The job's state says how it has ended.
+                Ok(()) | Err(End::Over) => Ok(()),
+                Err(End::Unreadable(why)) => Err(Error::BadInput(why)),
+            }
+        })
+    }
+
+    fn wait<'a>(
+        &'a self,
+        spec: &'a Arc<JobSpec>,
+        root: &'a Path,
+        _: &'a dyn Observer,
+    ) -> Reply<'a, JobStatus> {
+        Box::pin(async move {
+            match self.sending(spec.job, root).follow(WAIT_MS).await {
+                Ok(status) => Error::ended(&status).map_or(Ok(status), Err),
+                Err(End::Over) => {
+                    Err(Error::Ended(format!("job {} has ended without a result", spec.job)))
+                }
+                Err(End::Unreadable(why)) => Err(Error::BadInput(why)),
+            }
+        })
+    }
+
+    fn send_events(&self, job: JobId, header: BatchHeader, payload: Bytes) -> Reply<'_, Outcome> {
+        let port = InsidePort { inside: self.inside.clone(), job };
+        Box::pin(
+            async move { Ok(cortado_sdk::publisher::Port::send(&port, header, payload).await?) },
+        )
+    }
+
+    fn lengthen(&self) -> Reply<'_, ()> {
+        Box::pin(async { self.turn.lengthen().await.map_err(too_busy) })
+    }
+
+    fn allowance(&self, bytes: u64) -> Reply<'_, Option<Allowance>> {
+        Box::pin(async move { Ok(Some(self.turn.allowance(bytes).await)) })
+    }
+
+    fn check_room(&self, bytes: u64) -> io::Result<()> {
+        self.datasets.check_space(bytes, 0).map_err(|_| io::ErrorKind::StorageFull.into())
+    }
+}

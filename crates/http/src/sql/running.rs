@@ -1,0 +1,192 @@
+//! Runs the statements of a request and writes their response. It blocks one of the [threads](super::threads).
+
+use std::io::BufWriter;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use axum::Extension;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use cortado_engine::sql::Statement;
+use cortado_protocol::rights::{Caller, Right};
+use cortado_session::{Answer, Error, Options, Script, Session};
+use tokio::runtime::Handle;
+use tokio::sync::oneshot;
+
+use super::abandoned;
+use super::failure::SqlProblem;
+use super::format::Format;
+use super::notes::Notes;
+use super::outcome::Outcome;
+use super::pipe::{PIECE_BYTES, Pipe};
+use super::port::session_of;
+use super::request::Choices;
+use super::turns::RequestTurn;
+use crate::answer::Refused;
+use crate::lock::lock;
+use crate::request_id::Routine;
+use crate::site::Site;
+
+/// A request that has its turn.
+pub(super) struct Running {
+    pub(super) site: Arc<Site>,
+    pub(super) caller: Caller,
+    pub(super) choices: Choices,
+    pub(super) format: Format,
+    pub(super) idempotency_key: Option<String>,
+    pub(super) turn: Arc<RequestTurn>,
+    pub(super) began: Instant,
+    /// Takes the response. It closes when the caller goes away.
+    pub(super) respond: oneshot::Sender<Response>,
+}
+
+impl Running {
+    /// Returns when the response is written, or when the caller is gone and its job is cancelled.
+    pub(super) fn answer(mut self, sql: &str, options: Options) {
+        let mut is_change = false;
+        let ran = self.site.shared.script(sql).map_err(SqlProblem::from).and_then(|script| {
+            is_change = script.statements().iter().any(Statement::is_change);
+            self.run(&script, options)
+        });
+        self.site.meters.request(if is_change { "change" } else { "query" }, self.began.elapsed());
+        let outcome = match ran {
+            Ok(outcome) => outcome,
+            Err(problem) => return drop(self.respond.send(problem.into_response())),
+        };
+        let head = (outcome.headers(self.format), (!is_change).then_some(Extension(Routine)));
+        let most = self.choices.max_rows.map_or(u64::MAX, u64::from);
+        if outcome.is_small() {
+            let mut body = Vec::new();
+            let written = outcome.write(self.format, most, &mut body).map_err(SqlProblem::from);
+            return drop(self.respond.send(written.map(|()| (head, body)).into_response()));
+        }
+        // A slow reader keeps the turn. If it gets no long one, it keeps the brief one.
+        let _ = Handle::current().block_on(self.turn.lengthen());
+        let (mut pipe, body) = Pipe::open();
+        if self.respond.send((head, body).into_response()).is_ok() {
+            let written = outcome.write(
+                self.format,
+                most,
+                &mut BufWriter::with_capacity(PIECE_BYTES, &mut pipe),
+            );
+            match written {
+                Ok(()) => pipe.finish(),
+                Err(error) => tracing::info!(%error, "the rows of a statement broke off"),
+            }
+        }
+    }
+
+    fn run(&mut self, script: &Script, options: Options) -> Result<Outcome, SqlProblem> {
+        check(script)?;
+        check_rights(script, &self.caller)?;
+        script.check_closed()?;
+        let folder = abandoned::folder(self.site.data()?);
+        let mut session = session_of(
+            &self.site,
+            &self.caller,
+            self.choices.dataset.clone(),
+            &self.turn,
+            options,
+        )?
+        .keeping(self.choices.keep.unwrap_or(true))
+        .idempotent(self.idempotency_key.clone());
+        let (notes, mut answer) = (Notes::default(), Answer::Unchanged);
+        for at in 0..script.statements().len() {
+            notes.begin_statement();
+            let ran = Handle::current().block_on(self.execute(&mut session, (script, at), &notes));
+            let next = ran.map_err(|error| {
+                let mut problem = match error {
+                    Error::Forbidden(_) if self.caller.name.is_empty() => needs_token().into(),
+                    error => SqlProblem::from(error),
+                };
+                (problem.statement, problem.job) = (Some(at + 1), lock(&notes.remarks).job.take());
+                problem
+            })?;
+            answer = answer.then(next);
+        }
+        let remarks = std::mem::take(&mut *lock(&notes.remarks));
+        Ok(Outcome::of(answer, remarks, &folder)?)
+    }
+
+    /// Runs one statement. Nobody could continue its job, so that is cancelled unless it is done.
+    async fn execute(
+        &mut self,
+        session: &mut Session,
+        (script, at): (&Script, usize),
+        notes: &Notes,
+    ) -> Result<Answer, Error> {
+        let began = Instant::now();
+        let answer = tokio::select! {
+            biased;
+            () = self.respond.closed() => Err(Error::Ended("the caller has gone".to_owned())),
+            answer = session.execute(script, at, notes) => answer,
+        };
+        if let Err(error) = session.cancel().await {
+            tracing::warn!(%error, "the job of a statement can't be cancelled");
+        }
+        log_if_slow(
+            &self.site,
+            &self.caller,
+            (script, at),
+            began.elapsed(),
+            lock(&notes.remarks).job.as_deref(),
+            answer.as_ref().err(),
+        );
+        if script.statements()[at].is_change() || lock(&notes.remarks).job.is_some() {
+            self.site.cache.job_changed();
+        }
+        lock(&notes.failure).take().map_or(answer, Err)
+    }
+}
+
+pub(crate) fn log_if_slow(
+    site: &Site,
+    caller: &Caller,
+    (script, at): (&Script, usize),
+    took: Duration,
+    job: Option<&str>,
+    error: Option<&Error>,
+) {
+    if took >= site.slow_statement && !site.slow_statement.is_zero() {
+        let (took_ms, code, statement) = (
+            took.as_millis() as u64,
+            error.map(|error| error.code().to_string()),
+            script.outline(at),
+        );
+        tracing::warn!(client = caller.name, took_ms, job, code, statement, "a slow statement");
+    }
+}
+
+fn needs_token() -> Refused {
+    let message = "this statement takes a token: send `Authorization: Bearer TOKEN`; `cortado init token NAME \
+                   --role client` makes one";
+    Refused::new(StatusCode::UNAUTHORIZED, message)
+}
+
+/// Refuses a script before any of it runs.
+fn check(script: &Script) -> Result<(), Refused> {
+    let statements = script.statements();
+    if statements.is_empty() {
+        return Err(Refused::bad(
+            "there is no statement: send it as the body. For a file use curl's --data-binary, because -d joins \
+             the lines, and a comment then hides the rest",
+        ));
+    }
+    if statements.iter().any(|statement| matches!(statement, Statement::Copy { .. })) {
+        return Err(Refused::bad(
+            "COPY writes a file, which only `cortado sql` does: send its query alone with `Accept: text/csv`, and \
+             save the response",
+        ));
+    }
+    Ok(())
+}
+
+fn check_rights(script: &Script, caller: &Caller) -> Result<(), SqlProblem> {
+    if !script.statements().iter().any(Statement::is_change) {
+        return Ok(());
+    }
+    if caller.name.is_empty() {
+        return Err(needs_token().into());
+    }
+    Ok(caller.may(Right::Submit).map_err(Error::from)?)
+}

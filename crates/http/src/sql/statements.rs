@@ -1,0 +1,134 @@
+//! `POST /api/v1/sql`.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use axum::body::Body;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Extension, Query, State};
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::Response;
+use bytes::BytesMut;
+use cortado_protocol::rights::Caller;
+use cortado_protocol::rights::Right;
+use tokio::sync::oneshot;
+
+use super::failure::SqlProblem;
+use super::format::Format;
+use super::outcome::SqlResult;
+use super::request::{BRIEF_BYTES, Choices, LONG_BYTES, SqlRequest, too_long};
+use super::running::Running;
+use super::threads;
+use super::turns::{RequestTurn, Turn};
+use crate::answer::Refused;
+use crate::body;
+use crate::body::{BODY_BYTES, BODY_TIME};
+use crate::site::{Shown, Site};
+
+/// Runs SQL over stored tables, streams, views and the caller's datasets on this node, and returns the rows of the last
+/// statement. A statement is cancelled if the connection closes.
+#[utoipa::path(post, path = "/api/v1/sql", tag = "sql",
+    params(Choices,
+        ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 255, description = "a request that is repeated with it within a day changes its tables once")),
+    request_body(content((String = "text/plain"), (SqlRequest = "application/json"))),
+    security((), ("token" = [])),
+    responses(
+        (status = 200, description = "the rows, as `Accept` asks",
+            content((SqlResult = "application/json"), (String = "text/csv"), (String = "application/x-ndjson")),
+            headers(
+                ("Cortado-Job" = String, description = "the job of the last statement, if it has one"),
+                ("Cortado-Cut" = String, description = "STREAM=CUT for each stream that the last statement has read"),
+                ("Cortado-Rows" = u64, description = "the rows of the whole result"),
+                ("Cortado-Rejected-Rows" = u64, description = "the malformed records of the files"),
+                ("Cortado-Warnings" = u64, description = "the number of warnings, whose texts only JSON has"),
+            )),
+        (status = 400, body = SqlProblem, description = "a statement or its files have a mistake"),
+        (status = 401, body = SqlProblem, description = "no token, or it was revoked"),
+        (status = 403, body = SqlProblem, description = "a reader changes nothing, and reads no files or events"),
+        (status = 404, body = SqlProblem, description = "there is no such dataset on this node"),
+        (status = 406, body = SqlProblem, description = "`Accept` allows none of the formats"),
+        (status = 408, body = SqlProblem, description = "the body came too slowly"),
+        (status = 409, body = SqlProblem, description = "the job has failed or timed out, a name or a key is taken, transactions conflict, or a file is incomplete"),
+        (status = 413, body = SqlProblem, description = "more than 128 KiB of SQL or 512 KiB in all, beside 16 MiB of rows of VALUES"),
+        (status = 503, body = SqlProblem, description = "too many statements run, the cluster takes no jobs now, or an answer might lack events"),
+        (status = 507, body = SqlProblem, description = "this node's disk has no room for the rows"),
+    )
+)]
+pub(crate) async fn sql(
+    State(site): State<Arc<Site>>,
+    (Extension(caller), Extension(token)): (Extension<Caller>, Extension<Shown>),
+    choices: Result<Query<Choices>, QueryRejection>,
+    headers: HeaderMap,
+    mut body: Body,
+) -> Result<Response, Refused> {
+    let began = Instant::now();
+    let received = async {
+        let turn = Arc::new(site.turns.take(&caller.name).await?);
+        Ok::<_, Refused>((read(&turn, &caller, &headers, &mut body).await?, turn))
+    };
+    let ((text, upload), turn) = received.await.inspect_err(|_| body::drop_meanwhile(body))?;
+    let Query(choices) = choices.map_err(|error| Refused::bad(error.body_text()))?;
+    let format = Format::accepted(&headers)?;
+    if choices.max_rows.is_some() && format != Format::Json {
+        return Err(Refused::bad(
+            "max_rows is for JSON, which can say that rows are left out; use LIMIT",
+        ));
+    }
+    let (sql, options) = SqlRequest::read(&text)?;
+    let (respond, response) = oneshot::channel();
+    let idempotency_key = headers
+        .get("idempotency-key")
+        .map(|key| str::from_utf8(key.as_bytes()).map(str::to_owned))
+        .transpose();
+    let idempotency_key =
+        idempotency_key.map_err(|_| Refused::bad("the Idempotency-Key is no UTF-8 text"))?;
+    let running = Running {
+        site: Arc::clone(&site),
+        caller,
+        choices,
+        format,
+        idempotency_key,
+        turn,
+        began,
+        respond,
+    };
+    let span = tracing::Span::current();
+    threads::spawn(move || {
+        span.in_scope(|| running.answer(&sql, options));
+        drop(upload);
+    })?;
+    let stops = || Refused::new(StatusCode::SERVICE_UNAVAILABLE, "the node stops");
+    tokio::select! {
+        biased;
+        is_revoked = site.until_revoked(token) => Err(match is_revoked {
+            true => Refused::new(StatusCode::UNAUTHORIZED, "the token was revoked"),
+            false => stops(),
+        }),
+        response = response => response.map_err(|_| stops()),
+    }
+}
+
+/// Reads a body. Only rows make it long, and one such body is in memory at a time.
+async fn read(
+    turn: &RequestTurn,
+    caller: &Caller,
+    headers: &HeaderMap,
+    body: &mut Body,
+) -> Result<(BytesMut, Option<Turn>), Refused> {
+    let most = if caller.may(Right::Change).is_ok() { LONG_BYTES } else { BODY_BYTES };
+    let (mut text, fits) = (BytesMut::new(), body::declared_len(headers) <= most);
+    if fits && body::read_on(body, &mut text, (BRIEF_BYTES, BODY_TIME)).await? {
+        return Ok((text, None));
+    }
+    turn.lengthen().await?;
+    if fits && body::read_on(body, &mut text, (BODY_BYTES, BODY_TIME)).await? {
+        return Ok((text, None));
+    }
+    if fits && most > BODY_BYTES {
+        let turn = turn.upload().await?;
+        if body::read_on(body, &mut text, (most, BODY_TIME)).await? {
+            return Ok((text, Some(turn)));
+        }
+    }
+    Err(too_long())
+}

@@ -1,0 +1,171 @@
+//! A client in the process of a node: HTTP, the PostgreSQL port and the compactor. It reaches its node without a socket.
+//! The requests of its sessions outlast a change of coordinator.
+
+use std::io;
+use std::path::Path;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use cortado_protocol::client::{
+    BatchOutcome, ClientError, ClientRequest, ClientResponse, ClusterView, ErrorKind,
+};
+use cortado_protocol::job::{BatchHeader, JobSpec, JobStatus};
+use cortado_protocol::rights::Caller;
+use cortado_protocol::version::Versions;
+use cortado_protocol::{JobId, Rules};
+use tokio::runtime::Builder;
+
+use crate::{Error, Observer, Options, OwnFiles, Port, Reply, Requests, Session, terms};
+
+/// How long a request is repeated while the cluster is not available.
+const PATIENCE: Duration = Duration::from_secs(30);
+/// How long a request for a job's state waits for news. It is below the time that an answer may take.
+pub const WAIT_MS: u32 = 1_000;
+/// Bytes that the operators of a session without files hold before they spill.
+const MEMORY: usize = 16 << 20;
+/// The stack of a session's thread, which the planner uses, too.
+pub const STACK_BYTES: usize = cortado_engine::STACK_BYTES + (8 << 20);
+/// Pause between two attempts.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// The answer of a [`Node`], when it comes.
+pub type Answer<'a, T> = Pin<Box<dyn Future<Output = Result<T, ClientError>> + Send + 'a>>;
+
+/// The node in this process. An answer that does not come in time is an error of the kind
+/// [`ErrorKind::Unavailable`].
+pub trait Node: Send + Sync {
+    /// Answers a request, with the answer's tail. An error response is returned as an error.
+    fn ask(&self, caller: Caller, request: ClientRequest) -> Answer<'_, (ClientResponse, Bytes)>;
+
+    /// Takes a batch. After an error it may still be durable.
+    fn send(
+        &self,
+        caller: Caller,
+        job: JobId,
+        header: BatchHeader,
+        payload: Bytes,
+    ) -> Answer<'_, BatchOutcome>;
+}
+
+/// Sends requests to the node in this process, in one caller's name.
+#[derive(Clone)]
+pub struct Inside {
+    node: Arc<dyn Node>,
+    caller: Caller,
+}
+
+impl Inside {
+    /// A client that asks as `caller`.
+    #[must_use]
+    pub fn new(node: Arc<dyn Node>, caller: Caller) -> Self {
+        Self { node, caller }
+    }
+
+    /// A client of the same node that asks as `caller`.
+    #[must_use]
+    pub fn of(&self, caller: Caller) -> Self {
+        Self::new(Arc::clone(&self.node), caller)
+    }
+
+    /// Sends a request once ([`Node::ask`]).
+    pub fn ask(&self, request: ClientRequest) -> Answer<'_, (ClientResponse, Bytes)> {
+        self.node.ask(self.caller.clone(), request)
+    }
+
+    /// Sends a batch once ([`Node::send`]).
+    pub fn send(
+        &self,
+        job: JobId,
+        header: BatchHeader,
+        payload: Bytes,
+    ) -> Answer<'_, BatchOutcome> {
+        self.node.send(self.caller.clone(), job, header, payload)
+    }
+}
+
+/// Sends a request until the answer is no error of a `passing` kind, or the patience is over.
+pub async fn ask(
+    inside: &Inside,
+    request: ClientRequest,
+    passing: &[ErrorKind],
+) -> Result<(ClientResponse, Bytes), ClientError> {
+    let since = Instant::now();
+    loop {
+        match inside.ask(request.clone()).await {
+            Err(error) if passing.contains(&error.kind) && since.elapsed() < PATIENCE => {
+                tokio::time::sleep(PAUSE).await
+            }
+            answer => return answer,
+        }
+    }
+}
+
+impl Requests for Inside {
+    fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)> {
+        Box::pin(async { Ok(ask(self, request, &[ErrorKind::Unavailable]).await?) })
+    }
+
+    fn terms(&self) -> Reply<'_, (ClusterView, Rules)> {
+        let look = move || async move {
+            match Requests::ask(self, ClientRequest::Cluster).await? {
+                (ClientResponse::Cluster(view), tail) => Ok((view, Versions::decode(&tail))),
+                _ => Err(Error::unexpected()),
+            }
+        };
+        Box::pin(terms::for_new_work(look, PATIENCE, Error::Unreachable))
+    }
+
+    fn caller(&self) -> &Caller {
+        &self.caller
+    }
+
+    fn patience(&self) -> Duration {
+        PATIENCE
+    }
+}
+
+impl Port for Inside {
+    fn upload<'a>(
+        &'a self,
+        _: &'a Arc<JobSpec>,
+        _: &'a Path,
+        _: &'a dyn Observer,
+    ) -> Reply<'a, ()> {
+        Box::pin(async { Err(Error::Forbidden("this session reads no files".to_owned())) })
+    }
+
+    fn wait<'a>(
+        &'a self,
+        spec: &'a Arc<JobSpec>,
+        _: &'a Path,
+        _: &'a dyn Observer,
+    ) -> Reply<'a, JobStatus> {
+        Box::pin(async {
+            loop {
+                match Requests::ask(self, ClientRequest::Status { job: spec.job, wait_ms: WAIT_MS })
+                    .await?
+                    .0
+                {
+                    ClientResponse::Status(status) if status.state.is_final() => {
+                        return Error::ended(&status).map_or(Ok(status), Err);
+                    }
+                    ClientResponse::Status(_) => {}
+                    _ => return Err(Error::unexpected()),
+                }
+            }
+        })
+    }
+}
+
+/// Runs a session that gets no statements of users, and blocks the thread meanwhile. Its temporary files are in `folder`.
+pub fn run<T>(
+    inside: Inside,
+    folder: &Path,
+    work: impl AsyncFnOnce(Session) -> T,
+) -> io::Result<T> {
+    let options = Options { memory: MEMORY, temporary: folder.to_owned(), ..Options::default() };
+    let session = Session::new(Arc::new(inside), Arc::new(OwnFiles), Arc::default(), options);
+    Ok(Builder::new_current_thread().enable_time().build()?.block_on(work(session)))
+}
