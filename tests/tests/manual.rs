@@ -140,7 +140,7 @@ fn run_guide(page: &str) {
 
 #[test]
 fn the_plans_parse() {
-    let page = read("docs/reference/plans.md");
+    let page = read("docs/reference/plans.md") + &read("docs/reference/toml-streams.md");
     let is_whole = |block: &&str| block.lines().any(|line| line.starts_with("name ="));
     let (streams, jobs): (Vec<_>, Vec<_>) = blocks(&page, "toml")
         .into_iter()

@@ -55,7 +55,7 @@ pub type WindowKey = (u16, i64);
 
 /// A parsed and checked plan of a stream. Cloning is cheap.
 ///
-/// `docs/reference/plans.md` describes the format.
+/// `docs/reference/toml-streams.md` describes the format.
 /// ```
 /// let plan = cortado_stream::StreamPlan::parse(cortado_stream::EVENTS).unwrap();
 /// assert_eq!(plan.outputs().next(), Some("analytics.window"));
