@@ -3,8 +3,8 @@
 //! answer. All commands use it.
 
 mod address;
-mod causes;
 mod connections;
+mod link;
 mod race;
 mod revocations;
 
@@ -23,23 +23,22 @@ use cortado_protocol::client::{
     MemberState, MemberView,
 };
 use cortado_protocol::limits::BATCH_TARGET_BYTES;
-use cortado_protocol::listing::{JobRow, Listing};
 use cortado_protocol::rights::Caller;
 use cortado_protocol::topology::{PgAddrs, Tolerance, pg_addrs};
 use cortado_protocol::version::Versions;
-use cortado_protocol::{Edge, JobId, NodeId, limits};
+use cortado_protocol::{Edge, JobId, NodeId};
+use cortado_sdk::upload::{self, Link, Members};
+use cortado_sdk::{Causes, NoAnswer, Reply, Requests, requests};
 use cortado_stream::compaction::Contents;
-use cortado_transport::{FrameReader, FrameWriter, Profile};
+use cortado_transport::Profile;
 use futures_util::StreamExt;
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
 use crate::Error;
-pub(crate) use causes::Causes;
 use connections::Connections;
-pub(crate) use connections::NoAnswer;
 pub(crate) use revocations::FILE as REVOKED_FILE;
 use revocations::Revocations;
 
@@ -176,11 +175,6 @@ impl Cluster {
         self.patience
     }
 
-    /// Most bytes per second of an upload.
-    pub(crate) fn upload_rate(&self) -> Option<NonZeroU64> {
-        self.upload_rate
-    }
-
     /// The size that batches of an upload aim for.
     pub(crate) fn batch_bytes(&self) -> usize {
         self.batch_bytes
@@ -201,14 +195,14 @@ impl Cluster {
     /// # Errors
     /// Like [`Cluster::request`].
     pub async fn view_with_versions(&self) -> Result<(ClusterView, Versions), Error> {
-        self.overview().await.map(|(view, versions, ..)| (view, versions))
+        Ok(self.cluster_view().await?)
     }
 
     /// Like [`Cluster::view_with_versions`], with the state of the catalog.
-    pub(crate) async fn overview(&self) -> Result<Overview, Error> {
-        let mut seen = match self.request(&ClientRequest::Cluster).await? {
+    pub(crate) async fn overview(&self) -> Result<Overview, cortado_sdk::Error> {
+        let mut seen = match self.request_any(&ClientRequest::Cluster).await? {
             (ClientResponse::Cluster(view), tail) => self.seen(view, &tail),
-            (other, _) => return Err(unexpected(&other)),
+            _ => return Err(cortado_sdk::Error::unexpected()),
         };
         if self.any_node && 2 * alive(&seen.0).count() <= seen.0.members.len() {
             seen = self.widest_view(seen).await;
@@ -257,11 +251,6 @@ impl Cluster {
         )
     }
 
-    /// The copies that the cluster makes (R), by the last [`Cluster::view`].
-    pub(crate) fn replicas(&self) -> usize {
-        self.known().view.as_ref().map_or(1, |view| view.replicas.into())
-    }
-
     /// The members that take work, in the last [`Cluster::view`].
     #[must_use]
     pub fn live_members(&self) -> Vec<(NodeId, SocketAddr)> {
@@ -287,20 +276,9 @@ impl Cluster {
     /// the cluster's patience.
     pub async fn request(&self, request: &ClientRequest) -> Result<(ClientResponse, Bytes), Error> {
         if *request == ClientRequest::Jobs {
-            return Ok((ClientResponse::Jobs(self.all_jobs().await?.jobs), Bytes::new()));
+            return Ok((ClientResponse::Jobs(requests::jobs(self).await?.jobs), Bytes::new()));
         }
-        self.request_any(request).await
-    }
-
-    /// All jobs, fetched page by page.
-    pub(crate) async fn all_jobs<Row: JobRow>(&self) -> Result<Listing<Row>, Error> {
-        let mut listing = Listing::default();
-        loop {
-            let (answer, tail) = self.request_any(&Row::request(listing.after())).await?;
-            if listing.add(Row::page(answer).map_err(|other| unexpected(&other))?, &tail) {
-                return Ok(listing);
-            }
-        }
+        Ok(self.request_any(request).await?)
     }
 
     /// Learns the revocations of two nodes, since a revoked node does not report itself. Silent nodes delay this only
@@ -344,7 +322,10 @@ impl Cluster {
         matches!(request, ClientRequest::Access(AccessRequest::Revoke(certificate)) if self.connections.shows(addr, *certificate))
     }
 
-    async fn request_any(&self, request: &ClientRequest) -> Result<(ClientResponse, Bytes), Error> {
+    async fn request_any(
+        &self,
+        request: &ClientRequest,
+    ) -> Result<(ClientResponse, Bytes), cortado_sdk::Error> {
         self.witnessed.get_or_init(|| self.ask_witnesses()).await;
         let deadline = Instant::now() + self.patience;
         let timeout = answer_timeout(request);
@@ -394,26 +375,12 @@ impl Cluster {
             if heard {
                 silence = Causes::default();
             }
-            self.check_refusals(&silence)?;
+            upload::Port::check_refusals(self, &silence)?;
             if Instant::now() + ROUND_PAUSE >= deadline {
                 return Err(self.unreachable(&said.unwrap_or_else(|| silence.to_string())));
             }
             tokio::time::sleep(ROUND_PAUSE).await;
         }
-    }
-
-    /// An error if there were refusals for some time, and nothing else.
-    pub(crate) fn check_refusals(&self, causes: &Causes) -> Result<(), Error> {
-        let Some(refusal) = causes.refused_for(REFUSED_FOR) else { return Ok(()) };
-        let name = &self.name;
-        Err(Error::Unreachable(format!(
-            "cluster '{name}' refuses this client, or this client it: {refusal}"
-        )))
-    }
-
-    /// Why the connection to a node was closed by the other side, if it was.
-    pub(crate) fn refusal(&self, addr: SocketAddr) -> Option<NoAnswer> {
-        self.connections.refusal(addr)
     }
 
     /// Asks one node, once.
@@ -427,7 +394,7 @@ impl Cluster {
         timeout: Duration,
     ) -> Result<(ClientResponse, Bytes), NoAnswer> {
         let exchange = async {
-            let (mut writer, mut reader) = self.open(addr).await?;
+            let (mut writer, mut reader) = self.connections.open_stream(addr).await?;
             if self.revokes(request, addr) {
                 return Err(NoAnswer::new(
                     "the node has this certificate, so another node must revoke it",
@@ -456,21 +423,6 @@ impl Cluster {
                 Err(NoAnswer::silence(format!("no answer within {:.1} s", timeout.as_secs_f32())))
             }
         }
-    }
-
-    /// Opens a stream to a node.
-    pub(crate) async fn open(
-        &self,
-        addr: SocketAddr,
-    ) -> Result<(FrameWriter, FrameReader), NoAnswer> {
-        let connection = self.connections.get(addr).await?;
-        let (send, receive) = connection.open_bi().await.map_err(NoAnswer::new)?;
-        Ok((FrameWriter::new(send), FrameReader::new(receive, limits::CLIENT_FRAME_BYTES)))
-    }
-
-    /// Closes the connection to a node, if there is one.
-    pub(crate) fn disconnect(&self, addr: SocketAddr) {
-        self.connections.drop(addr);
     }
 
     /// Whether there is a connection to the node, or the node takes one at once. A node that did
@@ -509,16 +461,6 @@ impl Cluster {
         }
     }
 
-    /// The error for a cluster that was silent for too long.
-    pub(crate) fn unreachable(&self, reason: &str) -> Error {
-        Error::Unreachable(format!(
-            "cluster '{}' can't be reached ({} s without success): {reason}. It is safe to try \
-             again",
-            self.name,
-            self.patience.as_secs()
-        ))
-    }
-
     /// The nodes to ask, in order: the one that answered last unless it is ill, live members, the
     /// others, the given addresses. An ill node may answer, but would wait for other nodes in vain.
     async fn candidates(&self, causes: &mut Causes) -> Vec<SocketAddr> {
@@ -555,8 +497,84 @@ impl Cluster {
         self.connections.close().await;
     }
 
+    /// Where a member takes clients, by the last [`Cluster::view`].
+    fn address_of(&self, node: NodeId) -> Option<SocketAddr> {
+        let known = self.known();
+        let member = known.view.as_ref()?.members.iter().find(|member| member.id == node)?;
+        Some(member.client_addr)
+    }
+
     fn known(&self) -> MutexGuard<'_, Known> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Requests for Cluster {
+    fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)> {
+        Box::pin(async move { self.request_any(&request).await })
+    }
+
+    fn caller(&self) -> &Caller {
+        &self.caller
+    }
+
+    fn patience(&self) -> Duration {
+        self.patience
+    }
+
+    fn cluster_view(&self) -> Reply<'_, (ClusterView, Versions)> {
+        Box::pin(async { self.overview().await.map(|(view, versions, ..)| (view, versions)) })
+    }
+
+    fn unreachable(&self, reason: &str) -> cortado_sdk::Error {
+        cortado_sdk::Error::Unreachable(format!(
+            "cluster '{}' can't be reached ({} s without success): {reason}. It is safe to try \
+             again",
+            self.name,
+            self.patience.as_secs()
+        ))
+    }
+}
+
+impl upload::Port for Cluster {
+    fn recipients(&self) -> Reply<'_, Members> {
+        Box::pin(async {
+            let (view, ..) = self.overview().await?;
+            let in_state = |state| {
+                let members = view.members.iter().filter(|member| member.state == state);
+                members.map(|member| member.id).collect()
+            };
+            let (alive, down) = (in_state(MemberState::Alive), in_state(MemberState::Down));
+            Ok(Members { alive, down, replicas: view.replicas.into() })
+        })
+    }
+
+    fn carry(&self, link: Link) -> BoxFuture<'_, Result<(), NoAnswer>> {
+        Box::pin(async move {
+            let addr =
+                self.address_of(link.node).ok_or_else(|| NoAnswer::silence("it has left"))?;
+            let carried = link::carry(&self.connections, addr, link).await;
+            // Under TLS 1.3 a refusal comes after the handshake.
+            carried.map_err(|cause| self.connections.refusal(addr).unwrap_or(cause))
+        })
+    }
+
+    fn abandon(&self, node: NodeId) {
+        if let Some(addr) = self.address_of(node) {
+            self.connections.drop(addr);
+        }
+    }
+
+    fn upload_rate(&self) -> Option<NonZeroU64> {
+        self.upload_rate
+    }
+
+    fn check_refusals(&self, causes: &Causes) -> Result<(), cortado_sdk::Error> {
+        let Some(refusal) = causes.refused_for(REFUSED_FOR) else { return Ok(()) };
+        let name = &self.name;
+        Err(cortado_sdk::Error::Unreachable(format!(
+            "cluster '{name}' refuses this client, or this client it: {refusal}"
+        )))
     }
 }
 
@@ -583,8 +601,6 @@ pub(crate) fn unexpected(response: &ClientResponse) -> Error {
         ClientResponse::Error(ClientError { kind, message }) => {
             ClientError::new(*kind, message.clone()).into()
         }
-        _ => Error::Unreachable(
-            "a node's answer does not fit the question; is it another version?".into(),
-        ),
+        _ => cortado_sdk::Error::unexpected().into(),
     }
 }

@@ -67,6 +67,19 @@ impl Error {
             Self::BrokenPipe => 0,
         }
     }
+
+    /// The same error, for a reader that tells the uploader of it.
+    pub(crate) fn into_sdk(self) -> cortado_sdk::Error {
+        use cortado_sdk::Error as Sdk;
+        match self {
+            Self::BadInput(why) => Sdk::BadInput(why),
+            Self::NotFound(why) => Sdk::NotFound(why),
+            Self::Ended(why) => Sdk::Ended(why),
+            Self::Unreachable(why) => Sdk::Unreachable(why),
+            Self::Io { action, path, source } => Sdk::Io { action, path, source },
+            other => Sdk::Incomplete(other.to_string()),
+        }
+    }
 }
 
 impl From<cortado_dataset::Error> for Error {
@@ -83,17 +96,17 @@ impl From<ClientError> for Error {
 
 impl From<cortado_sdk::Error> for Error {
     fn from(error: cortado_sdk::Error) -> Self {
-        use cortado_sdk::Error as Of;
+        use cortado_sdk::Error as Sdk;
         match error {
-            Of::Mistake { shown: why, .. }
-            | Of::BadInput(why)
-            | Of::Forbidden(why)
-            | Of::Conflict(why) => Self::BadInput(why),
-            Of::NotFound(why) => Self::NotFound(why),
-            Of::Ended(why) => Self::Ended(why),
-            Of::Incomplete(why) => Self::Incomplete(why),
-            Of::Unreachable(why) => Self::Unreachable(why),
-            Of::Io { action, path, source } => Self::Io { action, path, source },
+            Sdk::Mistake { shown: why, .. }
+            | Sdk::BadInput(why)
+            | Sdk::Forbidden(why)
+            | Sdk::Conflict(why) => Self::BadInput(why),
+            Sdk::NotFound(why) => Self::NotFound(why),
+            Sdk::Ended(why) => Self::Ended(why),
+            Sdk::Incomplete(why) => Self::Incomplete(why),
+            Sdk::Unreachable(why) => Self::Unreachable(why),
+            Sdk::Io { action, path, source } => Self::Io { action, path, source },
         }
     }
 }

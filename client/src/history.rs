@@ -10,6 +10,7 @@ use cortado_protocol::Rules;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{Cursor, Publisher, Row, StoredEvent, StreamStatus};
 use cortado_protocol::{Edge, JobId};
+use cortado_sdk::Requests;
 use cortado_stream::{Cut, Recount, Recounted, RowAt, StreamPlan};
 use futures_util::{StreamExt, TryStreamExt};
 use serde_json::{Map, Value};
@@ -303,7 +304,7 @@ pub(crate) async fn events_of(
         }
         // A coordinator that has just begun may not have read them yet.
         if Instant::now() >= deadline {
-            return Err(cluster.unreachable("batches that were published can't be read"));
+            return Err(cluster.unreachable("batches that were published can't be read").into());
         }
         tokio::time::sleep(POLL_EVERY).await;
     }

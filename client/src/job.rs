@@ -3,34 +3,27 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cortado_engine::{Budget, Plan};
-use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
-use cortado_protocol::job::{JobSpec, JobState, JobStatus, TableFiles};
-use cortado_protocol::limits::NUMBERS;
+use cortado_protocol::client::{ClientRequest, ClusterView};
+use cortado_protocol::job::{JobSpec, JobStatus, TableFiles};
 use cortado_protocol::listing::JobRow;
-use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{JobId, Rules};
+use cortado_sdk::Requests;
+use cortado_sdk::requests::{self, status_after};
 use cortado_sdk::streams::await_cancelled;
 pub use cortado_sdk::terms::new_job_id;
 use cortado_sdk::terms::slots_for;
-use cortado_session::losses;
+use cortado_sdk::upload::{Polling, Uploader};
 use cortado_stream::StreamPlan;
 
-use crate::cluster::unexpected;
-use crate::dataset::{Known, TableWork};
-use crate::requests::Through;
-use crate::rules;
-pub use crate::status::{ended, status};
-use crate::status::{of_known_job, status_after};
-use crate::upload::upload;
-use crate::{Cluster, Error, Observer, Progress, dataset};
+use crate::upload::LocalFiles;
+use crate::{Cluster, Error, Observer, dataset};
 
-/// How long a node waits for a change before it answers a request for a job's state.
-const STATUS_WAIT: Duration = Duration::from_secs(5);
-/// Shortest time between two requests for a job's state.
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// How a client asks for the state of a job whose end it awaits.
+pub(crate) const POLLING: Polling =
+    Polling { wait: Duration::from_secs(5), every: Duration::from_millis(200) };
 
 /// A plan and its text.
 #[derive(Clone, Debug)]
@@ -102,7 +95,7 @@ pub async fn submit(
     source: &PlanSource,
     tables: Vec<TableFiles>,
 ) -> Result<JobSpec, Error> {
-    let (ClusterView { slots, .. }, rules) = rules::for_new_work(cluster).await?;
+    let (ClusterView { slots, .. }, rules) = cluster.terms().await?;
     submit_under(cluster, (job, slots, rules), source, tables).await
 }
 
@@ -122,7 +115,7 @@ pub(crate) async fn submit_under(
         slots: slots_for(&source.plan, slots),
         tables,
     };
-    status_after(cluster, &ClientRequest::submit(rules, spec.clone())).await?;
+    status_after(cluster, ClientRequest::submit(rules, spec.clone())).await?;
     Ok(spec)
 }
 
@@ -134,14 +127,7 @@ pub(crate) async fn submit_under(
 /// # Errors
 /// [`Error::NotFound`] if there is no such job; otherwise like [`Cluster::request`].
 pub async fn cancel(cluster: &Cluster, job: JobId) -> Result<JobStatus, Error> {
-    // A coordinator of an earlier release would give the views up.
-    let may_lose_views = cluster.view_with_versions().await?.1.usable() == 23
-        && !losses::views_of(&Through(cluster), job).await?.is_empty();
-    let request = match may_lose_views {
-        true => ClientRequest::Stream(job, StreamRequest::Stop),
-        false => ClientRequest::Cancel(job),
-    };
-    let first = status_after(cluster, &request).await?;
+    let first = status_after(cluster, ClientRequest::Cancel(job)).await?;
     await_cancelled(first, cluster.patience(), || status(cluster, job, Duration::ZERO)).await
 }
 
@@ -151,7 +137,7 @@ pub async fn cancel(cluster: &Cluster, job: JobId) -> Result<JobStatus, Error> {
 /// # Errors
 /// Like [`Cluster::request`].
 pub async fn list<Row: JobRow>(cluster: &Cluster) -> Result<Vec<Row>, Error> {
-    Ok(cluster.all_jobs().await?.jobs)
+    Ok(requests::jobs(cluster).await?.jobs)
 }
 
 /// The specification that was submitted under this id.
@@ -159,10 +145,7 @@ pub async fn list<Row: JobRow>(cluster: &Cluster) -> Result<Vec<Row>, Error> {
 /// # Errors
 /// [`Error::NotFound`] if there is no such job; otherwise like [`Cluster::request`].
 pub async fn spec(cluster: &Cluster, job: JobId) -> Result<JobSpec, Error> {
-    match cluster.request(&ClientRequest::Spec(job)).await? {
-        (ClientResponse::Spec(spec), _) => Ok(spec),
-        (other, _) => Err(unexpected(&other)),
-    }
+    Ok(requests::spec(cluster, job).await?)
 }
 
 /// Reads the job's specification, and compares it with the dataset at `root`. The plan has the job's rules.
@@ -172,7 +155,7 @@ pub async fn spec(cluster: &Cluster, job: JobId) -> Result<JobSpec, Error> {
 pub async fn open(cluster: &Cluster, job: JobId, root: &Path) -> Result<(JobSpec, Plan), Error> {
     let spec = spec(cluster, job).await?;
     let source = PlanSource::of_job(&spec)?;
-    let plan = source.plan.under(rules::to_follow(cluster, job).await?);
+    let plan = source.plan.under(requests::rules_to_follow(cluster, job).await?);
     dataset::compare(&spec.tables, &dataset::scan(root, &plan)?)?;
     Ok((spec, plan))
 }
@@ -180,83 +163,44 @@ pub async fn open(cluster: &Cluster, job: JobId, root: &Path) -> Result<(JobSpec
 /// Uploads the batches of a job that the cluster does not have.
 ///
 /// # Errors
-/// Like [`upload`].
+/// Like [`upload`](crate::upload()).
 pub async fn send_missing(
     cluster: &Arc<Cluster>,
     spec: &Arc<JobSpec>,
     root: &Path,
     observer: &dyn Observer,
 ) -> Result<(), Error> {
-    let mut work = Vec::with_capacity(spec.tables.len());
-    for (table, _) in spec.tables.iter().enumerate().filter(|(_, table)| !table.is_none()) {
-        let (job, table) = (spec.job, table as u16);
-        let page = |from| ClientRequest::Coverage { job, table, from };
-        let known = of_known_job(cluster, || known_batches(cluster, page)).await?.0;
-        work.push(TableWork::remaining(table, known));
-    }
-    let total_bytes = spec.tables.iter().flat_map(|t| &t.files).map(|file| file.bytes).sum();
-    let resumed_bytes = if work.iter().any(|work| !work.known.is_empty()) {
-        let status = of_known_job(cluster, || status(cluster, spec.job, Duration::ZERO)).await?;
-        status.tables.iter().map(|table| table.bytes).sum()
-    } else {
-        0
-    };
-    observer.note(Progress::Upload { total_bytes, resumed_bytes });
-    upload(cluster, root, spec, work, observer).await
-}
-
-/// The batches of a table or of a publisher that have arrived, with the hashes of their content, and the
-/// number below which all of a publisher's batches are retired. Repeats the request until the list is
-/// complete.
-pub(crate) async fn known_batches(
-    cluster: &Cluster,
-    page: impl Fn(u64) -> ClientRequest,
-) -> Result<(Known, u64), Error> {
-    let (mut known, mut from) = (Known::new(), 0);
-    loop {
-        let there = match cluster.request(&page(from)).await? {
-            (ClientResponse::Coverage(there), _) => there,
-            (other, _) => return Err(unexpected(&other)),
-        };
-        known.extend(there.batches);
-        match there.next {
-            Some(next) if next > from && next < NUMBERS => from = next,
-            _ => return Ok((known, there.floor)),
-        }
-    }
+    let uploader = Uploader::new(cluster.clone(), spec.job, observer);
+    Ok(uploader.send_missing(spec, &LocalFiles::new(cluster, root)).await?)
 }
 
 /// Waits for the end of a job, and sends the batches again that its coordinator asks for.
 ///
 /// # Errors
 /// [`Error::Ended`] if the job failed or was cancelled, [`Error::NotFound`] if no node knows it for
-/// the cluster's patience; otherwise like [`upload`] and [`Cluster::request`].
+/// the cluster's patience; otherwise like [`upload`](crate::upload()) and [`Cluster::request`].
 pub async fn wait(
     cluster: &Arc<Cluster>,
     spec: &Arc<JobSpec>,
     root: &Path,
     observer: &dyn Observer,
 ) -> Result<JobStatus, Error> {
-    loop {
-        let asked = Instant::now();
-        let status = of_known_job(cluster, || status(cluster, spec.job, STATUS_WAIT)).await?;
-        observer.note(Progress::Status(&status));
-        if let Some(error) = ended(&status) {
-            return Err(error);
-        }
-        if status.state == JobState::Done {
-            return Ok(status);
-        }
-        let again = TableWork::missing(&status);
-        for work in &again {
-            observer.note(Progress::Resend {
-                table: &spec.tables[usize::from(work.table)].name,
-                batches: work.only.as_ref().map_or(0, cortado_protocol::Coverage::count),
-            });
-        }
-        upload(cluster, root, spec, again, observer).await?;
-        tokio::time::sleep(LOOK_EVERY.saturating_sub(asked.elapsed())).await;
-    }
+    let uploader = Uploader::new(cluster.clone(), spec.job, observer);
+    Ok(uploader.wait(spec, &LocalFiles::new(cluster, root), POLLING).await?)
+}
+
+/// The state of a job: at once, or after a change within `wait`.
+///
+/// # Errors
+/// Like [`Cluster::request`].
+pub async fn status(cluster: &Cluster, job: JobId, wait: Duration) -> Result<JobStatus, Error> {
+    Ok(requests::status(cluster, job, wait).await?)
+}
+
+/// The error for a job that failed or was cancelled; `None` while it runs or if it is done.
+#[must_use]
+pub fn ended(status: &JobStatus) -> Option<Error> {
+    cortado_sdk::Error::ended(status).map(Into::into)
 }
 
 #[cfg(test)]

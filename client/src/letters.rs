@@ -8,10 +8,11 @@ use cortado_protocol::JobId;
 use cortado_protocol::stream::{Place, PublisherStatus};
 use cortado_report::text_of;
 use cortado_sdk::publisher::now_ms;
+use cortado_sdk::requests;
 use cortado_stream::{SchemaSet, parse_time, valid_event};
 use serde_json::{Map, Value};
 
-use crate::{Cluster, Error, history, rules, stream};
+use crate::{Cluster, Error, history, stream};
 
 /// Waits until the dead letters of all batches that the coordinator has now are published.
 pub(crate) async fn await_rows(cluster: &Cluster, job: JobId) -> Result<(), Error> {
@@ -61,7 +62,7 @@ pub(crate) async fn late_rows(
 ) -> Result<Vec<(Map<String, Value>, i64)>, Error> {
     let plan = history::plan(cluster, job).await?;
     let (_, files) = stream::schemas(cluster, job).await?;
-    let schemas = SchemaSet::compile(&plan, &files, rules::to_follow(cluster, job).await?);
+    let schemas = SchemaSet::compile(&plan, &files, requests::rules_to_follow(cluster, job).await?);
     let schemas = schemas.map_err(|error| Error::BadInput(error.to_string()))?;
     // A row of release 0.2.0 has the time only in its event.
     let time_in_event = |row: &Map<String, Value>| {

@@ -17,7 +17,6 @@ use futures_util::future::try_join_all;
 
 use crate::Error;
 use crate::cluster::{Cluster, unexpected};
-use crate::requests::Through;
 
 /// The parts of a stream at one moment.
 pub(crate) struct Parts<'c> {
@@ -51,7 +50,7 @@ impl<'c> Parts<'c> {
     ) -> Result<Self, Error> {
         let mut parts = Self { cluster, job, all: Vec::new(), floors: None, slots: 0 };
         // Only a checkpoint lists parts, and nodes of an earlier release do not know the request.
-        if status.retired.is_none() || Through(cluster).terms().await?.1 < Rules::V3 {
+        if status.retired.is_none() || cluster.terms().await?.1 < Rules::V3 {
             return Ok(parts);
         }
         let (floors, slots) =

@@ -19,25 +19,25 @@ use cortado_protocol::stream::{Publisher, Seal};
 use cortado_sdk::publisher::generation::{Opened, follow, go_on, open_repeatable};
 pub(crate) use cortado_sdk::publisher::now_ms;
 use cortado_sdk::publisher::repeatable_schemas;
+use cortado_sdk::upload::{PublisherPort, Sent, Uploader, reads_from};
 use cortado_stream::StreamPlan;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-use crate::upload::{FEW, InFlight, Sent, send};
 use crate::{Cluster, Error, Observer, history, stream};
 use maker::{Again, Maker};
 pub use options::{Input, Options, Source, Synthetic};
-use port::ClusterPort;
 use text::Text;
 
 mod maker;
 mod options;
 pub(crate) mod outcome;
 mod pipe;
-pub(crate) mod port;
 mod text;
 mod threads;
 
+/// Most batches under way, so that the next process knows which numbers this one may have sent.
+const UNDER_WAY: usize = 64;
 /// Batches made ahead of the network.
 const AHEAD: usize = 4;
 /// Pause between two checks for a new schema set.
@@ -57,7 +57,7 @@ pub async fn publish(
     observer: &dyn Observer,
 ) -> Result<(), Error> {
     let plan = history::plan(cluster, job).await?;
-    let port = ClusterPort::new(cluster, job, observer);
+    let port = PublisherPort::new(cluster.clone(), job, observer);
     let text = match options.source.input() {
         Some(input) if input.path.is_none() => {
             return pipe::publish(port, plan, options, input).await;
@@ -70,7 +70,6 @@ pub async fn publish(
     };
     let Opened { publisher, before, status } =
         open_repeatable(&port, &options.publisher, options.backfill).await?;
-    cluster.view().await?;
     let set = Arc::new(AtomicU32::new(status.schema_set.unwrap_or_default()));
     let mut tasks = JoinSet::new();
     tasks.spawn(watch_set(Arc::clone(cluster), job, Arc::clone(&set)));
@@ -82,7 +81,7 @@ pub async fn publish(
 struct Publishing<'p> {
     cluster: &'p Arc<Cluster>,
     job: JobId,
-    port: ClusterPort<'p>,
+    port: PublisherPort<'p>,
     options: &'p Options,
     plan: StreamPlan,
     /// The newest schema set.
@@ -117,9 +116,9 @@ impl Publishing<'_> {
                 cortado_sdk::publisher::Port::waits(&self.port, &why);
             }
             let newest = known.keys().max().copied().or(floor.checked_sub(1));
-            let (sender, mut reads) = mpsc::channel(AHEAD);
+            let (sender, reads) = mpsc::channel(AHEAD);
             // The process before may have sent some more, which are on no disk that can be reached now.
-            let from = sent.keys().max().map_or(floor, |newest| newest + 1 + FEW as u64);
+            let from = sent.keys().max().map_or(floor, |newest| newest + 1 + UNDER_WAY as u64);
             let from = if may_follow { from } else { u64::MAX };
             let again = Again { from, left: Arc::default() };
             let schemas = match self.options.source {
@@ -139,12 +138,10 @@ impl Publishing<'_> {
             };
             let (options, plan, text) = (self.options.clone(), self.plan.clone(), text.take());
             let made = threads::start(move || maker.run(&options, &plan, text))?;
-            let sent =
-                send(cluster, (job, None), (&mut reads, InFlight::Few), Vec::new(), observer)
-                    .await?;
             // The maker ends when its batches are not needed any more.
-            drop(reads);
-            let Sent::Refused(left) = sent else {
+            let uploader = Uploader::new(cluster.clone(), job, observer).holding(UNDER_WAY);
+            let sent = uploader.publish(reads_from(reads)).await?;
+            let Sent::Refused { first } = sent else {
                 let Some(skip) = again.left.get() else { return made.await? };
                 match follow(&self.port, &publisher, *skip).await? {
                     Some(next) => (publisher, before) = (next, Vec::new()),
@@ -152,8 +149,6 @@ impl Publishing<'_> {
                 }
                 continue;
             };
-            // They are sent in order.
-            let first = left.iter().map(|batch| batch.header.number).min().unwrap_or_default();
             let Some((next, seal)) = go_on(&self.port, &publisher, first).await? else {
                 return made.await?;
             };

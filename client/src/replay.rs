@@ -14,6 +14,8 @@ use cortado_protocol::JobId;
 use cortado_protocol::stream::Place;
 use cortado_report::text_of;
 use cortado_sdk::publisher::{Events, Line, Live, LiveOptions, Naming, now_ms};
+use cortado_sdk::requests;
+use cortado_sdk::upload::PublisherPort;
 use cortado_stream::{Claimed, SchemaSet, StreamPlan, tag, valid_event};
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -22,8 +24,7 @@ use self::candidates::{Candidate, Candidates};
 use self::marks::{Marks, REPLAY};
 use crate::letters::Letter;
 use crate::publish::outcome::Run;
-use crate::publish::port::ClusterPort;
-use crate::{Cluster, Error, Observer, history, rules, stream};
+use crate::{Cluster, Error, Observer, history, stream};
 
 /// Most letters that are sent without a look for new corrections.
 const AT_ONCE: usize = 1_024;
@@ -98,7 +99,8 @@ impl Replay<'_> {
     ) -> Result<Candidates<'p>, Error> {
         let Self { cluster, job, .. } = *self;
         let (_, files) = stream::schemas(cluster, job).await?;
-        let schemas = SchemaSet::compile(plan, &files, rules::to_follow(cluster, job).await?);
+        let schemas =
+            SchemaSet::compile(plan, &files, requests::rules_to_follow(&**cluster, job).await?);
         let schemas = schemas.map_err(|error| Error::BadInput(error.to_string()))?;
         let marks = Marks::read(cluster, job, plan).await?;
         let retired_ms = stream::status(cluster, job).await?.retired_ms();
@@ -139,7 +141,8 @@ impl Replay<'_> {
             backfill: true,
             disorder_ms: 0,
         };
-        let mut live = Live::new(ClusterPort::new(cluster, job, observer), plan.clone(), options);
+        let mut live =
+            Live::new(PublisherPort::new(cluster.clone(), job, observer), plan.clone(), options);
         let date_of = |of: &Candidate| plan.has_arrival_times().then_some(of.at_ms);
         for some in all.chunk_by(|a, b| date_of(a) == date_of(b)).flat_map(|of| of.chunks(AT_ONCE))
         {

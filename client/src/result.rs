@@ -23,7 +23,6 @@ pub(crate) use self::format::write_report;
 pub(crate) use self::formulas::Formulas;
 pub use self::head::{Head, Heads};
 pub use self::sink::{RECEIPT, Sink};
-use crate::requests::Through;
 use crate::{Cluster, Error, files, job};
 
 /// The result of a finished job.
@@ -74,7 +73,7 @@ pub async fn fetch(
     sink: &mut (dyn Sink + Send),
 ) -> Result<Vec<u8>, Error> {
     let mut splitter = Splitter::new(&finished.files, sink);
-    let mut chunks = Chunks::new(Arc::new(Through(Arc::clone(cluster))), job, finished.chunks);
+    let mut chunks = Chunks::new(cluster.clone(), job, finished.chunks);
     while let Some(bytes) = chunks.next().await? {
         splitter.take(&bytes)?;
     }

@@ -15,14 +15,13 @@ use cortado_protocol::stream::{
 use cortado_protocol::{Edge, JobId, Rules, frame};
 use cortado_report::object_of;
 use cortado_sdk::streams::{self, NewStream, Started};
+use cortado_sdk::{Requests, requests};
 use cortado_stream::{Cut, EVENTS, EVENTS_SCHEMAS, SchemaSet, StreamPlan};
 use serde_json::Value;
 
 use crate::cluster::unexpected;
 use crate::dataset::Known;
 use crate::parts::Parts;
-use crate::requests::Through;
-use crate::status::status_after;
 use crate::{Cluster, Error, job, rules};
 
 /// Most bytes of a schema file.
@@ -153,7 +152,7 @@ pub fn read_schemas(folder: &Path) -> Result<Vec<SchemaFile>, Error> {
 /// # Errors
 /// [`Error::NotFound`] if there is none; otherwise like [`Cluster::request`].
 pub async fn find(cluster: &Cluster, name: &str) -> Result<JobId, Error> {
-    let found = streams::find(&Through(cluster), name).await?.map(|listed| listed.job);
+    let found = streams::find(cluster, name).await?.map(|listed| listed.job);
     found.ok_or_else(|| {
         Error::NotFound(format!(
             "there is no stream '{name}'; CREATE STREAM or `cortado events start --stream {name}` makes it"
@@ -173,7 +172,7 @@ pub async fn start(
     source: &StreamSource,
 ) -> Result<(JobId, bool), Error> {
     let new = NewStream { name, text: &source.text, schemas: &source.schemas };
-    match streams::start(&Through(cluster), new).await? {
+    match streams::start(cluster, new).await? {
         Started::New(job) => Ok((job, true)),
         Started::Running(job) => Ok((job, false)),
         Started::OtherPlan => Err(Error::BadInput(format!(
@@ -194,7 +193,7 @@ pub async fn put_schemas(
     set: u32,
     files: Vec<SchemaFile>,
 ) -> Result<(), Error> {
-    Ok(streams::put_schemas(&Through(cluster), job, set, files).await?)
+    Ok(streams::put_schemas(cluster, job, set, files).await?)
 }
 
 /// Gives a stream the newest rules that all members have: puts its schemas in force again, as the next set.
@@ -204,7 +203,7 @@ pub async fn put_schemas(
 /// Like [`put_schemas`].
 pub async fn upgrade(cluster: &Cluster, job: JobId) -> Result<(Rules, Option<u32>), Error> {
     let (set, files) = schemas(cluster, job).await?;
-    let (_, newest) = rules::for_new_work(cluster).await?;
+    let (_, newest) = cluster.terms().await?;
     let present = rules::of(cluster, job).await?;
     if present >= newest {
         return Ok((present, None));
@@ -218,7 +217,7 @@ pub async fn upgrade(cluster: &Cluster, job: JobId) -> Result<(Rules, Option<u32
 /// # Errors
 /// [`Error::NotFound`] if there is none; otherwise like [`Cluster::request`].
 pub async fn schemas(cluster: &Cluster, job: JobId) -> Result<(u32, Vec<SchemaFile>), Error> {
-    Ok(streams::schemas(&Through(cluster), job).await?)
+    Ok(streams::schemas(cluster, job).await?)
 }
 
 /// Opens the edge of a publisher.
@@ -246,7 +245,8 @@ pub async fn resume(cluster: &Cluster, job: JobId) -> Result<(), Error> {
 }
 
 async fn record(cluster: &Cluster, job: JobId, request: StreamRequest) -> Result<(), Error> {
-    status_after(cluster, &ClientRequest::Stream(job, request)).await.map(drop)
+    requests::status_after(cluster, ClientRequest::Stream(job, request)).await?;
+    Ok(())
 }
 
 /// The status of a stream.
@@ -254,7 +254,7 @@ async fn record(cluster: &Cluster, job: JobId, request: StreamRequest) -> Result
 /// # Errors
 /// Like [`Cluster::request`].
 pub async fn status(cluster: &Cluster, job: JobId) -> Result<StreamStatus, Error> {
-    Ok(streams::status(&Through(cluster), job).await?)
+    Ok(streams::status(cluster, job).await?)
 }
 
 /// The batches of a publisher that have arrived, with the hashes of their content, and the number below which
@@ -268,7 +268,7 @@ pub(crate) async fn known(
     (edge, whole): (Edge, bool),
 ) -> Result<(Known, u64), Error> {
     let page = |from| ClientRequest::Stream(job, StreamRequest::Coverage { edge, from, whole });
-    job::known_batches(cluster, page).await
+    Ok(requests::known_batches(cluster, page).await?)
 }
 
 /// Rows of an output.

@@ -10,7 +10,6 @@ use super::args::{BackupCommand, NameArguments, OfflineCommand};
 use super::output::{self, Output, bytes, grouped, quoted, table};
 use super::progress_bar::ProgressBar;
 use super::signals::{Signals, interrupted};
-use crate::requests::Through;
 use crate::sql::session_on;
 use crate::{Cluster, Error};
 
@@ -51,14 +50,13 @@ pub(super) async fn run(
     command: BackupCommand,
     output: Output,
 ) -> Result<(), Error> {
-    let (mut session, cluster) =
-        (session_on(Arc::clone(&cluster), Options::default()), Through(cluster));
+    let (mut session, cluster) = (session_on(Arc::clone(&cluster), Options::default()), &*cluster);
     match command {
         BackupCommand::Create { target, names: NameArguments { only, except } } => {
             let (target, selection) = (Repository::at(&target.place)?, Selection { only, except });
             let created =
                 watch("the same command goes on from the files that are written", async |bar| {
-                    cortado_backup::create(&cluster, &mut session, &target, &selection, bar).await
+                    cortado_backup::create(cluster, &mut session, &target, &selection, bar).await
                 })
                 .await?;
             output.show(&created, |of| {
@@ -82,7 +80,7 @@ pub(super) async fn run(
                 "each object is restored whole or not at all; --skip-existing restores the others",
                 async |bar| {
                     cortado_backup::restore(
-                        &cluster,
+                        cluster,
                         &mut session,
                         (&source, backup.as_deref()),
                         &selection,

@@ -9,7 +9,6 @@ use cortado_session::losses;
 use super::args::{Command, EventsCommand, GlobalArguments};
 use super::cluster_commands::risk_of_forgetting;
 use super::{catalog_command, output};
-use crate::requests::Through;
 use crate::{Cluster, Error, job, stream};
 
 /// Whether a person can see a question and answer it, and has not agreed in advance.
@@ -28,7 +27,7 @@ pub(super) async fn command(cluster: &Cluster, command: &Command) -> Result<(), 
         Command::Forget { node } => return ask(risk_of_forgetting(cluster, *node).await?).await,
         _ => return Ok(()),
     };
-    let views = losses::views_of(&Through(cluster), id).await?;
+    let views = losses::views_of(cluster, id).await?;
     if views.is_empty() {
         return Ok(());
     }

@@ -15,7 +15,6 @@ use super::publish_command::{Counts, new_name};
 use crate::letters::{self, Letter, whole};
 use crate::replay::Replay;
 use crate::replay::marks::{Marks, REPLAY};
-use crate::requests::Through;
 use crate::{Cluster, Error, history, stream};
 
 /// Prints the dead letters of a stream.
@@ -128,9 +127,9 @@ pub(super) async fn delete(
 ) -> Result<(), Error> {
     letters::await_rows(cluster, job).await?;
     let acknowledged = late_after_deleting(cluster, job, &letters).await?;
-    let outcome = streams::vacuum(&Through(cluster), job, letters).await?;
+    let outcome = streams::vacuum(cluster, job, letters).await?;
     if let Some(late) = acknowledged {
-        streams::acknowledge_late(&Through(cluster), job, late).await?;
+        streams::acknowledge_late(cluster, job, late).await?;
     }
     let warnings = streams::left_by(&outcome);
     warnings.iter().for_each(|warning| output::warn(warning));
@@ -145,7 +144,7 @@ async fn late_after_deleting(
     LetterFilter { ids, text }: &LetterFilter,
 ) -> Result<Option<LateTimes>, Error> {
     // The gaps come before the letters, so that a letter which two commands delete at once counts once.
-    let gaps = streams::late_gaps(&Through(cluster), job).await?;
+    let gaps = streams::late_gaps(cluster, job).await?;
     let Some(gaps) = gaps.filter(|gaps| gaps.open().events() > 0) else { return Ok(None) };
     let filter =
         RowFilter { views: None, letters: ids.iter().copied().collect(), text: text.clone() };

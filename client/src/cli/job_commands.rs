@@ -34,7 +34,7 @@ pub(super) async fn jobs(cluster: &Cluster, output: Output) -> Result<(), Error>
 }
 
 async fn list<Row: JobRow>(cluster: &Cluster) -> Result<Vec<Row>, Error> {
-    let listing = cluster.all_jobs().await?;
+    let listing = cortado_sdk::requests::jobs(cluster).await?;
     listing.gap.iter().for_each(|gap| warn(gap));
     Ok(listing.jobs)
 }

@@ -10,7 +10,7 @@ use cortado_engine::sql::SqlState;
 use cortado_protocol::job::{JobSpec, TableFiles};
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::{JobId, Rules};
-use cortado_sdk::terms;
+use cortado_sdk::{Requests, terms};
 use cortado_session::{Answer, Options, Planned, Script, Session};
 use serde_json::json;
 
@@ -28,7 +28,7 @@ use super::sql_progress::SqlProgress;
 use crate::dataset::Sniffed;
 use crate::job::{self, PlanSource};
 use crate::sql::session_on;
-use crate::{Cluster, Error, Observer, Progress, dataset, files, rules};
+use crate::{Cluster, Error, Observer, Progress, dataset, files};
 
 /// The arguments for the steps after the submission.
 struct Rest {
@@ -233,7 +233,7 @@ async fn submit(
                 let look = |rules| look(&work, rules, &rest.data);
                 let newest = looked.map_or_else(|| look(Rules::NEWEST), Ok)?;
                 rest.announce(id, output)?;
-                let (view, rules) = rules::for_new_work(cluster).await?;
+                let (view, rules) = cluster.terms().await?;
                 let (source, tables) = if rules.checks_files() { newest } else { look(rules)? };
                 job::submit_under(cluster, (id, view.slots, rules), &source, tables).await?
             }

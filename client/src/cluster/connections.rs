@@ -2,13 +2,15 @@
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
-use std::fmt;
 use std::net::SocketAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use cortado_protocol::NodeId;
-use cortado_transport::{ClientTls, ConnectError, Endpoint, fingerprint, peer_certificate};
+use cortado_protocol::{NodeId, limits};
+use cortado_sdk::NoAnswer;
+use cortado_transport::{
+    ClientTls, ConnectError, Endpoint, FrameReader, FrameWriter, fingerprint, peer_certificate,
+};
 use quinn::Connection;
 
 use super::race::prefer_own;
@@ -16,59 +18,12 @@ use super::race::prefer_own;
 /// Longest wait until the ends of connections are sent.
 const GOODBYE: Duration = Duration::from_millis(20);
 
-/// Why a node did not answer. The node may have carried out the request or not.
-#[derive(Clone, Debug)]
-pub(crate) struct NoAnswer {
-    reason: String,
-    tells: Tells,
-}
-
-/// How helpful a reason is to the user.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Tells {
-    /// A node may be down, or slow.
-    Silence,
-    /// This request failed.
-    Failure,
-    /// Nothing changes until a person acts.
-    Refusal,
-}
-
-impl NoAnswer {
-    pub(crate) fn new(reason: impl ToString) -> Self {
-        Self { reason: reason.to_string(), tells: Tells::Failure }
-    }
-
-    /// Whether asking again is useless.
-    #[cfg(target_os = "linux")]
-    pub(crate) fn is_refusal(&self) -> bool {
-        self.tells == Tells::Refusal
-    }
-
-    pub(crate) fn silence(reason: impl ToString) -> Self {
-        Self { reason: reason.to_string(), tells: Tells::Silence }
-    }
-
-    /// How helpful the reason is.
-    pub(super) const fn tells(&self) -> Tells {
-        self.tells
-    }
-}
-
-impl From<ConnectError> for NoAnswer {
-    fn from(error: ConnectError) -> Self {
-        let tells = match error.refusal() {
-            Some(refusal) if refusal.may_pass() => Tells::Silence,
-            Some(_) => Tells::Refusal,
-            None => Tells::Failure,
-        };
-        Self { reason: error.to_string(), tells }
-    }
-}
-
-impl fmt::Display for NoAnswer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.reason)
+/// Why a connection has failed, as a cause of silence.
+fn no_answer(error: ConnectError) -> NoAnswer {
+    match error.refusal() {
+        Some(refusal) if refusal.may_pass() => NoAnswer::silence(error),
+        Some(_) => NoAnswer::refusal(error),
+        None => NoAnswer::new(error),
     }
 }
 
@@ -140,6 +95,15 @@ impl Connections {
         Ok(connection)
     }
 
+    /// Opens a stream to a node.
+    pub(super) async fn open_stream(
+        &self,
+        addr: SocketAddr,
+    ) -> Result<(FrameWriter, FrameReader), NoAnswer> {
+        let (send, receive) = self.get(addr).await?.open_bi().await.map_err(NoAnswer::new)?;
+        Ok((FrameWriter::new(send), FrameReader::new(receive, limits::CLIENT_FRAME_BYTES)))
+    }
+
     async fn dial(&self, addr: SocketAddr, expect: Option<NodeId>) -> Result<Connection, NoAnswer> {
         let endpoint = match self.open().endpoints.entry((addr.is_ipv4(), addr.ip().is_loopback()))
         {
@@ -148,14 +112,14 @@ impl Connections {
                 new.insert(Endpoint::client(addr, &self.tls).map_err(NoAnswer::new)?).clone()
             }
         };
-        Ok(endpoint.dial(addr, expect).await?)
+        endpoint.dial(addr, expect).await.map_err(no_answer)
     }
 
     /// Why the connection to a node was closed by the other side: under TLS 1.3 a node that refuses
     /// the client's certificate says so only after the handshake (RFC 8446 §4.4).
     pub(super) fn refusal(&self, addr: SocketAddr) -> Option<NoAnswer> {
         let reason = self.open().connections.get(&addr)?.close_reason()?;
-        Some(ConnectError::from(reason).into())
+        Some(no_answer(reason.into()))
     }
 
     /// Closes the connection to a node, if there is one.
@@ -209,5 +173,34 @@ impl Drop for Connections {
         for endpoint in self.open().endpoints.values() {
             endpoint.close();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cortado_sdk::Causes;
+
+    use super::*;
+
+    #[test]
+    fn a_refusal_is_reported_rather_than_a_node_that_is_down() {
+        let mut causes = Causes::default();
+        assert_eq!(causes.to_string(), "no address to try");
+        causes.add("a:1", &NoAnswer::silence("no answer within 1.0 s"));
+        assert_eq!(causes.to_string(), "a:1: no answer within 1.0 s");
+        assert_eq!(causes.refused_for(Duration::ZERO), None);
+        let expired = quinn::TransportErrorCode::crypto(45);
+        let refused = quinn::ConnectionError::ConnectionClosed(quinn::ConnectionClose {
+            error_code: expired,
+            frame_type: None,
+            reason: Default::default(),
+        });
+        causes.add("b:2", &no_answer(refused.into()));
+        causes.add("a:1", &NoAnswer::silence("no answer within 1.0 s"));
+        causes.add("c", &NoAnswer::new("the name is unknown"));
+        let refusal = causes.refused_for(Duration::ZERO).unwrap().to_owned();
+        assert!(refusal.starts_with("b:2: ") && refusal.contains("not valid"), "{refusal}");
+        assert_eq!(causes.to_string(), refusal);
+        assert_eq!(causes.refused_for(Duration::from_secs(60)), None);
     }
 }

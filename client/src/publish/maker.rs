@@ -8,6 +8,7 @@ use bytes::Bytes;
 use cortado_protocol::stream::{Digest, Publisher, Seal};
 use cortado_protocol::{JobId, Rules, content_hash};
 use cortado_sdk::publisher::{Events, Framer, Line, Stamp, Watermark, now_ms};
+use cortado_sdk::upload::Read;
 use cortado_stream::{SchemaSet, StreamPlan};
 use tokio::sync::mpsc;
 
@@ -15,7 +16,6 @@ use super::options::{Options, Source, Synthetic};
 use super::text::Text;
 use crate::Error;
 use crate::dataset::{Batch, Known};
-use crate::upload::Read;
 
 /// Most events of a synthetic batch, and of one of a file.
 const BATCH_EVENTS: u64 = 1_000;
@@ -145,7 +145,7 @@ impl Maker {
         };
         if let Err(Stop::Failed(error)) = done {
             // Fails only if the receiver is gone.
-            let _ = self.sender.blocking_send(Read::Failed(error));
+            let _ = self.sender.blocking_send(Read::Failed(error.into_sdk()));
         }
         checked
     }
@@ -339,7 +339,10 @@ mod tests {
         // Batch 1 arrived, and batch 0 did not.
         let (known, newest) = (Known::from([(1, 7)]), Some(1));
         let reads = reads("", |maker| Maker { known, newest, ..maker });
-        assert!(matches!(reads[..], [Read::Failed(Error::BadInput(_))]), "it sends its end");
+        assert!(
+            matches!(reads[..], [Read::Failed(cortado_sdk::Error::BadInput(_))]),
+            "it sends its end"
+        );
     }
 
     #[test]

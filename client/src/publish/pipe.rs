@@ -2,11 +2,11 @@
 
 use cortado_protocol::Rules;
 use cortado_sdk::publisher::{Events, Framer, Live, LiveOptions, Naming};
+use cortado_sdk::upload::PublisherPort;
 use cortado_stream::StreamPlan;
 use tokio::sync::mpsc;
 
 use super::options::{Input, Options};
-use super::port::ClusterPort;
 use super::text::Text;
 use super::threads;
 use crate::Error;
@@ -16,7 +16,7 @@ const AHEAD: usize = 16;
 
 /// Publishes until the input ends. Events that arrive while a batch is under way share the next one.
 pub(super) async fn publish(
-    port: ClusterPort<'_>,
+    port: PublisherPort<'_>,
     plan: StreamPlan,
     options: &Options,
     input: Input,

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use cortado_protocol::stream::StoredEvent;
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge, JobId};
+use cortado_sdk::Requests;
 use cortado_stream::rekey::rekeyed;
 use cortado_stream::{Cut, StreamPlan, batch_set};
 
@@ -108,9 +109,11 @@ impl<'p> Candidates<'p> {
                         history::each_event(cluster, job, (&of.publisher, from..to), compare)
                             .await?;
                     if next < to {
-                        return Err(cluster.unreachable(
-                            "events that may have the ids of the dead letters can't be read",
-                        ));
+                        return Err(cluster
+                            .unreachable(
+                                "events that may have the ids of the dead letters can't be read",
+                            )
+                            .into());
                     }
                 }
             }

@@ -7,15 +7,17 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::JobId;
-use cortado_protocol::job::BatchHeader;
-use cortado_protocol::job::{JobSpec, JobStatus};
-use cortado_sdk::publisher::Outcome;
-use cortado_sdk::{Observer, Progress, Reply};
+use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
+use cortado_protocol::job::{BatchHeader, JobSpec, JobStatus};
+use cortado_protocol::rights::Caller;
+use cortado_protocol::version::Versions;
+use cortado_sdk::publisher::{Outcome, Port as _};
+use cortado_sdk::upload::{PublisherPort, Uploader};
+use cortado_sdk::{Error, Observer, Progress, Reply, Requests};
 use cortado_session::{Options, Port, Session};
 
 use super::objects::FilesAndObjects;
-use crate::publish::port::ClusterPort;
-use crate::requests::{Through, reply};
+use crate::upload::LocalFiles;
 use crate::{Cluster, job};
 
 /// Time between two looks at the stages of a long query.
@@ -23,7 +25,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 /// A session that sends the files of this machine to a cluster.
 pub(crate) fn session_on(cluster: Arc<Cluster>, options: Options) -> Session {
-    Session::new(Arc::new(Through(cluster)), Arc::new(FilesAndObjects), Arc::default(), options)
+    Session::new(Arc::new(SessionPort(cluster)), Arc::new(FilesAndObjects), Arc::default(), options)
 }
 
 /// A session that computes in this process.
@@ -31,21 +33,39 @@ pub(crate) fn session_here(options: Options) -> Session {
     Session::in_process(options).finding(Arc::new(FilesAndObjects))
 }
 
-impl Port for Through<Arc<Cluster>> {
+struct SessionPort(Arc<Cluster>);
+
+impl Requests for SessionPort {
+    fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)> {
+        Requests::ask(&*self.0, request)
+    }
+
+    fn caller(&self) -> &Caller {
+        self.0.caller()
+    }
+
+    fn patience(&self) -> Duration {
+        self.0.patience()
+    }
+
+    fn cluster_view(&self) -> Reply<'_, (ClusterView, Versions)> {
+        self.0.cluster_view()
+    }
+
+    fn unreachable(&self, reason: &str) -> Error {
+        self.0.unreachable(reason)
+    }
+}
+
+impl Port for SessionPort {
     fn send_events(
         &self,
         stream: JobId,
         header: BatchHeader,
         payload: Bytes,
     ) -> Reply<'_, Outcome> {
-        Box::pin(async move {
-            Ok(cortado_sdk::publisher::Port::send(
-                &ClusterPort::new(&self.0, stream, &()),
-                header,
-                payload,
-            )
-            .await?)
-        })
+        let port = PublisherPort::new(self.0.clone(), stream, &());
+        Box::pin(async move { Ok(port.send(header, payload).await?) })
     }
 
     fn can_resume(&self) -> bool {
@@ -58,7 +78,9 @@ impl Port for Through<Arc<Cluster>> {
         root: &'a Path,
         observer: &'a dyn Observer,
     ) -> Reply<'a, ()> {
-        reply(job::send_missing(&self.0, spec, root, observer))
+        let uploader = Uploader::new(self.0.clone(), spec.job, observer);
+        let files = LocalFiles::new(&self.0, root);
+        Box::pin(async move { uploader.send_missing(spec, &files).await })
     }
 
     fn wait<'a>(
@@ -67,9 +89,11 @@ impl Port for Through<Arc<Cluster>> {
         root: &'a Path,
         observer: &'a dyn Observer,
     ) -> Reply<'a, JobStatus> {
-        reply(async move {
+        let uploader = Uploader::new(self.0.clone(), spec.job, observer);
+        let files = LocalFiles::new(&self.0, root);
+        Box::pin(async move {
             tokio::select! {
-                ended = job::wait(&self.0, spec, root, observer) => ended,
+                ended = uploader.wait(spec, &files, job::POLLING) => ended,
                 never = watch(&self.0, spec.job, observer) => match never {},
             }
         })

@@ -147,3 +147,18 @@ impl From<ClientError> for Error {
         }
     }
 }
+
+/// The form in which a publisher passes an error on. An error of a node becomes the same error again.
+impl From<Error> for ClientError {
+    fn from(error: Error) -> Self {
+        let kind = match error {
+            Error::Forbidden(_) => ErrorKind::Forbidden,
+            Error::Conflict(_) => ErrorKind::Conflict,
+            Error::NotFound(_) => ErrorKind::NotFound,
+            Error::Ended(_) => ErrorKind::Ended,
+            Error::Unreachable(_) => ErrorKind::Unavailable,
+            _ => ErrorKind::BadInput,
+        };
+        Self::new(kind, error.to_string())
+    }
+}

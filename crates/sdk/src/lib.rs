@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`requests`], [`streams`], [`views`] | typed requests about jobs, streams and views |
 //! | [`terms`] | the id, the slots and the rules of new work |
+//! | [`upload`] | sends batches until each is durable |
 //! | [`publisher`] | cuts input into events, and sends them in numbered batches |
 //! | [`Error`] | why a call has failed, by what the caller can do |
 //!
@@ -11,6 +12,7 @@
 //! and a node inside its own process.
 
 mod blocking;
+mod causes;
 mod chunks;
 mod error;
 mod progress;
@@ -18,9 +20,11 @@ pub mod publisher;
 pub mod requests;
 pub mod streams;
 pub mod terms;
+pub mod upload;
 pub mod views;
 
 pub use self::blocking::blocking;
+pub use self::causes::{Causes, NoAnswer};
 pub use self::chunks::Chunks;
 pub use self::error::Error;
 pub use self::progress::{Observer, Progress};

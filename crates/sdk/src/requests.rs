@@ -1,16 +1,25 @@
-//! Requests to a cluster, from a client or from inside a node.
+//! The port for requests to a cluster, and the requests about jobs. Unless it says otherwise, each function fails like
+//! [`Requests::ask`].
 
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_dataset::Known;
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
+use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{JobSpec, JobState, JobStatus, ListedJob};
-use cortado_protocol::listing::Listing;
+use cortado_protocol::limits::NUMBERS;
+use cortado_protocol::listing::{JobRow, Listing};
 use cortado_protocol::rights::Caller;
+use cortado_protocol::version::Versions;
 use cortado_protocol::{JobId, Rules};
 use futures_util::future::BoxFuture;
+use tokio::time::{Instant, sleep};
 
-use crate::Error;
+use crate::{Error, Observer, Progress, terms};
+
+/// Pause before nodes are asked again for a job that exists.
+const AGAIN_AFTER: Duration = Duration::from_millis(200);
 
 /// The outcome of a call, later. It may be dropped at any time.
 pub type Reply<'a, T> = BoxFuture<'a, Result<T, Error>>;
@@ -18,16 +27,37 @@ pub type Reply<'a, T> = BoxFuture<'a, Result<T, Error>>;
 /// Sends requests in the name of one caller.
 pub trait Requests: Send + Sync {
     /// Sends a request, again if the cluster is not available for a while. Returns the answer and its tail.
+    ///
+    /// # Errors
+    /// The error that a node answers; [`Error::Unreachable`] if there is no other answer within the patience.
     fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)>;
-
-    /// The members, and the rules of a new job.
-    fn terms(&self) -> Reply<'_, (ClusterView, Rules)>;
 
     /// Who asks.
     fn caller(&self) -> &Caller;
 
     /// How long the caller waits for a cluster that makes no progress.
     fn patience(&self) -> Duration;
+
+    /// The members as one node sees them, and the versions that it knows.
+    fn cluster_view(&self) -> Reply<'_, (ClusterView, Versions)> {
+        Box::pin(async {
+            match self.ask(ClientRequest::Cluster).await? {
+                (ClientResponse::Cluster(view), tail) => Ok((view, Versions::decode(&tail))),
+                _ => Err(Error::unexpected()),
+            }
+        })
+    }
+
+    /// The members, and the rules of a new job.
+    fn terms(&self) -> Reply<'_, (ClusterView, Rules)> {
+        let unformed = move |reason: String| self.unreachable(&reason);
+        Box::pin(terms::for_new_work(move || self.cluster_view(), self.patience(), unformed))
+    }
+
+    /// The error for a cluster that has made no progress within the patience.
+    fn unreachable(&self, reason: &str) -> Error {
+        Error::Unreachable(reason.to_owned())
+    }
 }
 
 /// The state of a job once a request is carried out.
@@ -41,11 +71,56 @@ pub async fn status_after(
     }
 }
 
+/// The state of a job: at once, or after a change within `wait`.
+pub async fn status(
+    cluster: &dyn Requests,
+    job: JobId,
+    wait: Duration,
+) -> Result<JobStatus, Error> {
+    status_after(cluster, ClientRequest::Status { job, wait_ms: wait.as_millis() as u32 }).await
+}
+
 /// The state of a job, if there is such a job.
 pub async fn state(cluster: &dyn Requests, job: JobId) -> Result<Option<JobState>, Error> {
-    match status_after(cluster, ClientRequest::Status { job, wait_ms: 0 }).await {
+    match status(cluster, job, Duration::ZERO).await {
         Err(Error::NotFound(_)) => Ok(None),
         status => Ok(Some(status?.state)),
+    }
+}
+
+/// Waits until a job without files is done. Each request waits up to `wait` for a change.
+///
+/// # Errors
+/// [`Error::Ended`] if it has failed or was cancelled.
+pub async fn await_done(
+    cluster: &dyn Requests,
+    job: JobId,
+    wait: Duration,
+    observer: &dyn Observer,
+) -> Result<JobStatus, Error> {
+    loop {
+        let status = status(cluster, job, wait).await?;
+        observer.note(Progress::Status(&status));
+        if status.state.is_final() {
+            return Error::ended(&status).map_or(Ok(status), Err);
+        }
+    }
+}
+
+/// Asks for a job that was acknowledged, and therefore exists. A node that denies that may have joined during a
+/// partition and not know the job yet. It is asked again for the caller's patience, unless it knows of a deletion.
+pub(crate) async fn for_known_job<T, F: Future<Output = Result<T, Error>>>(
+    cluster: &dyn Requests,
+    ask: impl Fn() -> F,
+) -> Result<T, Error> {
+    let since = Instant::now();
+    loop {
+        match ask().await {
+            Err(Error::NotFound(why))
+                if !Reason::is_deletion(&why) && since.elapsed() < cluster.patience() => {}
+            answer => return answer,
+        }
+        sleep(AGAIN_AFTER).await;
     }
 }
 
@@ -57,6 +132,47 @@ pub async fn spec(cluster: &dyn Requests, job: JobId) -> Result<JobSpec, Error> 
     }
 }
 
+/// The rules of a job, or of the newest schema set of a stream.
+pub async fn rules(cluster: &dyn Requests, job: JobId) -> Result<Rules, Error> {
+    match cluster.ask(ClientRequest::Rules(job)).await? {
+        (ClientResponse::Rules(rules), _) => Ok(rules),
+        _ => Err(Error::unexpected()),
+    }
+}
+
+/// The rules of a job, for a caller that has to read its input by them.
+///
+/// # Errors
+/// [`Error::BadInput`] if they are newer than this program.
+pub async fn rules_to_follow(cluster: &dyn Requests, job: JobId) -> Result<Rules, Error> {
+    match rules(cluster, job).await? {
+        rules if rules <= Rules::NEWEST => Ok(rules),
+        rules => Err(Error::BadInput(format!(
+            "job {job} has rules {rules}, and this client knows up to {}: update it",
+            Rules::NEWEST
+        ))),
+    }
+}
+
+/// The batches of a table or of a publisher that have arrived, with the hashes of their content, and the number below
+/// which all of a publisher's batches are retired. `page` makes the request for the batches from a number on.
+pub async fn known_batches(
+    cluster: &dyn Requests,
+    page: impl Fn(u64) -> ClientRequest,
+) -> Result<(Known, u64), Error> {
+    let (mut known, mut from) = (Known::new(), 0);
+    loop {
+        let (ClientResponse::Coverage(coverage), _) = cluster.ask(page(from)).await? else {
+            return Err(Error::unexpected());
+        };
+        known.extend(coverage.batches);
+        match coverage.next {
+            Some(next) if next > from && next < NUMBERS => from = next,
+            _ => return Ok((known, coverage.floor)),
+        }
+    }
+}
+
 /// One chunk of a result.
 pub async fn chunk(cluster: &dyn Requests, job: JobId, chunk: u64) -> Result<Bytes, Error> {
     match cluster.ask(ClientRequest::Result { job, chunk }).await? {
@@ -65,19 +181,27 @@ pub async fn chunk(cluster: &dyn Requests, job: JobId, chunk: u64) -> Result<Byt
     }
 }
 
+/// All jobs that the caller may see, in the order of their ids.
+pub async fn jobs<Row: JobRow>(cluster: &dyn Requests) -> Result<Listing<Row>, Error> {
+    pages(cluster, Row::request).await
+}
+
 /// All jobs of a list, in the order of their ids. `page_after` makes the request for the jobs after an id.
 pub async fn list(
     cluster: &dyn Requests,
     page_after: fn(Option<JobId>) -> ClientRequest,
 ) -> Result<Listing<ListedJob>, Error> {
+    pages(cluster, page_after).await
+}
+
+async fn pages<Row: JobRow>(
+    cluster: &dyn Requests,
+    page_after: fn(Option<JobId>) -> ClientRequest,
+) -> Result<Listing<Row>, Error> {
     let mut listing = Listing::default();
     loop {
-        let (ClientResponse::JobStates(page), tail) =
-            cluster.ask(page_after(listing.after())).await?
-        else {
-            return Err(Error::unexpected());
-        };
-        if listing.add(page, &tail) {
+        let (answer, tail) = cluster.ask(page_after(listing.after())).await?;
+        if listing.add(Row::page(answer).map_err(|_| Error::unexpected())?, &tail) {
             return Ok(listing);
         }
     }

@@ -107,8 +107,7 @@ async fn list_until(
 ) -> Result<Vec<ListedJob>, Error> {
     let began = Instant::now();
     loop {
-        let mut listing =
-            requests::list(cluster, |after| ClientRequest::JobStates { after }).await?;
+        let mut listing = requests::jobs::<ListedJob>(cluster).await?;
         listing.jobs.retain(|job| job.is_stream);
         match listing.gap.filter(|_| !are_enough(&listing.jobs)) {
             None => return Ok(listing.jobs),

@@ -4,7 +4,6 @@ use bytes::Bytes;
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{StreamRequest, StreamResponse};
-use cortado_protocol::version::Versions;
 use cortado_protocol::view::{ViewRequest, ViewResponse, ViewStatus};
 
 use crate::Error;
@@ -37,8 +36,7 @@ pub async fn ask(
 
 /// Whether all nodes know the requests and the records of release 0.3.0.
 pub async fn has_protocol_25(cluster: &dyn Requests) -> Result<bool, Error> {
-    let (_, versions) = cluster.ask(ClientRequest::Cluster).await?;
-    Ok(Versions::decode(&versions).usable() >= 25)
+    Ok(cluster.cluster_view().await?.1.usable() >= 25)
 }
 
 /// Creates or drops a view, and returns once that is durable.

@@ -1,19 +1,19 @@
 //! Runs a query on the nodes without a job log. If its coordinator is lost, the query begins again under a new id.
 
+use std::time::Duration;
+
 use cortado_protocol::JobId;
-use cortado_protocol::client::ClientRequest;
+use cortado_sdk::requests::await_done;
 
 use super::{Remote, fetching};
-use crate::Progress;
 use crate::job::{Done, Job};
 use crate::listener::{Event, Listener};
-use crate::requests::status_after;
 use crate::{Error, terms};
 
 /// A query that loses its coordinator so often may be what ends those nodes.
 const ATTEMPTS: usize = 5;
 /// How long a request for the state waits for the end.
-const WAIT_MS: u32 = 500;
+const STATUS_WAIT: Duration = Duration::from_millis(500);
 
 impl Remote {
     pub(super) async fn query(
@@ -54,15 +54,7 @@ impl Remote {
         if id.keeps_result() {
             listener.tell(Event::Submitted(id));
         }
-        let status = loop {
-            let status =
-                status_after(&*self.port, ClientRequest::Status { job: id, wait_ms: WAIT_MS })
-                    .await?;
-            listener.note(Progress::Status(&status));
-            if status.state.is_final() {
-                break Error::ended(&status).map_or(Ok(status), Err)?;
-            }
-        };
+        let status = await_done(&*self.port, id, STATUS_WAIT, listener).await?;
         let done = fetching::fetch(&self.port, &status, &self.temporary).await?;
         let stages = if is_profiled { self.profile(id).await? } else { Vec::new() };
         Ok(Done { job: done.job.filter(|id| id.keeps_result()), stages, ..done })

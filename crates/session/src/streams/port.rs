@@ -5,12 +5,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::JobId;
-use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse};
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::stream::StreamRequest;
 use cortado_sdk::publisher::Outcome;
 
-use crate::Error;
 use crate::port::Port;
 
 #[derive(Clone)]
@@ -26,23 +25,10 @@ impl cortado_sdk::publisher::Port for StreamPort {
     }
 
     async fn ask(&self, request: StreamRequest) -> Result<(ClientResponse, Bytes), ClientError> {
-        self.0.ask(ClientRequest::Stream(self.1, request)).await.map_err(for_publisher)
+        self.0.ask(ClientRequest::Stream(self.1, request)).await.map_err(Into::into)
     }
 
     async fn send(&self, header: BatchHeader, payload: Bytes) -> Result<Outcome, ClientError> {
-        self.0.send_events(self.1, header, payload).await.map_err(for_publisher)
+        self.0.send_events(self.1, header, payload).await.map_err(Into::into)
     }
-}
-
-/// An error in the form that a publisher passes on. It becomes the same error again.
-fn for_publisher(error: Error) -> ClientError {
-    let kind = match error {
-        Error::Forbidden(_) => ErrorKind::Forbidden,
-        Error::Conflict(_) => ErrorKind::Conflict,
-        Error::NotFound(_) => ErrorKind::NotFound,
-        Error::Ended(_) => ErrorKind::Ended,
-        Error::Unreachable(_) => ErrorKind::Unavailable,
-        _ => ErrorKind::BadInput,
-    };
-    ClientError::new(kind, error.to_string())
 }

@@ -10,10 +10,11 @@
 //! Invariant: every added batch is either waiting, in flight at one or two nodes, or done.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cortado_membership::ring::{batch_key, owners, slot_key};
 use cortado_protocol::{JobId, NodeId, home_slot};
+use tokio::time::Instant;
 
 /// Most batches in flight at one node.
 pub(super) const WINDOW: usize = 8;

@@ -1,7 +1,9 @@
 //! Limits the rate of an upload.
 
 use std::num::NonZeroU64;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 /// The time of the next batch.
 #[derive(Debug)]
