@@ -16,16 +16,17 @@ use crate::answer::Refused;
 pub(crate) const BODY_BYTES: usize = 512 << 10;
 /// How long a body may take.
 pub(crate) const BODY_TIME: Duration = Duration::from_secs(30);
-/// Limits for the rest of a refused body that is read and dropped: bytes and time.
-const DROPPED: (usize, Duration) = (4 << 20, Duration::from_secs(5));
-/// The same limits for a body that is dropped while the answer is sent.
-const DROPPED_MEANWHILE: (usize, Duration) = (1 << 30, Duration::from_secs(30));
+/// Most bytes of the rest of a refused body that are read and dropped.
+const DROPPED_BYTES: usize = 4 << 20;
+/// How long the answer waits for that.
+const DROPPED_TIME: Duration = Duration::from_secs(5);
+/// Most bytes that are dropped while the answer is sent.
+const DROPPED_MEANWHILE_BYTES: usize = 1 << 30;
 
 /// Reads a body of at most [`BODY_BYTES`].
 pub(crate) async fn read(headers: &HeaderMap, body: &mut Body) -> Result<Bytes, Refused> {
     let mut all = BytesMut::new();
-    if declared_len(headers) <= BODY_BYTES
-        && read_on(body, &mut all, (BODY_BYTES, BODY_TIME)).await?
+    if declared_len(headers) <= BODY_BYTES && read_on(body, &mut all, BODY_BYTES, BODY_TIME).await?
     {
         return Ok(all.freeze());
     }
@@ -44,7 +45,8 @@ pub(crate) fn declared_len(headers: &HeaderMap) -> usize {
 pub(crate) async fn read_on(
     body: &mut Body,
     all: &mut BytesMut,
-    (limit, time): (usize, Duration),
+    limit: usize,
+    time: Duration,
 ) -> Result<bool, Refused> {
     let read = async {
         while all.len() <= limit {
@@ -62,16 +64,16 @@ pub(crate) async fn read_on(
 /// Reads what is left of a body whose request is refused. Many clients read no answer before they have sent
 /// all, and a connection that is closed with bytes unread loses the answer.
 pub(crate) async fn drop_rest(body: &mut Body) {
-    drop_within(body, DROPPED).await;
+    drop_within(body, DROPPED_BYTES, DROPPED_TIME).await;
 }
 
 /// Like [`drop_rest`], but the answer does not wait for it, so much more can be dropped. A client that asks before
 /// it sends (`Expect: 100-continue`) gets the refusal instead.
 pub(crate) fn drop_meanwhile(mut body: Body) {
-    tokio::spawn(async move { drop_within(&mut body, DROPPED_MEANWHILE).await });
+    tokio::spawn(async move { drop_within(&mut body, DROPPED_MEANWHILE_BYTES, BODY_TIME).await });
 }
 
-async fn drop_within(body: &mut Body, (bytes, time): (usize, Duration)) {
+async fn drop_within(body: &mut Body, bytes: usize, time: Duration) {
     let rest = async {
         let mut dropped = 0;
         while let Some(Ok(frame)) = body.frame().await {

@@ -30,9 +30,9 @@ pub(crate) async fn nodes(
     State(site): State<Arc<Site>>,
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
-    let of = Arc::clone(&site);
+    let owned_site = Arc::clone(&site);
     let ask = async move {
-        match of.ask(ClientRequest::Cluster).await? {
+        match owned_site.ask(ClientRequest::Cluster).await? {
             (ClientResponse::Cluster(view), tail) => {
                 let cluster = Cluster::new(&view, &Versions::decode(&tail))
                     .with_tolerance(Tolerance::decode(&tail))
@@ -54,9 +54,9 @@ pub(crate) async fn ring(
     State(site): State<Arc<Site>>,
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
-    let of = Arc::clone(&site);
+    let owned_site = Arc::clone(&site);
     let ask = async move {
-        match of.ask(ClientRequest::Ring).await? {
+        match owned_site.ask(ClientRequest::Ring).await? {
             (ClientResponse::Ring(view), _) => Ok(Answer::json(&Ring::from(&view))),
             (other, _) => Err(Refused::unexpected(&other)),
         }

@@ -73,7 +73,7 @@ async fn newest_windows(
 
 async fn default_stream(site: &Arc<Site>, caller: &Caller) -> Result<String, Refused> {
     let mut all = seen_streams(site, caller).await?;
-    let at = all.iter().position(|of| of.stream == "events").unwrap_or_default();
+    let at = all.iter().position(|named| named.stream == "events").unwrap_or_default();
     if all.is_empty() {
         return Err(Refused::not_found("there is no stream"));
     }

@@ -170,7 +170,7 @@ struct Kept {
     error: Option<ClientError>,
 }
 
-/// See the module's description.
+/// The newest rows of one output, which its readers share.
 pub(crate) struct Feed {
     kept: Mutex<Kept>,
     /// Counts changes: new rows, the end, an error, and the first answer.

@@ -105,10 +105,10 @@ pub(crate) async fn jobs(
     Extension(caller): Extension<Caller>,
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
-    let of = Arc::clone(&site);
+    let owned_site = Arc::clone(&site);
     let question = site.question("jobs", &caller);
     let ask = async move {
-        let all = of.cache.jobs.get("jobs", SHORT, all(Arc::clone(&of))).await?;
+        let all = owned_site.cache.jobs.get("jobs", SHORT, all(Arc::clone(&owned_site))).await?;
         let seen = all.jobs.iter().filter(|status| caller.sees(&status.owner));
         Ok(Answer::json(&seen.map(Job::from).collect::<Vec<_>>()))
     };
@@ -133,8 +133,8 @@ pub(crate) async fn job(
 ) -> Result<Response, Refused> {
     let id = job_id(&id)?;
     look(&site, &caller, id).await?;
-    let of = Arc::clone(&site);
-    let ask = async move { Ok(Answer::json(&Job::from(&status(&of, id).await?))) };
+    let owned_site = Arc::clone(&site);
+    let ask = async move { Ok(Answer::json(&Job::from(&status(&owned_site, id).await?))) };
     site.answer(&format!("job {id}"), &headers, ask).await
 }
 
@@ -192,7 +192,7 @@ pub(crate) async fn cancel(
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
     let id = job_id(&id)?;
-    let inside = &site.inside()?.of(caller);
+    let inside = &site.inside()?.acting_as(caller);
     let ask = |request| async move {
         match inside.ask(request).await? {
             (ClientResponse::Status(status), _) => Ok(status),
@@ -227,7 +227,7 @@ pub(crate) async fn delete(
     if id.writes_table() {
         return super::sql::delete_load(&site, caller, id).await.map(|()| StatusCode::NO_CONTENT);
     }
-    let answered = site.inside()?.of(caller).ask(ClientRequest::Delete(id)).await?;
+    let answered = site.inside()?.acting_as(caller).ask(ClientRequest::Delete(id)).await?;
     site.cache.job_changed();
     match answered {
         (ClientResponse::Accepted, _) => Ok(StatusCode::NO_CONTENT),
@@ -290,14 +290,15 @@ pub(crate) async fn result(
         })?;
         guard = FormulaGuard::of_output(&plan, &name);
     }
-    Ok(download(site, id, (&files[at], start), guard))
+    Ok(download(site, id, &files[at], start, guard))
 }
 
 /// Sends a file, which begins at a place of the result, chunk by chunk.
 fn download(
     site: Arc<Site>,
     job: JobId,
-    (file, start): (&ResultFile, u64),
+    file: &ResultFile,
+    start: u64,
     mut guard: Option<FormulaGuard>,
 ) -> Response {
     let end = start + file.bytes;

@@ -33,9 +33,9 @@ pub(crate) async fn metrics(
     Extension(caller): Extension<Caller>,
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
-    let of = Arc::clone(&site);
+    let owned_site = Arc::clone(&site);
     let question = site.question("metrics", &caller);
-    let ask = async move { Ok(Answer::new(TEXT, text(&of, &caller).await.into())) };
+    let ask = async move { Ok(Answer::new(TEXT, text(&owned_site, &caller).await.into())) };
     site.answer(&question, &headers, ask).await
 }
 

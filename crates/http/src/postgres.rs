@@ -1,4 +1,4 @@
-//! The PostgreSQL port. It shares the tokens, the certificate, the turns and the caches of SQL over HTTP.
+//! The PostgreSQL port. It shares the tokens, the certificate, the permits and the caches of SQL over HTTP.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -15,19 +15,19 @@ use crate::answer::Refused;
 use crate::body::BODY_BYTES;
 use crate::lock::lock;
 use crate::site::{Shown, Site};
+use crate::sql::permits::{Permit, RequestPermit};
 use crate::sql::port::{session_of, too_busy};
 use crate::sql::request::{BRIEF_BYTES, SQL_BYTES};
 use crate::sql::running::log_if_slow;
 use crate::sql::threads;
-use crate::sql::turns::{RequestTurn, Turn};
 
 /// A client that has logged in.
 struct Client {
     site: Arc<Site>,
     caller: Caller,
     token: Shown,
-    turn: Arc<RequestTurn>,
-    upload: Mutex<Option<Turn>>,
+    permit: Arc<RequestPermit>,
+    upload: Mutex<Option<Permit>>,
 }
 
 /// Serves a connection to its end.
@@ -44,7 +44,7 @@ pub(crate) async fn serve(site: Arc<Site>, socket: TcpStream) {
     while let Some(mut connection) = open {
         let waited = client.unless_revoked(async {
             connection.wait().await?;
-            client.turn.begin().await;
+            client.permit.begin().await;
             Ok(())
         });
         if let Err(why) = waited.await {
@@ -81,15 +81,15 @@ fn admit(site: &Arc<Site>, login: &Login) -> Result<(Arc<Client>, Session), Fail
         .filter(|(_, caller)| caller.name == login.user)
         .ok_or_else(Failure::wrong_password)?;
     caller.may(Right::Any).map_err(|refusal| Failure::fatal(SqlState::LOGIN, refusal.message))?;
-    let turn = Arc::new(site.turns.of(&caller.name));
-    let session = session_of(site, &caller, None, &turn, Options::default())
+    let permit = Arc::new(site.permits.idle(&caller.name));
+    let session = session_of(site, &caller, None, &permit, Options::default())
         .map_err(|problem| starting(problem.into()))?;
     Ok((
         Arc::new(Client {
             site: Arc::clone(site),
             caller,
             token: Shown(Some(id)),
-            turn,
+            permit,
             upload: Mutex::default(),
         }),
         session,
@@ -111,11 +111,11 @@ impl Client {
         }
     }
 
-    /// Uses one turn. Returns the connection, unless it has ended.
+    /// Works while it holds the permit. Returns the connection, unless it has ended.
     async fn work(&self, mut connection: Box<Connection>) -> Option<Box<Connection>> {
         let stays = self.unless_revoked(connection.work()).await;
         lock(&self.upload).take();
-        self.turn.end().await;
+        self.permit.end().await;
         if stays == Ok(true) {
             return Some(connection);
         }
@@ -140,18 +140,18 @@ impl Host for Client {
         Box::pin(async move {
             if bytes > BODY_BYTES && lock(&self.upload).is_none() {
                 self.caller.may(Right::Change)?;
-                let turn = self.turn.upload().await.map_err(too_busy)?;
-                *lock(&self.upload) = Some(turn);
+                let permit = self.permit.upload().await.map_err(too_busy)?;
+                *lock(&self.upload) = Some(permit);
             }
             if bytes > BRIEF_BYTES {
-                self.turn.lengthen().await.map_err(too_busy)?;
+                self.permit.enter_slow_queue().await.map_err(too_busy)?;
             }
             Ok(())
         })
     }
 
     fn ran(&self, script: &Script, at: usize, took: Duration, error: Option<&Error>) {
-        log_if_slow(&self.site, &self.caller, (script, at), took, None, error);
+        log_if_slow(&self.site, &self.caller, script, at, took, None, error);
         if script.statements()[at].is_change() {
             self.site.cache.job_changed();
         }

@@ -26,7 +26,7 @@ use crate::answer::{Answer, Problem, Refused};
 use crate::body::{self, BODY_BYTES, BODY_TIME};
 use crate::guard::Holder;
 use crate::names::{self, Asker};
-use crate::publisher::InsidePort;
+use crate::publisher::StreamPort;
 use crate::publishers::{Place, Route, Size};
 use crate::request_id::Routine;
 use crate::site::{Shown, Site};
@@ -159,7 +159,7 @@ impl Request<'_> {
             _ => self.caller.clone(),
         };
         Ok(Route {
-            port: InsidePort { inside: self.site.inside()?.of(acts_as), job: stream.job },
+            port: StreamPort { inside: self.site.inside()?.acting_as(acts_as), job: stream.job },
             plan: streams::plan(self.site, stream.job).await?,
             client: self.caller.name.clone(),
             owner: stream.owner.clone(),
@@ -175,11 +175,11 @@ impl Request<'_> {
         body: &mut Body,
     ) -> Result<(Bytes, Option<Place>), Refused> {
         let mut all = BytesMut::new();
-        if body::read_on(body, &mut all, (BODY_BYTES, BODY_TIME)).await? {
+        if body::read_on(body, &mut all, BODY_BYTES, BODY_TIME).await? {
             return Ok((all.freeze(), None));
         }
         let place = self.site.publishers.enter(route, Size::Large).await;
-        if body::read_on(body, &mut all, (self.site.events_bytes, LARGE_TIME)).await? {
+        if body::read_on(body, &mut all, self.site.events_bytes, LARGE_TIME).await? {
             return Ok((all.freeze(), Some(place)));
         }
         Err(Limits::large(self.site.events_bytes).too_many_bytes())

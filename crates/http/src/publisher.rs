@@ -41,12 +41,12 @@ pub(crate) struct Post {
 
 /// The port to a stream through this node.
 #[derive(Clone)]
-pub(crate) struct InsidePort {
+pub(crate) struct StreamPort {
     pub(crate) inside: Inside,
     pub(crate) job: JobId,
 }
 
-impl InsidePort {
+impl StreamPort {
     /// Whether the coordinator says at once that the stream was cancelled.
     async fn is_cancelled(&self) -> bool {
         let ask = self.inside.ask(ClientRequest::Status { job: self.job, wait_ms: 0 });
@@ -57,7 +57,7 @@ impl InsidePort {
     }
 }
 
-impl Port for InsidePort {
+impl Port for StreamPort {
     fn job(&self) -> JobId {
         self.job
     }
@@ -98,10 +98,10 @@ impl Port for InsidePort {
     }
 }
 
-/// See the module's description.
+/// Sends the events that are posted for one stream as batches.
 pub(crate) struct Publisher {
-    pub(crate) port: InsidePort,
-    pub(crate) live: Live<InsidePort>,
+    pub(crate) port: StreamPort,
+    pub(crate) live: Live<StreamPort>,
     pub(crate) state: Arc<Mutex<State>>,
 }
 

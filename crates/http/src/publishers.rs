@@ -18,7 +18,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use crate::answer::Refused;
 use crate::lock::lock;
-use crate::publisher::{InsidePort, Post, Publisher, State};
+use crate::publisher::{Post, Publisher, State, StreamPort};
 
 /// How much older an event may be than earlier ones, before its window is published without it.
 const DISORDER_MS: i64 = 5_000;
@@ -78,7 +78,7 @@ pub(crate) struct Place {
 /// What identifies a publisher, and what it needs to start.
 pub(crate) struct Route {
     /// The port to its stream, with the rights that it acts with.
-    pub(crate) port: InsidePort,
+    pub(crate) port: StreamPort,
     pub(crate) plan: Arc<StreamPlan>,
     /// The name of the client that posts.
     pub(crate) client: String,
@@ -112,7 +112,7 @@ struct Last {
     shared_until: Instant,
 }
 
-/// See the module's description.
+/// All publishers of this node, and the limits of their requests.
 pub(crate) struct Publishers {
     all: Mutex<HashMap<(JobId, Poster), Arc<Handle>>>,
     last: Mutex<HashMap<JobId, Last>>,
@@ -154,8 +154,8 @@ impl Publishers {
             Poster::Client(client, false) => (format!("http:{client}@{node}"), port.clone()),
             Poster::Lane(lane) => (
                 format!("http{}@{node}", lane + 1),
-                InsidePort {
-                    inside: port.inside.of(Caller::new(owner, Role::Client)),
+                StreamPort {
+                    inside: port.inside.acting_as(Caller::new(owner, Role::Client)),
                     job: port.job,
                 },
             ),
@@ -219,14 +219,14 @@ impl Publishers {
         Place { _permits: [own, self.places.enter(size).await] }
     }
 
-    /// Does work on a body on another thread, when it has its turn.
+    /// Does work on a body on another thread, when it has its permit.
     pub(crate) async fn work<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Refused> {
-        let turn = acquire(&self.readers).await;
+        let permit = acquire(&self.readers).await;
         let work = move || {
-            let _turn = turn;
+            let _permit = permit;
             work()
         };
         tokio::task::spawn_blocking(work).await.map_err(|_| stops())

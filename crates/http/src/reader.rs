@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use crate::feed::{Feed, Item, Next, Sent, rows};
 use cortado_session::inside::Inside;
 
-/// See the module's description.
+/// One client's position in an output of a stream.
 pub(crate) struct Reader {
     inside: Inside,
     job: JobId,
@@ -33,7 +33,8 @@ impl Reader {
     /// Reads an output after a cursor, or the rows that its feed has kept.
     pub(crate) fn new(
         inside: Inside,
-        (job, output): (JobId, String),
+        job: JobId,
+        output: String,
         feed: Arc<Feed>,
         after: Option<Cursor>,
     ) -> Self {

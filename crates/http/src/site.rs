@@ -28,7 +28,7 @@ use crate::node::{Config, Monitor, Readers, Started};
 use crate::publishers::Publishers;
 use crate::rollups::Rollups;
 use crate::serve::Places;
-use crate::sql::turns::Turns;
+use crate::sql::permits::Permits;
 use crate::tls::Certificate;
 
 /// How long a node that has just started waits for its peers before it refuses a page as that of a
@@ -62,7 +62,7 @@ pub(crate) struct Site {
     pub(crate) feeds: Feeds,
     pub(crate) rollups: Rollups,
     pub(crate) publishers: Publishers,
-    pub(crate) turns: Arc<Turns>,
+    pub(crate) permits: Arc<Permits>,
     pub(crate) cancellers: Cancellers,
     pub(crate) shared: Arc<Shared>,
     pub(crate) slow_statement: Duration,
@@ -86,7 +86,7 @@ impl Site {
             feeds: Feeds::default(),
             rollups: Rollups::default(),
             publishers: Publishers::default(),
-            turns: Arc::default(),
+            permits: Arc::default(),
             cancellers: Cancellers::default(),
             shared: Arc::new(Shared::within(config.cache_bytes)),
             slow_statement: config.slow_statement,

@@ -1,7 +1,7 @@
 //! SQL over HTTP. The node runs the same session as `cortado sql`, in the caller's name.
 //!
 //! ```text
-//! statements (the handler) ──▶ turns ──▶ request ──▶ running, on a thread of its own ──▶ port ──▶ this node
+//! statements (the handler) ──▶ permits ──▶ request ──▶ running, on a thread of its own ──▶ port ──▶ this node
 //!            ◀── the head and the body, a large one through a pipe ── outcome ◀── the rows
 //! ```
 
@@ -11,12 +11,12 @@ mod format;
 mod loads;
 mod notes;
 mod outcome;
+pub(crate) mod permits;
 mod pipe;
 pub(crate) mod port;
 pub(crate) mod request;
 pub(crate) mod running;
 pub(crate) mod statements;
 pub(crate) mod threads;
-pub(crate) mod turns;
 
 pub(crate) use self::loads::delete_load;

@@ -36,9 +36,9 @@ const GONE_BATCHES: HeaderName = HeaderName::from_static("cortado-gone-batches")
 
 /// The plan of a stream.
 pub(crate) async fn plan(site: &Arc<Site>, job: JobId) -> Result<Arc<StreamPlan>, Refused> {
-    let of = Arc::clone(site);
+    let owned_site = Arc::clone(site);
     let ask = async move {
-        let (spec, rules) = jobs::spec(&of, job).await?;
+        let (spec, rules) = jobs::spec(&owned_site, job).await?;
         let parse = move || StreamPlan::parse_under(&spec.plan_toml, rules).ok().map(Arc::new);
         let plan = tokio::task::spawn_blocking(parse).await.ok().flatten();
         plan.ok_or_else(|| Refused::new(StatusCode::BAD_GATEWAY, "this node can't read the plan"))
@@ -90,13 +90,14 @@ pub(crate) async fn streams(
     Extension(caller): Extension<Caller>,
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
-    let of = Arc::clone(&site);
+    let owned_site = Arc::clone(&site);
     let question = site.question("streams", &caller);
     let ask = async move {
-        let mut all = seen_streams(&of, &caller).await?;
+        let mut all = seen_streams(&owned_site, &caller).await?;
         for stream in &mut all {
             // If the stream does not answer now, its outputs are not known.
-            (stream.outputs, stream.views) = outputs(&of, stream.job).await.unwrap_or_default();
+            (stream.outputs, stream.views) =
+                outputs(&owned_site, stream.job).await.unwrap_or_default();
         }
         Ok(Answer::json(&all))
     };
@@ -130,10 +131,10 @@ pub(crate) async fn status(
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
     let job = find(&site, &caller, &name, Right::Look).await?;
-    let of = Arc::clone(&site);
+    let owned_site = Arc::clone(&site);
     let ask = async move {
-        let stream = Stream::new(&name, job, &status_of(&of, job).await?);
-        Ok(Answer::json(&stream.with_views(views(&of, job).await?)))
+        let stream = Stream::new(&name, job, &status_of(&owned_site, job).await?);
+        Ok(Answer::json(&stream.with_views(views(&owned_site, job).await?)))
     };
     site.answer(&format!("status {job}"), &headers, ask).await
 }
@@ -306,26 +307,28 @@ pub(crate) async fn output(
     let accepts =
         |value: &HeaderValue| value.to_str().is_ok_and(|v| v.contains("text/event-stream"));
     if headers.get_all(ACCEPT).iter().any(accepts) {
-        return live((site, token), (job, output), after, from.brief);
+        return live(site, token, job, output, after, from.brief);
     }
     let has_cursor = after.as_ref().is_some_and(|after| *after != Cursor::default());
     let after = match after {
         Some(cursor) => cursor,
         None => latest(site.inside()?, job).await?,
     };
-    lines(site, (job, output), (after, has_cursor), from.brief).await
+    lines(site, job, output, after, has_cursor, from.brief).await
 }
 
 /// Rows as they are published, until the client's token is revoked.
 fn live(
-    (site, token): (Arc<Site>, Shown),
-    (job, output): (JobId, String),
+    site: Arc<Site>,
+    token: Shown,
+    job: JobId,
+    output: String,
     after: Option<Cursor>,
     is_brief: bool,
 ) -> Result<Response, Refused> {
     let inside = site.inside()?;
     let feed = site.feeds.of(inside, job, &output);
-    let reader = Reader::new(inside.clone(), (job, output), feed, after);
+    let reader = Reader::new(inside.clone(), job, output, feed, after);
     let revoked = async move { site.until_revoked(token).await };
     let events = stream::unfold(Some(reader), move |reader| async move {
         let mut reader = reader?;
@@ -355,8 +358,10 @@ fn live(
 /// The present rows. They have no gap: the body ends before one, and the reader's next request is told of it.
 async fn lines(
     site: Arc<Site>,
-    (job, output): (JobId, String),
-    (after, has_cursor): (Cursor, bool),
+    job: JobId,
+    output: String,
+    after: Cursor,
+    has_cursor: bool,
     is_brief: bool,
 ) -> Result<Response, Refused> {
     let first = rows(site.inside()?, job, &output, after.clone()).await?;

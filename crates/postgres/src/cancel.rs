@@ -47,7 +47,7 @@ impl Cancellers {
     pub(crate) fn add(&self) -> (Key, Arc<Cancellation>) {
         let (random, signal) = (uuid::Uuid::new_v4().as_u128(), Arc::default());
         let (key, mut all) = (((random >> 97) as i32, random as i32), lock(&self.0));
-        all.retain(|_, of| of.strong_count() > 0);
+        all.retain(|_, canceller| canceller.strong_count() > 0);
         all.insert(key, Arc::downgrade(&signal));
         (key, signal)
     }

@@ -215,10 +215,9 @@ impl Connection {
         let now = self.session.variables();
         if self.reported.as_ref() != Some(now) {
             let before = self.reported.replace(now.clone());
-            for name in REPORTED
-                .into_iter()
-                .filter(|name| before.as_ref().is_none_or(|of| of.get(name) != now.get(name)))
-            {
+            for name in REPORTED.into_iter().filter(|name| {
+                before.as_ref().is_none_or(|before| before.get(name) != now.get(name))
+            }) {
                 self.wire
                     .send(&ParameterStatus::new(name.to_owned(), terminable(now.get(name))))?;
             }

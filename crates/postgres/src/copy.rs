@@ -18,7 +18,7 @@ pub(crate) fn write_value(options: &CopyOptions, value: Option<&[u8]>, out: &mut
             return out.extend_from_slice(value);
         }
         for &byte in value {
-            match ESCAPES.iter().find(|(_, of)| *of == byte) {
+            match ESCAPES.iter().find(|(_, escaped)| *escaped == byte) {
                 Some((letter, _)) => out.extend([b'\\', *letter]),
                 None if byte == delimiter => out.extend([b'\\', byte]),
                 None => out.push(byte),

@@ -28,7 +28,7 @@ pub async fn login(bytes: &[u8], is_local: bool, tokens: Tokens) -> Option<Crede
 #[must_use]
 pub fn is_proof(first: &[u8], last: &[u8], binding: Option<&[u8]>, keys: ScramKeys) -> bool {
     scram::mechanisms(binding).iter().any(|mechanism| {
-        Exchange::begin((mechanism, first), binding, b"salt", "")
+        Exchange::begin(mechanism, first, binding, b"salt", "")
             .and_then(|exchange| exchange.finish(last, [(0, keys)]))
             .is_ok()
     })

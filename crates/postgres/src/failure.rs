@@ -63,7 +63,7 @@ impl Failure {
                 let before = |line: usize| {
                     text.split_inclusive('\n')
                         .take(line.saturating_sub(1))
-                        .map(|of| of.chars().count())
+                        .map(|line| line.chars().count())
                         .sum::<usize>()
                 };
                 Self {

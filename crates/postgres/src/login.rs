@@ -72,8 +72,8 @@ pub(crate) async fn negotiate(
         socket.read_exact(&mut packet[4..]).await.ok()?;
         match decode(packet)? {
             Frontend::Startup(startup) => break startup,
-            Frontend::CancelRequest(of) => {
-                cancellers.cancel((of.pid, of.secret_key.as_i32()?));
+            Frontend::CancelRequest(request) => {
+                cancellers.cancel((request.pid, request.secret_key.as_i32()?));
                 return None;
             }
             asked => match tls

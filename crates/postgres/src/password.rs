@@ -46,7 +46,8 @@ pub(crate) async fn ask(
     let first = answer_to(wire, Authentication::SASL(scram::mechanisms(binding))).await?;
     let first = first.into_sasl_initial_response().map_err(Failure::violation)?;
     let exchange = Exchange::begin(
-        (&first.auth_method, &first.data.unwrap_or_default()),
+        &first.auth_method,
+        &first.data.unwrap_or_default(),
         binding,
         &ScramKeys::salt(user),
         &uuid::Uuid::new_v4().simple().to_string(),

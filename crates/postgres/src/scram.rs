@@ -33,7 +33,8 @@ fn malformed() -> Failure {
 impl Exchange {
     /// Reads the client's first message. As in PostgreSQL, the user's name in it does not count.
     pub(crate) fn begin(
-        (mechanism, message): (&str, &[u8]),
+        mechanism: &str,
+        message: &[u8],
         binding: Option<&[u8]>,
         salt: &[u8],
         own_nonce: &str,
@@ -120,7 +121,7 @@ mod tests {
 
     #[test]
     fn a_proof_names_its_token_among_those_of_a_user() {
-        let exchange = Exchange::begin(FIRST, Some(b"hash"), b"salt", "def").unwrap();
+        let exchange = Exchange::begin(FIRST.0, FIRST.1, Some(b"hash"), b"salt", "def").unwrap();
         let other = (1, ScramKeys { stored: [1; 32], ..keys() });
         assert_eq!(
             exchange.finish(LAST.as_bytes(), [other, (2, keys())]),
@@ -134,7 +135,8 @@ mod tests {
     #[test]
     fn a_proof_holds_for_no_other_certificate_or_nonce() {
         for (binding, nonce) in [(b"else", "def"), (b"hash", "de")] {
-            let exchange = Exchange::begin(FIRST, Some(binding), b"salt", nonce).unwrap();
+            let exchange =
+                Exchange::begin(FIRST.0, FIRST.1, Some(binding), b"salt", nonce).unwrap();
             assert_eq!(
                 exchange.finish(LAST.as_bytes(), [(2, keys())]).unwrap_err().code,
                 SqlState::PROTOCOL
@@ -144,7 +146,9 @@ mod tests {
 
     #[test]
     fn a_client_that_has_missed_the_offer_of_a_binding_is_refused() {
-        let begins = |first, binding| Exchange::begin(first, binding, b"salt", "def").is_ok();
+        let begins = |(mechanism, message), binding| {
+            Exchange::begin(mechanism, message, binding, b"salt", "def").is_ok()
+        };
         let unaware = (PLAIN, &b"y,,n=,r=abc"[..]);
         assert!(begins(unaware, None) && !begins(unaware, Some(b"hash")));
         assert!(!begins(FIRST, None) && !begins((BOUND, b"n,,n=,r=abc"), Some(b"hash")));

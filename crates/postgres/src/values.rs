@@ -156,8 +156,8 @@ fn write_text(ty: Type, value: &[u8], zone: &TimeZone, out: &mut Vec<u8>) -> Opt
             array::join(items, out);
         }
         Type::Interval => {
-            let of = Interval::parse(str::from_utf8(value).ok()?)?;
-            Interval { nanos: of.nanos / 1_000 * 1_000, ..of }.write(out);
+            let interval = Interval::parse(str::from_utf8(value).ok()?)?;
+            Interval { nanos: interval.nanos / 1_000 * 1_000, ..interval }.write(out);
         }
         Type::Bool => out.extend(value.first()),
         Type::Float => out.extend(postgres::float_text(parsed(value)?).bytes()),
@@ -256,16 +256,16 @@ fn read_binary(ty: Type, bytes: &[u8]) -> Option<String> {
             return String::from_utf8(text).ok();
         }
         (Type::Numeric(_), _) => return numeric::read(bytes),
-        (Type::Uuid, _) => return Uuid::from_slice(bytes).ok().map(|of| of.to_string()),
+        (Type::Uuid, _) => return Uuid::from_slice(bytes).ok().map(|uuid| uuid.to_string()),
         (Type::Float, 4) => {
             return Some(f32::from_bits(whole() as u32))
-                .filter(|of| of.is_finite())
-                .map(|of| format!("{of:?}"));
+                .filter(|float| float.is_finite())
+                .map(|float| format!("{float:?}"));
         }
         (Type::Float, 8) => {
             return Some(f64::from_bits(whole() as u64))
-                .filter(|of| of.is_finite())
-                .map(|of| format!("{of:?}"));
+                .filter(|float| float.is_finite())
+                .map(|float| format!("{float:?}"));
         }
         (Type::Bool, 1) | (Type::Int, 2 | 4 | 8) => whole(),
         (Type::Oid, 4) => (whole() as u32).into(),

@@ -220,7 +220,7 @@ pub(crate) mod tests {
         fn any_body_is_a_message_or_an_error_with_a_code(body in noise()) {
             for kind in b"pQPBCDEHSXdfc?" {
                 let frame = [&[*kind][..], &(body.len() as u32 + 4).to_be_bytes(), &body].concat();
-                let code = decode(frame[..].into()).err().map(|of| of.code);
+                let code = decode(frame[..].into()).err().map(|failure| failure.code);
                 prop_assert!(matches!(code, None | Some(SqlState::PROTOCOL | SqlState::ENCODING)));
             }
         }

@@ -65,7 +65,7 @@ impl Inside {
 
     /// A client of the same node that asks as `caller`.
     #[must_use]
-    pub fn of(&self, caller: Caller) -> Self {
+    pub fn acting_as(&self, caller: Caller) -> Self {
         Self::new(Arc::clone(&self.node), caller)
     }
 

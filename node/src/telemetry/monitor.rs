@@ -190,7 +190,7 @@ fn log(running: &Running, sheet: &mut Sheet) {
     let (classes, sum) = running.log.syncs();
     let bounds = SYNC_CLASSES.map(|micros| micros as f64 / 1e6);
     let help = "Time until a group of records is on the disk";
-    sheet.histogram("log_sync_seconds", help, &[], (&bounds, &classes, sum));
+    sheet.histogram("log_sync_seconds", help, &[], &bounds, &classes, sum);
 }
 
 async fn snapshot(running: &Running) -> Option<Snapshot> {

@@ -37,7 +37,7 @@ pub(crate) async fn clean_up(datasets: Arc<Datasets>, inside: Inside, abandoned:
     match unfinished.await {
         Ok(all) => {
             for (owner, dataset, job) in all {
-                let inside = inside.of(Caller::new(owner, Role::Client));
+                let inside = inside.acting_as(Caller::new(owner, Role::Client));
                 let reads = Arc::clone(&datasets.reads);
                 tokio::spawn(
                     Sending { inside, folder: dataset.path.clone(), job, reads }.run(dataset),

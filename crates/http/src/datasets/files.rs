@@ -138,7 +138,7 @@ pub(crate) async fn put(
     headers: HeaderMap,
     mut body: Body,
 ) -> Result<StatusCode, Refused> {
-    let taken = take(&site, holder, (&name, &path), &headers, &mut body).await;
+    let taken = take(&site, holder, &name, &path, &headers, &mut body).await;
     if taken.is_err() {
         body::drop_rest(&mut body).await;
     }
@@ -148,7 +148,8 @@ pub(crate) async fn put(
 async fn take(
     site: &Site,
     holder: Result<Holder, Refused>,
-    (name, path): (&str, &str),
+    name: &str,
+    path: &str,
     headers: &HeaderMap,
     body: &mut Body,
 ) -> Result<(), Refused> {
@@ -160,10 +161,10 @@ async fn take(
     };
     let (place, held) = asked.change(path).await?;
     asked.check_room(length).await?;
-    let of = place.clone();
-    let stored = on_disk(move || of.create(length)).await?;
+    let target = place.clone();
+    let stored = on_disk(move || target.create(length)).await?;
     if length > 0 {
-        receiving::receive(&asked.datasets, (&place, stored), &held, body).await?;
+        receiving::receive(&asked.datasets, &place, stored, &held, body).await?;
     }
     Ok(())
 }

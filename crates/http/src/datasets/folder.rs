@@ -167,8 +167,8 @@ impl Dataset {
     pub(super) fn bytes_of_client(&self) -> io::Result<u64> {
         let mut bytes = 0;
         for entry in self.path.parent().map_or(Ok(Vec::new()), entries)? {
-            let of = Self { name: String::new(), path: entry.path() };
-            bytes += of.files()?.0.iter().map(|file| file.received).sum::<u64>();
+            let dataset = Self { name: String::new(), path: entry.path() };
+            bytes += dataset.files()?.0.iter().map(|file| file.received).sum::<u64>();
         }
         Ok(bytes)
     }

@@ -9,7 +9,7 @@ use tokio::sync::{OwnedMutexGuard, watch};
 
 use crate::lock::lock;
 
-/// See the module's description.
+/// The files that requests are changing now.
 #[derive(Default)]
 pub(super) struct FileLocks(Mutex<HashMap<PathBuf, Weak<FileQueue>>>);
 

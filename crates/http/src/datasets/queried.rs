@@ -19,7 +19,7 @@ use super::reading::Question;
 use super::store::Datasets;
 use crate::lock::lock;
 
-/// See the module's description. Its methods block.
+/// Finds the files of a statement in its caller's datasets. Its methods block.
 pub(crate) struct Queried {
     datasets: Arc<Datasets>,
     caller: Caller,

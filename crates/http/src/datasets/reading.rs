@@ -256,7 +256,7 @@ pub fn read_dataset() -> io::Result<()> {
             tell_found(scan(&folder, &plan).map_err(|error| failed(&folder, &error)))
         }
         Question::Batches { folder, spec, rules, tables } => {
-            tell_batches(&folder, (&spec, rules), &tables)
+            tell_batches(&folder, &spec, rules, &tables)
         }
     };
     tell(&last?, &[])
@@ -311,11 +311,7 @@ fn files(folder: &Path, text: &str, rules: Rules) -> Result<Files, Told> {
     })
 }
 
-fn tell_batches(
-    folder: &Path,
-    (spec, rules): (&JobSpec, Rules),
-    tables: &[u16],
-) -> io::Result<Told> {
+fn tell_batches(folder: &Path, spec: &JobSpec, rules: Rules, tables: &[u16]) -> io::Result<Told> {
     let plan = match Plan::parse_within(&spec.plan_toml, Budget::ACCEPTED) {
         Ok(plan) => plan.under(rules),
         Err(error) => return Ok(Told::Failed(error.to_string())),

@@ -25,7 +25,8 @@ const IDLE: Duration = Duration::from_secs(30);
 /// ends.
 pub(super) async fn receive(
     datasets: &Datasets,
-    (place, mut stored): (&DatasetFile, Stored),
+    place: &DatasetFile,
+    mut stored: Stored,
     held: &FileLock,
     body: &mut Body,
 ) -> Result<Stored, Refused> {

@@ -175,14 +175,15 @@ impl Sending {
             rules,
             tables: work.iter().map(|work| work.table).collect(),
         };
-        let of: HashMap<u16, TableWork> = work.into_iter().map(|work| (work.table, work)).collect();
+        let by_table: HashMap<u16, TableWork> =
+            work.into_iter().map(|work| (work.table, work)).collect();
         let mut told =
             self.reads.read(question).map_err(|error| End::Unreadable(error.to_string()))?;
         let mut sent = JoinSet::new();
         while let Some((message, payload)) = told.recv().await {
             match message {
                 Told::Batch(header) => {
-                    let Some(work) = of.get(&header.table) else { continue };
+                    let Some(work) = by_table.get(&header.table) else { continue };
                     let files = &spec.tables[usize::from(header.table)];
                     if work.need(&header, files)? != Need::Send {
                         continue;
@@ -197,7 +198,7 @@ impl Sending {
                     while !sent.is_empty() {
                         take(sent.join_next().await)?;
                     }
-                    let Some(work) = of.get(&table) else { continue };
+                    let Some(work) = by_table.get(&table) else { continue };
                     work.check_end(batches, &spec.tables[usize::from(table)])?;
                     if work.only.is_none() {
                         self.ask(&ClientRequest::EndTable { job: self.job, table, batches })

@@ -75,7 +75,7 @@ pub(crate) async fn submit(
     headers: HeaderMap,
     mut body: Body,
 ) -> Result<Response, Refused> {
-    let submitted = begin(&site, holder, what, (&headers, &mut body)).await;
+    let submitted = begin(&site, holder, what, &headers, &mut body).await;
     if submitted.is_err() {
         body::drop_rest(&mut body).await;
     }
@@ -89,7 +89,8 @@ async fn begin(
     site: &Site,
     holder: Result<Holder, Refused>,
     what: Result<Query<What>, QueryRejection>,
-    (headers, body): (&HeaderMap, &mut Body),
+    headers: &HeaderMap,
+    body: &mut Body,
 ) -> Result<Submitted, Refused> {
     let Query(What { dataset, plan, job }) =
         what.map_err(|error| Refused::bad(error.body_text()))?;
@@ -114,11 +115,11 @@ async fn begin(
         }
     };
     let Asked { datasets, dataset } = asked;
-    let of = dataset.clone();
-    if let Some(message) = on_disk(move || of.incomplete()).await? {
+    let source = dataset.clone();
+    if let Some(message) = on_disk(move || source.incomplete()).await? {
         return Err(Refused::new(StatusCode::CONFLICT, message));
     }
-    let inside = site.inside()?.of(caller);
+    let inside = site.inside()?.acting_as(caller);
     let (slots, rules) = match inside.ask(ClientRequest::Cluster).await? {
         (ClientResponse::Cluster(view), tail) => (view.slots, Versions::decode(&tail).rules()),
         (other, _) => return Err(Refused::unexpected(&other)),
@@ -138,8 +139,8 @@ async fn begin(
     };
     // The same request may be under way twice.
     let _lock = datasets.locks.take(&dataset.marker(job)).await;
-    let of = dataset.clone();
-    let is_new = on_disk(move || of.begin(job)).await?;
+    let source = dataset.clone();
+    let is_new = on_disk(move || source.begin(job)).await?;
     if let Err(error) = inside.ask(ClientRequest::submit(rules, spec)).await {
         if is_new {
             on_disk(move || dataset.end(job, None)).await?;

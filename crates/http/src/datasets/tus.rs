@@ -231,7 +231,7 @@ pub(crate) async fn patch(
     headers: HeaderMap,
     mut body: Body,
 ) -> Result<Response, Refused> {
-    let stored = append(&site, holder, (&file, &named), &headers, &mut body).await;
+    let stored = append(&site, holder, &file, &named, &headers, &mut body).await;
     if stored.is_err() {
         body::drop_rest(&mut body).await;
     }
@@ -241,7 +241,8 @@ pub(crate) async fn patch(
 async fn append(
     site: &Site,
     holder: Result<Holder, Refused>,
-    (file, named): (&FileNamed, &UploadNamed),
+    file: &FileNamed,
+    named: &UploadNamed,
     headers: &HeaderMap,
     body: &mut Body,
 ) -> Result<Stored, Refused> {
@@ -255,8 +256,8 @@ async fn append(
     check_upload(&asked.dataset.place(&file.path)?, named, file).await?;
     let (place, held) = asked.change(&file.path).await?;
     check_upload(&place, named, file).await?;
-    let of = place.clone();
-    let stored = on_disk(move || of.stored()).await?.ok_or_else(|| missing(file))?;
+    let target = place.clone();
+    let stored = on_disk(move || target.stored()).await?.ok_or_else(|| missing(file))?;
     if stored.offset != offset {
         let message = format!("{} bytes are there, and not {offset}", stored.offset);
         return Err(Refused::new(StatusCode::CONFLICT, message));
@@ -264,7 +265,7 @@ async fn append(
     if stored.offset == stored.length {
         return Ok(stored);
     }
-    receiving::receive(&asked.datasets, (&place, stored), &held, body).await
+    receiving::receive(&asked.datasets, &place, stored, &held, body).await
 }
 
 #[cfg(test)]

@@ -32,10 +32,17 @@ struct Histogram(Vec<(f64, u64)>, f64);
 pub struct Sheet(BTreeMap<&'static str, (&'static str, Values)>);
 
 impl Sheet {
-    fn put(&mut self, name: &'static str, help: &'static str, of: (Labels, Value), grows: bool) {
+    fn put(
+        &mut self,
+        name: &'static str,
+        help: &'static str,
+        labels: Labels,
+        value: Value,
+        grows: bool,
+    ) {
         let new = || (help, Values::Plain(Vec::new(), grows));
         if let Values::Plain(all, _) = &mut self.0.entry(name).or_insert_with(new).1 {
-            all.push((of.0, of.1.0));
+            all.push((labels, value.0));
         }
     }
 
@@ -52,7 +59,7 @@ impl Sheet {
         labels: &[(&'static str, String)],
         value: impl Into<Value>,
     ) {
-        self.put(name, help, (labels.to_vec(), value.into()), false);
+        self.put(name, help, labels.to_vec(), value.into(), false);
     }
 
     /// One of several counts that only grow.
@@ -63,7 +70,7 @@ impl Sheet {
         labels: &[(&'static str, String)],
         value: impl Into<Value>,
     ) {
-        self.put(name, help, (labels.to_vec(), value.into()), true);
+        self.put(name, help, labels.to_vec(), value.into(), true);
     }
 
     /// One of several histograms of times: upper bounds in seconds, the count of each class and of longer
@@ -73,7 +80,9 @@ impl Sheet {
         name: &'static str,
         help: &'static str,
         labels: &[(&'static str, String)],
-        (bounds, counts, sum): (&[f64], &[u64], Duration),
+        bounds: &[f64],
+        counts: &[u64],
+        sum: Duration,
     ) {
         let bounds = bounds.iter().copied().chain([f64::INFINITY]);
         let buckets = bounds.zip(counts.iter().copied()).collect();
@@ -155,11 +164,18 @@ mod tests {
     #[test]
     fn histograms_of_one_name_have_their_labels_and_count_what_is_beyond_the_bounds() {
         let mut sheet = Sheet::default();
-        let of = |name: &str| [("stream", name.to_owned())];
+        let labels = |name: &str| [("stream", name.to_owned())];
         let sum = Duration::from_millis(2_500);
-        sheet.histogram("close_seconds", "Times", &of("a"), (&[0.5, 1.0], &[1, 0, 1], sum));
-        sheet.histogram("close_seconds", "Times", &of("b"), (&[0.5, 1.0], &[0; 3], Duration::ZERO));
-        sheet.histogram("sync_seconds", "Times", &[], (&[0.5], &[2, 3], sum));
+        sheet.histogram("close_seconds", "Times", &labels("a"), &[0.5, 1.0], &[1, 0, 1], sum);
+        sheet.histogram(
+            "close_seconds",
+            "Times",
+            &labels("b"),
+            &[0.5, 1.0],
+            &[0; 3],
+            Duration::ZERO,
+        );
+        sheet.histogram("sync_seconds", "Times", &[], &[0.5], &[2, 3], sum);
         let mut text = String::new();
         prometheus_text::encode(&mut text, &sheet.registry("cortado")).unwrap();
         for line in [

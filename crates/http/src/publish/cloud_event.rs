@@ -52,7 +52,9 @@ impl Attributes {
             };
             all.insert(name.to_owned(), value.ok_or_else(wrong)?.into());
         }
-        if let Some(name) = REQUIRED.iter().find(|name| all.get(**name).is_none_or(|of| of == "")) {
+        if let Some(name) =
+            REQUIRED.iter().find(|name| all.get(**name).is_none_or(|value| value == ""))
+        {
             return Err(Refused::bad(format!(
                 "the header ce-{name} is missing: a CloudEvent has ce-specversion, ce-id, ce-source and ce-type"
             )));

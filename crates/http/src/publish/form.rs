@@ -37,7 +37,7 @@ pub(super) enum Coding {
     Zstd,
 }
 
-/// See the module's description.
+/// How a body is written, as its headers say.
 #[derive(Debug)]
 pub(super) struct Form {
     pub(super) coding: Coding,

@@ -53,7 +53,7 @@ fn too_large(limit: &str) -> Refused {
     Refused::new(StatusCode::PAYLOAD_TOO_LARGE, message)
 }
 
-/// See the module's description.
+/// The events of a body, cut into batches.
 #[derive(Debug, Default)]
 pub(super) struct Framed {
     /// The events, with those that will be dead letters, and without blank lines.

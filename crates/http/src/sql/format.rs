@@ -35,7 +35,8 @@ impl Format {
     fn best(accept: &str) -> Option<Self> {
         let accept = if accept.trim().is_empty() { "*/*" } else { accept };
         let rated = NAMES.iter().filter_map(|(name, format)| {
-            let (exactness, weight) = accept.split(',').filter_map(|of| rate(of, name)).max()?;
+            let (exactness, weight) =
+                accept.split(',').filter_map(|range| rate(range, name)).max()?;
             (weight > 0).then_some(((weight, exactness), *format))
         });
         rated.rev().max_by_key(|(rating, _)| *rating).map(|(_, format)| format)

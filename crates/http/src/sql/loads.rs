@@ -12,11 +12,11 @@ use crate::site::Site;
 use cortado_session::inside;
 
 pub(crate) async fn delete_load(site: &Site, caller: Caller, load: JobId) -> Result<(), Refused> {
-    let turn = site.turns.take(&caller.name).await?;
-    turn.lengthen().await?;
-    let (inside, data) = (site.inside()?.of(caller), site.data()?.to_owned());
+    let permit = site.permits.take(&caller.name).await?;
+    permit.enter_slow_queue().await?;
+    let (inside, data) = (site.inside()?.acting_as(caller), site.data()?.to_owned());
     let deleted = tokio::task::spawn_blocking(move || {
-        let _turn = turn;
+        let _permit = permit;
         inside::run(inside, &abandoned::folder(&data), async |mut session| {
             session.delete_job(load).await
         })

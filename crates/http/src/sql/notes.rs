@@ -7,7 +7,7 @@ use cortado_session::{Error, Event, Listener, Observer, Progress, check_accepted
 use super::outcome::{Remarks, SqlCut};
 use crate::lock::lock;
 
-/// See the module's description.
+/// The observer of a session, which keeps its reports for the response.
 #[derive(Default)]
 pub(super) struct Notes {
     pub(super) remarks: Mutex<Remarks>,
@@ -49,7 +49,7 @@ impl Listener for Notes {
             Event::Done { receipt, .. } => {
                 remarks.receipt = Some(receipt.sentence());
                 remarks.rejected_rows +=
-                    receipt.tables.iter().map(|of| of.rows_rejected).sum::<u64>();
+                    receipt.tables.iter().map(|table| table.rows_rejected).sum::<u64>();
                 if let Err(error) = check_accepted(receipt) {
                     *lock(&self.failure) = Some(error);
                 }

@@ -113,7 +113,7 @@ impl Outcome {
             headers.insert("cortado-job", job);
         }
         let cuts: Vec<_> =
-            self.remarks.cuts.iter().map(|of| format!("{}={}", of.stream, of.cut)).collect();
+            self.remarks.cuts.iter().map(|read| format!("{}={}", read.stream, read.cut)).collect();
         if !cuts.is_empty()
             && let Ok(cuts) = HeaderValue::from_str(&cuts.join(", "))
         {

@@ -18,23 +18,23 @@ use tempfile::TempDir;
 
 use super::abandoned;
 use super::failure::SqlProblem;
-use super::turns::RequestTurn;
+use super::permits::RequestPermit;
 use crate::answer::Refused;
 use crate::datasets::queried::{Hold, Queried};
 use crate::datasets::sending::{End, Sending};
 use crate::datasets::store::Datasets;
 use crate::lock::lock;
-use crate::publisher::InsidePort;
+use crate::publisher::StreamPort;
 use crate::site::Site;
 use cortado_session::inside::Inside;
 use cortado_session::inside::WAIT_MS;
 
-/// See the module's description.
+/// The port of a caller's session to this node and its datasets.
 struct SessionPort {
     inside: Inside,
     datasets: Arc<Datasets>,
     queried: Arc<Queried>,
-    turn: Arc<RequestTurn>,
+    permit: Arc<RequestPermit>,
     /// The folder for temporary files.
     folder: PathBuf,
     /// The datasets of the last job that reads files, and the note about that job.
@@ -46,17 +46,17 @@ pub(crate) fn session_of(
     site: &Site,
     caller: &Caller,
     dataset: Option<String>,
-    turn: &Arc<RequestTurn>,
+    permit: &Arc<RequestPermit>,
     options: Options,
 ) -> Result<Session, SqlProblem> {
     let (datasets, folder) = (site.datasets()?, abandoned::folder(site.data()?));
     let queried = Arc::new(Queried::new(Arc::clone(&datasets), caller.clone(), dataset));
     let options = Options { data: queried.folder()?, temporary: folder.clone(), ..options };
     let port = SessionPort {
-        inside: site.inside()?.of(caller.clone()),
+        inside: site.inside()?.acting_as(caller.clone()),
         datasets,
         queried: Arc::clone(&queried),
-        turn: Arc::clone(turn),
+        permit: Arc::clone(permit),
         folder,
         hold: Mutex::default(),
     };
@@ -129,18 +129,18 @@ impl Port for SessionPort {
     }
 
     fn send_events(&self, job: JobId, header: BatchHeader, payload: Bytes) -> Reply<'_, Outcome> {
-        let port = InsidePort { inside: self.inside.clone(), job };
+        let port = StreamPort { inside: self.inside.clone(), job };
         Box::pin(
             async move { Ok(cortado_sdk::publisher::Port::send(&port, header, payload).await?) },
         )
     }
 
     fn lengthen(&self) -> Reply<'_, ()> {
-        Box::pin(async { self.turn.lengthen().await.map_err(too_busy) })
+        Box::pin(async { self.permit.enter_slow_queue().await.map_err(too_busy) })
     }
 
     fn allowance(&self, bytes: u64) -> Reply<'_, Option<Allowance>> {
-        Box::pin(async move { Ok(Some(self.turn.allowance(bytes).await)) })
+        Box::pin(async move { Ok(Some(self.permit.allowance(bytes).await)) })
     }
 
     fn check_room(&self, bytes: u64) -> io::Result<()> {

@@ -18,23 +18,23 @@ use super::failure::SqlProblem;
 use super::format::Format;
 use super::notes::Notes;
 use super::outcome::Outcome;
+use super::permits::RequestPermit;
 use super::pipe::{PIECE_BYTES, Pipe};
 use super::port::session_of;
 use super::request::Choices;
-use super::turns::RequestTurn;
 use crate::answer::Refused;
 use crate::lock::lock;
 use crate::request_id::Routine;
 use crate::site::Site;
 
-/// A request that has its turn.
+/// A request that has its permit.
 pub(super) struct Running {
     pub(super) site: Arc<Site>,
     pub(super) caller: Caller,
     pub(super) choices: Choices,
     pub(super) format: Format,
     pub(super) idempotency_key: Option<String>,
-    pub(super) turn: Arc<RequestTurn>,
+    pub(super) permit: Arc<RequestPermit>,
     pub(super) began: Instant,
     /// Takes the response. It closes when the caller goes away.
     pub(super) respond: oneshot::Sender<Response>,
@@ -60,8 +60,8 @@ impl Running {
             let written = outcome.write(self.format, most, &mut body).map_err(SqlProblem::from);
             return drop(self.respond.send(written.map(|()| (head, body)).into_response()));
         }
-        // A slow reader keeps the turn. If it gets no long one, it keeps the brief one.
-        let _ = Handle::current().block_on(self.turn.lengthen());
+        // A slow reader keeps the permit. If the slow queue is full, it stays in the fast one.
+        let _ = Handle::current().block_on(self.permit.enter_slow_queue());
         let (mut pipe, body) = Pipe::open();
         if self.respond.send((head, body).into_response()).is_ok() {
             let written = outcome.write(
@@ -85,7 +85,7 @@ impl Running {
             &self.site,
             &self.caller,
             self.choices.dataset.clone(),
-            &self.turn,
+            &self.permit,
             options,
         )?
         .keeping(self.choices.keep.unwrap_or(true))
@@ -93,7 +93,7 @@ impl Running {
         let (notes, mut answer) = (Notes::default(), Answer::Unchanged);
         for at in 0..script.statements().len() {
             notes.begin_statement();
-            let ran = Handle::current().block_on(self.execute(&mut session, (script, at), &notes));
+            let ran = Handle::current().block_on(self.execute(&mut session, script, at, &notes));
             let next = ran.map_err(|error| {
                 let mut problem = match error {
                     Error::Forbidden(_) if self.caller.name.is_empty() => needs_token().into(),
@@ -112,7 +112,8 @@ impl Running {
     async fn execute(
         &mut self,
         session: &mut Session,
-        (script, at): (&Script, usize),
+        script: &Script,
+        at: usize,
         notes: &Notes,
     ) -> Result<Answer, Error> {
         let began = Instant::now();
@@ -127,7 +128,8 @@ impl Running {
         log_if_slow(
             &self.site,
             &self.caller,
-            (script, at),
+            script,
+            at,
             began.elapsed(),
             lock(&notes.remarks).job.as_deref(),
             answer.as_ref().err(),
@@ -142,7 +144,8 @@ impl Running {
 pub(crate) fn log_if_slow(
     site: &Site,
     caller: &Caller,
-    (script, at): (&Script, usize),
+    script: &Script,
+    at: usize,
     took: Duration,
     job: Option<&str>,
     error: Option<&Error>,

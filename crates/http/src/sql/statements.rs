@@ -16,10 +16,10 @@ use tokio::sync::oneshot;
 use super::failure::SqlProblem;
 use super::format::Format;
 use super::outcome::SqlResult;
+use super::permits::{Permit, RequestPermit};
 use super::request::{BRIEF_BYTES, Choices, LONG_BYTES, SqlRequest, too_long};
 use super::running::Running;
 use super::threads;
-use super::turns::{RequestTurn, Turn};
 use crate::answer::Refused;
 use crate::body;
 use crate::body::{BODY_BYTES, BODY_TIME};
@@ -56,17 +56,18 @@ use crate::site::{Shown, Site};
 )]
 pub(crate) async fn sql(
     State(site): State<Arc<Site>>,
-    (Extension(caller), Extension(token)): (Extension<Caller>, Extension<Shown>),
+    Extension(caller): Extension<Caller>,
+    Extension(token): Extension<Shown>,
     choices: Result<Query<Choices>, QueryRejection>,
     headers: HeaderMap,
     mut body: Body,
 ) -> Result<Response, Refused> {
     let began = Instant::now();
     let received = async {
-        let turn = Arc::new(site.turns.take(&caller.name).await?);
-        Ok::<_, Refused>((read(&turn, &caller, &headers, &mut body).await?, turn))
+        let permit = Arc::new(site.permits.take(&caller.name).await?);
+        Ok::<_, Refused>((read(&permit, &caller, &headers, &mut body).await?, permit))
     };
-    let ((text, upload), turn) = received.await.inspect_err(|_| body::drop_meanwhile(body))?;
+    let ((text, upload), permit) = received.await.inspect_err(|_| body::drop_meanwhile(body))?;
     let Query(choices) = choices.map_err(|error| Refused::bad(error.body_text()))?;
     let format = Format::accepted(&headers)?;
     if choices.max_rows.is_some() && format != Format::Json {
@@ -88,7 +89,7 @@ pub(crate) async fn sql(
         choices,
         format,
         idempotency_key,
-        turn,
+        permit,
         began,
         respond,
     };
@@ -110,24 +111,24 @@ pub(crate) async fn sql(
 
 /// Reads a body. Only rows make it long, and one such body is in memory at a time.
 async fn read(
-    turn: &RequestTurn,
+    permit: &RequestPermit,
     caller: &Caller,
     headers: &HeaderMap,
     body: &mut Body,
-) -> Result<(BytesMut, Option<Turn>), Refused> {
+) -> Result<(BytesMut, Option<Permit>), Refused> {
     let most = if caller.may(Right::Change).is_ok() { LONG_BYTES } else { BODY_BYTES };
     let (mut text, fits) = (BytesMut::new(), body::declared_len(headers) <= most);
-    if fits && body::read_on(body, &mut text, (BRIEF_BYTES, BODY_TIME)).await? {
+    if fits && body::read_on(body, &mut text, BRIEF_BYTES, BODY_TIME).await? {
         return Ok((text, None));
     }
-    turn.lengthen().await?;
-    if fits && body::read_on(body, &mut text, (BODY_BYTES, BODY_TIME)).await? {
+    permit.enter_slow_queue().await?;
+    if fits && body::read_on(body, &mut text, BODY_BYTES, BODY_TIME).await? {
         return Ok((text, None));
     }
     if fits && most > BODY_BYTES {
-        let turn = turn.upload().await?;
-        if body::read_on(body, &mut text, (most, BODY_TIME)).await? {
-            return Ok((text, Some(turn)));
+        let permit = permit.upload().await?;
+        if body::read_on(body, &mut text, most, BODY_TIME).await? {
+            return Ok((text, Some(permit)));
         }
     }
     Err(too_long())

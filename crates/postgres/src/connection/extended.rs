@@ -90,7 +90,12 @@ impl Connection {
                 format!("the cursor or portal '{name}' exists"),
             ));
         }
-        check_room(name, self.portals.values().map(|of| of.bytes), PORTALS, "cursors and portals")
+        check_room(
+            name,
+            self.portals.values().map(|portal| portal.bytes),
+            PORTALS,
+            "cursors and portals",
+        )
     }
 
     pub(super) fn statement(&self, name: &str) -> Result<Arc<Prepared>, Failure> {
@@ -111,7 +116,8 @@ impl Connection {
             return Ok(Description::default());
         }
         if let [Statement::Fetch(_, name)] = script.statements() {
-            let columns = self.portals.get(name).map(|of| of.columns.clone()).unwrap_or_default();
+            let columns =
+                self.portals.get(name).map(|portal| portal.columns.clone()).unwrap_or_default();
             return Ok(Description { columns, ..Description::default() });
         }
         self.session.bind(parameters);
@@ -134,7 +140,9 @@ impl Connection {
         }
         check_room(
             &name,
-            self.prepared.values().map(|of| of.script.text().len() + size_of_val(&*of.parameters)),
+            self.prepared
+                .values()
+                .map(|prepared| prepared.script.text().len() + size_of_val(&*prepared.parameters)),
             STATEMENTS,
             "prepared statements",
         )?;
@@ -159,14 +167,18 @@ impl Connection {
             let inferred = described
                 .as_ref()
                 .ok()
-                .and_then(|of| of.parameters.get(&at).copied())
+                .and_then(|described| described.parameters.get(&at).copied())
                 .unwrap_or(Type::Text);
             types[at].map_or((inferred, carrier(inferred).2), |ty| (ty, ids[at]))
         };
         let parameters = (0..count).map(parameter).collect();
         self.prepared.insert(
             name,
-            Arc::new(Prepared { script, parameters, columns: described.map(|of| of.columns) }),
+            Arc::new(Prepared {
+                script,
+                parameters,
+                columns: described.map(|described| described.columns),
+            }),
         );
         self.wire.send(&ParseComplete::new())
     }
@@ -208,7 +220,7 @@ impl Connection {
         };
         let codecs = codecs(columns.iter().map(|(_, ty)| *ty), &bind.result_column_format_codes)?;
         let bytes = script.text().len()
-            + bind.parameters.iter().flatten().map(|of| of.len()).sum::<usize>();
+            + bind.parameters.iter().flatten().map(|value| value.len()).sum::<usize>();
         self.portals
             .insert(name, Portal { script, parameters, bytes, columns, codecs, rows: None });
         self.wire.send(&BindComplete::new())

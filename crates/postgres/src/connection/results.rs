@@ -26,7 +26,7 @@ impl Connection {
         }
         let field = |(at, (name, ty)): (usize, &(String, Type))| {
             let ((_, size, id), is_binary) =
-                (carrier(*ty), codecs.get(at).is_some_and(|of| of.is_binary));
+                (carrier(*ty), codecs.get(at).is_some_and(|codec| codec.is_binary));
             FieldDescription::new(terminable(name), 0, 0, id, size, -1, is_binary.into())
         };
         self.wire.send(&RowDescription::new(columns.iter().enumerate().map(field).collect()))
@@ -45,7 +45,7 @@ impl Connection {
         let may_cancel = !statement.is_change() || self.session.is_in_transaction();
         for sent in 0..most {
             let Some(row) = rows.read()? else {
-                return self.wire.send(&CommandComplete::new(tags::of(statement, sent)));
+                return self.wire.send(&CommandComplete::new(tags::with_rows(statement, sent)));
             };
             bytes.clear();
             bytes.extend((codecs.len() as i16).to_be_bytes());

@@ -138,7 +138,7 @@ impl Connection {
             }
             (Statement::Fetch(most, name), _) => return self.fetch(name, *most).await.map(Some),
             (Statement::Move(most, name), _) => {
-                tag = tags::of(statement, self.skip(name, *most).await?)
+                tag = tags::with_rows(statement, self.skip(name, *most).await?)
             }
             (Statement::Close(name), _) => {
                 self.portal(name)?;

@@ -7,16 +7,16 @@ use cortado_session::Answer;
 pub(super) fn of_answer(statement: &Statement, answer: &Answer) -> String {
     match answer {
         Answer::RolledBack => "ROLLBACK".to_owned(),
-        Answer::Rows(rows) => of(statement, rows.count),
+        Answer::Rows(rows) => with_rows(statement, rows.count),
         Answer::Created { rows, .. }
         | Answer::Inserted { rows, .. }
         | Answer::Updated { rows, .. }
-        | Answer::Deleted { rows, .. } => of(statement, *rows),
-        _ => of(statement, 0),
+        | Answer::Deleted { rows, .. } => with_rows(statement, *rows),
+        _ => with_rows(statement, 0),
     }
 }
 
-pub(super) fn of(statement: &Statement, rows: u64) -> String {
+pub(super) fn with_rows(statement: &Statement, rows: u64) -> String {
     let words = match statement {
         Statement::Insert(_) => return format!("INSERT 0 {rows}"),
         Statement::Change(change) if change.assignments.is_empty() => {

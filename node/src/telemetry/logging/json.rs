@@ -15,7 +15,7 @@ use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormattedFields};
 use tracing_subscriber::registry::LookupSpan;
 
-/// See the module's description.
+/// Writes each event of the log as one line of JSON.
 pub(super) struct JsonLines {
     node: String,
 }

@@ -47,7 +47,7 @@ pub(super) fn stream(metrics: &StreamMetrics, sheet: &mut Sheet) {
     let help = "Time from when a window could be closed until it was published";
     let (bounds, Durations { classes, sum }) =
         (DURATION_CLASSES_MS.map(|ms| ms as f64 / 1e3), close_latency);
-    sheet.histogram("stream_window_close_seconds", help, &stream, (&bounds, classes, *sum));
+    sheet.histogram("stream_window_close_seconds", help, &stream, &bounds, classes, *sum);
     let help = "How long a window has waited that could be closed, the longest time";
     sheet.set("stream_window_overdue_seconds", help, &stream, overdue.as_secs_f64());
     for cause in StallCause::all() {
@@ -57,13 +57,13 @@ pub(super) fn stream(metrics: &StreamMetrics, sheet: &mut Sheet) {
         sheet.set("stream_stalled_seconds", help, &with("cause", cause.name()), seconds);
     }
     let publishers = &status.publishers;
-    let of = |is: fn(&&PublisherStatus) -> bool| publishers.iter().filter(is).count() as u64;
+    let count_if = |is: fn(&&PublisherStatus) -> bool| publishers.iter().filter(is).count() as u64;
     for (state, count) in [
-        ("open", of(|p| !p.ended && !p.idle)),
+        ("open", count_if(|p| !p.ended && !p.idle)),
         // Of a publisher that sends, the missing batches are under way.
-        ("gap", of(|p| !p.ended && p.idle && p.beyond_gap > 0)),
-        ("idle", of(|p| !p.ended && p.idle && p.beyond_gap == 0)),
-        ("ended", of(|p| p.ended)),
+        ("gap", count_if(|p| !p.ended && p.idle && p.beyond_gap > 0)),
+        ("idle", count_if(|p| !p.ended && p.idle && p.beyond_gap == 0)),
+        ("ended", count_if(|p| p.ended)),
     ] {
         sheet.set("stream_publishers", "Publishers of a stream", &with("state", state), count);
     }
