@@ -104,9 +104,9 @@ pub async fn run(
     let (meters, exporter) = match &settings.otlp_endpoint {
         None => (Meters::default(), None),
         Some(url) => {
-            let of = (&*settings.cluster, settings.node);
             let post = Post::new(&authorities, Gate::open());
-            let (traces, exporter) = Traces::start((post, url.clone()), of);
+            let (traces, exporter) =
+                Traces::start(post, url.clone(), &settings.cluster, settings.node);
             (Meters::default().traced(traces), Some(exporter))
         }
     };
@@ -476,9 +476,11 @@ async fn follow_files(
         let newer = load_certificates(tls.cluster(), tls.node(), &settings.tls);
         let renewed = newer.and_then(|newer| Ok(tls.renew(&newer)?));
         let renewed = renewed.and_then(|()| match (&of_http, settings.http_certificate()) {
-            (Some(certificate), Some((chain, key))) => certificate.renew(chain, key).map(|()| {
+            (Some(certificate), Some((chain, key))) => {
+                certificate.renew(chain, key)?;
                 http_expiry.send_replace(read_http_expiry(&settings));
-            }),
+                Ok(())
+            }
             _ => Ok(()),
         });
         match renewed {

@@ -62,7 +62,7 @@ pub use metrics::sheet::{Sheet, Value};
 pub use node::{Config, Metrics, Monitor, Readers, Started};
 use site::Site;
 use sql::abandoned;
-pub use tls::Certificate;
+pub use tls::{Certificate, CertificateError};
 
 /// Serves HTTP on a thread of its own, so that HTTP requests and batches do not delay each other. Dropping it
 /// ends the thread.

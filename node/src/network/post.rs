@@ -69,6 +69,29 @@ pub struct Answer {
     pub body: Bytes,
 }
 
+/// Why a server has not answered. No text has the path of the URL, which may be a secret.
+#[derive(Debug, thiserror::Error)]
+pub enum PostError {
+    /// No request over TLS can succeed until the operator acts.
+    #[error(
+        "this node knows no authority that vouches for servers: set webhook_ca in its configuration, or install the \
+         system's (ca-certificates)"
+    )]
+    NoAuthority,
+    /// TLS can't be set up. Nothing was sent.
+    #[error("{0:#}")]
+    Setup(anyhow::Error),
+    /// The URL or a header is malformed. Nothing was sent.
+    #[error(transparent)]
+    Malformed(#[from] hyper::http::Error),
+    /// The connection was refused, or broke. The server may have the body.
+    #[error("{}", words(.0))]
+    Connection(hyper_util::client::legacy::Error),
+    /// The server may have the body.
+    #[error("no answer within {ANSWER:?}")]
+    Timeout,
+}
+
 /// The connections to servers.
 struct Connections {
     client: Client<HttpsConnector<Gate>, Full<Bytes>>,
@@ -93,7 +116,10 @@ impl Post {
         headers: &[(String, String)],
         body: Bytes,
     ) -> Result<(), NotTaken> {
-        let Answer { status, pause, .. } = self.exchange(url, headers, body).await?;
+        let Answer { status, pause, .. } = self
+            .exchange(url, headers, body)
+            .await
+            .map_err(|error| NotTaken { why: error.to_string(), ..NotTaken::default() })?;
         if status.is_success() {
             return Ok(());
         }
@@ -104,18 +130,18 @@ impl Post {
     /// Sends a body, and returns the answer whatever its status.
     ///
     /// # Errors
-    /// Why there is no answer, without the path of the URL.
+    /// If there is no answer.
     pub async fn exchange(
         &self,
         url: &str,
         headers: &[(String, String)],
         body: Bytes,
-    ) -> Result<Answer, String> {
+    ) -> Result<Answer, PostError> {
         let new = async || Connections::new(self.authorities.roots().await?, self.gate.clone());
         let connections = self.connections.get_or_try_init(new).await;
-        let connections = connections.map_err(|error| format!("{error:#}"))?;
+        let connections = connections.map_err(PostError::Setup)?;
         let sent = tokio::time::timeout(ANSWER, connections.send(url, headers, body)).await;
-        sent.unwrap_or_else(|_| Err(format!("no answer within {ANSWER:?}")))
+        sent.unwrap_or(Err(PostError::Timeout))
     }
 }
 
@@ -138,11 +164,9 @@ impl Connections {
         url: &str,
         headers: &[(String, String)],
         body: Bytes,
-    ) -> Result<Answer, String> {
+    ) -> Result<Answer, PostError> {
         if !self.trusts && url.starts_with("https:") {
-            let why = "this node knows no authority that vouches for servers: set webhook_ca in its \
-                       configuration, or install the system's (ca-certificates)";
-            return Err(why.to_owned());
+            return Err(PostError::NoAuthority);
         }
         let mut request = Request::builder()
             .method(Method::POST)
@@ -151,8 +175,8 @@ impl Connections {
         for (name, value) in headers {
             request = request.header(name, value);
         }
-        let request = request.body(Full::from(body)).map_err(|error| error.to_string())?;
-        let answer = self.client.request(request).await.map_err(|error| words(&error))?;
+        let request = request.body(Full::from(body))?;
+        let answer = self.client.request(request).await.map_err(PostError::Connection)?;
         let status = answer.status();
         let pause = answer.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok());
         let pause = pause.and_then(|value| pause_of(value, SystemTime::now()));

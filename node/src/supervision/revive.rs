@@ -16,7 +16,7 @@ use anyhow::bail;
 pub use docker::DockerReviver;
 pub use none::NoReviver;
 pub use process::ProcessReviver;
-pub use reviver::{Action, Reviver};
+pub use reviver::{Action, ReviveError, Reviver};
 
 /// Makes the reviver that a node's settings name: `process` for nodes with folders beside `folder`,
 /// `docker` for containers of `cluster` on the engine at `docker_host`.

@@ -10,7 +10,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::MissedTickBehavior;
 
-use crate::supervision::revive::Reviver;
+use crate::supervision::revive::{ReviveError, Reviver};
 use crate::telemetry::history::History;
 
 /// Pause between two inspections of nodes that seem well.
@@ -56,7 +56,7 @@ impl Drop for Supervision {
 /// A completed action of the reviver.
 enum Done {
     Inspected(NodeId, Evidence),
-    Revived(NodeId, Result<(), String>),
+    Revived(NodeId, Result<(), ReviveError>),
 }
 
 async fn run<T: Fn(Vec<Trouble>)>(
@@ -102,7 +102,7 @@ async fn run<T: Fn(Vec<Trouble>)>(
                     supervisor.inspected(started.elapsed(), node, evidence);
                 }
                 Ok(Done::Revived(node, result)) => {
-                    supervisor.revived(started.elapsed(), node, result);
+                    supervisor.revived(started.elapsed(), node, result.map_err(|error| error.to_string()));
                 }
                 Err(error) => tracing::error!(%error, "a reviver failed"),
             },

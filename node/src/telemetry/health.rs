@@ -75,10 +75,7 @@ impl Doctor {
     /// The health of this node.
     pub async fn examine(&self) -> Health {
         let Some(pings) = self.pings.get() else { return Health::Starting };
-        match examine(pings, Arc::clone(&self.state)).await {
-            Ok(()) => Health::Ok,
-            Err(illness) => Health::Ill(illness),
-        }
+        examine(pings, Arc::clone(&self.state)).await
     }
 }
 
@@ -184,21 +181,22 @@ async fn answer(mut stream: UnixStream, doctor: Doctor) {
     let _ = stream.write_all(format!("{text}\n").as_bytes()).await;
 }
 
-async fn examine(pings: &mpsc::Sender<Ping>, state: Arc<Mutex<NodeState>>) -> Result<(), String> {
+async fn examine(pings: &mpsc::Sender<Ping>, state: Arc<Mutex<NodeState>>) -> Health {
     let (pong, ponged) = oneshot::channel();
     let turn = async { pings.send(pong).await.is_ok() && ponged.await.is_ok() };
     match tokio::time::timeout(LIMIT, turn).await {
         Ok(true) => {}
-        Ok(false) => return Err("the node is stopping".into()),
-        Err(_) => return Err("the node's loop is stalled".into()),
+        Ok(false) => return Health::Ill("the node is stopping".into()),
+        Err(_) => return Health::Ill("the node's loop is stalled".into()),
     }
     let written = tokio::task::spawn_blocking(move || {
         state.lock().unwrap_or_else(PoisonError::into_inner).probe()
     });
     match tokio::time::timeout(LIMIT, written).await {
-        Ok(Ok(result)) => result.map_err(|error| format!("the disk can't be written: {error}")),
-        Ok(Err(_)) => Err("the disk can't be written".into()),
-        Err(_) => Err("the disk does not answer".into()),
+        Ok(Ok(Ok(()))) => Health::Ok,
+        Ok(Ok(Err(error))) => Health::Ill(format!("the disk can't be written: {error}")),
+        Ok(Err(_)) => Health::Ill("the disk can't be written".into()),
+        Err(_) => Health::Ill("the disk does not answer".into()),
     }
 }
 

@@ -12,11 +12,12 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use cortado_protocol::{JobId, NodeId, content_hash};
+use hyper::StatusCode;
 use serde_json::{Value, json};
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::task::JoinHandle;
 
-use crate::network::post::Post;
+use crate::network::post::{Post, PostError};
 use crate::telemetry::log_throttle::Seldom;
 
 /// Spans that may wait to be sent.
@@ -67,12 +68,12 @@ pub struct Exporter(JoinHandle<()>);
 impl Traces {
     /// Sends the spans of a node to a collector. Must be called within a tokio runtime.
     #[must_use]
-    pub fn start((post, url): (Post, String), (cluster, node): (&str, NodeId)) -> (Self, Exporter) {
+    pub fn start(post: Post, url: String, cluster: &str, node: NodeId) -> (Self, Exporter) {
         let (spans, waiting) = mpsc::channel(WAITING);
         let overflown = Arc::new(AtomicU64::new(0));
         let lost = Arc::clone(&overflown);
         let resource = resource(cluster, node);
-        let exporter = Exporter(tokio::spawn(export((post, url), resource, waiting, lost)));
+        let exporter = Exporter(tokio::spawn(export(post, url, resource, waiting, lost)));
         (Self(Some(On { node, spans, overflown })), exporter)
     }
 
@@ -137,7 +138,8 @@ impl Drop for Exporter {
 }
 
 async fn export(
-    (post, url): (Post, String),
+    post: Post,
+    url: String,
     resource: Value,
     mut waiting: Receiver<Span>,
     overflown: Arc<AtomicU64>,
@@ -155,12 +157,12 @@ async fn export(
             tracing::warn!(url, dropped, "spans came faster than they are sent; they are lost");
         }
         let body = encode(&resource, &batch).to_string();
-        if let Err(error) = deliver((&post, &url), body.into(), FIRST_PAUSE).await
+        if let Err(error) = deliver(&post, &url, body.into(), FIRST_PAUSE).await
             && let Some(requests) = lost.one_more(Instant::now())
         {
             tracing::warn!(
                 url,
-                error,
+                %error,
                 requests,
                 "the collector did not take traces; they are lost"
             );
@@ -169,23 +171,31 @@ async fn export(
     }
 }
 
+/// Why the spans of a request are lost.
+#[derive(Debug, thiserror::Error)]
+enum Lost {
+    #[error("it rejected {spans} of the spans: {message}")]
+    Rejected { spans: u64, message: String },
+    #[error("the answer was {0}")]
+    Refused(StatusCode),
+    #[error(transparent)]
+    Unanswered(PostError),
+}
+
 /// Sends one request, and repeats it where the protocol says so ("OTLP/HTTP Response" in its
-/// specification). The error says why some or all spans are lost.
-async fn deliver((post, url): (&Post, &str), body: Bytes, first: Duration) -> Result<(), String> {
+/// specification).
+async fn deliver(post: &Post, url: &str, body: Bytes, first: Duration) -> Result<(), Lost> {
     let mut tries = 0;
     loop {
         let (why, asked) = match post.exchange(url, &[], body.clone()).await {
             Ok(answer) if answer.status.is_success() => {
                 return rejection(&answer.body).map_or(Ok(()), Err);
             }
-            Ok(answer) => {
-                let why = format!("the answer was {}", answer.status);
-                if !matches!(answer.status.as_u16(), 429 | 502 | 503 | 504) {
-                    return Err(why);
-                }
-                (why, answer.pause)
+            Ok(answer) if matches!(answer.status.as_u16(), 429 | 502 | 503 | 504) => {
+                (Lost::Refused(answer.status), answer.pause)
             }
-            Err(why) => (why, None),
+            Ok(answer) => return Err(Lost::Refused(answer.status)),
+            Err(error) => (Lost::Unanswered(error), None),
         };
         tries += 1;
         if tries == TRIES {
@@ -202,7 +212,7 @@ fn pause(first: Duration, tries: u32, asked: Option<Duration>) -> Duration {
 }
 
 /// What the body of a successful answer says about rejected spans. These must not be sent again.
-fn rejection(body: &[u8]) -> Option<String> {
+fn rejection(body: &[u8]) -> Option<Lost> {
     let answer: Value = serde_json::from_slice(body).ok()?;
     let partial = answer.get("partialSuccess")?;
     // Text or a number (protobuf's JSON mapping).
@@ -210,7 +220,7 @@ fn rejection(body: &[u8]) -> Option<String> {
     let spans = spans.as_u64().or_else(|| spans.as_str()?.parse().ok())?;
     let message = partial.get("errorMessage").and_then(Value::as_str).unwrap_or("no reason given");
     let message: String = message.chars().take(MESSAGE_CHARS).collect();
-    (spans > 0).then(|| format!("it rejected {spans} of the spans: {message}"))
+    (spans > 0).then_some(Lost::Rejected { spans, message })
 }
 
 /// The attributes that all spans of a node have.
@@ -264,9 +274,9 @@ mod tests {
     use super::*;
     use crate::network::post::{Authorities, Gate};
 
-    /// Delivers to a collector that gives these statuses in turn, each with the same body. Returns the
-    /// outcome and the number of requests.
-    async fn deliver_to(statuses: &[u16], body: &str) -> (Result<(), String>, usize) {
+    /// Delivers to a collector that gives these statuses in turn, each with the same body. Returns why
+    /// spans are lost, and the number of requests.
+    async fn deliver_to(statuses: &[u16], body: &str) -> (Option<String>, usize) {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}/v1/traces", listener.local_addr().unwrap());
         let post = Post::new(&Authorities::new(None).unwrap(), Gate::open());
@@ -285,18 +295,18 @@ mod tests {
             }
         };
         let outcome = tokio::select! {
-            outcome = deliver((&post, &url), "{}".into(), Duration::ZERO) => outcome,
+            outcome = deliver(&post, &url, "{}".into(), Duration::ZERO) => outcome,
             () = collector => unreachable!("it answers for ever"),
         };
-        (outcome, requests)
+        (outcome.err().map(|lost| lost.to_string()), requests)
     }
 
     #[tokio::test]
     async fn only_a_busy_collector_is_asked_again_and_not_for_ever() {
-        assert_eq!(deliver_to(&[429, 502, 503, 504, 200], "").await, (Ok(()), 5));
+        assert_eq!(deliver_to(&[429, 502, 503, 504, 200], "").await, (None, 5));
         for (status, expected) in [(503, 5), (400, 1), (500, 1)] {
             let (outcome, requests) = deliver_to(&[status], "").await;
-            assert!(outcome.unwrap_err().contains(&status.to_string()));
+            assert!(outcome.unwrap().contains(&status.to_string()));
             assert_eq!(requests, expected, "{status}");
         }
     }
@@ -306,12 +316,12 @@ mod tests {
         for spans in [json!("3"), json!(3)] {
             let body =
                 json!({ "partialSuccess": { "rejectedSpans": spans, "errorMessage": "old" } });
-            let lost = Err("it rejected 3 of the spans: old".to_owned());
+            let lost = Some("it rejected 3 of the spans: old".to_owned());
             assert_eq!(deliver_to(&[200], &body.to_string()).await, (lost, 1));
         }
         let none = r#"{"partialSuccess":{"rejectedSpans":"0"}}"#;
         for body in ["", "[]", "{}", r#"{"partialSuccess":{}}"#, none] {
-            assert_eq!(rejection(body.as_bytes()), None, "{body}");
+            assert!(rejection(body.as_bytes()).is_none(), "{body}");
         }
     }
 

@@ -15,7 +15,7 @@ use cortado_session::{Error, Finder, Reply};
 use serde::de::DeserializeOwned;
 
 use super::folder::{self, Dataset};
-use super::reading::Question;
+use super::reading::{FindError, Question};
 use super::store::Datasets;
 use crate::lock::lock;
 
@@ -77,9 +77,10 @@ impl Queried {
 
     fn find<T: DeserializeOwned>(&self, question: Question) -> Reply<'_, T> {
         Box::pin(async {
-            let _place = self.datasets.reads.permits.acquire().await;
-            let found = self.datasets.reads.find(question).await;
-            found.map_err(|error| Error::Unreachable(error.to_string()))?.map_err(Error::BadInput)
+            self.datasets.reads.find(question).await.map_err(|error| match error {
+                FindError::NoThread(error) => Error::Unreachable(error.to_string()),
+                FindError::BadFiles(why) => Error::BadInput(why),
+            })
         })
     }
 }

@@ -23,6 +23,8 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Semaphore, mpsc};
 
+use crate::answer::Refused;
+
 /// The command by which the program reads a dataset.
 pub const READ_DATASET: &str = "read-dataset";
 /// Datasets that are read at the same time.
@@ -112,6 +114,23 @@ pub(super) struct Files {
     pub(super) tables: Vec<TableFiles>,
 }
 
+/// Why a question about files has no answer.
+pub(super) enum FindError {
+    /// The system refuses a thread. The client may try again.
+    NoThread(io::Error),
+    /// The client has to correct the files or the plan, as the sentence says.
+    BadFiles(String),
+}
+
+impl From<FindError> for Refused {
+    fn from(error: FindError) -> Self {
+        match error {
+            FindError::NoThread(error) => error.into(),
+            FindError::BadFiles(why) => Self::bad(why),
+        }
+    }
+}
+
 /// Starts the processes, a few at a time.
 pub(crate) struct ReaderPool {
     /// One for each process that may run.
@@ -143,21 +162,18 @@ impl ReaderPool {
         Ok(told)
     }
 
-    /// The answer to a question about files, or what is wrong with them.
-    ///
-    /// # Errors
-    /// Like [`Self::read`].
+    /// The answer to a question about files. Waits for a permit first.
     pub(super) async fn find<T: DeserializeOwned>(
         &self,
         question: Question,
-    ) -> io::Result<Result<T, String>> {
-        Ok(match self.read(question)?.recv().await {
-            Some((Told::Found, json)) => {
-                serde_json::from_slice(&json).map_err(|error| error.to_string())
-            }
-            Some((Told::Failed(error), _)) => Err(error),
-            _ => Err("the files can't be read".to_owned()),
-        })
+    ) -> Result<T, FindError> {
+        let _permit = self.permits.acquire().await;
+        match self.read(question).map_err(FindError::NoThread)?.recv().await {
+            Some((Told::Found, json)) => serde_json::from_slice(&json)
+                .map_err(|error| FindError::BadFiles(error.to_string())),
+            Some((Told::Failed(error), _)) => Err(FindError::BadFiles(error)),
+            _ => Err(FindError::BadFiles("the files can't be read".to_owned())),
+        }
     }
 }
 

@@ -124,11 +124,8 @@ async fn begin(
         (ClientResponse::Cluster(view), tail) => (view.slots, Versions::decode(&tail).rules()),
         (other, _) => return Err(Refused::unexpected(&other)),
     };
-    let files = {
-        let _place = datasets.reads.permits.acquire().await;
-        let question = Question::Files { folder: dataset.path.clone(), plan: text, rules };
-        datasets.reads.find::<Files>(question).await?.map_err(Refused::bad)?
-    };
+    let question = Question::Files { folder: dataset.path.clone(), plan: text, rules };
+    let files: Files = datasets.reads.find(question).await?;
     let spec = JobSpec {
         job,
         owner: String::new(),

@@ -31,13 +31,14 @@ impl Received<'_> {
         self.reader.push(bytes);
         loop {
             let number = self.count + 1;
-            let malformed = |why: &str| {
+            let malformed = |why: &dyn std::fmt::Display| {
                 Failure::new(
                     SqlState::INVALID_COPY,
                     format!("row {number}: {why}; nothing was stored"),
                 )
             };
-            let Some(row) = self.reader.next(bytes.is_empty()).map_err(malformed)? else {
+            let Some(row) = self.reader.next(bytes.is_empty()).map_err(|why| malformed(&why))?
+            else {
                 return Ok(());
             };
             if row.values().len() != self.columns.len() {

@@ -26,6 +26,23 @@ impl Row {
     }
 }
 
+/// Why the data is no rows of its format.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Malformed {
+    #[error("more data follows the mark of the end")]
+    AfterEnd,
+    #[error("the data ends within a row, or a quote is not closed")]
+    Truncated,
+    #[error("a row has more than 1 MiB, or a quote is not closed")]
+    TooLong,
+    #[error(
+        "the lines end in different ways; within a value, a line break needs quotes, or \\r and \\n in the text format"
+    )]
+    MixedEndings,
+    #[error("this is not the binary format")]
+    NotBinary,
+}
+
 /// The number of a row's bytes, and the line break behind them; `None` if the row needs more.
 type Cut = Option<(usize, &'static str)>;
 
@@ -59,13 +76,13 @@ impl<'o> Reader<'o> {
     }
 
     /// The next whole row. `is_last` says that no more bytes come.
-    pub(crate) fn next(&mut self, is_last: bool) -> Result<Option<&Row>, &'static str> {
+    pub(crate) fn next(&mut self, is_last: bool) -> Result<Option<&Row>, Malformed> {
         let is_binary = self.options.format == CopyFormat::Binary;
         while !self.unread.is_empty() && (is_last || self.unread.len() >= self.wanted) {
             self.row.bytes.clear();
             self.row.values.clear();
             let cut = match is_binary {
-                _ if self.has_ended => return Err("more data follows the mark of the end"),
+                _ if self.has_ended => return Err(Malformed::AfterEnd),
                 true if self.has_head => head(&self.unread)?,
                 true => tuple(&self.unread, &mut self.row),
                 false => plain_line(self.options, &self.unread, &mut self.row)
@@ -74,19 +91,15 @@ impl<'o> Reader<'o> {
             let Some((bytes, ending)) = cut else {
                 self.wanted = 2 * self.unread.len();
                 return match is_last {
-                    true => Err("the data ends within a row, or a quote is not closed"),
-                    false if self.unread.len() > RECORD_BYTES => {
-                        Err("a row has more than 1 MiB, or a quote is not closed")
-                    }
+                    true => Err(Malformed::Truncated),
+                    false if self.unread.len() > RECORD_BYTES => Err(Malformed::TooLong),
                     false => Ok(None),
                 };
             };
             self.has_ended = &self.unread[..bytes] == if is_binary { BINARY_END } else { END };
             let is_bare = ending == "\r";
             if !ending.is_empty() && *self.has_bare_returns.get_or_insert(is_bare) != is_bare {
-                return Err(
-                    "the lines end in different ways; within a value, a line break needs quotes, or \\r and \\n in the text format",
-                );
+                return Err(Malformed::MixedEndings);
             }
             self.unread.advance(bytes + ending.len());
             self.wanted = 0;
@@ -98,11 +111,11 @@ impl<'o> Reader<'o> {
     }
 }
 
-fn head(bytes: &[u8]) -> Result<Cut, &'static str> {
+fn head(bytes: &[u8]) -> Result<Cut, Malformed> {
     match bytes.get(..BINARY_HEAD.len()) {
         None => Ok(None),
         Some(BINARY_HEAD) => Ok(Some((BINARY_HEAD.len(), ""))),
-        Some(_) => Err("this is not the binary format"),
+        Some(_) => Err(Malformed::NotBinary),
     }
 }
 

@@ -73,21 +73,21 @@ mod tests {
 
     use super::*;
 
-    fn answer(frame: &Bytes, speaks: Protocols) -> Result<ClientRequest, String> {
-        let read = read(&frame.slice(frame::PREFIX_BYTES..), speaks).unwrap();
-        read.map_err(|error| error.message)
+    fn answer(frame: &Bytes, speaks: Protocols) -> Result<ClientRequest, ClientError> {
+        read(&frame.slice(frame::PREFIX_BYTES..), speaks).unwrap()
     }
 
     #[test]
     fn a_client_without_versions_or_with_others_is_told_which_side_to_update() {
         let request = ClientRequest::Cluster;
         assert_eq!(answer(&request.encode(), Protocols::ALL), Ok(request.clone()));
-        let message = answer(&frame::encode(&request, b""), Protocols::ALL).unwrap_err();
+        let message = answer(&frame::encode(&request, b""), Protocols::ALL).unwrap_err().message;
         assert!(message.contains("update `cortado`"), "{message}");
         for (version, older) in [(OLDEST_PROTOCOL - 1, "client"), (PROTOCOL_VERSION + 1, "cluster")]
         {
             let tail = frame::to_postcard(&Protocols { oldest: version, newest: version });
-            let message = answer(&frame::encode(&request, &tail), Protocols::ALL).unwrap_err();
+            let message =
+                answer(&frame::encode(&request, &tail), Protocols::ALL).unwrap_err().message;
             let both = format!("protocol {version}, and the node {}", Protocols::ALL);
             assert!(message.ends_with(&format!("{both}: update the {older}")), "{message}");
         }
@@ -122,7 +122,7 @@ mod tests {
         let unknown = frame::encode(&1_000_u32, &frame::to_postcard(&Protocols::ALL));
         let newer = ClientRequest::Rules(JobId(1)).encode();
         for (frame, speaks) in [(unknown, Protocols::ALL), (newer, Protocols::up_to(22))] {
-            let message = answer(&frame, speaks).unwrap_err();
+            let message = answer(&frame, speaks).unwrap_err().message;
             assert!(message.contains("does not know this request"), "{message}");
         }
     }

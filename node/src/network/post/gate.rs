@@ -61,12 +61,12 @@ impl Gate {
         &self,
         host: &str,
         addresses: impl Iterator<Item = SocketAddr>,
-    ) -> Result<Vec<SocketAddr>, String> {
-        let (mut allowed, mut why) = (Vec::new(), format!("{host} has no address"));
+    ) -> Result<Vec<SocketAddr>, Failure> {
+        let (mut allowed, mut why) = (Vec::new(), Failure::from(format!("{host} has no address")));
         for address in addresses {
             match self.destinations.check(host, address, self.is_admins) {
                 Ok(()) => allowed.push(address),
-                Err(refused) => why = refused,
+                Err(refused) => why = refused.into(),
             }
         }
         if allowed.is_empty() { Err(why) } else { Ok(allowed) }

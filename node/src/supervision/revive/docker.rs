@@ -9,6 +9,7 @@ mod choice;
 mod socket;
 
 use std::collections::{BTreeSet, HashMap};
+use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -27,7 +28,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 
 use self::choice::NODE_LABEL;
-use super::reviver::{Action, ENDS, Reviver};
+use super::reviver::{Action, ENDS, ReviveError, Reviver};
 use crate::system::clock::unix_ms;
 
 /// The label with the name of a container's cluster.
@@ -83,20 +84,20 @@ impl DockerReviver {
     }
 
     /// Makes a client within the limit, or says why it fails and what helps.
-    async fn engine_in_time(&self) -> Result<Docker, String> {
+    async fn engine_in_time(&self) -> Result<Docker, ReviveError> {
         match timeout(self.look_limit, self.engine()).await {
             Ok(Ok(engine)) => Ok(engine),
-            Ok(Err(error)) => Err(self.obstacle(&error).await),
-            Err(_) => Err(hangs(self.look_limit)),
+            Ok(Err(error)) => Err(self.obstacle(error).await),
+            Err(_) => Err(ReviveError::EngineHangs(self.look_limit)),
         }
     }
 
     /// The id of the node's container.
-    async fn find(&self, engine: &Docker, node: NodeId) -> Result<String, String> {
+    async fn find(&self, engine: &Docker, node: NodeId) -> Result<String, ReviveError> {
         let labels = vec![format!("{CLUSTER_LABEL}={}", self.cluster)];
         let filters = HashMap::from([("label".to_owned(), labels)]);
         let options = ListContainersOptionsBuilder::default().all(true).filters(&filters).build();
-        let found = engine.list_containers(Some(options)).await.map_err(|e| said(&e))?;
+        let found = engine.list_containers(Some(options)).await?;
         let chosen = choice::container_of(node, &found, self.own.as_deref());
         let mut unfound = self.unfound.lock().unwrap_or_else(PoisonError::into_inner);
         if let Err(why) = &chosen {
@@ -109,24 +110,24 @@ impl DockerReviver {
         chosen
     }
 
-    async fn state(&self, engine: &Docker, id: &str) -> Result<ContainerState, String> {
+    async fn state(&self, engine: &Docker, id: &str) -> Result<ContainerState, ReviveError> {
         let inspected = engine.inspect_container(id, None::<InspectContainerOptions>).await;
-        let state = inspected.map_err(|error| said(&error))?.state;
-        state.ok_or_else(|| "the engine does not say how the container is".to_owned())
+        let state = inspected?.state;
+        state.ok_or_else(|| io::Error::other("the engine does not say how the container is").into())
     }
 
-    async fn look(&self, node: NodeId) -> Result<Evidence, String> {
-        let engine = self.engine().await.map_err(|error| said(&error))?;
+    async fn look(&self, node: NodeId) -> Result<Evidence, ReviveError> {
+        let engine = self.engine().await?;
         let id = self.find(&engine, node).await?;
         Ok(evidence(&self.state(&engine, &id).await?))
     }
 
-    async fn revive(&self, node: NodeId, kill: bool) -> Result<(), String> {
-        let engine = self.engine().await.map_err(|error| said(&error))?;
+    async fn revive(&self, node: NodeId, kill: bool) -> Result<(), ReviveError> {
+        let engine = self.engine().await?;
         let id = self.find(&engine, node).await?;
         // Another supervisor or a person may have acted meanwhile.
         match evidence(&self.state(&engine, &id).await?) {
-            Evidence::Retired => return Err("it was stopped on purpose".into()),
+            Evidence::Retired => return Err(ReviveError::Retired),
             Evidence::Exited => {}
             _ if !kill => return Ok(()),
             _ => self.end(&engine, &id).await?,
@@ -134,29 +135,29 @@ impl DockerReviver {
         match engine.start_container(&id, None::<StartContainerOptions>).await {
             // 304: it runs already.
             Err(DockerError::DockerResponseServerError { status_code: 304, .. }) | Ok(()) => Ok(()),
-            Err(error) => Err(said(&error)),
+            Err(error) => Err(error.into()),
         }
     }
 
     /// Kills a node first if `kill`, and starts it.
-    async fn act(&self, node: NodeId, kill: bool) -> Result<(), String> {
+    async fn act(&self, node: NodeId, kill: bool) -> Result<(), ReviveError> {
         let revived = timeout(self.revive_limit, self.revive(node, kill)).await;
-        revived.unwrap_or_else(|_| Err(hangs(self.revive_limit)))
+        revived.unwrap_or_else(|_| Err(ReviveError::EngineHangs(self.revive_limit)))
     }
 
     /// Kills a container and waits for its end. The engine's own restart is no alternative: it
     /// waits ten seconds for a process that hangs.
-    async fn end(&self, engine: &Docker, id: &str) -> Result<(), String> {
+    async fn end(&self, engine: &Docker, id: &str) -> Result<(), ReviveError> {
         let options = KillContainerOptionsBuilder::default().signal("KILL").build();
         match engine.kill_container(id, Some(options)).await {
             // 409: it has ended by itself.
             Err(DockerError::DockerResponseServerError { status_code: 409, .. }) | Ok(()) => {}
-            Err(error) => return Err(said(&error)),
+            Err(error) => return Err(error.into()),
         }
         let deadline = Instant::now() + END_LIMIT;
         while self.state(engine, id).await?.running == Some(true) {
             if Instant::now() > deadline {
-                return Err(format!("container {id} does not end, not even by SIGKILL"));
+                return Err(ReviveError::StillRunning(id.to_owned()));
             }
             tokio::time::sleep(LOOK_EVERY).await;
         }
@@ -164,12 +165,12 @@ impl DockerReviver {
     }
 
     /// Why a connection to the engine fails, and what helps.
-    async fn obstacle(&self, error: &DockerError) -> String {
+    async fn obstacle(&self, error: DockerError) -> ReviveError {
         let obstacle = match self.host.strip_prefix("unix://") {
             Some(path) => socket::obstacle(Path::new(path)).await,
             None => None,
         };
-        obstacle.unwrap_or_else(|| said(error))
+        obstacle.map_or_else(|| error.into(), |advice| io::Error::other(advice).into())
     }
 
     /// Passes on the ends of containers until the engine closes the connection. Returns whether the
@@ -225,19 +226,19 @@ impl Reviver for DockerReviver {
     fn inspect(&self, node: NodeId) -> Action<'_, Evidence> {
         Box::pin(async move {
             let looked = timeout(self.look_limit, self.look(node)).await;
-            let looked = looked.unwrap_or_else(|_| Err(hangs(self.look_limit)));
+            let looked = looked.unwrap_or_else(|_| Err(ReviveError::EngineHangs(self.look_limit)));
             looked.unwrap_or_else(|reason| {
-                tracing::debug!(%node, reason, "the container engine does not help");
+                tracing::debug!(%node, %reason, "the container engine does not help");
                 Evidence::Unknown
             })
         })
     }
 
-    fn start(&self, node: NodeId) -> Action<'_, Result<(), String>> {
+    fn start(&self, node: NodeId) -> Action<'_, Result<(), ReviveError>> {
         Box::pin(self.act(node, false))
     }
 
-    fn restart(&self, node: NodeId) -> Action<'_, Result<(), String>> {
+    fn restart(&self, node: NodeId) -> Action<'_, Result<(), ReviveError>> {
         Box::pin(self.act(node, true))
     }
 
@@ -276,14 +277,6 @@ fn evidence(state: &ContainerState) -> Evidence {
         },
         _ => Evidence::Unknown,
     }
-}
-
-fn hangs(limit: Duration) -> String {
-    format!("the container engine has not answered within {} s", limit.as_secs())
-}
-
-fn said(error: &DockerError) -> String {
-    format!("the container engine: {error}")
 }
 
 #[cfg(test)]
@@ -344,7 +337,7 @@ mod tests {
             let node = "node-1".parse().unwrap();
             assert_eq!(reviver.inspect(node).await, Evidence::Unknown);
             for refused in [reviver.start(node).await, reviver.restart(node).await] {
-                assert!(refused.unwrap_err().contains("has not answered"));
+                assert!(refused.unwrap_err().to_string().contains("has not answered"));
             }
             engine.abort();
         }
@@ -357,6 +350,6 @@ mod tests {
         let reviver = DockerReviver::new(&host, "c");
         let node = "node-1".parse().unwrap();
         assert_eq!(reviver.inspect(node).await, Evidence::Unknown);
-        assert!(reviver.start(node).await.unwrap_err().contains("container engine"));
+        assert!(reviver.start(node).await.unwrap_err().to_string().contains("container engine"));
     }
 }

@@ -6,7 +6,7 @@ use cortado_membership::Evidence;
 use cortado_protocol::NodeId;
 use tokio::sync::mpsc;
 
-use super::reviver::{Action, Reviver};
+use super::reviver::{Action, ReviveError, Reviver};
 
 /// Does nothing.
 #[derive(Clone, Copy, Debug)]
@@ -25,11 +25,11 @@ impl Reviver for NoReviver {
         Box::pin(async { Evidence::Unknown })
     }
 
-    fn start(&self, _: NodeId) -> Action<'_, Result<(), String>> {
-        Box::pin(async { Err("this node revives nobody: reviver = \"none\"".into()) })
+    fn start(&self, _: NodeId) -> Action<'_, Result<(), ReviveError>> {
+        Box::pin(async { Err(ReviveError::Disabled) })
     }
 
-    fn restart(&self, node: NodeId) -> Action<'_, Result<(), String>> {
+    fn restart(&self, node: NodeId) -> Action<'_, Result<(), ReviveError>> {
         self.start(node)
     }
 

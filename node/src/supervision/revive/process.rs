@@ -14,7 +14,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use tokio::sync::mpsc;
 
-use super::reviver::{Action, ENDS, Reviver};
+use super::reviver::{Action, ENDS, ReviveError, Reviver};
 use crate::telemetry::health::{self, Health};
 
 /// Pause between two looks for processes that were started.
@@ -68,16 +68,15 @@ impl ProcessReviver {
         &self,
         node: NodeId,
         act: impl FnOnce(&NodeDir, &Path) -> std::io::Result<Start> + Send + 'static,
-    ) -> Action<'static, Result<(), String>> {
-        let acted = move |node_dir: Option<NodeDir>, daemon: PathBuf| {
-            let node_dir = node_dir.ok_or_else(|| format!("{node} has no folder here"))?;
-            match act(&node_dir, &daemon) {
-                Ok(Start::Started | Start::Running) => Ok(()),
-                Ok(Start::Retired) => Err("it was stopped on purpose".to_owned()),
-                Err(error) => Err(error.to_string()),
-            }
+    ) -> Action<'static, Result<(), ReviveError>> {
+        let acted = move |node_dir: Option<NodeDir>, daemon: PathBuf| match act(
+            &node_dir.ok_or(ReviveError::NoFolder(node))?,
+            &daemon,
+        )? {
+            Start::Started | Start::Running => Ok(()),
+            Start::Retired => Err(ReviveError::Retired),
         };
-        self.with(node, acted, || Err("the attempt failed".into()))
+        self.with(node, acted, || Err(std::io::Error::other("the attempt failed").into()))
     }
 
     /// The nodes beside this one that run and are not watched, with their processes.
@@ -110,11 +109,11 @@ impl Reviver for ProcessReviver {
         self.with(node, inspect, || Evidence::Unknown)
     }
 
-    fn start(&self, node: NodeId) -> Action<'_, Result<(), String>> {
+    fn start(&self, node: NodeId) -> Action<'_, Result<(), ReviveError>> {
         self.act(node, |node_dir, daemon| node_dir.start(daemon, By::Peer))
     }
 
-    fn restart(&self, node: NodeId) -> Action<'_, Result<(), String>> {
+    fn restart(&self, node: NodeId) -> Action<'_, Result<(), ReviveError>> {
         self.act(node, |node_dir, daemon| node_dir.restart(daemon, By::Peer))
     }
 

@@ -1,8 +1,10 @@
 //! The trait of revivers. Supervision calls it.
 
 use std::future::Future;
+use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use cortado_membership::Evidence;
 use cortado_protocol::NodeId;
@@ -13,6 +15,44 @@ pub(super) const ENDS: usize = 64;
 
 /// An action of a reviver in progress.
 pub type Action<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+/// Why a node was not started.
+#[derive(Debug, thiserror::Error)]
+pub enum ReviveError {
+    /// It must stay down.
+    #[error("it was stopped on purpose")]
+    Retired,
+    /// Something else starts the nodes.
+    #[error("this node revives nobody: reviver = \"none\"")]
+    Disabled,
+    /// Only a node on its machine can start it.
+    #[error("{0} has no folder here")]
+    NoFolder(NodeId),
+    /// This node's engine does not have it.
+    #[error("no container of this cluster is labelled cortado.node={0}")]
+    NoContainer(NodeId),
+    /// The operator has to choose among these ids.
+    #[error("several containers are labelled cortado.node={0}; remove all but one of {ids}", ids = .1.join(", "))]
+    SeveralContainers(NodeId, Vec<String>),
+    /// The container with this id still runs.
+    #[error("container {0} does not end, not even by SIGKILL")]
+    StillRunning(String),
+    /// The engine may still carry the request out.
+    #[error("the container engine has not answered within {} s", .0.as_secs())]
+    EngineHangs(Duration),
+    /// The engine can't be reached, or has refused.
+    #[error("the container engine: {0}")]
+    Engine(Box<bollard::errors::Error>),
+    /// The system has refused, or the engine's socket or answer is of no use.
+    #[error(transparent)]
+    System(#[from] io::Error),
+}
+
+impl From<bollard::errors::Error> for ReviveError {
+    fn from(error: bollard::errors::Error) -> Self {
+        Self::Engine(Box::new(error))
+    }
+}
 
 /// The means to inspect and start nodes.
 ///
@@ -31,16 +71,10 @@ pub trait Reviver: Send + Sync + 'static {
     fn inspect(&self, node: NodeId) -> Action<'_, Evidence>;
 
     /// Starts a node that has ended.
-    ///
-    /// # Errors
-    /// A sentence that says why it was not started.
-    fn start(&self, node: NodeId) -> Action<'_, Result<(), String>>;
+    fn start(&self, node: NodeId) -> Action<'_, Result<(), ReviveError>>;
 
     /// Kills a node and starts it again.
-    ///
-    /// # Errors
-    /// A sentence that says why it was not restarted.
-    fn restart(&self, node: NodeId) -> Action<'_, Result<(), String>>;
+    fn restart(&self, node: NodeId) -> Action<'_, Result<(), ReviveError>>;
 
     /// Notes that this node ends on purpose and must not be started.
     fn retire(&self, me: NodeId);

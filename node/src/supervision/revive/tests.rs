@@ -62,7 +62,8 @@ async fn contract(bench: &dyn Bench) {
     let first = until("process", || bench.run(node)).await;
     reviver.start(node).await.unwrap();
     let (left, right) = tokio::join!(reviver.start(node), reviver.start(node));
-    assert_eq!((left, right), (Ok(()), Ok(())));
+    let started = (left, right);
+    assert!(matches!(started, (Ok(()), Ok(()))), "{started:?}");
     assert_eq!(bench.run(node), Some(first.clone()), "to start what runs does nothing");
     assert!(!matches!(reviver.inspect(node).await, Evidence::Exited | Evidence::Retired));
 

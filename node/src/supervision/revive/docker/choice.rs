@@ -4,6 +4,8 @@
 use bollard::models::ContainerSummary;
 use cortado_protocol::NodeId;
 
+use crate::supervision::revive::reviver::ReviveError;
+
 /// The label with the name of a container's node.
 pub(super) const NODE_LABEL: &str = "cortado.node";
 /// The label with the name of a container's Compose project.
@@ -27,23 +29,24 @@ pub(super) fn container_of(
     node: NodeId,
     all: &[ContainerSummary],
     own: Option<&str>,
-) -> Result<String, String> {
-    let own = own.and_then(|own| all.iter().find(|of| of.id.as_deref() == Some(own)));
+) -> Result<String, ReviveError> {
+    let own = own.and_then(|own| all.iter().find(|container| container.id.as_deref() == Some(own)));
     let project = own.and_then(|own| label(own, PROJECT_LABEL));
     let ids: Vec<_> = all
         .iter()
-        .filter(|of| label(of, NODE_LABEL) == Some(node.as_str()))
-        .filter(|of| label(of, ONE_OFF_LABEL) != Some("True"))
-        .filter(|of| project.zip(label(of, PROJECT_LABEL)).is_none_or(|(ours, its)| ours == its))
-        .filter_map(|of| of.id.as_deref())
+        .filter(|container| label(container, NODE_LABEL) == Some(node.as_str()))
+        .filter(|container| label(container, ONE_OFF_LABEL) != Some("True"))
+        .filter(|container| {
+            project.zip(label(container, PROJECT_LABEL)).is_none_or(|(ours, its)| ours == its)
+        })
+        .filter_map(|container| container.id.as_deref())
         .collect();
     match ids[..] {
         [id] => Ok(id.to_owned()),
-        [] => Err(format!("no container of this cluster is labelled {NODE_LABEL}={node}")),
-        _ => Err(format!(
-            "several containers are labelled {NODE_LABEL}={node}; remove all but one of {}",
-            ids.join(", ")
-        )),
+        [] => Err(ReviveError::NoContainer(node)),
+        _ => {
+            Err(ReviveError::SeveralContainers(node, ids.into_iter().map(str::to_owned).collect()))
+        }
     }
 }
 
@@ -70,13 +73,13 @@ mod tests {
             container("a2", "node-2", "a", "False"),
             container("b3", "node-3", "b", "False"),
         ];
-        let of = |node: &str, own| container_of(node.parse().unwrap(), &all, own);
-        assert_eq!(of("node-2", Some("a1")).unwrap(), "a2");
-        assert_eq!(of("node-2", Some("b3")).unwrap(), "b2");
-        assert!(of("node-3", Some("a1")).unwrap_err().contains("no container"));
+        let find = |node: &str, own| container_of(node.parse().unwrap(), &all, own);
+        assert_eq!(find("node-2", Some("a1")).unwrap(), "a2");
+        assert_eq!(find("node-2", Some("b3")).unwrap(), "b2");
+        assert!(find("node-3", Some("a1")).unwrap_err().to_string().contains("no container"));
         // A node outside of a container has no project.
-        assert_eq!(of("node-3", None).unwrap(), "b3");
-        assert!(of("node-2", None).unwrap_err().ends_with("all but one of b2, a2"));
+        assert_eq!(find("node-3", None).unwrap(), "b3");
+        assert!(find("node-2", None).unwrap_err().to_string().ends_with("all but one of b2, a2"));
     }
 
     #[test]

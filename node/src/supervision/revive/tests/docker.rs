@@ -1,5 +1,6 @@
 //! Containers that only sleep, on this machine's Docker engine.
 
+use std::io;
 use std::process::{Command, Stdio};
 
 use super::*;
@@ -17,13 +18,17 @@ const DAEMON: &str = r#"trap "exit 0" TERM; while :; do sleep 60 & wait; done"#;
 /// A container. Image, container and cluster have the same name.
 struct Containers(String);
 
-fn run(command: &mut Command) -> Result<String, String> {
-    let output = command.stdin(Stdio::null()).output().map_err(|error| error.to_string())?;
+fn run(command: &mut Command) -> io::Result<String> {
+    let output = command.stdin(Stdio::null()).output()?;
     let text = |bytes| String::from_utf8_lossy(bytes).trim_end().to_owned();
-    if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
+    if output.status.success() {
+        Ok(text(&output.stdout))
+    } else {
+        Err(io::Error::other(text(&output.stderr)))
+    }
 }
 
-fn docker(arguments: &[&str]) -> Result<String, String> {
+fn docker(arguments: &[&str]) -> io::Result<String> {
     run(Command::new("docker").args(arguments))
 }
 
