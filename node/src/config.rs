@@ -388,7 +388,14 @@ impl Settings {
             bail!("replicas = {}: expected at most {}", self.replicas, limits::MEMBERS);
         }
         if let Some(version) = self.max_protocol.filter(|of| !Protocols::ALL.contains(*of)) {
-            bail!("max_protocol = {version}: this program speaks {}", Protocols::ALL);
+            let advice = match version < Protocols::ALL.oldest {
+                true => {
+                    "; finish the upgrade to release 0.2.0 with its own program, or stop all nodes, \
+                         remove max_protocol, and start them with this one"
+                }
+                false => "",
+            };
+            bail!("max_protocol = {version}: this program speaks {}{advice}", Protocols::ALL);
         }
         if let Err(error) = self.log.parse::<tracing_subscriber::EnvFilter>() {
             bail!("log = \"{}\": {error}; expected for example info,cortado_core=debug", self.log);

@@ -25,7 +25,6 @@ use crate::cluster::peers::Peers;
 use crate::cluster::placement::{Members, Placement, Placements};
 use crate::cluster::reach::Reach;
 use crate::cluster::roster::Roster;
-use crate::compat::claims::CLAIMED_FOR;
 use crate::config::{Config, PlantedBug};
 use crate::jobs::log::{BoundPlan, JobLog};
 use crate::jobs::plan_cache::PlanCache;
@@ -132,7 +131,9 @@ impl Facts {
     pub(crate) fn in_force(&self) -> Option<u32> {
         let is_whole = self.roster.size() >= self.expected_members();
         let promised = self.agreement.promised_by(self.roster.known()).filter(|_| is_whole);
-        promised.max(self.agreement.fixed())
+        promised
+            .filter(|version| *version >= self.config.protocols.oldest)
+            .max(self.agreement.fixed())
     }
 
     /// The newest version of the protocol whose messages and records may be used.
@@ -263,14 +264,8 @@ impl Facts {
         Some(if is_alive { Duration::ZERO } else { self.unseen(log) })
     }
 
-    /// How long a job is kept without a sign of life.
-    pub(crate) fn ttl(&self, job: JobId) -> Duration {
-        let is_only_claimed =
-            job.is_load() && self.jobs.get(job).is_some_and(JobLog::is_only_claimed);
-        self.config.job_ttl.min(if is_only_claimed { CLAIMED_FOR } else { Duration::MAX })
-    }
-
-    /// Whether the catalog decides if a job is a part of a table.
+    /// Whether the catalog decides if a job is a part of a table. The loads of release 0.1.2 end by themselves until it has
+    /// adopted them.
     pub(crate) fn is_catalogued(&self, job: JobId) -> bool {
         job.is_load() && (self.catalog.is_in_force() || LoadId::of(job).is_none())
     }

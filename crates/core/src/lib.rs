@@ -27,7 +27,6 @@
 //! | `tables::upkeep` | which loads are committed, given up or deleted without a client |
 //! | `tables::collector` | which parts on this disk are garbage |
 //! | `tables::fetching` | which node is asked for the blocks that a client reads |
-//! | `compat::listing` | which loads the stored tables have, until the catalog begins |
 //! | `expiry` | when a job is over |
 //! | `completion` | whose coordinator is asked whether a job is done, so that its batches can be dropped |
 //! | `crashes` | which ends of this node's processes are written into jobs' logs |
@@ -71,7 +70,6 @@
 
 mod clients;
 mod cluster;
-mod compat;
 mod config;
 mod effect;
 mod facts;

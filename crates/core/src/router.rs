@@ -26,8 +26,6 @@ use crate::cluster::refill::Refill;
 use crate::cluster::remapping::Remapping;
 use crate::cluster::standing::Standings;
 use crate::cluster::state_transfer::StateTransfers;
-use crate::compat::listing::Listings;
-use crate::compat::refusal::outdated;
 use crate::config::{Config, PlantedBug};
 use crate::effect::{Effect, StateFile};
 use crate::facts::Facts;
@@ -50,6 +48,7 @@ use crate::streams::coordinator::Streams;
 use crate::tables::collector::Collector;
 use crate::tables::entries::Reassembly;
 use crate::tables::fetching::Fetching;
+use crate::tables::requests::outdated;
 use crate::tables::upkeep::Upkeep;
 use crate::tables::waiting::Waiters;
 
@@ -107,7 +106,6 @@ pub struct Core {
     crashes: Crashes,
     queue: Queue,
     forwarding: Forwarding,
-    listings: Listings,
     waiters: Waiters,
     upkeep: Upkeep,
     collector: Collector,
@@ -158,7 +156,6 @@ impl Core {
             crashes: Crashes::default(),
             queue: Queue::default(),
             forwarding: Forwarding::default(),
-            listings: Listings::default(),
             waiters: Waiters::default(),
             upkeep: Upkeep::default(),
             collector: Collector::default(),
@@ -252,7 +249,6 @@ impl Core {
             }
             Input::ClientLeft(ticket) => {
                 self.forwarding.client_left(ticket);
-                self.listings.client_left(ticket);
             }
             Input::Appended(records) => self.on_appended(&records),
             Input::Moved { segment, records } => self.on_moved(segment, &records),
@@ -309,9 +305,7 @@ impl Core {
             ClientRequest::Jobs { .. } | ClientRequest::JobStates { .. } => {
                 self.forwarding.list(&self.facts, &mut self.out, ticket, &asked)
             }
-            ClientRequest::Loads { .. } => {
-                self.listings.list(&self.facts, &mut self.out, ticket, asked)
-            }
+            ClientRequest::Loads { .. } => self.reply(ticket, ClientResponse::Error(outdated())),
             // The shell answers these itself.
             ClientRequest::Upload(_) | ClientRequest::Log { .. } | ClientRequest::Chaos(_) => {
                 let message = "not a request for the core";
@@ -332,7 +326,6 @@ impl Core {
         self.tick_replicator();
         self.mapper.tick(&self.facts, &mut self.out);
         self.forwarding.tick(&self.facts, &mut self.out);
-        self.listings.tick(&self.facts, &mut self.out);
         self.tick_catalog();
         self.tick_blocks();
         self.tick_kept();

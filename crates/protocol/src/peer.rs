@@ -484,7 +484,7 @@ pub enum PeerMessage {
         /// Windows that end by this time are retired at the sender.
         retired_ms: Option<i64>,
     },
-    /// Under protocol 23: the sender has lost its log or a record, and may lack entries that it has acknowledged.
+    /// Only nodes of protocol 23 sent this, after a loss of data. It keeps the numbers of the later variants.
     LogInDoubt,
     /// How far the sender's disk has come, and whether the sender is in doubt.
     Standing(Standing),

@@ -14,8 +14,21 @@ use crate::{NodeId, Rules, frame};
 
 /// The newest version of the protocol that this program speaks.
 pub const PROTOCOL_VERSION: u32 = 25;
-/// The oldest version that this program speaks: at most the newest one of the release before it.
-pub const OLDEST_PROTOCOL: u32 = 22;
+/// The oldest version that this program speaks: the newest one of the release before it.
+pub const OLDEST_PROTOCOL: u32 = 24;
+/// The oldest version in which a node still serves a client: that of release 0.1.2, whose programs keep working.
+pub const OLDEST_CLIENT_PROTOCOL: u32 = 23;
+
+/// A cluster has a protocol in force that this program no longer speaks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "the cluster has protocol {in_force} in force; finish its upgrade to release 0.2.0, with no max_protocol \
+     below {OLDEST_PROTOCOL}, or stop all nodes and start them with the new program"
+)]
+pub struct Outdated {
+    /// The version in force.
+    pub in_force: u32,
+}
 
 /// A range of versions of the protocol, both ends included.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -91,6 +104,17 @@ impl Versions {
         frame::first_of_postcard(tail).unwrap_or_default()
     }
 
+    /// Checks that this program can give the cluster new work.
+    ///
+    /// # Errors
+    /// If the version in force is older than [`OLDEST_PROTOCOL`].
+    pub const fn check(&self) -> Result<(), Outdated> {
+        match self.in_force {
+            Some(in_force @ ..OLDEST_PROTOCOL) => Err(Outdated { in_force }),
+            _ => Ok(()),
+        }
+    }
+
     /// The newest version that both this program and all members speak.
     #[must_use]
     pub fn usable(&self) -> u32 {
@@ -120,7 +144,10 @@ mod tests {
         let range = |oldest, newest| Protocols { oldest, newest };
         assert!(range(22, 23).overlaps(range(23, 25)) && range(23, 25).overlaps(range(22, 23)));
         assert!(!range(22, 23).overlaps(range(24, 25)) && !range(24, 25).overlaps(range(22, 23)));
-        assert_eq!([range(22, 22), range(22, 23)].map(|of| of.to_string()), ["22", "22 to 23"]);
+        assert_eq!(
+            [range(22, 22), range(22, 23)].map(|range| range.to_string()),
+            ["22", "22 to 23"]
+        );
     }
 
     #[test]

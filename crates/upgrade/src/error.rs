@@ -37,7 +37,7 @@ pub enum UpgradeError {
          max_protocol"
     )]
     Held {
-        /// The version that the node has promised, or that the migration needs.
+        /// The version that the node has promised.
         needed: u32,
         /// The newest version that the node may speak.
         held: u32,

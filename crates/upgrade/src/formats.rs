@@ -32,8 +32,6 @@ impl Formats {
     #[must_use]
     pub const fn of(speaks: Protocols) -> Self {
         match speaks.newest {
-            22 => Self { payloads: 2, state: 3, protocol: 22 },
-            23 => Self { payloads: 3, state: 3, protocol: 23 },
             24 => Self { payloads: 4, state: 4, protocol: 24 },
             _ => Self::NEWEST,
         }

@@ -37,9 +37,7 @@ pub fn check(storage: &Arc<dyn Storage>, speaks: Protocols) -> Result<(), Upgrad
         if found > FORMAT_VERSION {
             return Err(UpgradeError::Newer { what: "log format", found, known: FORMAT_VERSION });
         }
-        if found == format_1::VERSION {
-            format_1::FORMATS.admits(speaks)?;
-        } else if !READ_VERSIONS.contains(&found) {
+        if found != format_1::VERSION && !READ_VERSIONS.contains(&found) {
             return Err(UpgradeError::Unreleased { found, known: FORMAT_VERSION });
         }
     }

@@ -56,7 +56,7 @@ impl World {
         let input = match sent {
             Sent::Request(request) => {
                 self.asked.insert(client, ticket);
-                let request = self.name_rules(node, request);
+                let request = self.name_rules(request);
                 Input::Request { ticket, caller, request }
             }
             Sent::Aside { request, .. } => Input::Request { ticket, caller, request },

@@ -5,8 +5,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use cortado_core::PlantedBug;
+use cortado_protocol::Rules;
 use cortado_protocol::limits;
-use cortado_protocol::version::Protocols;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
@@ -264,8 +264,8 @@ pub struct Scenario {
     pub idle_logs: f64,
     /// When a rolling upgrade begins, and the time between two nodes. Without one, all nodes are new.
     pub upgrade: Option<(Duration, Duration)>,
-    /// The versions of a node before that upgrade.
-    pub old: Protocols,
+    /// The rules of the jobs and schema sets that begin before its end. They stand for the work of earlier releases.
+    pub old_rules: Rules,
     /// A fault of the program itself, to see whether it is found.
     pub planted: Option<PlantedBug>,
 }
@@ -322,7 +322,7 @@ impl Scenario {
             index: 1 << 26,
             idle_logs: 0.0,
             upgrade: None,
-            old: Protocols::up_to(22),
+            old_rules: Rules::V1,
             planted: None,
         }
     }
@@ -586,7 +586,7 @@ impl Scenario {
             replays: replays(seed),
             stop: stop(seed),
             upgrade: upgrade(seed),
-            old: Protocols::up_to(if seed.is_multiple_of(2) { 23 } else { 22 }),
+            old_rules: [Rules::V2, Rules::V1, Rules::V3][seed as usize % 3],
             task_ms: task_ms(seed),
             rereplicate_after: rereplicate_after(seed),
             upload,
@@ -603,8 +603,7 @@ impl Scenario {
     /// The same with sessions of SQL in place of most jobs, in every second run without a stream.
     fn with_sessions(mut self, seed: u64) -> Self {
         let rng = &mut StdRng::seed_from_u64(seed ^ 0x5_91);
-        let lacks_sql = self.upgrade.is_some() && self.old.newest < 23;
-        if self.publishers > 0 || lacks_sql || self.clients > 3 || rng.random() {
+        if self.publishers > 0 || self.clients > 3 || rng.random() {
             return self;
         }
         (self.sessions, self.clients) = (rng.random_range(1..=4), rng.random_range(0..=1));
@@ -625,8 +624,7 @@ impl Scenario {
         let rng = &mut StdRng::seed_from_u64(seed ^ 0x3217_e125);
         let writers = match rng.random_range(0..6) {
             0 | 1 => 0,
-            // Only loads give the catalog something to adopt.
-            3.. if self.upgrade.is_none() => self.sessions,
+            3.. => self.sessions,
             _ => self.sessions / 2,
         };
         let hesitates = rng.random_bool(if self.steps.is_empty() { 0.2 } else { 0.6 });

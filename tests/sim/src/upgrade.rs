@@ -9,24 +9,25 @@ use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::version::Protocols;
-use cortado_protocol::{Edge, META_SLOT, Rules, frame};
-use cortado_stream::{DeadLetters, Summary};
+use cortado_protocol::{Edge, META_SLOT, OLDEST_PROTOCOL, Rules, frame};
 
 use crate::event::Event;
 use crate::versions::Upgraded;
 use crate::world::World;
 
+/// The versions of a node before the upgrade.
+pub(crate) const OLD: Protocols = Protocols::up_to(OLDEST_PROTOCOL);
+
 impl World {
     /// The versions of a node that is set up now: the old ones until the upgrade is over.
     pub(crate) fn protocols_of_new_node(&self) -> Protocols {
-        let is_old = self.nodes.iter().any(|node| node.protocols == self.scenario.old);
-        if is_old { self.scenario.old } else { Protocols::ALL }
+        let is_old = self.nodes.iter().any(|node| node.protocols == OLD);
+        if is_old { OLD } else { Protocols::ALL }
     }
 
     /// Restarts the next old node with the new program.
     pub(crate) fn upgrade_next(&mut self, pause: Duration) {
-        let Some(node) = self.nodes.iter().position(|node| node.protocols == self.scenario.old)
-        else {
+        let Some(node) = self.nodes.iter().position(|node| node.protocols == OLD) else {
             return;
         };
         self.nodes[node].protocols = Protocols::ALL;
@@ -39,21 +40,17 @@ impl World {
 
     /// A batch of this edge was acknowledged.
     pub(crate) fn count_during_upgrade(&mut self, edge: Edge) {
-        let is_mixed = self.upgraded.nodes > 0 && self.protocols_of_new_node() == self.scenario.old;
+        let is_mixed = self.upgraded.nodes > 0 && self.protocols_of_new_node() == OLD;
         let Upgraded { batches, event_batches, .. } = &mut self.upgraded;
         *(if edge.is_publisher() { event_batches } else { batches }) += usize::from(is_mixed);
     }
 
-    /// Names the rules in a request for new work, as the shipped client does: it asks one node which are in
-    /// force, and keeps to them when it repeats the request.
-    pub(crate) fn name_rules(&mut self, node: usize, request: ClientRequest) -> ClientRequest {
-        let Some(process) = &self.nodes[node].process else { return request };
-        let chosen = &mut self.upgraded.chosen;
+    /// Names the rules in a request for new work. A client keeps to them when it repeats the request.
+    pub(crate) fn name_rules(&mut self, request: ClientRequest) -> ClientRequest {
         // Columns need the newest rules.
-        let in_force = || {
-            self.scenario.views.map_or_else(|| process.core.versions().rules(), |_| Rules::NEWEST)
-        };
-        let mut rules = |of| *chosen.entry(of).or_insert_with(in_force);
+        let is_old = self.protocols_of_new_node() == OLD && self.scenario.views.is_none();
+        let present = if is_old { self.scenario.old_rules } else { Rules::NEWEST };
+        let mut rules = |work| *self.upgraded.chosen.entry(work).or_insert(present);
         match request {
             ClientRequest::Submit(spec) => ClientRequest::submit(rules((spec.job, None)), spec),
             ClientRequest::Stream(job, StreamRequest::PutSchemas { set, files }) => {
@@ -68,27 +65,20 @@ impl World {
     /// may, until the members have heard its terms.
     pub(crate) fn check_readable(&mut self, to: usize, message: &PeerMessage, tail: &Bytes) {
         let node = &self.nodes[to];
-        if node.protocols != self.scenario.old || to >= self.scenario.nodes {
+        if node.protocols != OLD || to >= self.scenario.nodes {
             return;
         }
         let is_record = matches!(message, PeerMessage::Store | PeerMessage::Moved);
-        if message.since() > self.scenario.old.newest
-            || is_record && is_new_record(tail, self.scenario.old.newest)
-        {
+        if message.since() > OLD.newest || is_record && is_new_record(tail) {
             let message = format!("{message:?}");
             self.violation = Some(format!("{} is old, and was sent {message:.100}", node.id));
         }
     }
 }
 
-fn is_new_record(bytes: &Bytes, protocol: u32) -> bool {
+fn is_new_record(bytes: &Bytes) -> bool {
     let Ok(entry) = Entry::decode(bytes) else { return false };
     let Some(meta) = entry.delta(META_SLOT) else { return false };
-    match entry.head.key.edge {
-        Edge::JOB => frame::from_postcard::<JobEntry>(&meta).is_ok_and(|of| of.since() > protocol),
-        edge if edge.is_publisher() && protocol == 22 => {
-            Summary::decode(&meta).is_ok_and(|of| matches!(of.dead, DeadLetters::Coded(_)))
-        }
-        _ => false,
-    }
+    entry.head.key.edge == Edge::JOB
+        && frame::from_postcard::<JobEntry>(&meta).is_ok_and(|entry| entry.since() > OLD.newest)
 }

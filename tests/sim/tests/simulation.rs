@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use cortado_core::PlantedBug;
 use cortado_protocol::Rules;
-use cortado_protocol::version::Protocols;
 use sim::{
     Changes, Checked, Fault, Lasting, Loss, Outage, Outcome, Retention, Scenario, Statements,
     Strike, Views, World, aimed_at,
@@ -402,14 +401,13 @@ fn a_successor_that_fills_a_view_again_deletes_the_rows_of_displaced_events() {
 }
 
 #[test]
-fn the_catalog_adopts_tables_while_sessions_change_them_and_nodes_crash() {
+fn sessions_change_tables_during_an_upgrade_while_nodes_crash() {
     let (ms, mut all) = (Duration::from_millis, Statements::default());
     for seed in 0..40 {
-        let (upgrade, old) = (Some((ms(3_000), ms(200))), Protocols::up_to(23));
+        let upgrade = Some((ms(3_000), ms(200)));
         let faults = vec![(ms(3_600 + 25 * seed), Fault::Crash)];
         let scenario = Scenario {
             upgrade,
-            old,
             faults,
             begin: ms(2_000)..ms(6_000),
             travel_us: 20_000,
@@ -417,7 +415,7 @@ fn the_catalog_adopts_tables_while_sessions_change_them_and_nodes_crash() {
         };
         all += run(seed, scenario).statements;
     }
-    assert!(all.adopted > 40 && all.drops > 3, "{all:?}");
+    assert!(all.loads > 40 && all.drops > 3, "{all:?}");
 }
 
 #[test]

@@ -132,6 +132,13 @@ impl Replica {
         if away.is_empty() || self.running().is_none() {
             away = view.members.iter().copied().filter(is_away).collect();
         }
+        if !self.is_in_force() && !away.is_empty() {
+            return format!(
+                "the catalog begins once all members answer: start {}, or `cortado forget` a node that is \
+                 lost for good",
+                NodeId::join(&away, ", ")
+            );
+        }
         if away.is_empty() {
             return "the catalog waits for a majority of its voters; see `cortado nodes`"
                 .to_owned();

@@ -55,26 +55,8 @@ struct Clients {
     entries: BTreeMap<u64, Vec<Origin>>,
     /// They wait for the job to be deleted.
     deletions: Vec<Origin>,
-    /// The claim that this coordinator makes, if the job is the head of a table.
-    claim: Option<Claim>,
     /// Every reachable member was asked for the job's log since this node became the coordinator.
     fresh: bool,
-}
-
-/// A coordinator's [claim](crate::compat::claims).
-struct Claim {
-    /// The hash of the specification.
-    hash: u64,
-    /// Whether W nodes have it. A catch-up that ends now has begun after that.
-    is_durable: bool,
-    /// The submissions that wait for it.
-    parked: Vec<(Origin, Asked)>,
-}
-
-impl Claim {
-    fn has_number(&self, number: u64) -> bool {
-        JobEntry::Claim(self.hash).number() == number
-    }
 }
 
 /// The requests that wait at this coordinator, from clients of any node.
@@ -130,11 +112,9 @@ impl Answers {
     /// Whether a client waits for the job.
     pub(crate) fn waits(&self, job: JobId) -> bool {
         let waits = |clients: &Clients| {
-            let claims = |claim: &Claim| !claim.is_durable || self.searches.contains_key(&job);
             !(clients.waiting.is_empty()
                 && clients.entries.is_empty()
                 && clients.deletions.is_empty())
-                || clients.claim.as_ref().is_some_and(claims)
         };
         self.clients.get(&job).is_some_and(waits)
     }
@@ -226,9 +206,7 @@ impl Answers {
     /// An entry of the job's log could not be stored.
     pub(crate) fn entry_failed(&mut self, out: &mut Outbox, key: EntryKey, error: &ClientError) {
         let Some(clients) = self.clients.get_mut(&key.job) else { return };
-        let claim = clients.claim.take_if(|claim| claim.has_number(key.number));
-        let claiming = claim.into_iter().flat_map(|claim| claim.parked).map(|(origin, _)| origin);
-        for origin in clients.take_waiting(key.number).into_iter().chain(claiming) {
+        for origin in clients.take_waiting(key.number) {
             answer(out, origin, ClientResponse::Error(error.clone()));
         }
     }
@@ -304,8 +282,7 @@ impl Answers {
 impl Clients {
     /// Answers all clients.
     fn answer_all(self, out: &mut Outbox, response: &ClientResponse) {
-        let claiming = self.claim.into_iter().flat_map(|claim| claim.parked).map(|of| of.0);
-        let waiting = self.waiting.into_iter().map(|(origin, _)| origin).chain(claiming);
+        let waiting = self.waiting.into_iter().map(|(origin, _)| origin);
         for origin in waiting.chain(self.entries.into_values().flatten()).chain(self.deletions) {
             answer(out, origin, response.clone());
         }

@@ -45,7 +45,7 @@ struct Waiting {
 }
 
 /// Schema sets, as the coordinator sends them.
-type Sets = Vec<(u32, Vec<SchemaFile>)>;
+pub(crate) type Sets = Vec<(u32, Vec<SchemaFile>)>;
 
 /// What a job's batches are mapped with.
 struct Known {
@@ -141,8 +141,7 @@ impl Mapper {
             return;
         }
         state.asked_at = Some(now);
-        let needs =
-            (state.has_events && facts.config.protocols.newest >= 23).then(|| state.needs());
+        let needs = state.has_events.then(|| state.needs());
         let tail = needs.as_ref().map(frame::to_postcard).unwrap_or_default();
         state.asked = needs.map(|needs| needs.publishers);
         out.send_with(

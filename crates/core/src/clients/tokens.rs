@@ -16,8 +16,8 @@ pub(crate) enum Applied {
     Keep { changed: bool },
 }
 
-/// Applies a request to the list. `protocol` is the version in force.
-pub(crate) fn apply(access: &mut Access, request: AccessRequest, protocol: u32) -> Applied {
+/// Applies a request to the list.
+pub(crate) fn apply(access: &mut Access, request: AccessRequest) -> Applied {
     let refuse = |kind, message| {
         Applied::Answer(Box::new(ClientResponse::error(kind, message)), Bytes::new())
     };
@@ -29,14 +29,6 @@ pub(crate) fn apply(access: &mut Access, request: AccessRequest, protocol: u32) 
                 Box::new(ClientResponse::Access(tokens)),
                 frame::to_postcard(access.scopes()),
             );
-        }
-        AccessRequest::AddPublisher(..) if protocol < 23 => {
-            let message = "the role publisher needs protocol 23 on all nodes: see `cortado nodes`";
-            return refuse(ErrorKind::Unavailable, message.to_owned());
-        }
-        AccessRequest::AddWithScram(..) if protocol < 24 => {
-            let message = "SCRAM needs protocol 24 on all nodes: see `cortado nodes`";
-            return refuse(ErrorKind::Unavailable, message.to_owned());
         }
         AccessRequest::AddPublisher(token, streams) if are_streams(&streams) => {
             access.add_publisher(token, streams)

@@ -46,10 +46,8 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>, awaited: &[NodeId]) -> Cl
         }
     }
     // The first members prove to each other that they have nothing. Until then none of them may fail.
-    let is_forming = facts.doubted().next().is_some()
-        && facts.config.protocols.newest.min(facts.in_force().unwrap_or(u32::MAX)) >= 24
-        && facts.agreement.fixed().is_none()
-        && away.is_empty();
+    let is_forming =
+        facts.doubted().next().is_some() && facts.agreement.fixed().is_none() && away.is_empty();
     let away = facts.lacks_members();
     let overdue = away.map(|away| Overdue { jobs: expiry::overdue(facts, works), away });
     let overdue = overdue.filter(|overdue| overdue.jobs > 0);

@@ -9,13 +9,17 @@
 //! A member that can't speak the version in force is a *misfit*, and so is one whose R or W differs from that
 //! of most members that answer. A misfit takes no roles and is sent no data. It counts as away, so the cluster
 //! treats it like a node behind a cut.
+//!
+//! After an upgrade with a stop, the fixed version may be one that this program no longer speaks. Its nodes are misfits
+//! until most members answer, and none of these speaks that version. So one new node does not stop an older cluster that
+//! still runs, and a dead member does not hold up the others.
 
 use std::collections::BTreeMap;
 
 use cortado_protocol::NodeId;
-use cortado_protocol::version::{Protocols, Terms};
+use cortado_protocol::version::{Outdated, Protocols, Terms};
 
-/// See the module's description.
+/// The terms of the members, the version that is fixed, and the misfits.
 pub(crate) struct Agreement {
     me: NodeId,
     /// The terms of this node and of the peers that it has heard; `None` for a peer that sent none.
@@ -65,6 +69,15 @@ impl Agreement {
         is_newer
     }
 
+    /// Whether the fixed version is too old for this node, and none of these members, which answer, still speaks it.
+    pub(crate) fn is_outgrown_by(&self, members: &[NodeId]) -> bool {
+        self.fixed.is_some_and(|fixed| {
+            let is_newer = |terms: &Terms| terms.protocols.oldest > fixed;
+            self.speaks.oldest > fixed
+                && members.iter().all(|node| self.terms(*node).is_some_and(is_newer))
+        })
+    }
+
     /// Finds the misfits among these members, which answer.
     pub(crate) fn judge(&mut self, members: &[NodeId]) {
         let heard = || members.iter().filter_map(|node| Some((*node, self.terms.get(node)?)));
@@ -91,6 +104,9 @@ impl Agreement {
         };
         let needed =
             self.fixed.map_or(self.speaks, |fixed| Protocols { oldest: fixed, newest: fixed });
+        if needed.newest < self.speaks.oldest.min(protocols.oldest) {
+            return Some(Outdated { in_force: needed.newest }.to_string());
+        }
         if !protocols.overlaps(needed) {
             let cure = match protocols.newest < needed.oldest {
                 true => "update it, or raise its max_protocol",

@@ -6,16 +6,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::peer::Hello;
 use cortado_protocol::topology::Zone;
 use cortado_protocol::{LogId, NodeId, frame};
 use serde::{Deserialize, Serialize};
-
-/// Before protocol 24: the time with all members present after which a doubt ends.
-const REPLACED_AFTER: Duration = Duration::from_secs(10);
 
 /// How a hello differs from the peer's last one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,8 +48,6 @@ pub(crate) struct Peers {
     lost: BTreeSet<NodeId>,
     /// Peers that say that they are in doubt. They tell each new process again.
     reported: BTreeSet<NodeId>,
-    /// Since when no member is away, and no doubt has begun.
-    complete_since: Option<Duration>,
     /// Whether this node is in doubt without knowing of a loss of its own: it has started with an empty log, or a
     /// member has gone without handing over.
     is_unproved: bool,
@@ -127,7 +121,6 @@ impl Peers {
     /// A member, perhaps this node, has lost its log or a part of it.
     pub(crate) fn has_lost_data(&mut self, node: NodeId) {
         self.is_changed |= self.lost.insert(node);
-        self.complete_since = None;
     }
 
     /// The members whose loss this node has to remember.
@@ -137,9 +130,7 @@ impl Peers {
 
     /// A peer says that it is in doubt; returns whether that is news.
     pub(crate) fn reports_doubt(&mut self, peer: NodeId) -> bool {
-        let is_news = self.reported.insert(peer);
-        self.complete_since = self.complete_since.filter(|_| !is_news);
-        is_news
+        self.reported.insert(peer)
     }
 
     /// Whether a peer has said that last.
@@ -166,21 +157,6 @@ impl Peers {
     pub(crate) fn is_refilled(&mut self, me: NodeId) {
         self.lost.remove(&me);
         (self.is_unproved, self.is_changed) = (false, true);
-    }
-
-    /// The rule of the protocols without proofs: doubts end once all members were linked for [`REPLACED_AFTER`]. A node
-    /// that knows of no loss does not wait: a member that knew another log of it would have said so.
-    pub(crate) fn end_doubts_by_time(&mut self, now: Duration, are_all_linked: bool) {
-        if !are_all_linked {
-            self.complete_since = None;
-            return;
-        }
-        self.is_changed |= std::mem::take(&mut self.is_unproved);
-        if now >= *self.complete_since.get_or_insert(now) + REPLACED_AFTER {
-            self.is_changed |= !self.lost.is_empty();
-            self.lost.clear();
-            self.reported.clear();
-        }
     }
 
     /// The id of a peer's log, once the peer has sent a hello.
@@ -244,7 +220,7 @@ mod tests {
         assert!(peers.take_changed() && !peers.take_changed());
         let mut next = Peers::decode(&peers.encode()).unwrap();
         assert!(next.is_unproved() && next.lost().is_empty());
-        next.end_doubts_by_time(Duration::ZERO, true);
+        next.is_refilled("me".parse().unwrap());
         assert!(next.take_changed() && !next.is_unproved());
         assert_eq!(next.identify(&hello(1, 1)), IdentityChange::New);
         assert!(!next.take_changed());
@@ -253,8 +229,8 @@ mod tests {
         assert!(last.take_changed());
         let mut last = Peers::decode(&last.encode()).unwrap();
         assert_eq!(last.lost().len(), 1);
-        last.end_doubts_by_time(Duration::ZERO, true);
-        last.end_doubts_by_time(REPLACED_AFTER, true);
+        last.identify(&hello(2, 7));
+        assert!(last.begins_refill(hello(2, 7).node, 2, true));
         assert!(last.take_changed() && last.lost().is_empty());
     }
 }

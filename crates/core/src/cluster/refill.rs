@@ -23,6 +23,7 @@ use cortado_protocol::NodeId;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::refill::{RefillRequest, RefillStep};
 
+use crate::config::PlantedBug;
 use crate::facts::Facts;
 use crate::outbox::Outbox;
 
@@ -36,12 +37,20 @@ struct Round {
     voided: Option<BTreeSet<NodeId>>,
     asked_at: BTreeMap<NodeId, Duration>,
     answered: BTreeSet<NodeId>,
+    /// When [`PlantedBug::RefillByTime`] ends it.
+    planted_end: Option<Duration>,
 }
 
 impl Round {
     fn new(out: &mut Outbox, voided: Option<BTreeSet<NodeId>>) -> Self {
         let number = out.fresh_id();
-        Self { number, voided, asked_at: BTreeMap::new(), answered: BTreeSet::new() }
+        Self {
+            number,
+            voided,
+            asked_at: BTreeMap::new(),
+            answered: BTreeSet::new(),
+            planted_end: None,
+        }
     }
 
     fn ask(&mut self, facts: &Facts, out: &mut Outbox) {
@@ -67,7 +76,9 @@ fn is_newcomer(facts: &Facts, answered: &BTreeSet<NodeId>) -> bool {
     let me = facts.config.node;
     let counts = |node| node == me || answered.contains(&node) && facts.vouches(node);
     let others = facts.silent_domains(&facts.map, counts);
-    facts.peers.is_blank(me)
+    // A node that has heard of no version has not met its cluster, and its roster proves nothing.
+    facts.in_force().is_some()
+        && facts.peers.is_blank(me)
         && facts.roster.has_joined_with(me, facts.config.boot)
         && others < facts.config.min_copies.into()
 }
@@ -122,7 +133,12 @@ impl Refill {
 
     /// Continues this node's refill. Returns whether the proof is complete.
     pub(crate) fn go_on(&mut self, facts: &Facts, out: &mut Outbox) -> bool {
-        let Some(own) = self.own.as_mut().filter(|_| facts.has_protocol_24()) else { return false };
+        let Some(own) = &mut self.own else { return false };
+        if facts.config.planted == Some(PlantedBug::RefillByTime)
+            && facts.now >= *own.planted_end.get_or_insert(facts.now + 10 * ASK_EVERY)
+        {
+            return true;
+        }
         match &own.voided {
             // This node has learned of a further member.
             Some(voided) if !facts.are_all(voided) => *own = Round::new(out, None),

@@ -122,15 +122,13 @@ impl Standings {
 
     /// This node's standing, if the peer has to be sent it. Its link has dropped messages `losses` times.
     pub(crate) fn due(&mut self, facts: &Facts, peer: NodeId, losses: u64) -> Option<Standing> {
-        let is_too_old = |node| {
-            facts.agreement.terms(node).map_or_else(
-                || facts.agreement.misfit(node).is_some(),
-                |of| of.protocols.newest < 24,
+        let is_too_old = || {
+            facts.agreement.terms(peer).map_or_else(
+                || facts.agreement.misfit(peer).is_some(),
+                |terms| terms.protocols.newest < facts.config.protocols.oldest,
             )
         };
-        let is_known =
-            || facts.has_protocol_24() && !is_too_old(peer) && !is_too_old(facts.config.node);
-        if self.told.get(&peer) == Some(&losses) && !self.behind.contains(&peer) || !is_known() {
+        if self.told.get(&peer) == Some(&losses) && !self.behind.contains(&peer) || is_too_old() {
             return None;
         }
         self.behind.remove(&peer);
@@ -183,7 +181,6 @@ mod tests {
     #[test]
     fn only_witnesses_hear_a_count_unasked_and_all_peers_hear_other_news() {
         let mut facts = facts_of(&["a", "b", "c", "d", "e", "f", "g"]);
-        facts.agreement.fix(24);
         let mut standings = Standings::default();
         for expected in [6, WITNESSES] {
             facts.now += SAVE_EVERY;
@@ -204,7 +201,6 @@ mod tests {
     #[test]
     fn a_mark_is_announced_once_it_is_on_disk_and_an_idle_node_writes_none() {
         let (mut facts, mut standings) = (facts_of(&["a", "b"]), Standings::default());
-        facts.agreement.fix(24);
         let due = |of: &mut Standings, facts: &Facts| Some(of.due(facts, node("b"), 0)?.marks);
         assert!(standings.tick(&facts));
         assert_eq!(due(&mut standings, &facts), Some(Vec::new()));

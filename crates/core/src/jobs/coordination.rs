@@ -20,7 +20,7 @@ use bytes::Bytes;
 use cortado_engine::{Durability, Run};
 use cortado_protocol::client::{ClientError, ErrorKind, StageProfile};
 use cortado_protocol::entry::Entry;
-use cortado_protocol::job::{JobEntry, Manifest};
+use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::CHUNK_BYTES;
 use cortado_protocol::peer::NotStored;
 use cortado_protocol::{Edge, EntryKey, JobId, NodeId, SlotSet};
@@ -363,11 +363,7 @@ impl Coordination {
     }
 
     fn fail(&mut self, facts: &Facts, job: JobId, message: String) -> Next {
-        let outcome = match facts.has_protocol_23() {
-            true => JobEntry::Failure(message),
-            false => JobEntry::Manifest(Manifest::Failed { message }),
-        };
-        self.close(facts, job, &outcome)
+        self.close(facts, job, &JobEntry::Failure(message))
     }
 
     /// An entry this node wrote as a coordinator is durable on W nodes.

@@ -167,7 +167,7 @@ impl Expiry {
         let proposals = self.proposals.iter().filter(|(_, proposal)| late(proposal));
         let late: Vec<_> = proposals.map(|(job, _)| *job).collect();
         for job in &late {
-            self.withdraw(facts, out, *job, (facts.ttl(*job) / 4).max(2 * PATIENCE));
+            self.withdraw(facts, out, *job, (facts.config.job_ttl / 4).max(2 * PATIENCE));
         }
         late
     }
@@ -270,7 +270,7 @@ impl Expiry {
             (Some(_), ExpireAnswer::Active { idle_ms }) => {
                 let idle = Duration::from_millis(idle_ms);
                 tracing::debug!(%job, %from, ?idle, "it is not over: a member has seen it");
-                let rest = facts.ttl(job).saturating_sub(idle);
+                let rest = facts.config.job_ttl.saturating_sub(idle);
                 self.withdraw(facts, out, job, rest.max(Duration::from_secs(1)));
                 Some(Heard::Idle(idle))
             }
@@ -318,9 +318,11 @@ impl Expiry {
 
 /// Jobs of which this node has seen no sign of life for their time to live.
 fn over<'a>(facts: &'a Facts, works: Works<'a>) -> impl Iterator<Item = JobId> + 'a {
-    let old = facts.jobs.iter().filter(move |(job, log)| facts.unseen(log) >= facts.ttl(*job));
+    let old = facts.jobs.iter().filter(move |(_, log)| facts.unseen(log) >= facts.config.job_ttl);
     let old = old.map(|(job, _)| job);
-    old.filter(move |job| facts.idle(*job, works(*job)).is_some_and(|idle| idle >= facts.ttl(*job)))
+    old.filter(move |job| {
+        facts.idle(*job, works(*job)).is_some_and(|idle| idle >= facts.config.job_ttl)
+    })
 }
 
 /// A coordinator proposes to drop the job. Refuses if this node saw a sign of life within its time
@@ -336,7 +338,7 @@ pub(crate) fn agrees(
     if reason == Reason::Deleted {
         return true;
     }
-    let idle = facts.idle(job, works).filter(|idle| *idle < facts.ttl(job));
+    let idle = facts.idle(job, works).filter(|idle| *idle < facts.config.job_ttl);
     let alone = facts.config.planted == Some(PlantedBug::ExpireAlone);
     if let Some(idle) = idle.filter(|_| !alone) {
         let answer = ExpireAnswer::Active { idle_ms: idle.as_millis() as u64 };

@@ -12,7 +12,7 @@ use cortado_protocol::entry::{Entry, EntryHead, Source};
 use cortado_protocol::job::{JobSpec, Manifest};
 use cortado_protocol::kept::KeptResult;
 use cortado_protocol::rights::{Caller, Right};
-use cortado_protocol::{EntryKey, JobId, META_SLOT, Rules, SlotSet, client_key, frame};
+use cortado_protocol::{EntryKey, JobId, META_SLOT, SlotSet, client_key, frame};
 
 use crate::facts::Facts;
 
@@ -39,7 +39,6 @@ if files.iter().map(|file| file.bytes).fold(0, u64::saturating_add) == kept.byte
         return Err(ClientError::new(ErrorKind::BadInput, "this is no result of a statement"));
     }
     caller.may_with(Right::Change, &kept.spec.owner)?;
-    facts.admits(Rules::V3)?;
     facts.replicas_suffice().map_err(|why| ClientError::new(ErrorKind::Unavailable, why))?;
     let source = source(&kept.spec, kept.made, facts.wall_ms);
     Ok(Entry::new(kept.key(), source, SlotSet::META, &[(META_SLOT, frame::to_postcard(kept))]))

@@ -20,7 +20,6 @@ use cortado_protocol::{
 };
 use cortado_stream::StreamPlan;
 
-use crate::compat::claims::Claims;
 use crate::config::Config;
 use crate::jobs::blame::Blame;
 use crate::jobs::ends::Ends;
@@ -365,8 +364,6 @@ pub(crate) struct JobLog {
     is_provisional: bool,
     /// Whether this process has seen W nodes confirm the manifest.
     pub(crate) is_manifest_confirmed: bool,
-    /// The claims on the head of a stored table.
-    pub(crate) claims: Claims,
     /// The ends of nodes' processes that it is likely to have caused.
     blame: Option<Box<Blame>>,
     /// What a stream's own entries say. Other jobs spend no memory on it.
@@ -463,7 +460,7 @@ impl JobLog {
                 stream.name = stream.name.take().max(Some((version, name)));
                 self.rename();
             }
-            JobEntry::Claim(hash) => self.claims.add(hash),
+            JobEntry::Claim(_) => {}
             JobEntry::Crash(crash) => self.blame.get_or_insert_default().add(crash),
             JobEntry::Pardon(crashes) => self.blame.get_or_insert_default().pardon(crashes),
             JobEntry::Stop => self.stream_mut().stopping = true,
@@ -549,12 +546,6 @@ impl JobLog {
     /// Whether its result is complete.
     pub(crate) fn is_done(&self) -> bool {
         matches!(self.manifest, Some(Manifest::Done { .. }))
-    }
-
-    /// Whether it is the head of a table, and its log has nothing but claims.
-    pub(crate) fn is_only_claimed(&self) -> bool {
-        let has_more = self.brief.is_some() || self.manifest.is_some() || self.ends.tables() > 0;
-        self.claims != Claims::None && !has_more
     }
 
     /// Whether it has the entry with the manifest, after which no other entry matters.

@@ -17,12 +17,7 @@ impl Core {
 
     /// An admin sends a request.
     pub(super) fn on_access_request(&mut self, ticket: u64, request: AccessRequest) {
-        let protocol = self.facts.protocol();
-        if matches!(request, AccessRequest::AddWithScram(..)) {
-            // An older node that joined later could not read the list, and would miss its revocations.
-            self.fix_protocol();
-        }
-        match tokens::apply(&mut self.facts.access, request, protocol) {
+        match tokens::apply(&mut self.facts.access, request) {
             Applied::Answer(response, tail) => self.out.reply(ticket, *response, tail),
             Applied::Keep { changed } => {
                 if changed {

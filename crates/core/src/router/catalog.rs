@@ -81,9 +81,6 @@ impl Core {
         self.fix_protocol();
         let is_wanted = self.facts.catalog.is_in_force() || surroundings::may_found(&self.facts);
         match request {
-            CatalogRequest::List { .. } if !is_wanted => {
-                return self.reply(ticket, ClientResponse::Objects(None));
-            }
             CatalogRequest::List { .. } if self.reads_stale() => {
                 return self.on_catalog_ready(Waiter::Client(ticket, caller, request));
             }

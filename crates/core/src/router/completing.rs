@@ -31,7 +31,7 @@ impl Core {
         }
     }
 
-    /// Under protocol 22 a failure has the number of the manifest. Frees that number if an entry `says` that there is a result.
+    /// A failure that release 0.1.1 has stored has the number of the manifest. Frees that number if an entry `says` that there is a result.
     pub(super) fn let_result_win(&mut self, job: JobId, says: Option<&JobEntry>) {
         let has_failed =
             self.facts.jobs.get(job).is_some_and(|log| log.has_manifest() && !log.is_done());

@@ -24,9 +24,6 @@ impl Core {
         tracing::warn!("this node has lost data, and counts for no quorum until it is refilled");
         self.facts.peers.has_lost_data(self.facts.config.node);
         self.begin_doubt();
-        if self.facts.protocol() == 23 {
-            self.out.send_to_all(self.facts.others(), &PeerMessage::LogInDoubt);
-        }
     }
 
     /// A peer has seen a later state of this node's disk.
@@ -77,18 +74,11 @@ impl Core {
 
     /// What a peer has to know about this node's disk before it reads a message. Links keep their order.
     pub(super) fn preface(&mut self, to: NodeId, message: &PeerMessage) -> Option<PeerMessage> {
-        use PeerMessage::{Frozen, Held, InForce, Retiring, Roster, Unknown};
         // A misfit may not know standings.
-        if matches!(message, InForce(_) | Unknown) {
+        if matches!(message, PeerMessage::InForce(_) | PeerMessage::Unknown) {
             return None;
         }
-        let standing = self.standings.due(&self.facts, to, self.links.losses(to));
-        standing.map(PeerMessage::Standing).or_else(|| {
-            let counts =
-                matches!(message, Held { .. } | Frozen { .. } | Retiring { .. } | Roster(_));
-            let has_lost = counts && self.facts.peers.lost().contains(&self.facts.config.node);
-            (has_lost && self.facts.protocol() == 23).then_some(PeerMessage::LogInDoubt)
-        })
+        self.standings.due(&self.facts, to, self.links.losses(to)).map(PeerMessage::Standing)
     }
 
     /// Sends this node's standing to the peers that lack it, and can't wait.
@@ -138,20 +128,7 @@ impl Core {
     pub(super) fn count_again(&mut self) {
         self.remapping.count_again();
         self.answers.count_again();
-        self.listings.count_again(&self.facts, &mut self.out);
         self.expiry.count_again(&self.facts, &mut self.out);
         self.streams.count_again(&self.facts);
-    }
-
-    /// Members with an older protocol prove nothing, so their rule holds until all are upgraded.
-    pub(super) fn end_doubts_by_time(&mut self) {
-        let facts = &mut self.facts;
-        let are_all_linked =
-            facts.away() == 0 && facts.others().all(|of| facts.peers.is_linked(of));
-        facts.peers.end_doubts_by_time(facts.now, are_all_linked);
-        self.standings.changed();
-        if facts.vouches(facts.config.node) {
-            self.refill.stop();
-        }
     }
 }

@@ -245,8 +245,6 @@ impl Core {
             let progress = |job| self.coordination.progress(&self.facts, job);
             let clients = self.answers.entry_durable(&self.facts, &progress, key);
             self.answer_recorded(key, clients);
-            let next = self.answers.after_claim(&self.facts, &mut self.out, key);
-            self.lead_answers(next);
             let next = self.coordination.drive(&self.facts, &mut self.out, key.job);
             self.lead_coordination(next);
         }

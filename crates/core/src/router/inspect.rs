@@ -22,7 +22,6 @@ impl Core {
     pub fn tick_interval(&self) -> Duration {
         let busy = self.replicator.is_busy()
             || self.forwarding.is_busy()
-            || self.listings.is_busy()
             || self.waiters.is_busy()
             || self.fetching.is_busy()
             || self.facts.catalog.is_busy(self.facts.now)

@@ -30,11 +30,9 @@ impl Core {
 
     /// A mapper asks whether a job takes batches.
     pub(super) fn on_job_wanted(&mut self, from: NodeId, job: JobId, client: u64, tail: &[u8]) {
-        let needs = cortado_protocol::frame::from_postcard(tail).ok();
-        let needs = needs.filter(|_| self.facts.config.protocols.newest >= 23);
-        if needs.is_some_and(|needs| {
-            self.streams.admit(&self.facts, &mut self.out, (from, job), &needs)
-        }) {
+        if cortado_protocol::frame::from_postcard(tail)
+            .is_ok_and(|needs| self.streams.admit(&self.facts, &mut self.out, (from, job), &needs))
+        {
             return;
         }
         let next = self.coordination.on_job_wanted(&self.facts, &mut self.out, from, job, client);
@@ -114,7 +112,6 @@ impl Core {
         response: ClientResponse,
         tail: Bytes,
     ) {
-        self.listings.on_answer(&self.facts, &mut self.out, from, id, &tail);
         self.fetching.on_answer(&self.facts, &mut self.out, id, &response, &tail);
         self.forwarding.on_answer(&self.facts, &mut self.out, from, (id, response, tail));
     }

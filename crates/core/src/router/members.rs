@@ -24,6 +24,7 @@ impl Core {
         if self.facts.roster.see(now, &self.facts.told, made_for) {
             self.save_roster();
         }
+        self.leave_outdated_protocol();
         self.take_members();
         for (conn, hello) in self.links.take_early(&self.facts.told.reachable) {
             self.welcome(conn, &hello);

@@ -128,7 +128,6 @@ impl Core {
             PeerMessage::Kept { number } => self.on_kept(from, number),
             PeerMessage::Catalog => self.on_catalog_message(from, &tail),
             PeerMessage::LogLost => self.on_log_lost(),
-            PeerMessage::LogInDoubt => self.on_doubt(from),
             PeerMessage::Standing(standing) => self.on_standing(from, &standing),
             PeerMessage::Refill(request) => self.on_refill(from, request),
             PeerMessage::Refilled { round } => {
@@ -140,6 +139,8 @@ impl Core {
             PeerMessage::Unknown => self.on_unknown(from, &tail),
             // The acknowledgement is the answer.
             PeerMessage::Ping => {}
+            // Its sender speaks a protocol that this node does not.
+            PeerMessage::LogInDoubt => {}
         }
     }
 }

@@ -5,17 +5,12 @@ use cortado_protocol::refill::{RefillRequest, RefillStep};
 use cortado_protocol::{JobId, NodeId};
 
 use super::Core;
-use crate::config::PlantedBug;
 use crate::effect::StateFile;
 use crate::storage::state_files::Then;
 use crate::tables::surroundings;
 
 impl Core {
     pub(super) fn tick_refill(&mut self) {
-        let trusts_time = self.facts.config.planted == Some(PlantedBug::RefillByTime);
-        if !self.facts.has_protocol_24() || trusts_time {
-            return self.end_doubts_by_time();
-        }
         if self.standings.tick(&self.facts) {
             self.state_files.save(StateFile::Marks, Some(Then::TellStanding));
         }
@@ -110,9 +105,6 @@ impl Core {
 
     /// Sends the state files of this draining node to the others. Returns whether enough of them have all.
     pub(super) fn hand_over_state(&mut self) -> bool {
-        if !self.facts.has_protocol_24() {
-            return true;
-        }
         let Self { facts, out, state_transfers, .. } = self;
         let others =
             || facts.members.live.iter().copied().filter(|node| *node != facts.config.node);

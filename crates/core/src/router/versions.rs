@@ -12,14 +12,26 @@ impl Core {
     /// A peer has greeted this node: it may fit now, or fit no more.
     pub(super) fn on_terms(&mut self, peer: NodeId, terms: Option<Terms>) {
         if self.facts.agreement.hear(peer, terms) {
+            self.leave_outdated_protocol();
             self.take_members();
         }
     }
 
     /// The members may have promised a newer version. Without a job no record depends on it.
     pub(super) fn tick_protocol(&mut self) {
+        self.leave_outdated_protocol();
         if self.facts.jobs.iter().next().is_some() {
             self.fix_protocol();
+        }
+    }
+
+    /// Ends an upgrade with a stop: puts this node's oldest version in force once most members run a newer program.
+    pub(super) fn leave_outdated_protocol(&mut self) {
+        let answering = &self.facts.told.reachable;
+        if self.facts.agreement.is_outgrown_by(answering)
+            && 2 * answering.len() > self.facts.expected_members()
+        {
+            self.fix_version(self.facts.config.protocols.oldest);
         }
     }
 

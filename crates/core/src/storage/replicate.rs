@@ -82,10 +82,7 @@ impl Outstanding {
     /// doubt may have lost its promise, so W others have to confirm the batch, or else all its owners.
     fn may_miss_seal(&self, facts: &Facts) -> bool {
         let EntryHead { key, slots, .. } = self.entry.head;
-        if !key.edge.is_publisher()
-            || !facts.has_protocol_24()
-            || self.copies.keys().all(|node| facts.vouches(*node))
-        {
+        if !key.edge.is_publisher() || self.copies.keys().all(|node| facts.vouches(*node)) {
             return false;
         }
         let has =

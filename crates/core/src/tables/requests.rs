@@ -8,7 +8,11 @@ use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_protocol::table::LoadId;
 
-use crate::compat::refusal::outdated;
+/// The answer to a client that goes on without the catalog.
+pub(crate) fn outdated() -> ClientError {
+    let message = "this cluster keeps its tables in a catalog: update the program cortado";
+    ClientError::new(ErrorKind::Conflict, message)
+}
 
 /// The change of a request that needs no read before it.
 pub(crate) fn change(caller: &Caller, request: &CatalogRequest) -> Option<Change> {

@@ -31,7 +31,7 @@ pub(crate) fn view(facts: &Facts) -> View {
     }
 }
 
-/// Whether all members answer, and speak the catalog's protocol. A node that expects no others waits until it is used,
+/// Whether all members answer. A node that expects no others waits until it is used,
 /// because it may be on its way into a cluster.
 pub(crate) fn may_found(facts: &Facts) -> bool {
     (facts.config.expected_nodes > 1 || facts.agreement.fixed().is_some())
@@ -39,13 +39,7 @@ pub(crate) fn may_found(facts: &Facts) -> bool {
         && facts.roster.is_known(facts.config.node)
         && facts.unreached().next().is_none()
         && facts.others().all(|peer| facts.peers.is_linked(peer) && facts.roster.is_known(peer))
-        && facts.has_protocol_24()
-}
-
-/// Whether statements go on in the released way after they have waited for a catalog. A node that could begin one, and
-/// has nothing to adopt, may have lost its disk and be cut off from its cluster.
-pub(crate) fn does_without_catalog(facts: &Facts) -> bool {
-    !facts.catalog.is_in_force() && (has_unadopted(facts) || !may_found(facts))
+        && facts.in_force() >= Some(facts.config.protocols.oldest)
 }
 
 /// Whether this node has a load or a stream, and no catalog.

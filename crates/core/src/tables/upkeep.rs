@@ -181,6 +181,7 @@ fn of_garbage(facts: &Facts, load: JobId) -> Option<Duty> {
 /// Whether a load is retired, and nobody needs its batches or its job.
 fn is_expired(facts: &Facts, state: &State, load: JobId, phase: Phase) -> bool {
     let Phase::Retired { since, keeps_job } = phase else { return false };
-    let is_young = || facts.jobs.get(load).is_some_and(|log| facts.unseen(log) < facts.ttl(load));
+    let is_young =
+        || facts.jobs.get(load).is_some_and(|log| facts.unseen(log) < facts.config.job_ttl);
     !(state.leases().are_read(load.version()..since) || keeps_job && is_young())
 }

@@ -72,11 +72,6 @@ impl Waiters {
         let mut tickets = Vec::new();
         for (ticket, (waiter, _)) in self.0.extract_if(.., is_over) {
             match waiter {
-                Waiter::Client(client, _, CatalogRequest::List { .. })
-                    if surroundings::does_without_catalog(facts) =>
-                {
-                    out.reply(client, ClientResponse::Objects(None), Bytes::new())
-                }
                 Waiter::Client(client, caller, CatalogRequest::List { wanted, .. }) => {
                     let state = facts.catalog.state_without_leader(&surroundings::view(facts));
                     let listed = state.map(|state| {

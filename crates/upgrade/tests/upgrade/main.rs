@@ -132,23 +132,26 @@ fn newer_versions_are_refused_untouched_and_both_versions_are_named() {
 
 #[test]
 fn a_node_can_be_held_to_an_older_protocol_only_before_it_has_promised_more() {
-    let (folder, held) = (released(FORMAT_9), Protocols::up_to(22));
-    cortado_upgrade::upgrade(&shared(&folder), folder::node(), held).unwrap();
-    upgrade(&folder).unwrap();
-    assert_refused(&folder, held, &format!("protocol {PROTOCOL_VERSION}, and max_protocol is 22"));
-    assert_refused(&released(FORMAT_1), held, "protocol 23, and max_protocol is 22");
+    for archive in [FORMAT_1, FORMAT_9, "302e073/data-killed"] {
+        let (folder, held) = (released(archive), Protocols::up_to(24));
+        cortado_upgrade::upgrade(&shared(&folder), folder::node(), held).unwrap();
+        assert_eq!(Formats::read(&shared(&folder)).unwrap(), Some(Formats::of(held)), "{archive}");
+        upgrade(&folder).unwrap();
+        assert_refused(
+            &folder,
+            held,
+            &format!("protocol {PROTOCOL_VERSION}, and max_protocol is 24"),
+        );
+    }
 }
 
 #[test]
 fn a_node_that_is_held_to_the_protocol_of_a_release_leaves_its_folder_as_it_is() {
-    for (archive, protocol) in [("302e073/data-killed", 23), ("e6832cd/data-killed", 24)] {
-        let (folder, held) = (released(archive), Protocols::up_to(protocol));
-        let before = files(&*folder);
-        cortado_upgrade::upgrade(&shared(&folder), folder::node(), held).unwrap();
-        assert!(files(&*folder) == before, "{archive}");
-        upgrade(&folder).unwrap();
-        assert_eq!(Formats::read(&shared(&folder)).unwrap(), Some(Formats::NEWEST));
-        let words = format!("protocol {PROTOCOL_VERSION}, and max_protocol is {protocol}");
-        assert_refused(&folder, held, &words);
-    }
+    let (folder, held) = (released("e6832cd/data-killed"), Protocols::up_to(24));
+    let before = files(&*folder);
+    cortado_upgrade::upgrade(&shared(&folder), folder::node(), held).unwrap();
+    assert!(files(&*folder) == before);
+    upgrade(&folder).unwrap();
+    assert_eq!(Formats::read(&shared(&folder)).unwrap(), Some(Formats::NEWEST));
+    assert_refused(&folder, held, &format!("protocol {PROTOCOL_VERSION}, and max_protocol is 24"));
 }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::frame::{self, FrameError};
 use cortado_protocol::stream::{Publisher, PublisherStatus, StreamResponse};
-use cortado_protocol::version::Protocols;
+use cortado_protocol::version::{OLDEST_CLIENT_PROTOCOL, Protocols};
 
 /// The request in a frame, or the error that answers it. Every released client can read that answer.
 ///
@@ -23,7 +23,7 @@ pub(super) fn read(
         ));
     }
     let client: Protocols = frame::first_of_postcard(&tail)?;
-    if !client.overlaps(speaks) {
+    if !client.overlaps(Protocols { oldest: OLDEST_CLIENT_PROTOCOL, ..speaks }) {
         let older = if client.newest < speaks.oldest { "client" } else { "cluster" };
         return refuse(format!(
             "this client speaks protocol {client}, and the node {speaks}: update the {older}"
@@ -69,7 +69,7 @@ pub(super) fn with_stand_in(answer: &Bytes) -> Option<Bytes> {
 #[cfg(test)]
 mod tests {
     use cortado_protocol::stream::{Retirement, StreamStatus};
-    use cortado_protocol::{JobId, OLDEST_PROTOCOL, PROTOCOL_VERSION};
+    use cortado_protocol::{JobId, PROTOCOL_VERSION};
 
     use super::*;
 
@@ -81,9 +81,13 @@ mod tests {
     fn a_client_without_versions_or_with_others_is_told_which_side_to_update() {
         let request = ClientRequest::Cluster;
         assert_eq!(answer(&request.encode(), Protocols::ALL), Ok(request.clone()));
+        let released =
+            frame::encode(&request, &frame::to_postcard(&Protocols { oldest: 22, newest: 23 }));
+        assert_eq!(answer(&released, Protocols::ALL), Ok(request.clone()));
         let message = answer(&frame::encode(&request, b""), Protocols::ALL).unwrap_err().message;
         assert!(message.contains("update `cortado`"), "{message}");
-        for (version, older) in [(OLDEST_PROTOCOL - 1, "client"), (PROTOCOL_VERSION + 1, "cluster")]
+        for (version, older) in
+            [(OLDEST_CLIENT_PROTOCOL - 1, "client"), (PROTOCOL_VERSION + 1, "cluster")]
         {
             let tail = frame::to_postcard(&Protocols { oldest: version, newest: version });
             let message =
@@ -95,8 +99,10 @@ mod tests {
 
     #[test]
     fn a_client_without_parts_sees_a_stand_in_for_unlisted_publishers() {
-        let old =
-            frame::encode(&ClientRequest::Cluster, &frame::to_postcard(&Protocols::up_to(23)));
+        let old = frame::encode(
+            &ClientRequest::Cluster,
+            &frame::to_postcard(&Protocols { oldest: 22, newest: 23 }),
+        );
         let lacks = |frame: Bytes| lacks_parts(&frame.slice(frame::PREFIX_BYTES..), Protocols::ALL);
         assert!(lacks(old) && !lacks(ClientRequest::Cluster.encode()));
         let shown = |publishers| {

@@ -24,8 +24,6 @@ pub struct Statements {
     pub lost_races: usize,
     /// Statements that a `DROP` has ended.
     pub overtaken: usize,
-    /// Lists of the catalog with a load that it has adopted.
-    pub adopted: usize,
 }
 
 impl std::ops::AddAssign for Statements {
@@ -33,7 +31,6 @@ impl std::ops::AddAssign for Statements {
         self.loads += other.loads;
         self.queries += other.queries;
         self.drops += other.drops;
-        self.adopted += other.adopted;
         self.lost_races += other.lost_races;
         self.overtaken += other.overtaken;
     }

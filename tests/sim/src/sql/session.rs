@@ -12,7 +12,6 @@ use cortado_protocol::client::{BatchReply, ClientRequest, ClientResponse, ErrorK
 use cortado_protocol::job::{JobSpec, JobState, JobStatus};
 use cortado_protocol::part::PartId;
 use cortado_protocol::rights::{Caller, Role};
-use cortado_protocol::table::{self, LoadId};
 use cortado_protocol::{JobId, NodeId, Rules};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -33,8 +32,6 @@ const LOOKS: u32 = 12;
 enum Step {
     /// Asks the catalog for the tables.
     List,
-    /// Asks all members, because the catalog has not begun.
-    Census,
     /// Removes the table with this head from the catalog.
     Remove(JobId),
     /// Reads what these loads say about themselves.
@@ -43,7 +40,7 @@ enum Step {
     Delete(VecDeque<JobId>),
 }
 
-/// See the module's description.
+/// A client with a script of statements, and the step that it is at.
 pub(crate) struct Session {
     pub(crate) caller: Caller,
     history: Rc<RefCell<History>>,
@@ -53,8 +50,8 @@ pub(crate) struct Session {
     step: Step,
     /// The states of the present statement's tables.
     tables: Vec<StoredTable>,
-    /// The version of the catalog that has listed them, if it has.
-    version: Option<u64>,
+    /// The version of the catalog that has listed them.
+    version: u64,
     looks: u32,
     asked_at: Option<Duration>,
     rest_until: Duration,
@@ -91,7 +88,7 @@ impl Session {
             rng,
             step: Step::List,
             tables: Vec::new(),
-            version: None,
+            version: 0,
             looks: 0,
             asked_at: None,
             rest_until: Duration::ZERO,
@@ -120,7 +117,7 @@ impl Session {
     /// Its state, for a failing run's report.
     pub(crate) fn describe(&self) -> String {
         let step = match &self.step {
-            Step::List | Step::Census => "listing".to_owned(),
+            Step::List => "listing".to_owned(),
             Step::Remove(head) => format!("removing {head}"),
             Step::Describe(loads) => format!("describing {loads:?}"),
             Step::Run(client) => client.describe(),
@@ -148,10 +145,6 @@ impl Session {
         self.go_to(Step::List);
     }
 
-    fn rules(&self) -> Rules {
-        self.version.map_or(Rules::V2, |_| Rules::NEWEST)
-    }
-
     /// What to send now, and the receiver (`None`: any node).
     pub(crate) fn poll(&mut self, now: Duration, live: &[NodeId]) -> Vec<(Option<NodeId>, Sent)> {
         if self.is_over()
@@ -160,13 +153,11 @@ impl Session {
         {
             return Vec::new();
         }
-        let rules = self.rules();
         let request = match &mut self.step {
             Step::List => ClientRequest::Catalog(CatalogRequest::LIST),
-            Step::Census => ClientRequest::Loads { table: None, after: None },
             Step::Remove(head) => {
                 self.history.borrow_mut().deletes(*head, None);
-                let (id, snapshot) = (self.rng.random(), self.version.unwrap_or_default());
+                let (id, snapshot) = (self.rng.random(), self.version);
                 let commit = Commit {
                     id,
                     snapshot,
@@ -181,7 +172,7 @@ impl Session {
                 self.history.borrow_mut().deletes(loads[0], None);
                 ClientRequest::Delete(loads[0])
             }
-            Step::Run(client) => return client.poll_under(rules, now, live),
+            Step::Run(client) => return client.poll_under(Rules::NEWEST, now, live),
         };
         self.asked_at = Some(now);
         vec![(None, Sent::Request(request))]
@@ -209,7 +200,7 @@ impl Session {
         let own = match &self.step {
             Step::Describe(loads) | Step::Delete(loads) => loads.front().copied(),
             Step::Run(client) => Some(client.data.spec.job),
-            Step::List | Step::Census | Step::Remove(_) => None,
+            Step::List | Step::Remove(_) => None,
         };
         read.chain(own).any(|job| self.history.borrow().is_dropped(job))
     }
@@ -238,23 +229,12 @@ impl Session {
         }
 
         match (&mut self.step, response) {
-            (Step::List, ClientResponse::Objects(None)) => self.go_to(Step::Census),
             (
                 Step::List,
                 ClientResponse::Objects(Some(Objects { version, objects: tables, .. })),
             ) => {
-                let is_adopted = tables.iter().any(|of| LoadId::of(of.id).is_some());
-                self.history.borrow_mut().statements.adopted += usize::from(is_adopted);
-                self.version = Some(version);
+                self.version = version;
                 self.begin((asked_at, now), tables)?;
-            }
-            (Step::Census, ClientResponse::Error(_)) => self.go_to(Step::List),
-            (Step::Census, ClientResponse::JobStates(list)) => {
-                self.version = None;
-                self.begin(
-                    (asked_at, now),
-                    table::states(&list).into_iter().map(Into::into).collect(),
-                )?;
             }
             (Step::Remove(head), ClientResponse::Verdict(Verdict::Committed)) => {
                 self.history.borrow_mut().deletes(*head, Some(now));
@@ -274,7 +254,7 @@ impl Session {
                 }
                 loads.pop_front();
                 if loads.is_empty() {
-                    self.run(0);
+                    self.run();
                 }
             }
             (Step::Delete(loads), ClientResponse::Accepted) => {
@@ -307,43 +287,40 @@ impl Session {
         let loads = |state: &Object| state.content.clone().unwrap_or_default().loads;
         let loads: VecDeque<_> = states.iter().flat_map(loads).collect();
         match statement {
-            Statement::Create(..) if states.is_empty() => self.run(0),
+            Statement::Create(..) if states.is_empty() => self.run(),
             Statement::Create(..) => self.next_statement(),
             _ if states.len() < names.len() && self.looks < LOOKS => {
                 (self.looks, self.rest_until) = (self.looks + 1, now + PAUSE);
             }
             _ if states.len() < names.len() => self.next_statement(),
             Statement::Drop(_, true) => self.go_to(Step::Delete(loads)),
-            Statement::Drop(..) if self.version.is_some() => self.go_to(Step::Remove(loads[0])),
-            Statement::Drop(_, false) => self.go_to(Step::Delete([loads[0]].into())),
+            Statement::Drop(..) => self.go_to(Step::Remove(loads[0])),
             Statement::Insert(..) => self.go_to(Step::Describe([loads[0]].into())),
-            Statement::Query(..) if loads.is_empty() => self.run(0),
+            Statement::Query(..) if loads.is_empty() => self.run(),
             Statement::Query(..) => self.go_to(Step::Describe(loads)),
         }
         Ok(())
     }
 
-    /// Begins the job of the present statement; that of a `CREATE` in this generation.
-    fn run(&mut self, generation: u16) {
+    /// Begins the job of the present statement.
+    fn run(&mut self) {
         let (statement, number) = (&self.script[0], self.rng.random_range(1..u32::MAX));
         let head = self.tables.first().map(|table| table.loads[0].job);
-        let job = match (statement, self.version, head.and_then(LoadId::of)) {
-            (Statement::Create(..) | Statement::Insert(..), Some(version), _) => PartId {
-                version,
+        let job = match statement {
+            Statement::Create(..) | Statement::Insert(..) => PartId {
+                version: self.version,
                 creates: head.is_none(),
                 random: number.into(),
                 ..PartId::default()
             }
             .job(),
-            (Statement::Create(table, _), ..) => LoadId::new(table, generation, 0).job(),
-            (Statement::Insert(..), _, Some(head)) => LoadId { number, ..head }.job(),
             _ => JobId::v7(1_800_000_000_000, number),
         };
         if job.is_load() {
             self.history.borrow_mut().begins(job, head.unwrap_or(job));
         }
         let target = self.rng.random_range(40..400);
-        let Some(data) = statement.job((job, self.rules()), &self.tables, target) else { return };
+        let Some(data) = statement.job((job, Rules::NEWEST), &self.tables, target) else { return };
         let client = SimClient::new(data, false, self.may_expire).among_joining(self.nodes_join);
         self.jobs.push(job);
         self.go_to(Step::Run(Box::new(client.with_bad_scratch(self.may_abort))));
@@ -356,31 +333,24 @@ impl Session {
         tail: Bytes,
     ) -> Result<(), String> {
         let Some(client) = self.client() else { return Ok(()) };
-        let (job, is_new) = (client.data.spec.job, !client.is_submitted);
+        let is_new = !client.is_submitted;
         let creates = is_new && matches!(self.script[0], Statement::Create(..));
-        match (&response, LoadId::of(job).filter(|_| creates)) {
-            (ClientResponse::Error(error), Some(head)) if error.kind == ErrorKind::NotFound => {
-                self.run(head.generation + 1);
-                return Ok(());
-            }
-            (ClientResponse::Error(error), _)
-                if is_new
-                    && ["update the program", "run the statement again"]
-                        .iter()
-                        .any(|words| error.message.contains(words)) =>
+        match &response {
+            ClientResponse::Error(error)
+                if is_new && error.message.contains("run the statement again") =>
             {
                 self.tables.clear();
                 self.go_to(Step::List);
                 return Ok(());
             }
-            (ClientResponse::Error(error), _)
+            ClientResponse::Error(error)
                 if creates && matches!(error.kind, ErrorKind::Conflict | ErrorKind::Forbidden) =>
             {
                 self.history.borrow_mut().statements.lost_races += 1;
                 self.next_statement();
                 return Ok(());
             }
-            (ClientResponse::Error(error), _)
+            ClientResponse::Error(error)
                 if error.kind == ErrorKind::NotFound
                     && client.data.spec.job.is_load()
                     && self.is_overtaken() =>
@@ -388,7 +358,7 @@ impl Session {
                 self.give_way();
                 return Ok(());
             }
-            (ClientResponse::Status(status), _) => self.on_status(now, status)?,
+            ClientResponse::Status(status) => self.on_status(now, status)?,
             _ => {}
         }
         if let Step::Run(client) = &mut self.step {

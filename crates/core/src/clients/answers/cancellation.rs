@@ -13,15 +13,13 @@ pub(super) fn entry(facts: &Facts, log: &JobLog) -> JobEntry {
         // It is too late to cancel. The client gets the job's outcome when that is durable.
         Some(outcome) => outcome,
         None if !may_have_views(facts, log) => JobEntry::Cancel,
-        None if facts.has_protocol_24() => JobEntry::Halt,
-        None => JobEntry::Stop,
+        None => JobEntry::Halt,
     }
 }
 
 /// Whether a stream was cancelled, and has not ended yet. It can be deleted, since a suspended stream never ends.
-pub(super) fn is_pending(facts: &Facts, log: &JobLog) -> bool {
-    let was_stopped_instead = log.stream().stopping && log.has_views() && !facts.has_protocol_24();
-    log.is_running_stream() && (log.stream().is_halted || was_stopped_instead)
+pub(super) fn is_pending(log: &JobLog) -> bool {
+    log.is_running_stream() && log.stream().is_halted
 }
 
 /// Members that are away may have acknowledged a view that this node lacks.

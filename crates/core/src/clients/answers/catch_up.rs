@@ -11,13 +11,12 @@ use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::RESULT_NUMBERS;
 use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage};
 use cortado_protocol::table::LoadId;
-use cortado_protocol::{Coverage, Edge, EntryKey, JobId, NodeId, SlotSet};
+use cortado_protocol::{Coverage, Edge, JobId, NodeId, SlotSet};
 
 use super::reply::answer;
 use super::search::Search;
 use super::{Answers, Next};
 use crate::facts::Facts;
-use crate::jobs::log::JobLog;
 use crate::jobs::purpose::{Asked, Origin};
 use crate::outbox::Outbox;
 use crate::tables::names;
@@ -74,37 +73,12 @@ impl Answers {
             return Next::Nothing;
         }
         tracing::debug!(%job, wanted = ?asked.request, "asking all members for the job");
-        self.begin_search(facts, out, job, vec![(origin, asked)])
-    }
-
-    /// An entry of a job's log is durable on W nodes. If it is this coordinator's claim, a new catch-up looks for other
-    /// claims: an earlier one may miss them.
-    pub(crate) fn after_claim(&mut self, facts: &Facts, out: &mut Outbox, key: EntryKey) -> Next {
-        let claim = self.clients.get_mut(&key.job).and_then(|clients| clients.claim.as_mut());
-        let Some(claim) = claim.filter(|claim| claim.has_number(key.number) && !claim.is_durable)
-        else {
-            return Next::Nothing;
-        };
-        claim.is_durable = true;
-        let mut parked = std::mem::take(&mut claim.parked);
-        parked.extend(self.searches.remove(&key.job).into_iter().flat_map(|search| search.parked));
-        self.begin_search(facts, out, key.job, parked)
-    }
-
-    fn begin_search(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        job: JobId,
-        parked: Vec<(Origin, Asked)>,
-    ) -> Next {
+        let parked = vec![(origin, asked)];
         let round = out.fresh_id();
         let open: BTreeSet<_> = facts.others().collect();
         let until = facts.now + SEARCH_FOR;
         // A load depends on the tombstone of a head. Links keep their order, so it comes before the end of the fetch.
-        let head =
-            |load: LoadId| if load.is_head() { load.earlier_head() } else { Some(load.head()) };
-        if let Some(head) = LoadId::of(job).and_then(head) {
+        if let Some(head) = LoadId::of(job).filter(|load| !load.is_head()).map(LoadId::head) {
             out.send_to_all(facts.others(), &PeerMessage::HaveForgotten { jobs: vec![head.job()] });
         }
         let asked = open.clone();
@@ -162,9 +136,8 @@ impl Answers {
         let Some(search) = self.searches.remove(&job) else { return Next::Nothing };
         let unasked = facts.others().any(|node| !search.asked.contains(&node));
         // Its specification may be on members that are away: other copies may be damaged (seed 100026781).
-        let is_only_claimed = facts.jobs.get(job).is_some_and(JobLog::is_only_claimed);
         let is_lost = facts.away() == 0 && facts.has_applied(&Change::Commit(job));
-        let lacks_spec = search.is_known && !facts.knows(job) && !is_only_claimed && !is_lost;
+        let lacks_spec = search.is_known && !facts.knows(job) && !is_lost;
         let is_lost_stream =
             lacks_spec && facts.away() == 0 && names::listed(facts, NameId::of(job)).is_some();
         let unheard = search.silent || unasked || facts.is_joining();

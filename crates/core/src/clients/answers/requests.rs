@@ -11,7 +11,7 @@ use cortado_protocol::limits::{BATCHES, JOBS_PER_ANSWER};
 use cortado_protocol::rights::{Caller, Right};
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::view::ViewRequest;
-use cortado_protocol::{Edge, JobId, Rules, SlotSet, frame};
+use cortado_protocol::{Edge, JobId, Rules, SlotSet};
 
 use super::catch_up::{finds_all, not_found};
 use super::reply::{answer, answer_spec};
@@ -54,11 +54,6 @@ impl Answers {
                 let jobs = page(facts, &asked.caller, *after);
                 let jobs = jobs.filter_map(|job| status::listed(facts, progress, job));
                 answer(out, origin, ClientResponse::JobStates(jobs.collect()));
-                Next::Nothing
-            }
-            (ClientRequest::Loads { table, after }, _) if !facts.catalog.is_in_force() => {
-                let known = loads::known(facts, progress, table.as_deref(), *after);
-                out.answer(origin, ClientResponse::Accepted, frame::to_postcard(&known));
                 Next::Nothing
             }
             (ClientRequest::Drain(node), _) if *node == facts.config.node => Next::Drain(origin),
@@ -246,7 +241,7 @@ impl Answers {
                         None => self.delete(facts, origin, job),
                     },
                     Err(ClientError { kind: ErrorKind::Conflict, .. })
-                        if cancellation::is_pending(facts, log) =>
+                        if cancellation::is_pending(log) =>
                     {
                         let message = "the stream is being ended: ask again to delete it";
                         answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));

@@ -1,6 +1,5 @@
 //! Submissions: checks a new job, and has its specification written. A load or a stream begins in the catalog first.
-//! Before there is one, a load waits for a catch-up, and the head of a table also for its [claim](crate::compat::claims).
-//! A restored stream waits for a catch-up, too, because the rest of its log is there already.
+//! A restored stream, and a load with an id of release 0.1.2, wait for a catch-up, because their logs may be there already.
 
 use std::sync::Arc;
 
@@ -15,9 +14,8 @@ use cortado_protocol::table::LoadId;
 use cortado_protocol::{JobId, Rules};
 use cortado_stream::StreamPlan;
 
-use super::catch_up::finds_all;
 use super::reply::answer;
-use super::{Answers, Claim, Next};
+use super::{Answers, Next};
 use crate::facts::Facts;
 use crate::jobs::log::{BoundPlan, hash_of};
 use crate::jobs::plan_cache::NotReady;
@@ -54,68 +52,37 @@ impl Answers {
                 return Next::Nothing;
             }
         };
-        let new_load = LoadId::of(job).filter(|_| !facts.knows(job));
-        if (new_load.is_some() || heritage.is_some()) && !searched {
+        let is_unknown_load = LoadId::of(job).is_some() && !facts.knows(job);
+        if (is_unknown_load || heritage.is_some()) && !searched {
             return self.search(facts, out, (origin, job), asked);
         }
-        let next = checked.and_then(|Accepted { rules, spec, new_stream, new_writer }| {
-            if heritage.is_some() {
-                facts.admits(Rules::V3)?;
+        let Accepted { rules, spec, new_stream, new_writer } = match checked {
+            Ok(accepted) => accepted,
+            Err(refused) => {
+                answer(out, origin, ClientResponse::Error(refused));
+                return Next::Nothing;
             }
-            if let Some(open) = new_writer.filter(|open| !facts.has_applied(open)) {
-                return Ok(Next::Catalog(open, origin, Box::new(asked)));
-            }
-            if let Some(reserve) = new_stream.and_then(|plan| {
-                names::reserve_stream(facts, &spec, plan.has_columns() && heritage.is_none())
-            }) {
-                return Ok(Next::Catalog(reserve, origin, Box::new(asked)));
-            }
-            if facts.is_catalogued(job) {
-                let table = Table { name: spec.plan_name.clone(), owner: spec.owner.clone() };
-                let begin = Change::Begin { load: job, table, spec: hash_of(&spec) };
-                if !facts.has_applied(&begin) {
-                    return Ok(Next::Catalog(begin, origin, Box::new(asked)));
-                }
-            } else if let Some(load) = new_load {
-                check_table(facts, load, &spec.plan_name)?;
-                if load.is_head()
-                    && let Some(claim) = self.claim(facts, &spec, (origin, asked))?
-                {
-                    return Ok(claim);
-                }
-            }
-            let entry = match heritage {
-                Some(heritage) => JobEntry::Restored(rules, spec, heritage),
-                None => JobEntry::spec(rules, spec),
-            };
-            Ok(self.record(origin, job, entry))
-        });
-        next.unwrap_or_else(|refused| {
-            answer(out, origin, ClientResponse::Error(refused));
-            Next::Nothing
-        })
-    }
-
-    /// Has the claim of a head written. Returns `None` if it was durable before the catch-up, and is the only one.
-    fn claim(
-        &mut self,
-        facts: &Facts,
-        spec: &JobSpec,
-        request: (Origin, Asked),
-    ) -> Result<Option<Next>, ClientError> {
-        let (job, hash) = (spec.job, hash_of(spec));
-        let own = &mut self.clients.entry(job).or_default().claim;
-        let is_free = facts.jobs.get(job).is_none_or(|log| log.claims.allow(hash));
-        if !is_free || own.as_ref().is_some_and(|own| own.hash != hash) {
-            let message = format!("another client is creating the table '{}'", spec.plan_name);
-            return Err(ClientError::new(ErrorKind::Unavailable, message));
+        };
+        if let Some(open) = new_writer.filter(|open| !facts.has_applied(open)) {
+            return Next::Catalog(open, origin, Box::new(asked));
         }
-        let own = own.get_or_insert(Claim { hash, is_durable: false, parked: Vec::new() });
-        if own.is_durable {
-            return Ok(None);
+        if let Some(reserve) = new_stream.and_then(|plan| {
+            names::reserve_stream(facts, &spec, plan.has_columns() && heritage.is_none())
+        }) {
+            return Next::Catalog(reserve, origin, Box::new(asked));
         }
-        own.parked.push(request);
-        Ok(Some(Next::Record { job, entry: Box::new(JobEntry::Claim(hash)) }))
+        if facts.is_catalogued(job) || is_unknown_load {
+            let table = Table { name: spec.plan_name.clone(), owner: spec.owner.clone() };
+            let begin = Change::Begin { load: job, table, spec: hash_of(&spec) };
+            if !facts.has_applied(&begin) {
+                return Next::Catalog(begin, origin, Box::new(asked));
+            }
+        }
+        let entry = match heritage {
+            Some(heritage) => JobEntry::Restored(rules, spec, heritage),
+            None => JobEntry::spec(rules, spec),
+        };
+        self.record(origin, job, entry)
     }
 }
 
@@ -205,31 +172,6 @@ fn owner_of(caller: &Caller, spec: &JobSpec) -> Result<String, ClientError> {
         return Err(ClientError::new(ErrorKind::BadInput, message));
     }
     queries::check_own(caller, owner).map(|()| owner.clone())
-}
-
-/// Checks after a catch-up whether a new load fits the state of its table.
-fn check_table(facts: &Facts, load: LoadId, table: &str) -> Result<(), ClientError> {
-    let refuse = |kind, message: String| Err(ClientError::new(kind, message));
-    if !finds_all(facts) {
-        let (away, members) = (facts.away(), facts.expected_members());
-        let message = format!(
-            "{away} of {members} nodes are away, and may know more of the table '{table}': no load can \
-             begin until more are back (or cortado forget NODE)"
-        );
-        return refuse(ErrorKind::Unavailable, message);
-    }
-    if facts.dropped_head(load.job()).is_some() {
-        return refuse(ErrorKind::NotFound, format!("the table '{table}' was dropped"));
-    }
-    match load.earlier_head().map(LoadId::job) {
-        Some(earlier) if load.is_head() && !facts.ledger.is_forgotten(earlier) => refuse(
-            ErrorKind::Conflict,
-            format!(
-                "the name '{table}' is taken until the job {earlier} is deleted: drop the table first"
-            ),
-        ),
-        _ => Ok(()),
-    }
 }
 
 /// Refuses a stream whose webhooks this node would not send to.

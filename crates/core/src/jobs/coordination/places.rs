@@ -8,10 +8,10 @@ use cortado_protocol::{JobId, NodeId, Rules, frame};
 
 use super::round::Round;
 use super::{Coordination, Next};
+use crate::clients::mapper::Sets;
 use crate::facts::Facts;
 use crate::jobs::log::{BoundPlan, JobLog};
 use crate::outbox::Outbox;
-use crate::streams::log::StoredSets;
 
 /// Pause between two reports.
 const REPORT_EVERY: Duration = Duration::from_secs(1);
@@ -90,7 +90,7 @@ impl Coordination {
             let round = self.open(facts.now, job);
             let place = if plan.stream.is_some() { Some(0) } else { round.place };
             match place {
-                Some(0) => running(&plan, &facts.jobs[job].stream().schemas),
+                Some(0) => running(&plan),
                 Some(position) => (Admission::Queued { position }, Bytes::new()),
                 None => {
                     round.wanted_by.insert(to);
@@ -128,21 +128,10 @@ impl Coordination {
     }
 }
 
-/// Most bytes of schema sets for a mapper that does not say which ones it needs.
-const SETS_BYTES: usize = 8 << 20;
-
-/// What a mapper needs of a job that takes batches, in the oldest form that can name its rules. The mapper of a
-/// stream gets this only if it speaks protocol 22, and then all schema sets have rules 1.
-fn running(plan: &BoundPlan, sets: &StoredSets) -> (Admission, Bytes) {
-    let mut bytes = 0;
-    let newest = sets.iter().rev().take_while(|(_, set)| {
-        bytes += set.bytes();
-        bytes <= SETS_BYTES
-    });
-    let of_rules_1 = newest.filter(|(_, set)| set.rules == Rules::V1);
-    let mut files: Vec<_> = of_rules_1.map(|(number, set)| (number, &set.files)).collect();
-    files.reverse();
-    let tail = frame::to_postcard(&(&plan.spec, files));
+/// What a mapper needs of a job that takes batches, in the oldest form that can name its rules. A stream's mapper asks
+/// for the schema sets that it needs.
+fn running(plan: &BoundPlan) -> (Admission, Bytes) {
+    let tail = frame::to_postcard(&(&plan.spec, Sets::new()));
     match plan.plan.rules() {
         Rules::V1 => (Admission::Running, tail),
         rules => (Admission::RunningUnder(rules), tail),

@@ -4,6 +4,7 @@
 use cortado_engine::Run;
 use cortado_engine::stages::Merged;
 use cortado_protocol::client::ErrorKind;
+use cortado_protocol::job::Manifest;
 use cortado_protocol::peer::{Admission, EdgeCoverage, PeerMessage};
 use cortado_protocol::{Coverage, Slot};
 
@@ -30,7 +31,6 @@ impl Bench {
     fn with(batches: u64) -> Self {
         let mut facts = facts_of(&["a", "b", "c"]);
         facts.now = Duration::from_secs(10);
-        facts.config.protocols.oldest = 23;
         let job = own_jobs(&facts).next().unwrap();
         let end = JobEntry::TableEnd { table: 0, batches: 2 };
         for entry in [JobEntry::Spec(spec_of(job)), end] {

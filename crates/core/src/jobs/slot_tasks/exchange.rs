@@ -307,7 +307,7 @@ fn say_computed(
     job: JobId,
     output: &Output,
 ) {
-    let is_remote = to != facts.config.node && facts.has_protocol_24();
+    let is_remote = to != facts.config.node;
     let small =
         is_remote.then(|| output.encode_within(facts.config.memory.small_output())).flatten();
     let computed = StageMessage::Computed { attempt, made: output.sizes() };

@@ -165,24 +165,3 @@ fn a_member_that_is_forgotten_or_leaves_in_doubt_puts_the_others_in_doubt() {
     assert!(vouches_after(false, Vec::new()), "it has handed everything over");
     assert!(!vouches_after(true, Vec::new()) && !vouches_after(false, vec![77]));
 }
-
-#[test]
-fn under_protocol_23_a_loss_is_reported_before_each_answer_until_all_members_were_there() {
-    let mut bench = Bench::new(1).under(23);
-    bench.core.has_lost_data();
-    let answers = |bench: &mut Bench| {
-        bench.sent.clear();
-        bench.hear_next("b", PeerMessage::AskHeld { job: JobId(1), round: 1 });
-        bench.sent_to("b", |message| match message {
-            PeerMessage::LogInDoubt => Some("doubt"),
-            PeerMessage::Held { .. } => Some("held"),
-            _ => None,
-        })
-    };
-    assert_eq!(answers(&mut bench), ["doubt", "held"]);
-    bench.hear_next("c", PeerMessage::LogInDoubt);
-    assert!(!bench.vouches("c"));
-    bench.idle(48);
-    assert_eq!(answers(&mut bench), ["held"]);
-    assert!(bench.vouches("c"));
-}

@@ -1,15 +1,17 @@
 //! Versions: when new records are used, who takes no roles, and messages that one side does not know.
 
-use cortado_protocol::access::{AccessRequest, ScramKeys, Token};
-use cortado_protocol::rights::Role;
+use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::version::{Protocols, Terms};
+use cortado_protocol::view::ViewRequest;
 use cortado_protocol::{PROTOCOL_VERSION, Rules};
 
 use super::*;
 use crate::jobs::log::job_entry;
 use crate::{Config, StateFile};
 
-const OLD: Protocols = Protocols::up_to(22);
+const OLD: Protocols = Protocols::up_to(24);
+/// Those of release 0.1.2, and of a node of 0.2.0 that is held to them.
+const OUTDATED: Protocols = Protocols { oldest: 22, newest: 23 };
 
 impl Bench {
     /// A peer says that it speaks these versions, and has the cluster's R and W.
@@ -37,35 +39,57 @@ impl Bench {
 }
 
 #[test]
-fn new_rules_wait_until_every_member_of_the_roster_has_promised_also_one_that_is_away() {
+fn a_new_version_waits_until_every_member_of_the_roster_has_promised_also_one_that_is_away() {
     let mut bench = Bench::new(1);
     bench.speaks("b", Protocols::ALL);
     bench.speaks("c", OLD);
     bench.sees(&["a", "b"]);
     let spec = spec(&mut bench.core);
-    assert_eq!(bench.core.versions().in_force, Some(22));
-    assert_eq!(bench.submit(Rules::V2, spec.clone()), None);
+    assert_eq!(bench.core.versions().in_force, Some(24));
+    assert!(!bench.core.facts.has_protocol_25());
     bench.speaks("c", Protocols::ALL);
     let entry = bench.submit(Rules::V2, spec.clone());
     assert_eq!(entry, Some(JobEntry::SpecUnder(Rules::V2, spec)));
     assert_eq!(bench.told_in_force("b"), [PROTOCOL_VERSION]);
 }
 
+/// A node that has started on a folder of protocol 23, and sees these members.
+fn upgraded_from_23(answering: &[&str]) -> Bench {
+    let mut bench = Bench::alone(2);
+    bench.core.restore_state(StateFile::Protocol, &frame::to_postcard(&23_u32)).unwrap();
+    bench.sees(answering);
+    bench
+}
+
 #[test]
-fn a_token_with_scram_waits_for_its_protocol_and_fixes_it() {
-    let mut bench = Bench::new(1);
-    let token = Token { id: 9, hash: [3; 32], name: "ci".into(), role: Role::Client, made_ms: 1 };
-    let keys = ScramKeys { stored: [1; 32], server: [2; 32] };
-    bench.speaks("b", Protocols::ALL);
-    for (ticket, protocols, kept) in [(1, OLD, None), (2, Protocols::ALL, Some(keys))] {
-        bench.speaks("c", protocols);
-        bench.input(request_of(
-            ticket,
-            ClientRequest::Access(AccessRequest::AddWithScram(token.clone(), keys)),
-        ));
-        assert_eq!(bench.core.access().scram_keys(9), kept);
+fn a_new_node_in_a_cluster_that_still_runs_protocol_23_says_what_to_do_and_changes_nothing() {
+    // The second one has the newer protocol, and is held back by the first.
+    for protocols in [OUTDATED, Protocols { newest: 24, ..OUTDATED }] {
+        let mut bench = upgraded_from_23(&["a", "b", "c"]);
+        for (peer, protocols) in [("b", OUTDATED), ("c", protocols)] {
+            bench.speaks(peer, protocols);
+            bench.meets(peer);
+        }
+        bench.wait(2);
+        assert_eq!(bench.core.facts.members.live, ["b", "c"].map(node));
+        assert_eq!(bench.told_in_force("b"), [23]);
+        let why = bench.core.facts.replicas_suffice().unwrap_err();
+        assert!(why.contains("finish its upgrade") && why.contains("stop all nodes"), "{why}");
     }
-    assert_eq!(bench.told_in_force("b").last(), Some(&PROTOCOL_VERSION));
+}
+
+#[test]
+fn after_a_stop_most_members_leave_protocol_23_without_one_that_is_away() {
+    let mut bench = upgraded_from_23(&["a"]);
+    bench.wait(2);
+    assert!(bench.core.versions().check().is_err());
+    bench.sees(&["a", "b"]);
+    bench.speaks("b", Protocols::ALL);
+    assert_eq!(bench.core.versions().in_force, Some(24));
+    assert_eq!(bench.core.facts.members.live, ["a", "b"].map(node));
+    bench.sees(&["a", "b", "c"]);
+    bench.speaks("c", OUTDATED);
+    assert_eq!(bench.core.facts.members.live, ["a", "b"].map(node));
 }
 
 #[test]
@@ -136,7 +160,8 @@ fn an_unknown_message_is_acknowledged_and_returned_and_its_client_gets_an_error(
 
     let mut new = Bench::new(1);
     let job = (1..).map(JobId).find(|job| new.core.facts.coordinator(*job) == node("b")).unwrap();
-    new.input(request_of(7, ClientRequest::Rules(job)));
+    let newer = StreamRequest::View(ViewRequest::Gaps);
+    new.input(request_of(7, ClientRequest::Stream(job, newer)));
     let (_, ask, _) = new.sent.pop().unwrap();
     old.hear("b", 1, ask);
     let (_, answer, head) = old.sent.pop().unwrap();

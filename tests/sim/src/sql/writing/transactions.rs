@@ -1,13 +1,12 @@
 //! Takes the transactions of a script from their lists to their commits, and notes in the journal what they have seen.
 
-use std::cell::Cell;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
 
 use cortado_protocol::catalog::{CatalogRequest, Commit, Lease, Verdict};
-use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::client::ClientResponse;
 use cortado_protocol::part::PartKind;
 use cortado_protocol::{JobId, Rules};
 use cortado_session::shared::Listed;
@@ -120,10 +119,9 @@ impl<'l> Transactions<'l> {
     async fn list(&mut self) -> Result<Listed, Stop> {
         let line = self.line;
         loop {
-            let (asked_at, has_asked) = (line.now.get(), Cell::new(false));
+            let asked_at = line.now.get();
             let ask = |request| async {
                 let answer = line.catalog(request).await?;
-                has_asked.set(true);
                 // A busy machine leaves time for a commit before the thread goes on.
                 if line.chance(0.1) {
                     line.rest(PAUSE).await?;
@@ -137,7 +135,7 @@ impl<'l> Transactions<'l> {
                 Ok(()) => listing.as_mut().poll(context),
             });
             let Some(listed) = listed.await? else {
-                self.await_catalog(has_asked.get()).await?;
+                line.rest(PAUSE).await?;
                 continue;
             };
             line.journal.borrow_mut().list(asked_at, &listed.objects).map_err(Stop::Wrong)?;
@@ -145,20 +143,6 @@ impl<'l> Transactions<'l> {
             line.lease.set(Some(Lease { version: self.version, session: self.session }));
             return Ok(listed);
         }
-    }
-
-    /// A node knows of no catalog. The shipped session then believes its list of loads, which lacks the catalog's tables.
-    /// The answer of another writer's round says nothing about the node that this one has asked last.
-    async fn await_catalog(&self, has_asked: bool) -> Result<(), Stop> {
-        if has_asked && self.line.journal.borrow().changes.commits > 0 {
-            let census = Call::Ask(ClientRequest::Loads { table: None, after: None });
-            if let (ClientResponse::JobStates(_), _) = self.line.call(census).await? {
-                return Err(Stop::of(
-                    "a node has listed the tables without the catalog, after a commit",
-                ));
-            }
-        }
-        self.line.rest(PAUSE).await
     }
 
     /// Returns whether the attempt has the rows, and not a job that commits by itself.

@@ -48,8 +48,6 @@ pub(crate) struct Writer {
     script: Pin<Box<dyn Future<Output = Result<(), String>>>>,
     scenario: Scenario,
     step: Step,
-    /// The node that was asked last.
-    node: Option<NodeId>,
     /// When the rest ends, or the request is sent again.
     due_at: Duration,
     renew_at: Duration,
@@ -74,9 +72,9 @@ impl Writer {
         let line = Rc::new(Line::new(rng, journal, scenario.planted));
         let (own, hesitation) = (Rc::clone(&line), scenario.hesitation);
         let script = Box::pin(async move { Transactions::new(&own, hesitation).run().await });
-        let (node, due_at, renew_at, refusal, life, jobs, failed) = Default::default();
+        let (due_at, renew_at, refusal, life, jobs, failed) = Default::default();
         let (scenario, step) = (scenario.clone(), Step::Rest);
-        Self { line, script, scenario, step, node, due_at, renew_at, refusal, life, jobs, failed }
+        Self { line, script, scenario, step, due_at, renew_at, refusal, life, jobs, failed }
     }
 
     /// The client of the present job.
@@ -123,11 +121,7 @@ impl Writer {
             Step::Ask(request) if now >= self.due_at => {
                 self.due_at = now + PATIENCE;
                 let request = (**request).clone();
-                // The node that has denied the catalog is also asked for the loads.
-                if !is_census(&request) || self.node.is_none_or(|node| !live.contains(&node)) {
-                    self.node = live.choose(&mut *self.line.rng.borrow_mut()).copied();
-                }
-                let node = self.node;
+                let node = live.choose(&mut *self.line.rng.borrow_mut()).copied();
                 self.send(request)
                     .into_iter()
                     .map(|sent| (node.filter(|_| matches!(sent, Sent::Request(_))), sent))
@@ -190,9 +184,6 @@ impl Writer {
             (_, ClientResponse::Error(error)) if error.kind == ErrorKind::Unavailable => {
                 (self.due_at, self.refusal) = (now + PAUSE, error.message);
             }
-            (Step::Ask(request), response) if is_census(request) => {
-                self.go_on(Ok((response, tail)))
-            }
             (_, ClientResponse::Error(error)) => self.go_on(Err(Stop::of(error.message))),
             (_, ClientResponse::Verdict(_)) if self.line.chance(LOST) => self.due_at = now + PAUSE,
             (_, response) => self.go_on(Ok((response, tail))),
@@ -236,8 +227,4 @@ impl Writer {
             }
         };
     }
-}
-
-fn is_census(request: &ClientRequest) -> bool {
-    matches!(request, ClientRequest::Loads { .. })
 }
