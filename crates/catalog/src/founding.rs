@@ -18,9 +18,9 @@ use cortado_protocol::NodeId;
 
 use crate::adoption::Released;
 use crate::message::{Ballot, Founding, Message, Outgoing, Report};
-use crate::seat::Seat;
 use crate::verdict::{self, Reports, Verdict};
 use crate::view::View;
+use crate::voter_id::VoterId;
 use crate::voters;
 
 /// How long the first member is without a leader before it tries. Each further one waits [`TURN`] longer.
@@ -38,8 +38,8 @@ struct Attempt {
     /// Whether an operator accepts a loss.
     is_forced: bool,
     members: Vec<NodeId>,
-    /// The seats that have answered the probe.
-    seats: Vec<Seat>,
+    /// The voters that have answered the probe.
+    probed: Vec<VoterId>,
     reports: Reports,
     released: Released,
     until: Duration,
@@ -79,7 +79,7 @@ impl Founder {
             ballot: None,
             is_forced,
             members,
-            seats: Vec::new(),
+            probed: Vec::new(),
             reports,
             released,
             until: view.now + ATTEMPT,
@@ -108,7 +108,12 @@ impl Founder {
         }
     }
 
-    pub(crate) fn on_probed(&mut self, founder: Seat, (from, id): (NodeId, u64), report: Report) {
+    pub(crate) fn on_probed(
+        &mut self,
+        founder: VoterId,
+        (from, id): (NodeId, u64),
+        report: Report,
+    ) {
         if self.attempt.as_ref().is_some_and(|of| of.id == id && of.ballot.is_none())
             && let Some(mut attempt) = self.count(from, report)
         {
@@ -116,7 +121,7 @@ impl Founder {
             let number = reports.values().map(|of| of.promised.number + 1).max().unwrap_or(1);
             self.attempt = Some(Attempt {
                 ballot: Some(Ballot { number, founder }),
-                seats: reports.values().map(|of| of.seat).collect(),
+                probed: reports.values().map(|of| of.voter_id).collect(),
                 ask_at: Duration::ZERO,
                 ..attempt
             });
@@ -135,7 +140,7 @@ impl Founder {
             return;
         };
         // A member on a new disk may have forgotten a greater ballot, whose epoch the earlier promises do not show.
-        if !attempt.seats.contains(&report.seat) {
+        if !attempt.probed.contains(&report.voter_id) {
             self.attempt = None;
             return;
         }
@@ -148,7 +153,7 @@ impl Founder {
             .into_iter()
             .chain(others)
             .take(voters::MOST)
-            .map(|of| of.seat)
+            .map(|of| of.voter_id)
             .collect();
         let (adopted, may_lack) =
             (Box::new(released.state()), self.verdict != Some(Verdict::Complete));

@@ -14,11 +14,11 @@ use crate::log::StoredLog;
 use crate::message::{
     Ballot, Entry, Envelope, Epoch, Founding, Held, Message, Position, Raft, Report, Snapshot,
 };
-use crate::seat::{Seat, Seats};
 use crate::storage::{File, Identity};
+use crate::voter_id::{Configuration, VoterId};
 use crate::{Change, Phase, Released, Replica, State, Table};
 
-const BALLOT: Ballot = Ballot { number: 2, founder: Seat(3) };
+const BALLOT: Ballot = Ballot { number: 2, founder: VoterId(3) };
 const EPOCH: Epoch = Epoch { catalog: 4, ballot: BALLOT };
 const HOLD: Change = Change::Hold(Lease { version: 3, session: 2 });
 const AT: Position = Position { term: 5, index: 6 };
@@ -110,8 +110,8 @@ fn snapshot() -> Snapshot {
         PartId { version: 1, creates: true, random: 7, ..PartId::default() }.job(),
     ));
     state.adopt(JobId(1), Phase::Pending, (JobId(2), &table("d")));
-    let [voters, next, learners] = [1, 2, 3].map(|seat| [Seat(seat)].into());
-    Snapshot { position: AT, seats: Seats { voters, next, learners }, state }
+    let [voters, next, learners] = [1, 2, 3].map(|voter_id| [VoterId(voter_id)].into());
+    Snapshot { position: AT, config: Configuration { voters, next, learners }, state }
 }
 
 /// The variants and the values that the one snapshot lacks.
@@ -172,7 +172,7 @@ fn entries() -> Vec<Entry> {
     changes()
         .into_iter()
         .map(Entry::Change)
-        .chain([Entry::Term(9), Entry::Seats(snapshot().seats)])
+        .chain([Entry::Term(9), Entry::Configuration(snapshot().config)])
         .collect()
 }
 
@@ -180,11 +180,12 @@ fn entries() -> Vec<Entry> {
 fn the_file_keeps_its_bytes() {
     let mut golden = Golden::new(Format::State, "catalog");
     let identity = Identity {
-        seat: Some(Seat::new("b".parse().unwrap(), 1)),
+        voter_id: Some(VoterId::new("b".parse().unwrap(), 1)),
         promised: BALLOT,
         is_copy: true,
     };
-    let log = StoredLog { term: 9, vote: Some(Seat(2)), snapshot: snapshot(), entries: entries() };
+    let log =
+        StoredLog { term: 9, vote: Some(VoterId(2)), snapshot: snapshot(), entries: entries() };
     golden.value("catalog", &File { identity, log: Some((EPOCH, log)) });
     details(&mut golden);
     golden.check();
@@ -218,9 +219,9 @@ fn a_released_file_opens_whole() {
 #[test]
 fn messages_keep_their_bytes() {
     let mut golden = Golden::new(Format::Protocol, "catalog");
-    let log = Some(Held { epoch: EPOCH, last: AT, seats: vec![snapshot().seats] });
+    let log = Some(Held { epoch: EPOCH, last: AT, configs: vec![snapshot().config] });
     let report = Box::new(Report {
-        seat: Seat(1),
+        voter_id: VoterId(1),
         promised: BALLOT,
         is_copy: true,
         has_parts: false,
@@ -246,12 +247,12 @@ fn messages_keep_their_bytes() {
         Message::Founding(Founding::Promised(report, released)),
         Message::Founding(Founding::Begin {
             ballot: BALLOT,
-            voters: [Seat(1)].into(),
+            voters: [VoterId(1)].into(),
             adopted: snapshot().state.into(),
             may_lack: true,
         }),
         Message::Raft(Raft::RequestVote { term: 9, last: AT }),
-        Message::Raft(Raft::Vote { term: 9, candidate: Seat(2), is_granted: true }),
+        Message::Raft(Raft::Vote { term: 9, candidate: VoterId(2), is_granted: true }),
         Message::Raft(Raft::Append { term: 9, commit: 2, after: AT, entries: entries() }),
         Message::Raft(Raft::Appended { term: 9, last: AT }),
         Message::PreVote(AT),
@@ -263,7 +264,7 @@ fn messages_keep_their_bytes() {
     ] {
         golden.value(
             "Envelope",
-            &Envelope { seat: Seat(7), epoch: Some(EPOCH), is_in_force: true, message },
+            &Envelope { voter_id: VoterId(7), epoch: Some(EPOCH), is_in_force: true, message },
         );
     }
     details(&mut golden);

@@ -12,9 +12,9 @@ use noraft::Action;
 use crate::leader::Leader;
 use crate::log::Log;
 use crate::message::{Entry, Epoch, Held, Message, Outgoing, Position, Raft, Snapshot};
-use crate::seat::{Seat, hash};
 use crate::state::State;
 use crate::view::View;
+use crate::voter_id::{VoterId, hash};
 
 /// The least time between two heartbeats.
 const HEARTBEAT: Duration = Duration::from_millis(400);
@@ -36,15 +36,15 @@ pub(crate) struct Group {
     pub(crate) leaders_index: u64,
     /// When a leader sends its next heartbeat, or another voter campaigns.
     timer: Option<Duration>,
-    /// The seats that would vote for this one, during a pre-vote.
-    supporters: Option<BTreeSet<Seat>>,
-    /// The last seat of each node that was heard.
-    seats: BTreeMap<NodeId, Seat>,
+    /// The voters that would vote for this one, during a pre-vote.
+    supporters: Option<BTreeSet<VoterId>>,
+    /// The last voter id of each node that was heard.
+    voter_ids: BTreeMap<NodeId, VoterId>,
 }
 
 impl Group {
     pub(crate) fn new(me: NodeId, epoch: Epoch, log: Log) -> Self {
-        let (leading, followed, leaders_index, timer, supporters, seats) = Default::default();
+        let (leading, followed, leaders_index, timer, supporters, voter_ids) = Default::default();
         Self {
             epoch,
             log,
@@ -55,7 +55,7 @@ impl Group {
             leaders_index,
             timer,
             supporters,
-            seats,
+            voter_ids,
         }
     }
 
@@ -67,13 +67,13 @@ impl Group {
     pub(crate) fn held(&self) -> Held {
         let applied = self.log.applied();
         let later = self.log.after(applied.position).into_iter().filter_map(|entry| match entry {
-            Entry::Seats(seats) => Some(seats),
+            Entry::Configuration(config) => Some(config),
             Entry::Term(_) | Entry::Change(_) => None,
         });
         Held {
             epoch: self.epoch,
             last: self.log.last(),
-            seats: [applied.seats.clone()].into_iter().chain(later).collect(),
+            configs: [applied.config.clone()].into_iter().chain(later).collect(),
         }
     }
 
@@ -100,20 +100,20 @@ impl Group {
     pub(crate) fn receive(
         &mut self,
         view: &View,
-        (node, seat): (NodeId, Seat),
+        (node, voter_id): (NodeId, VoterId),
         message: Message,
         out: &mut Outgoing,
     ) {
-        self.seats.insert(node, seat);
+        self.voter_ids.insert(node, voter_id);
         match (message, &mut self.leading) {
-            (Message::Raft(message), _) => self.on_raft(view.now, (node, seat), message),
+            (Message::Raft(message), _) => self.on_raft(view.now, (node, voter_id), message),
             (Message::Snapshot(snapshot), None) => self.install(*snapshot),
             (Message::PreVote(last), None) => {
                 let agrees = self.leader(view.now).is_none_or(|leader| leader == node)
                     && last >= self.log.last();
                 out.extend(agrees.then_some((node, Message::WouldVote)));
             }
-            (Message::WouldVote, None) => self.on_support(view.now, seat),
+            (Message::WouldVote, None) => self.on_support(view.now, voter_id),
             (Message::Ask { id, changes }, Some(leader)) => {
                 let before = self.log.last();
                 if !leader.has(node, id) {
@@ -128,7 +128,7 @@ impl Group {
                 out.push((node, Message::Confirmed { term, round }))
             }
             (Message::Confirmed { term, round }, Some(leader)) if term == self.log.term() => {
-                leader.on_confirmed(seat, round)
+                leader.on_confirmed(voter_id, round)
             }
             _ => {}
         }
@@ -155,17 +155,17 @@ impl Group {
             (self.followed, self.timer, self.led) = (None, None, Some(self.log.term()));
         }
         let leader = self.leading.get_or_insert_with(|| Leader::new(view.now));
-        leader.hears(view.now, self.me, self.log.seat());
+        leader.hears(view.now, self.me, self.log.voter_id());
         if !leader.is_heard(view.now, &self.log) {
             tracing::warn!("too few voters answer: this node leads the catalog no more");
-            (self.log, self.leading) = (Log::open(self.log.seat(), self.log.stored()), None);
+            (self.log, self.leading) = (Log::open(self.log.voter_id(), self.log.stored()), None);
             return self.wait(view.now + TIMEOUT);
         }
         let before = self.log.applied().position;
         if self.log.contains(durable) {
             self.log.apply(Leader::on_enough_disks(view, &self.log, durable.index));
         }
-        leader.choose_seats(view, &mut self.log);
+        leader.reconfigure(view, &mut self.log);
         if self.log.applied().position != before || self.timer <= Some(view.now) {
             self.timer = Some(view.now + HEARTBEAT);
             // A leader without followers would tell no new member.
@@ -185,29 +185,31 @@ impl Group {
         if self.timer <= Some(view.now) {
             self.wait(view.now + HEARTBEAT);
             // Learners ask, too: the answer may be a later epoch.
-            self.supporters = self.log.seats().votes(self.log.seat()).then(BTreeSet::new);
-            let seats = self.log.seats();
-            let voters =
-                seats.voters.union(&seats.next).filter_map(|seat| seat.among(&view.reachable));
+            self.supporters = self.log.config().votes(self.log.voter_id()).then(BTreeSet::new);
+            let config = self.log.config();
+            let voters = config
+                .voters
+                .union(&config.next)
+                .filter_map(|voter_id| voter_id.among(&view.reachable));
             out.extend(voters.map(|node| (node, Message::PreVote(self.log.last()))));
         }
     }
 
     /// Campaigns at some time soon after this one, and not before.
     fn wait(&mut self, until: Duration) {
-        let spread = Duration::from_millis(hash(&(self.log.seat(), until)) % SPREAD_MS);
+        let spread = Duration::from_millis(hash(&(self.log.voter_id(), until)) % SPREAD_MS);
         (self.timer, self.supporters) = (Some(until + spread), None);
     }
 
-    fn on_support(&mut self, now: Duration, seat: Seat) {
+    fn on_support(&mut self, now: Duration, voter_id: VoterId) {
         let Some(supporters) = &mut self.supporters else { return };
-        supporters.insert(seat);
-        if self.log.seats().is_majority(|seat| supporters.contains(&seat)) {
+        supporters.insert(voter_id);
+        if self.log.config().is_majority(|voter_id| supporters.contains(&voter_id)) {
             self.campaign(now);
         }
     }
 
-    fn on_raft(&mut self, now: Duration, (node, seat): (NodeId, Seat), message: Raft) {
+    fn on_raft(&mut self, now: Duration, (node, voter_id): (NodeId, VoterId), message: Raft) {
         let (before, vote, _) = self.log.hard_state();
         match (&message, &mut self.leading) {
             (Raft::Append { term, commit, .. }, _) if *term >= before => {
@@ -216,13 +218,13 @@ impl Group {
                 self.wait(now + TIMEOUT);
             }
             (Raft::Appended { term, .. }, Some(leader)) if *term == before => {
-                leader.hears(now, node, seat)
+                leader.hears(now, node, voter_id)
             }
             _ => {}
         }
-        self.log.receive(seat, message);
+        self.log.receive(voter_id, message);
         let (term, voted, _) = self.log.hard_state();
-        if voted == Some(seat) && (term, voted) != (before, vote) {
+        if voted == Some(voter_id) && (term, voted) != (before, vote) {
             self.leading = None;
             self.wait(now + TIMEOUT);
         }
@@ -235,11 +237,12 @@ impl Group {
     }
 
     fn carry_out(&self, view: &View, action: Action, out: &mut Outgoing) {
-        let node_of =
-            |id| self.seats.iter().find(|(_, seat)| seat.id() == id).map(|(node, _)| *node);
+        let node_of = |id| {
+            self.voter_ids.iter().find(|(_, voter_id)| voter_id.id() == id).map(|(node, _)| *node)
+        };
         match action {
             Action::BroadcastMessage(message) => {
-                let message = Message::Raft(self.log.encode(Seat::default(), &message));
+                let message = Message::Raft(self.log.encode(VoterId::default(), &message));
                 out.extend(
                     view.reachable
                         .iter()
@@ -247,10 +250,11 @@ impl Group {
                         .map(|node| (*node, message.clone())),
                 );
             }
-            Action::SendMessage(to, message) => out.extend(
-                node_of(to)
-                    .map(|node| (node, Message::Raft(self.log.encode(Seat(to.get()), &message)))),
-            ),
+            Action::SendMessage(to, message) => {
+                out.extend(node_of(to).map(|node| {
+                    (node, Message::Raft(self.log.encode(VoterId(to.get()), &message)))
+                }))
+            }
             Action::InstallSnapshot(to) => {
                 out.extend(node_of(to).map(|node| (node, self.snapshot())))
             }

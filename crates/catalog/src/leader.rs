@@ -7,13 +7,13 @@ use cortado_protocol::NodeId;
 
 use crate::log::Log;
 use crate::message::{Message, Outgoing};
-use crate::seat::{Seat, Seats};
 use crate::view::View;
+use crate::voter_id::{Configuration, VoterId};
 use crate::voters::{self, Claim};
 
 /// A member that has not answered for so long is silent.
 const SILENCE: Duration = Duration::from_secs(3);
-/// The least time between two looks at the seats.
+/// The least time between two looks at the configuration.
 const CHOOSE_EVERY: Duration = Duration::from_millis(40);
 /// A learner has caught up if it lacks fewer entries.
 const CLOSE: u64 = 16;
@@ -30,12 +30,12 @@ struct Asked {
 /// The state of one term's leader.
 pub(crate) struct Leader {
     since: Duration,
-    /// The seat with which each member has answered last, and when.
-    heard: BTreeMap<NodeId, (Seat, Duration)>,
+    /// The voter id with which each member has answered last, and when.
+    heard: BTreeMap<NodeId, (VoterId, Duration)>,
     asked: BTreeMap<NodeId, Asked>,
     round: u64,
-    /// The last round that each seat has confirmed.
-    confirmed: BTreeMap<Seat, u64>,
+    /// The last round that each voter has confirmed.
+    confirmed: BTreeMap<VoterId, u64>,
     chosen_at: Duration,
 }
 
@@ -45,12 +45,12 @@ impl Leader {
         Self { since: now, heard, asked, round: 0, confirmed, chosen_at: now }
     }
 
-    pub(crate) fn hears(&mut self, now: Duration, node: NodeId, seat: Seat) {
-        self.heard.insert(node, (seat, now));
+    pub(crate) fn hears(&mut self, now: Duration, node: NodeId, voter_id: VoterId) {
+        self.heard.insert(node, (voter_id, now));
     }
 
-    pub(crate) fn on_confirmed(&mut self, seat: Seat, round: u64) {
-        let last = self.confirmed.entry(seat).or_default();
+    pub(crate) fn on_confirmed(&mut self, voter_id: VoterId, round: u64) {
+        let last = self.confirmed.entry(voter_id).or_default();
         *last = round.max(*last);
     }
 
@@ -67,8 +67,11 @@ impl Leader {
         if !self.has(node, id) {
             self.asked.insert(node, Asked { id, index: log.last().index, round: Some(self.round) });
         }
-        let seats = log.seats();
-        let voters = seats.voters.union(&seats.next).filter_map(|seat| seat.among(&view.reachable));
+        let config = log.config();
+        let voters = config
+            .voters
+            .union(&config.next)
+            .filter_map(|voter_id| voter_id.among(&view.reachable));
         out.extend(
             voters.map(|voter| (voter, Message::Confirm { term: log.term(), round: self.round })),
         );
@@ -88,7 +91,9 @@ impl Leader {
     pub(crate) fn answer(&mut self, log: &Log, out: &mut Outgoing) {
         let is_due = |_: &NodeId, asked: &mut Asked| {
             asked.index <= log.applied().position.index
-                && log.seats().is_majority(|seat| self.confirmed.get(&seat) >= asked.round.as_ref())
+                && log
+                    .config()
+                    .is_majority(|voter_id| self.confirmed.get(&voter_id) >= asked.round.as_ref())
         };
         let due = self.asked.extract_if(.., is_due);
         out.extend(
@@ -99,8 +104,8 @@ impl Leader {
     /// Whether a majority has answered lately. Otherwise the heartbeats of this leader only keep others from voting.
     pub(crate) fn is_heard(&self, now: Duration, log: &Log) -> bool {
         now < self.since + SILENCE
-            || log.seats().is_majority(|seat| {
-                self.heard.values().any(|(of, at)| *of == seat && now < *at + SILENCE)
+            || log.config().is_majority(|voter_id| {
+                self.heard.values().any(|(of, at)| *of == voter_id && now < *at + SILENCE)
             })
     }
 
@@ -115,8 +120,8 @@ impl Leader {
         (enough..durable).find(|index| log.is_change(index + 1)).unwrap_or(durable)
     }
 
-    /// Proposes other seats if the members call for them, and the last change of seats is committed.
-    pub(crate) fn choose_seats(&mut self, view: &View, log: &mut Log) {
+    /// Proposes another configuration if the members call for it, and the last such change is committed.
+    pub(crate) fn reconfigure(&mut self, view: &View, log: &mut Log) {
         let is_settled =
             log.raft.log().get_position_and_config(log.raft.commit_index()).is_some_and(
                 |(position, config)| {
@@ -130,26 +135,33 @@ impl Leader {
         }
         self.chosen_at = view.now;
         self.heard.retain(|node, _| view.members.contains(node));
-        let seats = log.seats();
-        let named = seats
+        let config = log.config();
+        let named = config
             .learners
             .iter()
-            .chain(&seats.voters)
-            .filter(|seat| self.heard.values().all(|(of, _)| of != *seat));
-        let mut present =
-            BTreeMap::from_iter(named.filter_map(|seat| Some((seat.among(&view.members)?, *seat))));
-        present.extend(self.heard.iter().map(|(node, (seat, _))| (*node, *seat)));
-        let claims = present.iter().filter_map(|(node, seat)| {
-            Some((self.claim(view, log, &seats, (*node, *seat))?, *seat, view.zones.get(node)))
+            .chain(&config.voters)
+            .filter(|voter_id| self.heard.values().all(|(of, _)| of != *voter_id));
+        let mut present = BTreeMap::from_iter(
+            named.filter_map(|voter_id| Some((voter_id.among(&view.members)?, *voter_id))),
+        );
+        present.extend(self.heard.iter().map(|(node, (voter_id, _))| (*node, *voter_id)));
+        let claims = present.iter().filter_map(|(node, voter_id)| {
+            Some((
+                self.claim(view, log, &config, (*node, *voter_id))?,
+                *voter_id,
+                view.zones.get(node),
+            ))
         });
         let next = voters::choose(claims.collect(), view.min_copies)
-            .filter(|next| *next != seats.voters)
+            .filter(|next| *next != config.voters)
             .unwrap_or_default();
         let learners = BTreeSet::from_iter(
-            present.into_values().filter(|seat| !seats.votes(*seat) && !next.contains(seat)),
+            present
+                .into_values()
+                .filter(|voter_id| !config.votes(*voter_id) && !next.contains(voter_id)),
         );
-        let wanted = Seats { voters: seats.voters.clone(), next, learners };
-        if wanted != seats {
+        let wanted = Configuration { voters: config.voters.clone(), next, learners };
+        if wanted != config {
             log.raft.propose_config((&wanted).into());
         }
     }
@@ -158,13 +170,13 @@ impl Leader {
         &self,
         view: &View,
         log: &Log,
-        seats: &Seats,
-        (node, seat): (NodeId, Seat),
+        config: &Configuration,
+        (node, voter_id): (NodeId, VoterId),
     ) -> Option<Claim> {
         let answers = view.reachable.contains(&node)
             && self.heard.get(&node).is_some_and(|(_, at)| view.now < *at + SILENCE);
-        let end = log.raft.follower_match_index(seat.id()).map_or(0, |index| index.get());
-        match (seats.votes(seat), answers, view.live.contains(&node)) {
+        let end = log.raft.follower_match_index(voter_id.id()).map_or(0, |index| index.get());
+        match (config.votes(voter_id), answers, view.live.contains(&node)) {
             (true, true, true) => Some(Claim::Working),
             (true, true, false) => Some(Claim::Leaving),
             (true, false, _) => Some(Claim::Silent),

@@ -27,11 +27,11 @@ mod log;
 mod message;
 mod replica;
 mod requests;
-mod seat;
 mod state;
 mod storage;
 mod verdict;
 mod view;
+mod voter_id;
 mod voters;
 
 pub use adoption::Released;

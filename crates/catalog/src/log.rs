@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::change::Change;
 use crate::message::{Entry, Position, Raft, Snapshot};
-use crate::seat::{Seat, Seats};
 use crate::state::State;
+use crate::voter_id::{Configuration, VoterId};
 
 /// Applied entries that are kept for followers. One that is further behind gets a snapshot.
 const KEPT: u64 = 64;
@@ -18,7 +18,7 @@ const KEPT: u64 = 64;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StoredLog {
     pub(crate) term: u64,
-    pub(crate) vote: Option<Seat>,
+    pub(crate) vote: Option<VoterId>,
     pub(crate) snapshot: Snapshot,
     pub(crate) entries: Vec<Entry>,
 }
@@ -48,9 +48,12 @@ pub(crate) struct Log {
 }
 
 impl Log {
-    pub(crate) fn open(seat: Seat, StoredLog { term, vote, snapshot, entries }: StoredLog) -> Self {
-        let log = noraft::Log::new((&snapshot.seats).into(), places(snapshot.position, &entries));
-        let raft = Node::restart(seat.id(), Term::new(term), vote.map(Seat::id), log);
+    pub(crate) fn open(
+        voter_id: VoterId,
+        StoredLog { term, vote, snapshot, entries }: StoredLog,
+    ) -> Self {
+        let log = noraft::Log::new((&snapshot.config).into(), places(snapshot.position, &entries));
+        let raft = Node::restart(voter_id.id(), Term::new(term), vote.map(VoterId::id), log);
         let places = raft.log().entries().clone();
         let mut log = Self { raft, changes: BTreeMap::new(), applied: snapshot };
         log.keep(&places, entries);
@@ -68,12 +71,12 @@ impl Log {
     }
 
     /// What has to be on disk before a message leaves.
-    pub(crate) fn hard_state(&self) -> (u64, Option<Seat>, Position) {
-        (self.term(), self.raft.voted_for().map(|id| Seat(id.get())), self.last())
+    pub(crate) fn hard_state(&self) -> (u64, Option<VoterId>, Position) {
+        (self.term(), self.raft.voted_for().map(|id| VoterId(id.get())), self.last())
     }
 
-    pub(crate) fn seat(&self) -> Seat {
-        Seat(self.raft.id().get())
+    pub(crate) fn voter_id(&self) -> VoterId {
+        VoterId(self.raft.id().get())
     }
 
     pub(crate) fn term(&self) -> u64 {
@@ -84,7 +87,7 @@ impl Log {
         self.raft.log().last_position().into()
     }
 
-    pub(crate) fn seats(&self) -> Seats {
+    pub(crate) fn config(&self) -> Configuration {
         self.raft.config().into()
     }
 
@@ -118,7 +121,7 @@ impl Log {
         self.raft.log().entries().get_entry(LogIndex::new(index)) == Some(LogEntry::Command)
     }
 
-    /// Whether the log has a position, and neither a new term nor new seats behind it.
+    /// Whether the log has a position, and neither a new term nor a new configuration behind it.
     pub(crate) fn has_only_changes_after(&self, position: Position) -> bool {
         self.contains(position)
             && (position.index..self.last().index).all(|index| self.is_change(index + 1))
@@ -139,7 +142,7 @@ impl Log {
             self.applied.position.index += 1;
             match entry {
                 Entry::Term(term) => self.applied.position.term = term,
-                Entry::Seats(seats) => self.applied.seats = seats,
+                Entry::Configuration(config) => self.applied.config = config,
                 Entry::Change(change) => self.applied.state.apply(&change),
             }
         }
@@ -163,10 +166,10 @@ impl Log {
         let (vote, term) =
             (vote.filter(|_| term >= snapshot.position.term), term.max(snapshot.position.term));
         let entries = self.after(snapshot.position);
-        *self = Self::open(self.seat(), StoredLog { term, vote, snapshot, entries });
+        *self = Self::open(self.voter_id(), StoredLog { term, vote, snapshot, entries });
     }
 
-    pub(crate) fn receive(&mut self, from: Seat, message: Raft) {
+    pub(crate) fn receive(&mut self, from: VoterId, message: Raft) {
         use noraft::Message::{
             AppendEntriesCall, AppendEntriesReply, RequestVoteCall, RequestVoteReply,
         };
@@ -178,7 +181,7 @@ impl Log {
                 last_position: last.into(),
             }),
             Raft::Vote { term, candidate, is_granted } => {
-                let vote_granted = is_granted && candidate == self.seat();
+                let vote_granted = is_granted && candidate == self.voter_id();
                 self.handle(&RequestVoteReply { from, term: Term::new(term), vote_granted });
             }
             Raft::Append { term, commit, after, entries } => {
@@ -200,8 +203,8 @@ impl Log {
         }
     }
 
-    /// A message of `raft` for a seat. Followers hear only of the commits that have taken effect here.
-    pub(crate) fn encode(&self, to: Seat, message: &noraft::Message) -> Raft {
+    /// A message of `raft` for a voter. Followers hear only of the commits that have taken effect here.
+    pub(crate) fn encode(&self, to: VoterId, message: &noraft::Message) -> Raft {
         use noraft::Message::{
             AppendEntriesCall, AppendEntriesReply, RequestVoteCall, RequestVoteReply,
         };
@@ -245,7 +248,7 @@ impl Log {
     fn entries(&self, places: &LogEntries) -> Vec<Entry> {
         let entry = |(position, place): (LogPosition, LogEntry)| match place {
             LogEntry::Term(term) => Entry::Term(term.get()),
-            LogEntry::ClusterConfig(config) => Entry::Seats((&config).into()),
+            LogEntry::ClusterConfig(config) => Entry::Configuration((&config).into()),
             LogEntry::Command => Entry::Change(self.changes[&position.index.get()].clone()),
         };
         places.iter_with_positions().map(entry).collect()
@@ -255,7 +258,7 @@ impl Log {
 fn places(after: Position, entries: &[Entry]) -> LogEntries {
     let place = |entry: &Entry| match entry {
         Entry::Term(term) => LogEntry::Term(Term::new(*term)),
-        Entry::Seats(seats) => LogEntry::ClusterConfig(ClusterConfig::from(seats)),
+        Entry::Configuration(config) => LogEntry::ClusterConfig(ClusterConfig::from(config)),
         Entry::Change(_) => LogEntry::Command,
     };
     LogEntries::from_iter(after.into(), entries.iter().map(place))

@@ -7,14 +7,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::adoption::Released;
 use crate::change::Change;
-use crate::seat::{Seat, Seats};
 use crate::state::State;
+use crate::voter_id::{Configuration, VoterId};
 
 /// The number of an epoch, and of the attempt to begin it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Ballot {
     pub(crate) number: u64,
-    pub(crate) founder: Seat,
+    pub(crate) founder: VoterId,
 }
 
 /// One Raft group of one catalog.
@@ -35,7 +35,7 @@ pub(crate) struct Position {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Entry {
     Term(u64),
-    Seats(Seats),
+    Configuration(Configuration),
     Change(Change),
 }
 
@@ -43,13 +43,13 @@ pub(crate) enum Entry {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Snapshot {
     pub(crate) position: Position,
-    pub(crate) seats: Seats,
+    pub(crate) config: Configuration,
     pub(crate) state: State,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Envelope {
-    pub(crate) seat: Seat,
+    pub(crate) voter_id: VoterId,
     pub(crate) epoch: Option<Epoch>,
     /// Whether the sender changes tables only through the catalog.
     pub(crate) is_in_force: bool,
@@ -90,7 +90,7 @@ pub(crate) enum Message {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Raft {
     RequestVote { term: u64, last: Position },
-    Vote { term: u64, candidate: Seat, is_granted: bool },
+    Vote { term: u64, candidate: VoterId, is_granted: bool },
     Append { term: u64, commit: u64, after: Position, entries: Vec<Entry> },
     Appended { term: u64, last: Position },
 }
@@ -107,7 +107,7 @@ pub(crate) enum Founding {
     /// Asks the member with the newest log to begin. Without a log, it takes the adopted state.
     Begin {
         ballot: Ballot,
-        voters: BTreeSet<Seat>,
+        voters: BTreeSet<VoterId>,
         adopted: Box<State>,
         may_lack: bool,
     },
@@ -116,7 +116,7 @@ pub(crate) enum Founding {
 /// What a member has of the catalog.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Report {
-    pub(crate) seat: Seat,
+    pub(crate) voter_id: VoterId,
     pub(crate) promised: Ballot,
     /// Whether its log comes from a copy of its folder, and has not followed a leader since.
     pub(crate) is_copy: bool,
@@ -133,8 +133,8 @@ pub(crate) struct Report {
 pub(crate) struct Held {
     pub(crate) epoch: Epoch,
     pub(crate) last: Position,
-    /// The seats at its last applied entry, and all later ones.
-    pub(crate) seats: Vec<Seats>,
+    /// The configuration at its last applied entry, and all later ones.
+    pub(crate) configs: Vec<Configuration>,
 }
 
 /// Messages with their receivers.

@@ -16,10 +16,10 @@ use crate::group::Group;
 use crate::log::{Log, StoredLog};
 use crate::message::{Envelope, Message, Outgoing, Position};
 use crate::requests::Requests;
-use crate::seat::Seat;
 use crate::state::State;
 use crate::storage::{File, Identity, Storage, Version};
 use crate::view::View;
+use crate::voter_id::VoterId;
 
 /// What the node has to do.
 #[derive(Debug, PartialEq, Eq)]
@@ -43,8 +43,8 @@ pub struct Replica {
     storage: Storage,
     /// Whether a peer has said that the catalog is in force.
     has_heard: bool,
-    /// Whether this process has taken the seat.
-    has_new_seat: bool,
+    /// Whether this process has taken the voter id.
+    has_new_voter_id: bool,
     /// The founder that waits for this node's promise.
     owed: Option<NodeId>,
     /// A node with another catalog, and when it was heard.
@@ -58,7 +58,7 @@ impl Replica {
     #[must_use]
     pub fn new(me: NodeId) -> Self {
         let (identity, group, founder, requests, storage) = Default::default();
-        let (has_heard, has_new_seat, owed, stranger, incoming, outgoing) = Default::default();
+        let (has_heard, has_new_voter_id, owed, stranger, incoming, outgoing) = Default::default();
         Self {
             me,
             identity,
@@ -67,7 +67,7 @@ impl Replica {
             requests,
             storage,
             has_heard,
-            has_new_seat,
+            has_new_voter_id,
             owed,
             stranger,
             incoming,
@@ -82,7 +82,7 @@ impl Replica {
     pub fn open(me: NodeId, file: &[u8]) -> Result<Self, FrameError> {
         let File { identity, log } = frame::from_postcard(file)?;
         let group = log.map(|(epoch, log)| {
-            Group::new(me, epoch, Log::open(identity.seat.unwrap_or_default(), log))
+            Group::new(me, epoch, Log::open(identity.voter_id.unwrap_or_default(), log))
         });
         let mut replica = Self { identity, group, ..Self::new(me) };
         replica.storage.durable = replica.version();
@@ -96,12 +96,12 @@ impl Replica {
         frame::to_postcard(&File { identity: self.identity, log })
     }
 
-    /// The file that this process has read may be an older one. The replica keeps its log, and gives up its seat.
+    /// The file that this process has read may be an older one. The replica keeps its log, and gives up its voter id.
     /// Returns whether it had one.
     pub fn went_backwards(&mut self) -> bool {
-        let had_seat = self.identity.seat.take_if(|_| !self.has_new_seat).is_some();
-        self.identity.is_copy |= had_seat;
-        had_seat
+        let had_voter_id = self.identity.voter_id.take_if(|_| !self.has_new_voter_id).is_some();
+        self.identity.is_copy |= had_voter_id;
+        had_voter_id
     }
 
     /// The state as far as this node has applied it; `None` before it has joined an epoch.
@@ -142,7 +142,7 @@ impl Replica {
     /// Does all that is due.
     pub fn advance(&mut self, view: &View) -> Vec<Output> {
         let mut outputs = Vec::new();
-        self.take_seat(view);
+        self.take_voter_id(view);
         loop {
             if let Some((from, envelope)) = self.incoming.pop_front() {
                 self.on_envelope(view, from, envelope);
@@ -186,28 +186,28 @@ impl Replica {
         ready
     }
 
-    fn take_seat(&mut self, view: &View) {
-        if self.identity.seat.is_some() {
+    fn take_voter_id(&mut self, view: &View) {
+        if self.identity.voter_id.is_some() {
             return;
         }
-        let seat = *self.identity.seat.insert(Seat::new(self.me, view.entropy));
-        self.has_new_seat = true;
+        let voter_id = *self.identity.voter_id.insert(VoterId::new(self.me, view.entropy));
+        self.has_new_voter_id = true;
         if let Some(group) = &mut self.group {
             *group = Group::new(
                 self.me,
                 group.epoch,
-                Log::open(seat, StoredLog { vote: None, ..group.log.stored() }),
+                Log::open(voter_id, StoredLog { vote: None, ..group.log.stored() }),
             );
         }
     }
 
-    fn seat(&self) -> Seat {
-        self.identity.seat.unwrap_or_default()
+    fn voter_id(&self) -> VoterId {
+        self.identity.voter_id.unwrap_or_default()
     }
 
     fn envelope(&self, message: Message) -> Envelope {
         let epoch = self.group.as_ref().map(|group| group.epoch);
-        Envelope { seat: self.seat(), epoch, is_in_force: self.is_in_force(), message }
+        Envelope { voter_id: self.voter_id(), epoch, is_in_force: self.is_in_force(), message }
     }
 
     fn version(&self) -> Version {

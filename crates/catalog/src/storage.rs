@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::log::{Log, StoredLog};
 use crate::message::{Ballot, Envelope, Epoch, Message, Position, Raft};
-use crate::seat::Seat;
+use crate::voter_id::VoterId;
 
 /// Most messages that wait for the disk. Further ones are lost, as on a network.
 const WAITING: usize = 4_096;
@@ -25,7 +25,7 @@ pub(crate) struct File {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Identity {
     /// `None` until this history of the disk has spoken.
-    pub(crate) seat: Option<Seat>,
+    pub(crate) voter_id: Option<VoterId>,
     /// This node takes no part in earlier epochs.
     pub(crate) promised: Ballot,
     /// See [`crate::message::Report`].
@@ -38,7 +38,7 @@ pub(crate) struct Version {
     pub(crate) identity: Identity,
     pub(crate) epoch: Epoch,
     pub(crate) term: u64,
-    pub(crate) vote: Option<Seat>,
+    pub(crate) vote: Option<VoterId>,
     pub(crate) last: Position,
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cortado_protocol::NodeId;
 
 use crate::message::{Held, Report};
-use crate::seat::Seat;
+use crate::voter_id::VoterId;
 
 pub(crate) type Reports = BTreeMap<NodeId, Report>;
 
@@ -49,13 +49,16 @@ fn without_log(reports: &Reports) -> Verdict {
 pub(crate) fn judge(reports: &Reports) -> Verdict {
     let all = || reports.values();
     let Some((_, newest)) = newest(reports) else { return without_log(reports) };
-    let is_here = |seat: Seat| all().any(|of| of.seat == seat);
+    let is_here = |voter_id: VoterId| all().any(|of| of.voter_id == voter_id);
     let can_win = |candidate: &Report| {
         let log = candidate.log.as_ref().filter(|log| log.epoch == newest.epoch)?;
         let is_ahead = |of: &Held| of.epoch == log.epoch && of.last > log.last;
-        let votes =
-            |seat| all().any(|of| of.seat == seat && !of.log.as_ref().is_some_and(is_ahead));
-        log.seats.last().map(|seats| seats.votes(candidate.seat) && seats.is_majority(votes))
+        let votes = |voter_id| {
+            all().any(|of| of.voter_id == voter_id && !of.log.as_ref().is_some_and(is_ahead))
+        };
+        log.configs
+            .last()
+            .map(|config| config.votes(candidate.voter_id) && config.is_majority(votes))
     };
     if all().flat_map(|of| &of.log).any(|log| log.epoch.catalog != newest.epoch.catalog) {
         Verdict::Mixed
@@ -63,7 +66,7 @@ pub(crate) fn judge(reports: &Reports) -> Verdict {
         && all().any(|of| can_win(of) == Some(true))
     {
         Verdict::Works
-    } else if newest.seats.iter().all(|seats| seats.need(is_here)) {
+    } else if newest.configs.iter().all(|config| config.need(is_here)) {
         Verdict::Complete
     } else if all().all(|of| of.is_copy) {
         Verdict::Restored

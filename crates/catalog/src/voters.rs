@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::seat::Seat;
+use crate::voter_id::VoterId;
 
 use cortado_protocol::topology::{Zone, in_turns};
 
@@ -15,7 +15,7 @@ pub(crate) fn least(min_copies: usize) -> usize {
     (min_copies + 1).min(3)
 }
 
-/// Why a member's present seat may get a vote, the best reason first.
+/// Why a member's present voter id may get a vote, the best reason first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Claim {
     /// A voter that answers and takes roles.
@@ -28,11 +28,11 @@ pub(crate) enum Claim {
     Leaving,
 }
 
-/// A seat that may get a vote.
-pub(crate) type Candidate<'z> = (Claim, Seat, Option<&'z Zone>);
+/// A member that may get a vote.
+pub(crate) type Candidate<'z> = (Claim, VoterId, Option<&'z Zone>);
 
 /// The voters that the group should have; `None` if too few of them answer.
-pub(crate) fn choose(mut all: Vec<Candidate<'_>>, min_copies: usize) -> Option<BTreeSet<Seat>> {
+pub(crate) fn choose(mut all: Vec<Candidate<'_>>, min_copies: usize) -> Option<BTreeSet<VoterId>> {
     all.sort_unstable();
     let mut all = in_turns(all, |(.., zone)| *zone);
     all.sort_by_key(|(claim, ..)| Claim::Ready.max(*claim));
@@ -42,7 +42,7 @@ pub(crate) fn choose(mut all: Vec<Candidate<'_>>, min_copies: usize) -> Option<B
         all.remove(at);
     }
     let silent = all.iter().filter(|(claim, ..)| *claim == Claim::Silent).count();
-    (2 * silent < all.len()).then(|| all.into_iter().map(|(_, seat, _)| seat).collect())
+    (2 * silent < all.len()).then(|| all.into_iter().map(|(_, voter_id, _)| voter_id).collect())
 }
 
 /// The last voter of a zone without which there is no majority, if three zones answer.
@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_vote_moves_only_to_a_better_seat() {
+    fn a_vote_moves_only_to_a_better_candidate() {
         for (claims, voters) in [
             (&[Working, Ready][..], Some(&[0, 1][..])),
             (&[Ready, Working, Working, Working, Working, Working], Some(&[1, 2, 3, 4, 5])),
@@ -71,12 +71,12 @@ mod tests {
             (&[Silent, Silent, Working, Working, Leaving], None),
         ] {
             let chosen = choose(
-                claims.iter().zip(0..).map(|(claim, at)| (*claim, Seat(at), None)).collect(),
+                claims.iter().zip(0..).map(|(claim, at)| (*claim, VoterId(at), None)).collect(),
                 2,
             );
             assert_eq!(
                 chosen,
-                voters.map(|all| all.iter().copied().map(Seat).collect()),
+                voters.map(|all| all.iter().copied().map(VoterId).collect()),
                 "{claims:?}"
             );
         }
@@ -92,10 +92,10 @@ mod tests {
             let all = zones
                 .iter()
                 .zip(0..)
-                .map(|(zone, at)| (if at < 5 { Working } else { Ready }, Seat(at), Some(zone)));
+                .map(|(zone, at)| (if at < 5 { Working } else { Ready }, VoterId(at), Some(zone)));
             assert_eq!(
                 choose(all.collect(), 2),
-                Some(voters.iter().copied().map(Seat).collect()),
+                Some(voters.iter().copied().map(VoterId).collect()),
                 "{zones:?}"
             );
         }

@@ -136,7 +136,7 @@ pub enum StateFile {
     Tombstones(u8),
     /// What this node agreed to, and for how long jobs have shown no sign of life.
     Expiry,
-    /// This node's replica of the catalog. It is written before the doubts, so that no crash leaves an old seat in use.
+    /// This node's replica of the catalog. It is written before the doubts, so that no crash leaves an old voter id in use.
     Catalog,
     /// The same again, at a node without peers.
     CatalogCopy,

@@ -347,11 +347,11 @@ impl World {
         self.may_lose_a_copy()
             && self.copies.may_lose_unacknowledged(node, needed)
             && (self.scenario.sessions == 0
-                || self.replaced.is_none_or(|last| self.is_seated(last)))
+                || self.replaced.is_none_or(|last| self.has_rejoined(last)))
     }
 
-    /// Whether the catalog has replaced the lost seat of a node. A second loss before that may take an operator.
-    fn is_seated(&self, node: usize) -> bool {
+    /// Whether the catalog has replaced the lost voter id of a node. A second loss before that may take an operator.
+    fn has_rejoined(&self, node: usize) -> bool {
         let node = &self.nodes[node];
         let status = node.process.as_ref().and_then(|process| process.core.catalog());
         status

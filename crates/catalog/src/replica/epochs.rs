@@ -9,9 +9,9 @@ use crate::adoption::Released;
 use crate::group::Group;
 use crate::log::{Log, StoredLog};
 use crate::message::{Ballot, Envelope, Epoch, Founding, Message, Position, Report, Snapshot};
-use crate::seat::{Seat, Seats, hash};
 use crate::state::State;
 use crate::view::View;
+use crate::voter_id::{Configuration, VoterId, hash};
 
 impl Replica {
     /// Whether tables change only through the catalog, even if it has not begun yet.
@@ -41,7 +41,7 @@ impl Replica {
     }
 
     pub(super) fn on_envelope(&mut self, view: &View, from: NodeId, envelope: Envelope) {
-        let Envelope { seat, epoch, is_in_force, message } = envelope;
+        let Envelope { voter_id, epoch, is_in_force, message } = envelope;
         let (own, promised) =
             (self.group.as_ref().map(|group| group.epoch), self.identity.promised);
         self.has_heard |= is_in_force;
@@ -58,7 +58,7 @@ impl Replica {
                 self.requests.on_answer(id, (group.epoch, index))
             }
             (message, None, Some(group)) => {
-                group.receive(view, (from, seat), message, &mut self.outgoing)
+                group.receive(view, (from, voter_id), message, &mut self.outgoing)
             }
             (_, None, None) => {}
         }
@@ -68,7 +68,7 @@ impl Replica {
     /// disk, before it met its cluster.
     fn on_stranger(&mut self, view: &View, from: NodeId) {
         let is_blank = |group: &mut Group| {
-            group.log.seats().is_majority(|seat| seat.among(&[self.me]).is_some())
+            group.log.config().is_majority(|voter_id| voter_id.among(&[self.me]).is_some())
                 && group.log.stored().into_last_state() == State::default()
         };
         match self.group.take_if(is_blank) {
@@ -87,7 +87,7 @@ impl Replica {
                 .outgoing
                 .push((from, Message::Founding(Founding::Probed(id, self.report(view))))),
             Founding::Probed(id, report) => {
-                self.founder.on_probed(self.seat(), (from, id), *report)
+                self.founder.on_probed(self.voter_id(), (from, id), *report)
             }
             Founding::Prepare(ballot) if ballot >= promised && joined < Some(ballot) => {
                 (self.identity.promised, self.owed) = (ballot, Some(from));
@@ -97,7 +97,9 @@ impl Replica {
                 self.founder.on_promised(from, *report, released, &mut self.outgoing)
             }
             Founding::Begin { ballot, voters, adopted, may_lack }
-                if ballot == promised && joined < Some(ballot) && voters.contains(&self.seat()) =>
+                if ballot == promised
+                    && joined < Some(ballot)
+                    && voters.contains(&self.voter_id()) =>
             {
                 self.begin(view, voters, *adopted, may_lack)
             }
@@ -106,7 +108,7 @@ impl Replica {
     }
 
     /// Begins the promised epoch from this node's log.
-    fn begin(&mut self, view: &View, voters: BTreeSet<Seat>, adopted: State, may_lack: bool) {
+    fn begin(&mut self, view: &View, voters: BTreeSet<VoterId>, adopted: State, may_lack: bool) {
         let ballot = self.identity.promised;
         let (catalog, mut state) = match &self.group {
             Some(group) => (group.epoch.catalog, group.log.stored().into_last_state()),
@@ -121,7 +123,7 @@ impl Replica {
         }
         let snapshot = Snapshot {
             position: Position { term: 0, index: 1 },
-            seats: Seats { voters, ..Seats::default() },
+            config: Configuration { voters, ..Configuration::default() },
             state,
         };
         let group = self.join(Epoch { catalog, ballot }, snapshot);
@@ -137,13 +139,13 @@ impl Replica {
             tracing::warn!(tables = ?lost, "a recovery has lost loads; `cortado recover` lists them");
         }
         (self.identity.promised, self.owed, self.founder.verdict) = (epoch.ballot, None, None);
-        let log = Log::open(self.seat(), StoredLog::of(snapshot));
+        let log = Log::open(self.voter_id(), StoredLog::of(snapshot));
         self.group.insert(Group::new(self.me, epoch, log))
     }
 
     fn report(&self, view: &View) -> Box<Report> {
         Box::new(Report {
-            seat: self.seat(),
+            voter_id: self.voter_id(),
             promised: self.identity.promised,
             is_copy: self.identity.is_copy,
             has_parts: view.has_parts,

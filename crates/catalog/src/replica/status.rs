@@ -29,8 +29,11 @@ impl Replica {
         let group = self
             .running()
             .filter(|_| self.stranger(view).is_none() && self.storage.durable == self.version())?;
-        let is_needed =
-            group.held().seats.iter().all(|seats| seats.need(|seat| seat == self.seat()));
+        let is_needed = group
+            .held()
+            .configs
+            .iter()
+            .all(|config| config.need(|voter_id| voter_id == self.voter_id()));
         is_needed.then(|| group.possible_state())
     }
 
@@ -43,37 +46,43 @@ impl Replica {
     /// Whether the leader is going to take the vote of this node, if the node drains.
     #[must_use]
     pub fn has_vote_to_give(&self, now: Duration, min_copies: usize) -> bool {
-        let seats = self.running().map(|group| group.log.seats()).unwrap_or_default();
+        let config = self.running().map(|group| group.log.config()).unwrap_or_default();
         self.leader(now).is_some()
-            && seats.votes(self.seat())
-            && seats.voters.union(&seats.next).count() > voters::least(min_copies)
+            && config.votes(self.voter_id())
+            && config.voters.union(&config.next).count() > voters::least(min_copies)
     }
 
-    /// Whether the catalog is about to replace a lost seat of this node, and can't spare another voter until then.
+    /// Whether the catalog is about to replace a lost voter id of this node, and can't spare another voter until then.
     #[must_use]
-    pub fn awaits_seat(&self, view: &View) -> bool {
-        let is_seated = self.running().is_some_and(|group| {
-            let seats = &group.log.applied().seats;
-            let has_old = seats
-                .voters
-                .iter()
-                .any(|seat| *seat != self.seat() && seat.among(&[self.me]).is_some());
-            let is_spare = seats.learners.contains(&self.seat())
-                && (seats.voters.len() == voters::MOST
+    pub fn awaits_voter_id(&self, view: &View) -> bool {
+        let has_rejoined = self.running().is_some_and(|group| {
+            let config = &group.log.applied().config;
+            let has_old = config.voters.iter().any(|voter_id| {
+                *voter_id != self.voter_id() && voter_id.among(&[self.me]).is_some()
+            });
+            let is_spare = config.learners.contains(&self.voter_id())
+                && (config.voters.len() == voters::MOST
                     || !view.zones.is_empty()
                     || !view.live.contains(&self.me));
-            seats.next.is_empty() && !has_old && (seats.votes(self.seat()) || is_spare)
+            config.next.is_empty() && !has_old && (config.votes(self.voter_id()) || is_spare)
         });
-        self.is_in_force() && !is_seated && !self.needs_recovery() && self.stranger(view).is_none()
+        self.is_in_force()
+            && !has_rejoined
+            && !self.needs_recovery()
+            && self.stranger(view).is_none()
     }
 
     /// For each set of voters that may still decide: how many of the `working` nodes it can spare, or `None` without a majority.
     #[must_use]
     pub fn spare_voters(&self, working: &[NodeId]) -> Vec<Option<usize>> {
-        let all = self.group.iter().flat_map(|group| group.held().seats);
-        let sets = all.flat_map(|seats| [seats.voters, seats.next]).filter(|set| !set.is_empty());
+        let all = self.group.iter().flat_map(|group| group.held().configs);
+        let sets =
+            all.flat_map(|config| [config.voters, config.next]).filter(|set| !set.is_empty());
         sets.map(|set| {
-            set.iter().filter_map(|seat| seat.among(working)).count().checked_sub(set.len() / 2 + 1)
+            set.iter()
+                .filter_map(|voter_id| voter_id.among(working))
+                .count()
+                .checked_sub(set.len() / 2 + 1)
         })
         .collect()
     }
@@ -159,12 +168,14 @@ impl Replica {
         self.group.as_ref().filter(|group| group.epoch.ballot >= self.identity.promised)
     }
 
-    /// An earlier seat of this node is left out.
+    /// An earlier voter id of this node is left out.
     fn voters(&self, view: &View) -> Vec<NodeId> {
-        let seats = self.group.as_ref().map(|group| group.log.seats()).unwrap_or_default();
-        let seats = if seats.next.is_empty() { seats.voters.iter() } else { seats.next.iter() };
-        let mut nodes = Vec::from_iter(seats.filter_map(|seat| {
-            seat.among(&view.members).filter(|node| *node != self.me || *seat == self.seat())
+        let config = self.group.as_ref().map(|group| group.log.config()).unwrap_or_default();
+        let config = if config.next.is_empty() { config.voters.iter() } else { config.next.iter() };
+        let mut nodes = Vec::from_iter(config.filter_map(|voter_id| {
+            voter_id
+                .among(&view.members)
+                .filter(|node| *node != self.me || *voter_id == self.voter_id())
         }));
         nodes.sort_unstable();
         nodes

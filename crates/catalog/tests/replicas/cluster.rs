@@ -34,8 +34,8 @@ pub(crate) struct Cluster {
     pub(crate) cut: BTreeSet<(usize, usize)>,
     pub(crate) loss: f64,
     pub(crate) min_copies: usize,
-    /// A planted bug: a node takes its old seat on a new disk.
-    pub(crate) reuses_seats: bool,
+    /// A planted bug: a node takes its old voter id on a new disk.
+    pub(crate) reuses_voter_ids: bool,
     /// The tables that any answer has shown.
     pub(crate) shown: BTreeSet<JobId>,
     ms: u64,
@@ -60,7 +60,7 @@ impl Cluster {
             cut,
             loss: 0.0,
             min_copies: 2,
-            reuses_seats: false,
+            reuses_voter_ids: false,
             shown,
             ms: 0,
             count: 0,
@@ -189,7 +189,7 @@ impl Cluster {
         let is_blank = self.nodes[node].replica.as_ref().is_some_and(|of| !of.is_in_force());
         View {
             now: Duration::from_millis(self.ms),
-            entropy: if self.reuses_seats && is_blank { 0 } else { self.nodes[node].boot },
+            entropy: if self.reuses_voter_ids && is_blank { 0 } else { self.nodes[node].boot },
             may_found: members == reachable,
             made_for: self.nodes[node].made_for,
             members,

@@ -26,12 +26,12 @@ fn storm(seed: u64) {
     for _ in 0..250 {
         let size = cluster.nodes.len();
         let [node, other] = [(); 2].map(|()| cluster.rng.random_range(0..size));
-        let is_seated = |node| {
+        let has_rejoined = |node| {
             cluster.status(node).is_some_and(|of| {
                 of.lag == 0 && (of.voters.contains(&name(node)) || of.voters.len() == 5)
             })
         };
-        let may_lose = !seed.is_multiple_of(6) && lost.is_none_or(is_seated);
+        let may_lose = !seed.is_multiple_of(6) && lost.is_none_or(has_rejoined);
         match cluster.rng.random_range(0..40) {
             0 => cluster.stop(node),
             1..4 => cluster.start(node),
@@ -111,9 +111,9 @@ fn two_voters_that_are_cut_apart_both_leave_out_a_later_change() {
 }
 
 /// Node 2 misses a commit. Then node 1 loses it, and node 0 is away.
-fn with_the_only_copy_away(reuses_seats: bool) -> Cluster {
+fn with_the_only_copy_away(reuses_voter_ids: bool) -> Cluster {
     let mut cluster = Cluster::new(1, 3);
-    cluster.reuses_seats = reuses_seats;
+    cluster.reuses_voter_ids = reuses_voter_ids;
     cluster.run(SOON);
     cluster.stop(2);
     assert!(cluster.answers(0, true, EVER));

@@ -49,7 +49,7 @@ impl Core {
         Ok(())
     }
 
-    /// A peer that does not know of its loss yet may still speak from its old seat.
+    /// A peer that does not know of its loss yet may still speak under its old voter id.
     pub(super) fn on_catalog_message(&mut self, from: NodeId, tail: &[u8]) {
         if !self.facts.peers.lost().contains(&from) {
             self.facts.catalog.receive(from, tail);

@@ -29,11 +29,11 @@ impl Core {
 
     pub(super) fn go_on_refilling(&mut self) {
         // After a refill, the operator may replace the next disk.
-        let awaits_seat = || {
+        let awaits_voter_id = || {
             self.facts.peers.lost().contains(&self.facts.config.node)
-                && self.facts.catalog.awaits_seat(&surroundings::view(&self.facts))
+                && self.facts.catalog.awaits_voter_id(&surroundings::view(&self.facts))
         };
-        if self.refill.go_on(&self.facts, &mut self.out) && !awaits_seat() {
+        if self.refill.go_on(&self.facts, &mut self.out) && !awaits_voter_id() {
             self.end_doubt();
         }
         self.spread_standing();
