@@ -2,6 +2,7 @@
 
 pub(crate) mod absence;
 pub(crate) mod agreement;
+pub(crate) mod disk_status;
 pub(crate) mod link;
 pub(crate) mod metadata_quorum;
 pub(crate) mod peers;
@@ -11,7 +12,6 @@ pub(crate) mod refill;
 pub(crate) mod remapping;
 pub(crate) mod room;
 pub(crate) mod roster;
-pub(crate) mod standing;
 pub(crate) mod state_transfer;
 pub(crate) mod tolerance;
 pub(crate) mod undeliverable;

@@ -34,7 +34,7 @@
 //! | `cluster::metadata_quorum` | when enough members have written down what a client waits for |
 //! | `cluster::refill` | when a member in doubt has the proofs of all members |
 //! | `cluster::remapping` | when members go out or return, and when zones are relied on |
-//! | `cluster::standing` | whether the disk of a peer has gone backwards |
+//! | `cluster::disk_status` | whether the disk of a peer has gone backwards |
 //! | `cluster::state_transfer` | which page of the state files a peer is sent next |
 //!
 //! Some decisions need no state of their own: `intake` (whether an entry may be stored), `notices` (what a peer

@@ -20,11 +20,11 @@ use crate::clients::bulk::Bulk;
 use crate::clients::forwarding::Forwarding;
 use crate::clients::mapper::Mapper;
 use crate::clients::pacing::{Batch, Pacing};
+use crate::cluster::disk_status::DiskStatuses;
 use crate::cluster::link::Links;
 use crate::cluster::metadata_quorum::Keeping;
 use crate::cluster::refill::Refill;
 use crate::cluster::remapping::Remapping;
-use crate::cluster::standing::Standings;
 use crate::cluster::state_transfer::StateTransfers;
 use crate::config::{Config, PlantedBug};
 use crate::effect::{Effect, StateFile};
@@ -116,7 +116,7 @@ pub struct Core {
     state_files: StateFiles,
     keeping: Keeping,
     refill: Refill,
-    standings: Standings,
+    disk_statuses: DiskStatuses,
     state_transfers: StateTransfers,
     remapping: Remapping,
     /// The transfers of the proof for the next topology. Refills and drains begin theirs at other times.
@@ -166,7 +166,7 @@ impl Core {
             state_files: StateFiles::default(),
             keeping: Keeping::default(),
             refill: Refill::default(),
-            standings: Standings::default(),
+            disk_statuses: DiskStatuses::default(),
             state_transfers: StateTransfers::default(),
             remapping: Remapping::default(),
             map_transfers: StateTransfers::default(),

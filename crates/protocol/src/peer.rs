@@ -12,7 +12,7 @@ use crate::access::Access;
 use crate::client::{ClientError, ClientRequest, ClientResponse};
 use crate::expiry::{ExpireAnswer, Forgotten, Reason};
 use crate::limits::PAGE_INTERVALS;
-use crate::refill::{RefillRequest, Standing};
+use crate::refill::{DiskStatus, RefillRequest};
 use crate::rights::Caller;
 use crate::stage::StageMessage;
 use crate::stream::{Floors, Holding};
@@ -487,7 +487,8 @@ pub enum PeerMessage {
     /// Only nodes of protocol 23 sent this, after a loss of data. It keeps the numbers of the later variants.
     LogInDoubt,
     /// How far the sender's disk has come, and whether the sender is in doubt.
-    Standing(Standing),
+    #[serde(rename = "Standing")] // The name in the golden files.
+    DiskStatus(DiskStatus),
     /// From a member in doubt to every member, until that answers with [`PeerMessage::Refilled`].
     Refill(RefillRequest),
     /// The sender has done its part of a step of the receiver's refill.
@@ -555,7 +556,7 @@ impl PeerMessage {
             } => 23,
             Self::Work { work: Work::Views, .. } | Self::AskHeld { .. } | Self::Held { .. } => 23,
             Self::LogInDoubt => 23,
-            Self::Standing(_)
+            Self::DiskStatus(_)
             | Self::Refill(_)
             | Self::Refilled { .. }
             | Self::Catalog

@@ -17,7 +17,7 @@ pub struct DiskMark {
 
 /// What a node says about its disk and its map, before any other message and after each change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Standing {
+pub struct DiskStatus {
     /// The last marks of its latest runs, oldest first. All of them are on its disk.
     pub marks: Vec<DiskMark>,
     /// Whether its answers may count for a quorum.

@@ -29,7 +29,7 @@ use cortado_protocol::peer::{
     Admission, EdgeCoverage, Fact, Hello, NotStored, PeerMessage, PlaceWish, RosterNews,
     StreamAdmission, Work,
 };
-use cortado_protocol::refill::{DiskMark, RefillRequest, RefillStep, Standing};
+use cortado_protocol::refill::{DiskMark, DiskStatus, RefillRequest, RefillStep};
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::stage::{Exchanged, PieceAt, StageMessage, Starvation};
 use cortado_protocol::stream::{
@@ -427,7 +427,7 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         empty(PeerMessage::Access(access_with_scram())),
         (work(Work::Views), to_postcard(&crate::views::request())),
         empty(PeerMessage::LogInDoubt),
-        empty(PeerMessage::Standing(Standing {
+        empty(PeerMessage::DiskStatus(DiskStatus {
             marks: vec![DiskMark { boot: 2, count: 3 }],
             vouches: true,
             zone: member_map().zones().into_values().next(),

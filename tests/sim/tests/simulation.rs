@@ -391,7 +391,7 @@ fn followers_get_the_rows_of_a_coordinator_that_began_on_an_old_copy_without_its
 }
 
 #[test]
-fn an_old_node_that_returns_after_the_upgrade_of_the_others_is_sent_no_standing() {
+fn an_old_node_that_returns_after_the_upgrade_of_the_others_is_sent_no_disk_status() {
     run(6_000_872, without_writers(6_000_872));
 }
 

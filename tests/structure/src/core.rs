@@ -24,7 +24,7 @@ const COMPONENTS: [&str; 25] = [
     "cluster/link",
     "cluster/refill",
     "cluster/remapping",
-    "cluster/standing",
+    "cluster/disk_status",
     "cluster/state_transfer",
     "clients/mapper",
     "clients/bulk",

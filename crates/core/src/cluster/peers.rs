@@ -42,7 +42,7 @@ pub(crate) struct Peers {
     /// The last log of each peer that this node or its earlier processes know.
     logs: BTreeMap<NodeId, LogId>,
     linked: BTreeSet<NodeId>,
-    /// The zone of each peer that has sent its standing to this process.
+    /// The zone of each peer that has sent its disk status to this process.
     zones: BTreeMap<NodeId, Option<Zone>>,
     /// Members that have lost data: this node until it is refilled, and a peer until it has begun its refill.
     lost: BTreeSet<NodeId>,
@@ -55,7 +55,7 @@ pub(crate) struct Peers {
     is_blank: bool,
     /// Whether [`PeersFile`] has changed since it was written.
     is_changed: bool,
-    /// Where PostgreSQL clients reach each peer, by its last standing.
+    /// Where PostgreSQL clients reach each peer, by its last disk status.
     pub(crate) pg_addrs: BTreeMap<NodeId, Option<SocketAddr>>,
 }
 
@@ -164,12 +164,12 @@ impl Peers {
         self.logs.get(&peer).copied().filter(|_| self.boots.contains_key(&peer))
     }
 
-    /// A peer has sent its standing, with this zone.
+    /// A peer has sent its disk status, with this zone.
     pub(crate) fn set_zone(&mut self, peer: NodeId, zone: Option<Zone>) {
         self.zones.insert(peer, zone);
     }
 
-    /// What a peer has said about its zone; `None` before its first standing.
+    /// What a peer has said about its zone; `None` before its first disk status.
     pub(crate) fn zone_of(&self, peer: NodeId) -> Option<Option<&Zone>> {
         self.zones.get(&peer).map(Option::as_ref)
     }

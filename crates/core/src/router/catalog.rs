@@ -62,7 +62,7 @@ impl Core {
         if file == StateFile::Catalog && self.facts.expected_members() <= 1 {
             return self.save_catalog(StateFile::CatalogCopy);
         }
-        self.standings.wrote();
+        self.disk_statuses.wrote();
         self.facts.catalog.saved();
         self.advance_catalog();
     }

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use cortado_protocol::NodeId;
 use cortado_protocol::peer::PeerMessage;
-use cortado_protocol::refill::Standing;
+use cortado_protocol::refill::DiskStatus;
 
 use super::Core;
 use crate::config::PlantedBug;
@@ -42,8 +42,8 @@ impl Core {
     /// The refill begins once the doubt is on disk, because the peers then leave it to this node to remember it.
     pub(super) fn begin_doubt(&mut self) {
         self.refill.stop();
-        self.standings.wrote();
-        self.standings.changed();
+        self.disk_statuses.wrote();
+        self.disk_statuses.changed();
         self.state_files.save(StateFile::Peers, Some(Then::BeginRefill));
     }
 
@@ -74,37 +74,39 @@ impl Core {
 
     /// What a peer has to know about this node's disk before it reads a message. Links keep their order.
     pub(super) fn preface(&mut self, to: NodeId, message: &PeerMessage) -> Option<PeerMessage> {
-        // A misfit may not know standings.
+        // A misfit may not know disk statuses.
         if matches!(message, PeerMessage::InForce(_) | PeerMessage::Unknown) {
             return None;
         }
-        self.standings.due(&self.facts, to, self.links.losses(to)).map(PeerMessage::Standing)
+        self.disk_statuses.due(&self.facts, to, self.links.losses(to)).map(PeerMessage::DiskStatus)
     }
 
-    /// Sends this node's standing to the peers that lack it, and can't wait.
-    pub(super) fn spread_standing(&mut self) {
-        for peer in self.standings.urgent(&self.facts, |peer| self.links.losses(peer)) {
-            if let Some(standing) = self.standings.due(&self.facts, peer, self.links.losses(peer)) {
-                self.out.send(peer, PeerMessage::Standing(standing));
+    /// Sends this node's disk status to the peers that lack it, and can't wait.
+    pub(super) fn spread_disk_status(&mut self) {
+        for peer in self.disk_statuses.urgent(&self.facts, |peer| self.links.losses(peer)) {
+            if let Some(disk_status) =
+                self.disk_statuses.due(&self.facts, peer, self.links.losses(peer))
+            {
+                self.out.send(peer, PeerMessage::DiskStatus(disk_status));
             }
         }
     }
 
     /// A peer says how far its disk has come, whether it is in doubt, and which map it obeys.
-    pub(super) fn on_standing(&mut self, peer: NodeId, standing: &Standing) {
+    pub(super) fn on_disk_status(&mut self, peer: NodeId, disk_status: &DiskStatus) {
         let trusts = self.facts.config.planted == Some(PlantedBug::TrustOldCopy);
-        if self.standings.hear(peer, &standing.marks) && !trusts {
+        if self.disk_statuses.hear(peer, &disk_status.marks) && !trusts {
             self.on_loss_of(peer);
         }
-        if !standing.vouches {
+        if !disk_status.vouches {
             self.on_doubt(peer);
         } else if self.facts.peers.has_reported(peer) {
             self.count_again();
             self.facts.peers.withdraws_doubt(peer);
         }
-        self.facts.peers.set_zone(peer, standing.zone.clone());
-        self.facts.peers.pg_addrs.insert(peer, standing.pg_addr);
-        standing.map.iter().for_each(|map| self.on_map(map));
+        self.facts.peers.set_zone(peer, disk_status.zone.clone());
+        self.facts.peers.pg_addrs.insert(peer, disk_status.pg_addr);
+        disk_status.map.iter().for_each(|map| self.on_map(map));
     }
 
     /// A peer says that it is in doubt: it is offered its copies.
@@ -121,7 +123,7 @@ impl Core {
         self.refill.stop();
         self.facts.peers.is_refilled(self.facts.config.node);
         self.prove_map_anew();
-        self.standings.changed();
+        self.disk_statuses.changed();
     }
 
     /// A doubt is about to end, or the map has changed. Earlier answers must not count, so open quorums begin again.

@@ -119,7 +119,7 @@ impl Core {
         self.apply(durable);
         let touched: BTreeSet<_> = keys.iter().map(|key| key.job).collect();
         touched.iter().for_each(|job| self.follow_verdicts(*job));
-        self.standings.wrote();
+        self.disk_statuses.wrote();
         for key in &keys {
             self.handoff.offer_foreign(&self.facts, *key);
         }

@@ -128,9 +128,9 @@ impl Core {
             Then::CatalogSaved(file) => self.catalog_saved(file),
             Then::BeginRefill => self.begin_refill(),
             Then::BeginSpreading(epoch) => self.begin_spreading(epoch),
-            Then::TellStanding => {
-                self.standings.saved();
-                self.spread_standing();
+            Then::TellDiskStatus => {
+                self.disk_statuses.saved();
+                self.spread_disk_status();
             }
             Then::TellRoster => self.tell_roster(),
             Then::SayKept { to, number } => self.out.send(to, PeerMessage::Kept { number }),
@@ -173,7 +173,7 @@ impl Core {
     /// Another node waits until this one has written a fact down.
     pub(super) fn on_keep(&mut self, from: NodeId, number: u64, fact: Fact) {
         let Some(file) = self.take_fact(from, fact) else { return };
-        self.standings.wrote();
+        self.disk_statuses.wrote();
         if let Some(then) = self.state_files.once_saved(file, Then::SayKept { to: from, number }) {
             self.follow(then);
         }

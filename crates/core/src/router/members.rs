@@ -172,7 +172,7 @@ impl Core {
             return;
         }
         self.give_up_transfers(hello.node);
-        self.standings.after_restart(hello.node);
+        self.disk_statuses.after_restart(hello.node);
         self.coordination.after_restart(hello.node);
         self.streams.after_restart(hello.node);
         if change == IdentityChange::OtherLog {

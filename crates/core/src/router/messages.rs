@@ -128,7 +128,7 @@ impl Core {
             PeerMessage::Kept { number } => self.on_kept(from, number),
             PeerMessage::Catalog => self.on_catalog_message(from, &tail),
             PeerMessage::LogLost => self.on_log_lost(),
-            PeerMessage::Standing(standing) => self.on_standing(from, &standing),
+            PeerMessage::DiskStatus(disk_status) => self.on_disk_status(from, &disk_status),
             PeerMessage::Refill(request) => self.on_refill(from, request),
             PeerMessage::Refilled { round } => {
                 self.refill.on_answer(from, round);

@@ -11,8 +11,8 @@ use crate::tables::surroundings;
 
 impl Core {
     pub(super) fn tick_refill(&mut self) {
-        if self.standings.tick(&self.facts) {
-            self.state_files.save(StateFile::Marks, Some(Then::TellStanding));
+        if self.disk_statuses.tick(&self.facts) {
+            self.state_files.save(StateFile::Marks, Some(Then::TellDiskStatus));
         }
         self.refill.remind(&self.facts, &mut self.out);
         Vec::from_iter(self.refill.waiting()).into_iter().for_each(|member| self.prove_to(member));
@@ -36,7 +36,7 @@ impl Core {
         if self.refill.go_on(&self.facts, &mut self.out) && !awaits_voter_id() {
             self.end_doubt();
         }
-        self.spread_standing();
+        self.spread_disk_status();
     }
 
     /// A member in doubt asks for a step of its refill. One that does not know of its loss yet is told first.

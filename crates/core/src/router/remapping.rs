@@ -33,13 +33,13 @@ impl Core {
         // A quorum that is complete may stay, so the old map has to judge it.
         self.count_again();
         self.facts.set_map(map.clone());
-        self.standings.map_changed();
-        self.standings.wrote();
+        self.disk_statuses.map_changed();
+        self.disk_statuses.wrote();
         self.prove_map_anew();
         self.update_members();
         self.after_change();
         self.settle_members();
-        self.spread_standing();
+        self.spread_disk_status();
     }
 
     /// The proof begins once the map is on disk, so that no later process confirms a copy without it.

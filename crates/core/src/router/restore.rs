@@ -9,9 +9,9 @@ use cortado_protocol::{Edge, JobId, frame};
 
 use super::Core;
 use super::restoring::{ExpiryFile, Restoring};
+use crate::cluster::disk_status::DiskStatuses;
 use crate::cluster::peers::Peers;
 use crate::cluster::roster::Roster;
-use crate::cluster::standing::Standings;
 use crate::effect::{Effect, StateFile};
 use crate::jobs::log::{JobLog, drops_batches, job_entry};
 use crate::storage::intake;
@@ -41,7 +41,7 @@ impl Core {
                 self.facts.catalog = Replica::open(self.facts.config.node, bytes)?
             }
             StateFile::CatalogCopy => self.restore_catalog_copy(bytes)?,
-            StateFile::Marks => self.standings = Standings::decode(bytes)?,
+            StateFile::Marks => self.disk_statuses = DiskStatuses::decode(bytes)?,
             StateFile::Map => self.facts.set_map(frame::from_postcard(bytes)?),
             StateFile::Access => self.facts.access = frame::from_postcard(bytes)?,
             StateFile::Crashes => self.crashes.restore(frame::from_postcard(bytes)?),
@@ -191,7 +191,7 @@ impl Core {
         }
         let (facts, expiry) = (&self.facts, &self.expiry);
         let (coordination, streams) = (&self.coordination, &self.streams);
-        let (crashes, standings) = (&self.crashes, &self.standings);
+        let (crashes, disk_statuses) = (&self.crashes, &self.disk_statuses);
         let works = |job| coordination.works(job) || streams.works(job);
         let bytes = |file| match file {
             StateFile::Tombstones(_) => {
@@ -203,7 +203,7 @@ impl Core {
             StateFile::Members => frame::to_postcard(&facts.roster),
             StateFile::Peers => facts.peers.encode(),
             StateFile::Map => frame::to_postcard(&facts.map),
-            StateFile::Marks => standings.encode(),
+            StateFile::Marks => disk_statuses.encode(),
             StateFile::Catalog | StateFile::CatalogCopy => facts.catalog.file(),
             StateFile::Retention => facts.retention.encode(),
             StateFile::Access => frame::to_postcard(&facts.access),

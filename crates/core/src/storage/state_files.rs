@@ -37,7 +37,7 @@ pub(crate) enum Then {
     /// Begin the proof for the map of this epoch, which is on disk.
     BeginSpreading(u64),
     /// Tell all members how far this disk has come.
-    TellStanding,
+    TellDiskStatus,
     /// This file of the catalog is on disk.
     CatalogSaved(StateFile),
     /// Tell all members the roster.

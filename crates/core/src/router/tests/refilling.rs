@@ -2,7 +2,7 @@
 
 use cortado_protocol::expiry::{Forgotten, Reason};
 use cortado_protocol::peer::{Fact, RosterNews};
-use cortado_protocol::refill::{RefillRequest, RefillStep, Standing};
+use cortado_protocol::refill::{DiskStatus, RefillRequest, RefillStep};
 
 use super::*;
 
@@ -75,8 +75,8 @@ impl Bench {
     }
 }
 
-fn standing(vouches: bool) -> PeerMessage {
-    PeerMessage::Standing(Standing { vouches, ..Standing::default() })
+fn disk_status(vouches: bool) -> PeerMessage {
+    PeerMessage::DiskStatus(DiskStatus { vouches, ..DiskStatus::default() })
 }
 
 #[test]
@@ -118,7 +118,7 @@ fn a_peer_gets_its_proof_when_it_has_the_tombstones_and_its_entries() {
     let page = bench.has_tombstone();
     let wiped = hello("b", 2);
     bench.input(Input::Inbound(conn_of("b"), wiped.clone()));
-    bench.hear_next("b", standing(true));
+    bench.hear_next("b", disk_status(true));
     assert!(!bench.vouches("b") && bench.was_sent("b", &PeerMessage::LogLost));
 
     let (boot, step) = (wiped.boot, RefillStep::Prove);
@@ -134,7 +134,7 @@ fn a_peer_gets_its_proof_when_it_has_the_tombstones_and_its_entries() {
     }
     bench.idle(1);
     assert!(bench.was_sent("b", &PeerMessage::Refilled { round: 5 }) && !bench.vouches("b"));
-    bench.hear_next("b", standing(true));
+    bench.hear_next("b", disk_status(true));
     assert!(bench.vouches("b"));
 }
 
@@ -157,7 +157,7 @@ fn a_drain_ends_when_the_others_have_the_tombstones() {
 fn a_member_that_is_forgotten_or_leaves_in_doubt_puts_the_others_in_doubt() {
     let vouches_after = |is_in_doubt: bool, barred| {
         let mut bench = Bench::new(1).under(24);
-        bench.hear_next("c", standing(!is_in_doubt));
+        bench.hear_next("c", disk_status(!is_in_doubt));
         let news = RosterNews { departed: vec![(node("c"), 1)], barred, ..RosterNews::default() };
         bench.hear_next("b", PeerMessage::Roster(news));
         bench.vouches("a")

@@ -1,4 +1,4 @@
-//! Standings: tells the peers how far this node's disk has come, and notices when the disk of a peer has gone
+//! Disk statuses: tells the peers how far this node's disk has come, and notices when the disk of a peer has gone
 //! backwards. The router calls it.
 //!
 //! A node counts up in a state file while it writes, and announces each count once it is on disk. A folder that was
@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_protocol::refill::{DiskMark, Standing};
+use cortado_protocol::refill::{DiskMark, DiskStatus};
 use cortado_protocol::{NodeId, frame};
 
 use crate::facts::Facts;
@@ -26,13 +26,13 @@ const WITNESSES: usize = 4;
 
 /// The marks of this node and of its peers.
 #[derive(Default)]
-pub(crate) struct Standings {
+pub(crate) struct DiskStatuses {
     own: Vec<DiskMark>,
     /// The own marks that are on disk.
     saved: Vec<DiskMark>,
     /// The last mark of each peer.
     heard: BTreeMap<NodeId, DiskMark>,
-    /// The peers that were sent the present standing, each with the losses of its link at that time.
+    /// The peers that were sent the present disk status, each with the losses of its link at that time.
     told: BTreeMap<NodeId, u64>,
     /// Those of them that lack only the last count.
     behind: BTreeSet<NodeId>,
@@ -44,7 +44,7 @@ pub(crate) struct Standings {
     save_at: Duration,
 }
 
-impl Standings {
+impl DiskStatuses {
     /// Reads the file of an earlier process.
     ///
     /// # Errors
@@ -94,7 +94,7 @@ impl Standings {
         self.saved.clone_from(&self.own);
     }
 
-    /// All peers have to hear this node's standing again.
+    /// All peers have to hear this node's disk status again.
     pub(crate) fn changed(&mut self) {
         self.told.clear();
     }
@@ -111,7 +111,7 @@ impl Standings {
         self.told_map.remove(&peer);
     }
 
-    /// The peers that can't wait for this node's next message to hear its standing. `losses` are those of [`Self::due`].
+    /// The peers that can't wait for this node's next message to hear its disk status. `losses` are those of [`Self::due`].
     pub(crate) fn urgent(&self, facts: &Facts, losses: impl Fn(NodeId) -> u64) -> Vec<NodeId> {
         let mut peers = Vec::from_iter(facts.others());
         peers.sort_by_key(|peer| (!facts.peers.is_linked(*peer), *peer < facts.config.node));
@@ -120,8 +120,8 @@ impl Standings {
         peers
     }
 
-    /// This node's standing, if the peer has to be sent it. Its link has dropped messages `losses` times.
-    pub(crate) fn due(&mut self, facts: &Facts, peer: NodeId, losses: u64) -> Option<Standing> {
+    /// This node's disk status, if the peer has to be sent it. Its link has dropped messages `losses` times.
+    pub(crate) fn due(&mut self, facts: &Facts, peer: NodeId, losses: u64) -> Option<DiskStatus> {
         let is_too_old = || {
             facts.agreement.terms(peer).map_or_else(
                 || facts.agreement.misfit(peer).is_some(),
@@ -134,7 +134,7 @@ impl Standings {
         self.behind.remove(&peer);
         self.told.insert(peer, losses);
         let lacks_map = facts.map.epoch > 0 && self.told_map.insert(peer, losses) != Some(losses);
-        Some(Standing {
+        Some(DiskStatus {
             marks: self.saved.clone(),
             vouches: facts.vouches(facts.config.node),
             zone: facts.config.zone.clone(),
@@ -167,10 +167,12 @@ mod tests {
     #[test]
     fn a_disk_has_gone_backwards_if_it_lacks_the_mark_that_an_earlier_process_has_heard() {
         let after = |marks: &[(u64, u64)]| {
-            let mut standings = Standings::default();
-            assert!(!standings.hear(node("b"), &[DiskMark { boot: 5, count: 3 }]));
+            let mut disk_statuses = DiskStatuses::default();
+            assert!(!disk_statuses.hear(node("b"), &[DiskMark { boot: 5, count: 3 }]));
             let marks = marks.iter().map(|&(boot, count)| DiskMark { boot, count });
-            Standings::decode(&standings.encode()).unwrap().hear(node("b"), &Vec::from_iter(marks))
+            DiskStatuses::decode(&disk_statuses.encode())
+                .unwrap()
+                .hear(node("b"), &Vec::from_iter(marks))
         };
         assert!(!after(&[(5, 3)]) && !after(&[(4, 1), (5, 4), (6, 0)]));
         assert!(after(&[]) && after(&[(5, 2)]) && after(&[(5, 2), (6, 99)]));
@@ -181,37 +183,40 @@ mod tests {
     #[test]
     fn only_witnesses_hear_a_count_unasked_and_all_peers_hear_other_news() {
         let mut facts = facts_of(&["a", "b", "c", "d", "e", "f", "g"]);
-        let mut standings = Standings::default();
+        let mut disk_statuses = DiskStatuses::default();
         for expected in [6, WITNESSES] {
             facts.now += SAVE_EVERY;
-            standings.wrote();
-            assert!(standings.tick(&facts));
-            standings.saved();
-            let peers = standings.urgent(&facts, |_| 0).into_iter();
-            assert_eq!(peers.filter_map(|peer| standings.due(&facts, peer, 0)).count(), expected);
+            disk_statuses.wrote();
+            assert!(disk_statuses.tick(&facts));
+            disk_statuses.saved();
+            let peers = disk_statuses.urgent(&facts, |_| 0).into_iter();
+            assert_eq!(
+                peers.filter_map(|peer| disk_statuses.due(&facts, peer, 0)).count(),
+                expected
+            );
         }
         assert_eq!(
-            standings.due(&facts, node("g"), 0).unwrap().marks,
+            disk_statuses.due(&facts, node("g"), 0).unwrap().marks,
             [DiskMark { boot: 1, count: 1 }]
         );
-        standings.changed();
-        assert_eq!(standings.urgent(&facts, |_| 0).len(), 6);
+        disk_statuses.changed();
+        assert_eq!(disk_statuses.urgent(&facts, |_| 0).len(), 6);
     }
 
     #[test]
     fn a_mark_is_announced_once_it_is_on_disk_and_an_idle_node_writes_none() {
-        let (mut facts, mut standings) = (facts_of(&["a", "b"]), Standings::default());
-        let due = |of: &mut Standings, facts: &Facts| Some(of.due(facts, node("b"), 0)?.marks);
-        assert!(standings.tick(&facts));
-        assert_eq!(due(&mut standings, &facts), Some(Vec::new()));
-        standings.saved();
-        assert_eq!(due(&mut standings, &facts), Some(vec![DiskMark { boot: 1, count: 0 }]));
+        let (mut facts, mut disk_statuses) = (facts_of(&["a", "b"]), DiskStatuses::default());
+        let due = |of: &mut DiskStatuses, facts: &Facts| Some(of.due(facts, node("b"), 0)?.marks);
+        assert!(disk_statuses.tick(&facts));
+        assert_eq!(due(&mut disk_statuses, &facts), Some(Vec::new()));
+        disk_statuses.saved();
+        assert_eq!(due(&mut disk_statuses, &facts), Some(vec![DiskMark { boot: 1, count: 0 }]));
         facts.now += SAVE_EVERY;
-        assert!(!standings.tick(&facts) && due(&mut standings, &facts).is_none());
-        assert!(standings.due(&facts, node("b"), 1).is_some(), "the link has dropped messages");
-        standings.wrote();
-        assert!(standings.tick(&facts));
-        standings.saved();
-        assert_eq!(due(&mut standings, &facts), Some(vec![DiskMark { boot: 1, count: 1 }]));
+        assert!(!disk_statuses.tick(&facts) && due(&mut disk_statuses, &facts).is_none());
+        assert!(disk_statuses.due(&facts, node("b"), 1).is_some(), "the link has dropped messages");
+        disk_statuses.wrote();
+        assert!(disk_statuses.tick(&facts));
+        disk_statuses.saved();
+        assert_eq!(due(&mut disk_statuses, &facts), Some(vec![DiskMark { boot: 1, count: 1 }]));
     }
 }
