@@ -136,12 +136,12 @@ pub enum StateFile {
     Tombstones(u8),
     /// What this node agreed to, and for how long jobs have shown no sign of life.
     Expiry,
-    /// This node's replica of the catalog. It is written before the doubts, so that no crash leaves an old voter id in use.
+    /// This node's replica of the catalog. It is written before the peers, so that no crash leaves an old voter id in use.
     Catalog,
     /// The same again, at a node without peers.
     CatalogCopy,
-    /// Which log each member had, and which members are in doubt. It is written before the roster, so that no crash
-    /// leaves a member forgotten and nobody in doubt.
+    /// Which log each member had, and which members are recovering. It is written before the roster, so that no crash
+    /// leaves a member forgotten and nobody recovering.
     Peers,
     /// The roster.
     Members,

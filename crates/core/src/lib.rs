@@ -32,7 +32,7 @@
 //! | `crashes` | which ends of this node's processes are written into jobs' logs |
 //! | `storage::state_files` | which files beside the log have changed, and what waits for them |
 //! | `cluster::metadata_quorum` | when enough members have written down what a client waits for |
-//! | `cluster::refill` | when a member in doubt has the proofs of all members |
+//! | `cluster::refill` | when a recovering member has the proofs of all members |
 //! | `cluster::remapping` | when members go out or return, and when zones are relied on |
 //! | `cluster::disk_status` | whether the disk of a peer has gone backwards |
 //! | `cluster::state_transfer` | which page of the state files a peer is sent next |
@@ -55,7 +55,7 @@
 //! | `reach` | the members that are passed over, because no data link to them works |
 //! | `roster` | all members of the cluster, whether they answer or not |
 //! | `agreement` | the version of the protocol that is in force, and the members whose version, R or W does not fit |
-//! | `peers` | the identities of the peers, the links that are up, and the members in doubt |
+//! | `peers` | the identities of the peers, the links that are up, and the recovering members |
 //!
 //! The order in which components get an *event* matters where one needs what another one has done. Each row
 //! is a function of the router, where the reason stands in full:

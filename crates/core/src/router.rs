@@ -58,7 +58,6 @@ mod carry_out;
 mod catalog;
 mod completing;
 mod copies;
-mod doubts;
 mod entries;
 mod forgetting;
 #[cfg(test)]
@@ -71,6 +70,7 @@ mod messages;
 mod pacing;
 mod planning;
 mod queries;
+mod recovering;
 mod refilling;
 mod remapping;
 mod restore;

@@ -486,10 +486,10 @@ pub enum PeerMessage {
     },
     /// Only nodes of protocol 23 sent this, after a loss of data. It keeps the numbers of the later variants.
     LogInDoubt,
-    /// How far the sender's disk has come, and whether the sender is in doubt.
+    /// How far the sender's disk has come, and whether the sender is recovering.
     #[serde(rename = "Standing")] // The name in the golden files.
     DiskStatus(DiskStatus),
-    /// From a member in doubt to every member, until that answers with [`PeerMessage::Refilled`].
+    /// From a recovering member to every member, until that answers with [`PeerMessage::Refilled`].
     Refill(RefillRequest),
     /// The sender has done its part of a step of the receiver's refill.
     Refilled {

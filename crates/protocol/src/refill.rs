@@ -39,7 +39,7 @@ pub enum RefillStep {
     Prove,
 }
 
-/// The request of a member in doubt.
+/// The request of a recovering member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RefillRequest {
     /// The answer repeats it.

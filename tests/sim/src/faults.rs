@@ -126,18 +126,18 @@ impl World {
     }
 
     /// Ends a node once all have the newest protocol in force, and starts it when the stream has shown progress.
-    /// A node whose log is in doubt is in no quorum, and a new member takes no roles, so then none stays away.
+    /// A node that is recovering is in no quorum, and a new member takes no roles, so then none stays away.
     pub(crate) fn keep_one_away(&mut self) {
         let cores = || self.nodes.iter().map(|node| node.process.as_ref().map(|of| &of.core));
-        let doubts = cores().flatten().any(|core| core.doubts_a_log() || core.has_new_member());
+        let recovers = cores().flatten().any(|core| core.sees_recovery() || core.has_new_member());
         let is_new = |core: &Core| core.versions().rules() == Rules::NEWEST;
-        let is_ready = !doubts && cores().all(|core| core.is_some_and(is_new));
+        let is_ready = !recovers && cores().all(|core| core.is_some_and(is_new));
         let Some(Actor::Owner(owner)) = self.clients.last_mut() else { return };
         let has_begun = owner.has_begun();
         let Some(progress) = &mut owner.progress else { return };
         progress.waits = self.absent.is_none() && self.now < ABSENT_BY;
         match self.absent {
-            Some(node) if doubts || progress.is_seen() => {
+            Some(node) if recovers || progress.is_seen() => {
                 self.scenario.absence = false;
                 self.plan(Duration::ZERO, Event::Start(node));
             }

@@ -106,12 +106,13 @@ impl World {
         if is_slow && self.rng.random_bool(0.97) { self.slow_fetches_until } else { self.now }
     }
 
-    /// A node that does not run, or that doubts a log, in a sentence.
+    /// A node that does not run, or that sees a recovery, in a sentence.
     pub(crate) fn unrefilled(&self) -> Option<String> {
         let mut nodes = self.nodes.iter();
-        let open = nodes.find(|node| node.process.as_ref().is_none_or(|of| of.core.doubts_a_log()));
+        let open =
+            nodes.find(|node| node.process.as_ref().is_none_or(|of| of.core.sees_recovery()));
         let catalogs =
             || Vec::from_iter(self.nodes.iter().map(|node| node.process.as_ref()?.core.catalog()));
-        open.map(|node| format!("{} doubts a log for ever; catalogs: {:?}", node.id, catalogs()))
+        open.map(|node| format!("{} sees a recovery for ever; catalogs: {:?}", node.id, catalogs()))
     }
 }

@@ -24,7 +24,7 @@ pub enum Loss {
 pub enum Step {
     /// Lets time pass.
     Wait(Duration),
-    /// Waits until no node doubts a log.
+    /// Waits until no node sees a recovery.
     AwaitRefill,
     /// The first of three sessions or publishers begins, and so do the other clients of a stream.
     BeginClients,

@@ -26,7 +26,7 @@ impl World {
         self.expect_copies(key, copies, &format!("{} freed a block", self.nodes[node].id));
     }
 
-    /// Once no node is in doubt, lost disks excuse no missing copy. That is why a commit need not name its disks.
+    /// Once no node is recovering, lost disks excuse no missing copy. That is why a commit need not name its disks.
     pub(crate) fn check_refilled_parts(&mut self) {
         let written = self.copies.promised.iter().filter(|key| key.job.is_written());
         for key in Vec::from_iter(written.copied()) {

@@ -47,7 +47,7 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>, awaited: &[NodeId]) -> Cl
     }
     // The first members prove to each other that they have nothing. Until then none of them may fail.
     let is_forming =
-        facts.doubted().next().is_some() && facts.agreement.fixed().is_none() && away.is_empty();
+        facts.recovering().next().is_some() && facts.agreement.fixed().is_none() && away.is_empty();
     let away = facts.lacks_members();
     let overdue = away.map(|away| Overdue { jobs: expiry::overdue(facts, works), away });
     let overdue = overdue.filter(|overdue| overdue.jobs > 0);
@@ -71,15 +71,16 @@ fn being_refilled(awaited: &[NodeId]) -> String {
     format!("being refilled, counts for no quorum{}", waits.unwrap_or_default())
 }
 
-/// Adds the cause to the answer "unavailable", if a quorum is missing because of members in doubt.
-pub(crate) fn explain_doubt(facts: &Facts, response: &mut ClientResponse) {
+/// Adds the cause to the answer "unavailable", if a quorum is missing because of recovering members.
+pub(crate) fn explain_recovery(facts: &Facts, response: &mut ClientResponse) {
     let ClientResponse::Error(error) = response else { return };
-    let (doubted, away) = (Vec::from_iter(facts.doubted()), Vec::from_iter(facts.unreached()));
-    let is_cause = facts.misses_too_many() && !doubted.is_empty() && !away.is_empty();
+    let (recovering, away) =
+        (Vec::from_iter(facts.recovering()), Vec::from_iter(facts.unreached()));
+    let is_cause = facts.misses_too_many() && !recovering.is_empty() && !away.is_empty();
     if error.kind == ErrorKind::Unavailable && is_cause {
-        let (doubted, away) = (names_of(&doubted), names_of(&away));
+        let (recovering, away) = (names_of(&recovering), names_of(&away));
         error.message += &format!(
-            "; {doubted} must be refilled, so start {away}: the last copy of some data may be there"
+            "; {recovering} must be refilled, so start {away}: the last copy of some data may be there"
         );
     }
 }

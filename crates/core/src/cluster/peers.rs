@@ -1,4 +1,4 @@
-//! What the peers say about themselves in their hellos, which links are up, and which members are in doubt. The
+//! What the peers say about themselves in their hellos, which links are up, and which members are recovering. The
 //! router keeps it among the facts.
 //!
 //! The file on disk says which log each peer had, and which members have lost data. Without it, a lost disk
@@ -46,9 +46,9 @@ pub(crate) struct Peers {
     zones: BTreeMap<NodeId, Option<Zone>>,
     /// Members that have lost data: this node until it is refilled, and a peer until it has begun its refill.
     lost: BTreeSet<NodeId>,
-    /// Peers that say that they are in doubt. They tell each new process again.
+    /// Peers that say that they are recovering. They tell each new process again.
     reported: BTreeSet<NodeId>,
-    /// Whether this node is in doubt without knowing of a loss of its own: it has started with an empty log, or a
+    /// Whether this node is recovering without knowing of a loss of its own: it has started with an empty log, or a
     /// member has gone without handing over.
     is_unproved: bool,
     /// Whether the only reason for that is that this process has begun on an empty disk.
@@ -80,7 +80,7 @@ impl Peers {
         std::mem::take(&mut self.is_changed)
     }
 
-    /// This node is in doubt, although it may have lost nothing.
+    /// This node is recovering, although it may have lost nothing.
     pub(crate) fn needs_proof(&mut self) {
         self.is_changed |= !self.is_unproved;
         (self.is_unproved, self.is_blank) = (true, false);
@@ -92,12 +92,12 @@ impl Peers {
         self.is_blank = true;
     }
 
-    /// Whether nothing else puts this node in doubt.
+    /// Whether nothing else makes this node recover.
     pub(crate) fn is_blank(&self, me: NodeId) -> bool {
         self.is_blank && !self.lost.contains(&me)
     }
 
-    /// Whether this node is in doubt for that reason. It may not know all members then.
+    /// Whether this node is recovering for that reason. It may not know all members then.
     pub(crate) fn is_unproved(&self) -> bool {
         self.is_unproved
     }
@@ -128,8 +128,8 @@ impl Peers {
         &self.lost
     }
 
-    /// A peer says that it is in doubt; returns whether that is news.
-    pub(crate) fn reports_doubt(&mut self, peer: NodeId) -> bool {
+    /// A peer says that it is recovering; returns whether that is news.
+    pub(crate) fn reports_recovery(&mut self, peer: NodeId) -> bool {
         self.reported.insert(peer)
     }
 
@@ -139,7 +139,7 @@ impl Peers {
     }
 
     /// A peer says that it vouches. That does not clear it of a loss of which it knows nothing.
-    pub(crate) fn withdraws_doubt(&mut self, peer: NodeId) {
+    pub(crate) fn reports_recovered(&mut self, peer: NodeId) {
         self.reported.remove(&peer);
     }
 
@@ -153,7 +153,7 @@ impl Peers {
         !self.lost.contains(&peer)
     }
 
-    /// This node's doubt is over.
+    /// This node's recovery is over.
     pub(crate) fn is_refilled(&mut self, me: NodeId) {
         self.lost.remove(&me);
         (self.is_unproved, self.is_changed) = (false, true);

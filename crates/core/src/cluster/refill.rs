@@ -1,10 +1,10 @@
-//! Refill: collects the proof with which a member in doubt vouches again. The router calls it.
+//! Refill: collects the proof with which a recovering member vouches again. The router calls it.
 //!
-//! A quorum finds every acknowledged entry as long as the entry's holders and the members in doubt are W together. So a
-//! doubt may end only when every entry has W holders again. Any member may have the last copy, so all must prove that.
+//! A quorum finds every acknowledged entry as long as the entry's holders and the recovering members are W together. So a
+//! recovery may end only when every entry has W holders again. Any member may have the last copy, so all must prove that.
 //!
 //! ```text
-//! member in doubt                       each other member
+//! recovering member                     each other member
 //!  │ Refill {Void} ─────────────────────▶ │ counts no earlier confirmation of the sender
 //!  │ ◀──────────────────────── Refilled   │
 //!  │ all have answered? then              │
@@ -102,7 +102,7 @@ impl Refill {
         (self.own.is_some() && facts.away() == 0) || self.waiting().next().is_some()
     }
 
-    /// Begins this node's refill. Its doubt has to be on disk.
+    /// Begins this node's refill. Its recovery has to be on disk.
     pub(crate) fn begin(&mut self, out: &mut Outbox) {
         self.own = Some(Round::new(out, None));
     }

@@ -70,23 +70,23 @@ impl Facts {
         self.expected_members().saturating_sub(self.present())
     }
 
-    /// Whether so many members are away or in doubt that some acknowledged entry may be on none of the others.
+    /// Whether so many members are away or recovering that some acknowledged entry may be on none of the others.
     pub(crate) fn misses_too_many(&self) -> bool {
         let (away, needed) = (self.away(), usize::from(self.config.min_copies));
         let is_heard = |node| self.members.is_reachable(node) && self.vouches(node);
         away > 0
-            && away + self.doubted().count() >= needed
+            && away + self.recovering().count() >= needed
             && self.silent_domains(&self.map, is_heard) >= needed
     }
 
-    /// Whether a member's answers count for a quorum. If a member in doubt lacks something, that proves nothing.
+    /// Whether a member's answers count for a quorum. If a recovering member lacks something, that proves nothing.
     pub(crate) fn vouches(&self, node: NodeId) -> bool {
         let is_unproved = node == self.config.node && self.peers.is_unproved();
         !(is_unproved || self.peers.lost().contains(&node) || self.peers.has_reported(node))
     }
 
-    /// The members that answer, and are in doubt.
-    pub(crate) fn doubted(&self) -> impl Iterator<Item = NodeId> {
+    /// The members that answer, and are recovering.
+    pub(crate) fn recovering(&self) -> impl Iterator<Item = NodeId> {
         self.members
             .reachable
             .iter()

@@ -6,8 +6,8 @@
 //! coordinator *proposes* the end to all members. A member refuses if it saw the job within its own
 //! time to live. Otherwise it writes down that it agrees, and takes nothing new of the job until it
 //! knows the outcome. The end is *in force* once enough members have agreed
-//! ([`cortado_protocol::expiry::needed`]): so many that one of them has each acknowledged batch. So a member
-//! in doubt does not count.
+//! ([`cortado_protocol::expiry::needed`]): so many that one of them has each acknowledged batch. So a
+//! recovering member does not count.
 //!
 //! ```text
 //! coordinator                         member

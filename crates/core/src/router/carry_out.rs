@@ -24,7 +24,7 @@ impl Core {
                     self.effects.push(Effect::Run(id, task));
                 }
                 Out::Effect(Effect::Reply(ticket, mut response, tail)) => {
-                    views::explain_doubt(&self.facts, &mut response);
+                    views::explain_recovery(&self.facts, &mut response);
                     self.effects.push(Effect::Reply(ticket, response, tail));
                 }
                 Out::Effect(effect) => self.effects.push(effect),

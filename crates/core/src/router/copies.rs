@@ -98,7 +98,7 @@ impl Core {
         lost_log: bool,
     ) {
         if lost_log {
-            self.on_doubt(from);
+            self.on_recovery(from);
         }
         if let Some(idle_ms) = idle_ms {
             self.job_was_idle(job, Duration::from_millis(idle_ms));

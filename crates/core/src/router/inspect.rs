@@ -120,7 +120,7 @@ impl Core {
             mapping: self.mapper.waiting(),
             tasks: self.tasks.len() as u64,
             moving: self.handoff.moves(&self.facts).iter().map(|(_, _, entries)| entries).sum(),
-            refilling: self.facts.doubted().count() as u64,
+            refilling: self.facts.recovering().count() as u64,
             streams: self.streams.metrics(&self.facts),
             memory: self.memory(),
             catalog: self.catalog(),
@@ -180,9 +180,9 @@ impl Core {
         self.facts.ledger.is_forgotten(job)
     }
 
-    /// Whether this node or a member is in doubt, for tests.
+    /// Whether this node or a member is recovering, for tests.
     #[must_use]
-    pub fn doubts_a_log(&self) -> bool {
+    pub fn sees_recovery(&self) -> bool {
         let mut members = self.facts.roster.known().chain([self.facts.config.node]);
         members.any(|node| !self.facts.vouches(node))
     }

@@ -19,7 +19,7 @@ impl Core {
         self.go_on_refilling();
     }
 
-    /// This node's doubt is on disk.
+    /// This node's recovery is on disk.
     pub(super) fn begin_refill(&mut self) {
         if !self.facts.vouches(self.facts.config.node) {
             self.refill.begin(&mut self.out);
@@ -34,12 +34,12 @@ impl Core {
                 && self.facts.catalog.awaits_voter_id(&surroundings::view(&self.facts))
         };
         if self.refill.go_on(&self.facts, &mut self.out) && !awaits_voter_id() {
-            self.end_doubt();
+            self.end_recovery();
         }
         self.spread_disk_status();
     }
 
-    /// A member in doubt asks for a step of its refill. One that does not know of its loss yet is told first.
+    /// A recovering member asks for a step of its refill. One that does not know of its loss yet is told first.
     pub(super) fn on_refill(&mut self, from: NodeId, request: RefillRequest) {
         let is_peer = from != self.facts.config.node;
         if is_peer && !self.facts.peers.begins_refill(from, request.boot, request.has_lost) {

@@ -35,7 +35,7 @@ impl Core {
             StateFile::Expiry => self.restore_expiry(frame::from_postcard(bytes)?),
             StateFile::Members => self.facts.roster = Roster::decode(bytes)?,
             StateFile::Peers => {
-                (self.facts.peers, self.restoring.knows_doubts) = (Peers::decode(bytes)?, true)
+                (self.facts.peers, self.restoring.knows_recoveries) = (Peers::decode(bytes)?, true)
             }
             StateFile::Catalog => {
                 self.facts.catalog = Replica::open(self.facts.config.node, bytes)?
@@ -164,14 +164,14 @@ impl Core {
 
     /// Everything was restored. Some batches were read before it was known that their job is done.
     pub(super) fn restored(&mut self) {
-        let Restoring { knows_doubts, .. } = std::mem::take(&mut self.restoring);
+        let Restoring { knows_recoveries, .. } = std::mem::take(&mut self.restoring);
         self.plan_restored();
         self.prove_map_anew();
-        if !knows_doubts && self.facts.ledger.jobs().next().is_none() {
+        if !knows_recoveries && self.facts.ledger.jobs().next().is_none() {
             self.facts.peers.begins_empty();
         }
         if !self.facts.vouches(self.facts.config.node) {
-            self.begin_doubt();
+            self.begin_recovery();
         }
         let retired: Vec<_> = self.facts.retention.all_floors().map(|(job, _)| job).collect();
         retired.into_iter().for_each(|job| self.drop_publishers(job));

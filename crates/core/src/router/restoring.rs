@@ -43,8 +43,8 @@ pub(super) struct Restoring {
     pub(super) idle: BTreeMap<JobId, IdleJob>,
     /// Groups that are not needed any more, and of which records were found.
     pub(super) dropped: BTreeSet<Group>,
-    /// Whether an earlier process wrote down which members are in doubt.
-    pub(super) knows_doubts: bool,
+    /// Whether an earlier process wrote down which members are recovering.
+    pub(super) knows_recoveries: bool,
     /// The parts that the catalog lists.
     pub(super) listed: Option<BTreeSet<JobId>>,
 }

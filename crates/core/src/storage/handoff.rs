@@ -126,7 +126,7 @@ pub(crate) struct Handoff {
     done: DoneJobs,
     /// The nodes that have received, in this view, the promises about a stream's windows.
     told: BTreeSet<(JobId, NodeId)>,
-    /// The proofs for which members in doubt wait.
+    /// The proofs for which recovering members wait.
     proofs: BTreeMap<NodeId, Proof>,
     /// The entries that are not proved for the next topology yet.
     unspread: Vec<(JobId, Numbers)>,

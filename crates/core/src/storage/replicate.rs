@@ -78,8 +78,8 @@ impl Outstanding {
         slots.iter().map(copies).min().unwrap_or(0) as u8
     }
 
-    /// Whether the copies of a publisher's batch may all lie beside the promise to seal that publisher. A member in
-    /// doubt may have lost its promise, so W others have to confirm the batch, or else all its owners.
+    /// Whether the copies of a publisher's batch may all lie beside the promise to seal that publisher. A recovering
+    /// member may have lost its promise, so W others have to confirm the batch, or else all its owners.
     fn may_miss_seal(&self, facts: &Facts) -> bool {
         let EntryHead { key, slots, .. } = self.entry.head;
         if !key.edge.is_publisher() || self.copies.keys().all(|node| facts.vouches(*node)) {

@@ -32,7 +32,7 @@ pub(crate) enum Then {
     Purge(JobId, NodeId),
     /// The roster is on disk with these members.
     RosterWritten(BTreeMap<NodeId, u64>),
-    /// Ask the members for their proofs: this node's doubt is on disk.
+    /// Ask the members for their proofs: this node's recovery is on disk.
     BeginRefill,
     /// Begin the proof for the map of this epoch, which is on disk.
     BeginSpreading(u64),

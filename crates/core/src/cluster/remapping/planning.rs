@@ -49,7 +49,7 @@ fn wanted(facts: &Facts, overdue: impl Iterator<Item = NodeId>) -> impl Iterator
     topologies.chain(unzoned).filter(move |next| next != current)
 }
 
-/// A member in doubt would count as one more that is away.
+/// A recovering member would count as one more that is away.
 fn is_back(facts: &Facts, node: NodeId) -> bool {
     let is_heard = node == facts.config.node || facts.peers.zone_of(node).is_some();
     is_heard
@@ -140,9 +140,9 @@ mod tests {
 
     #[test]
     fn the_last_three_members_stay_and_so_do_those_that_may_have_the_only_copies() {
-        let mut doubting = cluster(5, 1);
-        doubting.peers.reports_doubt(node("b"));
-        for facts in [cluster(3, 1), cluster(5, 2), doubting] {
+        let mut recovering = cluster(5, 1);
+        recovering.peers.reports_recovery(node("b"));
+        for facts in [cluster(3, 1), cluster(5, 2), recovering] {
             assert_eq!(after(&facts, &[]), None);
         }
     }

@@ -535,7 +535,7 @@ fn a_member_that_lost_its_log_does_not_agree_that_a_job_is_over() {
     bench.hear("b", 3, PeerMessage::Expire { job, number: 8, reason: Reason::Expired });
     bench.saved();
     assert!(bench.answers().is_empty(), "time is no proof");
-    bench.core.end_doubt();
+    bench.core.end_recovery();
     bench.hear("b", 4, PeerMessage::Expire { job, number: 9, reason: Reason::Expired });
     bench.saved();
     assert_eq!(bench.answers().len(), 1);

@@ -1,4 +1,4 @@
-//! Members in doubt, and the proofs that end a doubt.
+//! Recovering members, and the proofs that end a recovery.
 
 use cortado_protocol::expiry::{Forgotten, Reason};
 use cortado_protocol::peer::{Fact, RosterNews};
@@ -25,7 +25,7 @@ impl Bench {
         }
     }
 
-    /// The node is in no doubt, and this protocol is in force.
+    /// The node is not recovering, and this protocol is in force.
     fn under(mut self, protocol: u32) -> Self {
         self.idle(1);
         self.core.facts.agreement.fix(protocol);
@@ -80,7 +80,7 @@ fn disk_status(vouches: bool) -> PeerMessage {
 }
 
 #[test]
-fn a_doubt_ends_with_the_proofs_of_all_members_and_never_by_time() {
+fn a_recovery_ends_with_the_proofs_of_all_members_and_never_by_time() {
     let mut bench = Bench::new(1).under(24);
     bench.hear_next("b", PeerMessage::LogLost);
     bench.idle(1);
@@ -154,10 +154,10 @@ fn a_drain_ends_when_the_others_have_the_tombstones() {
 }
 
 #[test]
-fn a_member_that_is_forgotten_or_leaves_in_doubt_puts_the_others_in_doubt() {
-    let vouches_after = |is_in_doubt: bool, barred| {
+fn a_member_that_is_forgotten_or_leaves_while_it_recovers_makes_the_others_recover() {
+    let vouches_after = |is_recovering: bool, barred| {
         let mut bench = Bench::new(1).under(24);
-        bench.hear_next("c", disk_status(!is_in_doubt));
+        bench.hear_next("c", disk_status(!is_recovering));
         let news = RosterNews { departed: vec![(node("c"), 1)], barred, ..RosterNews::default() };
         bench.hear_next("b", PeerMessage::Roster(news));
         bench.vouches("a")

@@ -77,7 +77,7 @@ impl Handoff {
     }
 
     /// Whether enough members have those of these entries that are still here, and the `refilled` member those of its slots.
-    /// The others were handed off, are not needed any more, or are damaged, which puts this node in doubt.
+    /// The others were handed off, are not needed any more, or are damaged, which makes this node recover.
     fn has_copies(
         &self,
         facts: &Facts,

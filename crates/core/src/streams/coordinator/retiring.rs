@@ -222,12 +222,12 @@ impl Stream {
         (retires_nothing && !facts.misses_too_many()).then_some(next)
     }
 
-    /// Whether windows may be retired without this node's knowledge, and members in doubt may have lost their promises.
+    /// Whether windows may be retired without this node's knowledge, and recovering members may have lost their promises.
     /// They would store a row that supersedes a final one.
     pub(super) fn may_miss_retirement(&self, facts: &Facts) -> bool {
         self.plan.retention_step_ms().is_some()
             && facts.misses_too_many()
-            && facts.doubted().next().is_some()
+            && facts.recovering().next().is_some()
     }
 
     /// Members hold outputs that can't be read here: asks them again whether they still do.

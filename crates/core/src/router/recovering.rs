@@ -1,5 +1,5 @@
-//! Doubts: a member that may lack what it has acknowledged counts for no quorum. Otherwise a query or a seal could
-//! leave out an acknowledged batch whose other copy is away. These flows begin and end a doubt.
+//! Recovery: a member that may lack what it has acknowledged is *recovering*, and counts for no quorum. Otherwise a
+//! query or a seal could leave out an acknowledged batch whose other copy is away. These flows begin and end a recovery.
 
 use bytes::Bytes;
 use cortado_protocol::NodeId;
@@ -23,7 +23,7 @@ impl Core {
     pub(super) fn on_own_loss(&mut self) {
         tracing::warn!("this node has lost data, and counts for no quorum until it is refilled");
         self.facts.peers.has_lost_data(self.facts.config.node);
-        self.begin_doubt();
+        self.begin_recovery();
     }
 
     /// A peer has seen a later state of this node's disk.
@@ -39,8 +39,8 @@ impl Core {
         }
     }
 
-    /// The refill begins once the doubt is on disk, because the peers then leave it to this node to remember it.
-    pub(super) fn begin_doubt(&mut self) {
+    /// The refill begins once the recovery is on disk, because the peers then leave it to this node to remember it.
+    pub(super) fn begin_recovery(&mut self) {
         self.refill.stop();
         self.disk_statuses.wrote();
         self.disk_statuses.changed();
@@ -48,11 +48,11 @@ impl Core {
     }
 
     /// A member has gone for good without handing over all that it had acknowledged. Nobody knows which entries lack a
-    /// copy now, so each remaining member is in doubt.
+    /// copy now, so each remaining member is recovering.
     pub(super) fn after_loss_of_member(&mut self, member: NodeId) {
         self.replicator.void(&self.facts, member);
         self.facts.peers.needs_proof();
-        self.begin_doubt();
+        self.begin_recovery();
     }
 
     /// A peer has another log than before, or an older state of it.
@@ -92,32 +92,32 @@ impl Core {
         }
     }
 
-    /// A peer says how far its disk has come, whether it is in doubt, and which map it obeys.
+    /// A peer says how far its disk has come, whether it is recovering, and which map it obeys.
     pub(super) fn on_disk_status(&mut self, peer: NodeId, disk_status: &DiskStatus) {
         let trusts = self.facts.config.planted == Some(PlantedBug::TrustOldCopy);
         if self.disk_statuses.hear(peer, &disk_status.marks) && !trusts {
             self.on_loss_of(peer);
         }
         if !disk_status.vouches {
-            self.on_doubt(peer);
+            self.on_recovery(peer);
         } else if self.facts.peers.has_reported(peer) {
             self.count_again();
-            self.facts.peers.withdraws_doubt(peer);
+            self.facts.peers.reports_recovered(peer);
         }
         self.facts.peers.set_zone(peer, disk_status.zone.clone());
         self.facts.peers.pg_addrs.insert(peer, disk_status.pg_addr);
         disk_status.map.iter().for_each(|map| self.on_map(map));
     }
 
-    /// A peer says that it is in doubt: it is offered its copies.
-    pub(super) fn on_doubt(&mut self, peer: NodeId) {
-        if self.facts.peers.reports_doubt(peer) {
+    /// A peer says that it is recovering: it is offered its copies.
+    pub(super) fn on_recovery(&mut self, peer: NodeId) {
+        if self.facts.peers.reports_recovery(peer) {
             self.handoff.offer_again(&self.facts, peer);
         }
     }
 
     /// The proof is complete.
-    pub(super) fn end_doubt(&mut self) {
+    pub(super) fn end_recovery(&mut self) {
         tracing::info!("the refill is complete: this node counts for quorums");
         self.count_again();
         self.refill.stop();
@@ -126,7 +126,7 @@ impl Core {
         self.disk_statuses.changed();
     }
 
-    /// A doubt is about to end, or the map has changed. Earlier answers must not count, so open quorums begin again.
+    /// A recovery is about to end, or the map has changed. Earlier answers must not count, so open quorums begin again.
     pub(super) fn count_again(&mut self) {
         self.remapping.count_again();
         self.answers.count_again();
