@@ -289,7 +289,7 @@ impl Streams {
     /// A member has sent all that it has for a gather of this node.
     pub(crate) fn on_gathered(&mut self, from: NodeId, job: JobId, attempt: u64) {
         if let Some(stream) = self.all.get_mut(&job)
-            && matches!(stream.step, Step::Ask(of) if of == attempt)
+            && matches!(stream.step, Step::Ask(asked) if asked == attempt)
         {
             stream.answered.insert(from);
         }
@@ -319,7 +319,7 @@ impl Streams {
         self.take_checked(facts);
         let Some(stream) = self.all.get_mut(&job) else { return Next::Nothing };
         match &mut stream.step {
-            Step::Gather(of) if *of == attempt => {
+            Step::Gather(asked) if *asked == attempt => {
                 (stream.step, stream.gathered_at) = (Step::Idle, facts.now);
             }
             Step::Fold { slots, .. } => slots.take(attempt, slot, part, bytes.clone()),
@@ -342,13 +342,13 @@ impl Streams {
         let Some(stream) = self.all.get_mut(&job) else { return };
         let _within = stream.span.clone().entered();
         match &mut stream.step {
-            Step::Gather(of) if *of == attempt => {
+            Step::Gather(asked) if *asked == attempt => {
                 // Asking all nodes may take long: other steps come first before that is repeated.
                 (stream.step, stream.gathered_at) = (Step::Idle, facts.now);
                 stream.ask_again(facts, job);
             }
             // No node has sent more entries. That proves nothing of those that did not answer in time.
-            Step::Ask(of) if *of == attempt => {
+            Step::Ask(asked) if *asked == attempt => {
                 (stream.step, stream.asked) = (Step::Idle, facts.are_read_quorum(&stream.answered));
             }
             Step::Fold { slots, .. } => {
@@ -446,20 +446,20 @@ impl Streams {
         if key.edge == Edge::JOB {
             stream.comparison.acknowledged(key.edge, &Coverage::range(key.number, key.number + 1));
         }
-        let of = |entry: &Entry| entry.head.key == key;
+        let is_durable = |entry: &Entry| entry.head.key == key;
         match &mut stream.step {
-            Step::Write { entry, .. } if of(entry) => stream.written(facts, out),
-            Step::Record { entry, .. } if of(entry) => {
+            Step::Write { entry, .. } if is_durable(entry) => stream.written(facts, out),
+            Step::Record { entry, .. } if is_durable(entry) => {
                 (stream.step, stream.sealing, stream.trouble) = (Step::Idle, None, None);
                 // This node may be a moment behind the others with the entry.
                 stream.resume_at = facts.now + RECORDED_WITHIN;
                 stream.commit_view_step(facts, key.job);
             }
-            Step::Store { entry, rest, .. } if of(entry) => {
+            Step::Store { entry, rest, .. } if is_durable(entry) => {
                 let rest = std::mem::take(rest);
                 stream.store(rest);
             }
-            Step::Close { summary, written, sent } if of(summary) => {
+            Step::Close { summary, written, sent } if is_durable(summary) => {
                 (*written, *sent) = (true, false)
             }
             _ => return Next::Nothing,

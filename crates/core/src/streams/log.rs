@@ -42,7 +42,7 @@ impl StoredSet {
     }
 }
 
-/// See the module's description.
+/// What the job log says about a stream.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StreamLog {
     /// Whether the stream is to end once all publishers have ended.

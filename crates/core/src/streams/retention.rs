@@ -78,7 +78,7 @@ pub(crate) struct Promised {
     pub(crate) granted_ms: Option<i64>,
 }
 
-/// See the module's description.
+/// This node's promises and floors, for all streams.
 #[derive(Debug, Default)]
 pub(crate) struct Retention {
     streams: BTreeMap<JobId, Kept>,
@@ -179,7 +179,7 @@ impl Retention {
         kept.promised_ms = kept.promised_ms.max(Some(floors.before_ms));
         kept.generation = kept.generation.max(floors.generation);
         kept.frozen.retain(|edge| !floors.is_over(*edge));
-        self.votes.retain(|(of, edge), _| *of != job || !floors.is_over(*edge));
+        self.votes.retain(|(stream, edge), _| *stream != job || !floors.is_over(*edge));
         kept.floors = Some(floors);
         true
     }
@@ -219,13 +219,13 @@ impl Retention {
     }
 
     /// The ticket of a purge. A repeated one keeps its ticket.
-    pub(crate) fn begin_purge(&mut self, job: JobId, of: (NodeId, i64), fresh: u64) -> u64 {
+    pub(crate) fn begin_purge(&mut self, job: JobId, asked: (NodeId, i64), fresh: u64) -> u64 {
         let ticket = self
             .purges
             .get(&job)
-            .filter(|(_, known)| *known == of)
+            .filter(|(_, known)| *known == asked)
             .map_or(fresh, |(ticket, _)| *ticket);
-        self.purges.insert(job, (ticket, of));
+        self.purges.insert(job, (ticket, asked));
         ticket
     }
 
@@ -233,7 +233,7 @@ impl Retention {
         self.purges
             .extract_if(.., |_, (own, _)| *own == ticket)
             .next()
-            .map(|(job, (_, of))| (job, of))
+            .map(|(job, (_, asked))| (job, asked))
     }
 
     /// The first stream after the given one, and all promises about it, for a peer's [`Self::adopt`].
@@ -266,7 +266,7 @@ impl Retention {
 
     /// The job was dropped; returns whether anything was known.
     pub(crate) fn forget(&mut self, job: JobId) -> bool {
-        self.votes.retain(|(of, _), _| *of != job);
+        self.votes.retain(|(stream, _), _| *stream != job);
         self.lingering.remove(&job);
         self.purges.remove(&job);
         self.granted.remove(&job);

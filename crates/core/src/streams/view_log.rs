@@ -63,7 +63,7 @@ fn webhook_of(spec: &ViewSpec) -> Option<Webhook> {
     Webhook::of_view(&spec.name, spec.webhook.as_ref()?).ok()
 }
 
-/// See the module's description.
+/// The views of a stream, as its job log has them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ViewLog {
     live: BTreeMap<ViewId, Arc<StoredView>>,

@@ -35,8 +35,9 @@ impl Streams {
         let Some(plan) = &log.plan else { return false };
         // Another entry may still take the number of one that fewer than W disks have.
         let mut comparison = self.all.get_mut(&job).map(|stream| &mut stream.comparison);
-        let mut is_durable =
-            |number| comparison.as_mut().is_some_and(|of| of.may_use(facts, number));
+        let mut is_durable = |number| {
+            comparison.as_mut().is_some_and(|comparison| comparison.may_use(facts, number))
+        };
         let sets = needs.sets.iter().filter_map(|set| log.stream().schemas.get_key_value(set));
         let sets = sets.filter(|(set, _)| is_durable(JobEntry::number_of_set(**set)));
         let sets = Vec::from_iter(sets.take(SETS));

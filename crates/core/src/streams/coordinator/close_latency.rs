@@ -9,7 +9,7 @@ use cortado_stream::WindowKey;
 
 use crate::metrics::Durations;
 
-/// See the module's description.
+/// The windows that wait to be published, and how long the published ones have waited.
 #[derive(Debug, Default)]
 pub(super) struct CloseLatency {
     /// Since when each window can be closed.

@@ -20,7 +20,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// Most publishers about which owners are asked at the same time.
 const AT_ONCE: usize = 16;
 
-/// See the module's description.
+/// The batches that are known to be committed, and those about which owners are asked.
 #[derive(Default)]
 pub(super) struct Committed {
     known: BTreeMap<Edge, Coverage>,

@@ -41,8 +41,8 @@ impl Stream {
     /// Begins the next step of a compaction, if one runs or is due; returns whether it does.
     pub(super) fn compact(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> bool {
         let (gone, is_stopping) = (self.state.gone_before(), facts.jobs[job].stream().stopping);
-        let is_over = |of: &mut Box<Compacting>| {
-            of.checkpoint_ms != gone || of.failures >= FAILURES || is_stopping
+        let is_over = |compacting: &mut Box<Compacting>| {
+            compacting.checkpoint_ms != gone || compacting.failures >= FAILURES || is_stopping
         };
         if self.state.compacting.take_if(is_over).is_some_and(|ended| ended.failures >= FAILURES) {
             self.compact_at = facts.now + RETRY_AFTER;
@@ -68,7 +68,9 @@ impl Stream {
         self.advance_compaction();
         // Rows come last, when all dead letters that go are known.
         match self.state.compacting() {
-            Some(of) if of.todo.is_empty() => self.archive(facts, out, job).is_some(),
+            Some(compacting) if compacting.todo.is_empty() => {
+                self.archive(facts, out, job).is_some()
+            }
             Some(_) => self.pack(facts, out, job).is_some(),
             None => false,
         }
@@ -77,7 +79,9 @@ impl Stream {
     /// Moves the runs of the views out of the entries that go, and notes when nothing is left to do.
     fn advance_compaction(&mut self) {
         let until_ms = self.state.until_ms();
-        let Some(compacting) = self.state.compacting.as_mut().filter(|of| !of.is_complete) else {
+        let Some(compacting) =
+            self.state.compacting.as_mut().filter(|compacting| !compacting.is_complete)
+        else {
             return;
         };
         let has_moved_runs = self.state.views.live.as_mut().is_none_or(|live| {
@@ -223,7 +227,9 @@ impl Stream {
     /// The task of a step has ended: gives its parts their edges, and stores them.
     pub(super) fn store_parts(&mut self, facts: &Facts, job: JobId, mut outcome: Assembled) {
         let generation = facts.retention.generation(job).max(self.state.promised_generation());
-        let Some(step) = self.state.compacting.as_mut().and_then(|of| of.step.as_mut()) else {
+        let Some(step) =
+            self.state.compacting.as_mut().and_then(|compacting| compacting.step.as_mut())
+        else {
             return;
         };
         let entries = Vec::from_iter(outcome.parts.drain(..).map(|NewPart { info, deltas }| {
@@ -247,7 +253,7 @@ impl Stream {
             self.step = Step::Store { entry, rest, sent: false };
         } else {
             (self.step, self.trouble) = (Step::Idle, None);
-            self.state.compacting.iter_mut().for_each(|of| of.commit_step());
+            self.state.compacting.iter_mut().for_each(|compacting| compacting.commit_step());
         }
     }
 
@@ -262,13 +268,16 @@ impl Stream {
 
     /// A part can't be stored, so the compaction ends. A retirement may make room.
     pub(super) fn give_up_compaction(&mut self) {
-        self.state.compacting.iter_mut().for_each(|of| of.failures = FAILURES);
+        self.state.compacting.iter_mut().for_each(|compacting| compacting.failures = FAILURES);
     }
 
     /// The entries that the compaction needs, and that are missing here.
     pub(super) fn missing_of_compaction(&self, facts: &Facts, job: JobId) -> Vec<(Edge, Coverage)> {
-        let left =
-            self.state.compacting().into_iter().flat_map(|of| of.todo.iter().chain(&of.outputs));
+        let left = self
+            .state
+            .compacting()
+            .into_iter()
+            .flat_map(|compacting| compacting.todo.iter().chain(&compacting.outputs));
         left.filter_map(|(edge, numbers)| reading::lacks(facts, job, (*edge, numbers.clone())))
             .collect()
     }

@@ -176,7 +176,10 @@ impl Comparison {
                 facts.ledger.edge(job, holding.edge).is_some_and(|own| !own.agrees_with(holding))
             };
             let differing = holdings.iter().filter(differs);
-            batch_set::extend(&mut self.suspects, differing.map(|of| (&of.edge, &of.numbers)));
+            batch_set::extend(
+                &mut self.suspects,
+                differing.map(|holding| (&holding.edge, &holding.numbers)),
+            );
         }
         if let Some(round) = round {
             round.open.remove(&from);
@@ -250,7 +253,8 @@ impl Comparison {
     /// A round about all entries has ended. Its suspects hold the stream up until they are judged.
     fn note_checked(&mut self, facts: &Facts, job: JobId, round: &Round) {
         let suspects = &self.suspects;
-        let is_suspect = |edge, number| suspects.get(&edge).is_some_and(|of| of.contains(number));
+        let is_suspect =
+            |edge, number| suspects.get(&edge).is_some_and(|numbers| numbers.contains(number));
         self.disputes.retain(|(edge, number), _| is_suspect(*edge, *number));
         for (edge, numbers) in &round.asked {
             let numbers = match *edge {

@@ -167,24 +167,30 @@ impl Deliveries {
     /// Whether all of these output batches are delivered, and that is written down. `outputs` has the
     /// number of batches of each edge.
     pub(super) fn are_over(&self, outputs: &BTreeMap<Edge, u64>) -> bool {
-        let is_idle = |of: &Delivery| of.rows.is_empty() && !of.is_reading && !of.is_news;
-        let is_over = |of: &Delivery| is_idle(of) && of.unread(outputs).next().is_none();
+        let is_idle = |delivery: &Delivery| {
+            delivery.rows.is_empty() && !delivery.is_reading && !delivery.is_news
+        };
+        let is_over =
+            |delivery: &Delivery| is_idle(delivery) && delivery.unread(outputs).next().is_none();
         self.letters.is_empty() && self.all.iter().all(is_over)
     }
 
     /// The positions, by output.
     pub(super) fn done(&self) -> Vec<(String, Cursor)> {
-        self.all.iter().map(|of| (of.webhook.output.clone(), of.done.clone())).collect()
+        self.all
+            .iter()
+            .map(|delivery| (delivery.webhook.output.clone(), delivery.done.clone()))
+            .collect()
     }
 
     pub(super) fn status(&self) -> Vec<WebhookStatus> {
-        let status = |of: &Delivery| WebhookStatus {
-            output: of.webhook.output.clone(),
-            webhook: of.webhook.shown(),
-            delivered: of.delivered,
-            failed: of.failed,
-            waiting: of.open().count() as u64,
-            error: of.error.clone(),
+        let status = |delivery: &Delivery| WebhookStatus {
+            output: delivery.webhook.output.clone(),
+            webhook: delivery.webhook.shown(),
+            delivered: delivery.delivered,
+            failed: delivery.failed,
+            waiting: delivery.open().count() as u64,
+            error: delivery.error.clone(),
         };
         self.all.iter().map(status).collect()
     }

@@ -44,12 +44,12 @@ impl Stream {
     /// Begins and ends deliveries, so that each webhook of the plan and of the views has one.
     fn follow_webhooks(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
         let views = &facts.jobs[job].stream().views;
-        self.deliveries.all.retain_mut(|of| {
-            let Some(view) = of.view else { return true };
+        self.deliveries.all.retain_mut(|delivery| {
+            let Some(view) = delivery.view else { return true };
             match views.get(view).map(|view| (&view.webhook, view.version)) {
-                Some((Some(webhook), version)) if version != of.version => {
-                    (of.webhook, of.version) = (Arc::new(webhook.clone()), version);
-                    (of.is_gone, of.paused_until, of.error) = Default::default();
+                Some((Some(webhook), version)) if version != delivery.version => {
+                    (delivery.webhook, delivery.version) = (Arc::new(webhook.clone()), version);
+                    (delivery.is_gone, delivery.paused_until, delivery.error) = Default::default();
                     true
                 }
                 Some((webhook, _)) => webhook.is_some(),
@@ -65,7 +65,7 @@ impl Stream {
         for (webhook, view) in
             self.plan.webhooks().iter().map(|webhook| (webhook, None)).chain(of_views)
         {
-            if self.deliveries.all.iter().all(|of| of.webhook.output != webhook.output)
+            if self.deliveries.all.iter().all(|delivery| delivery.webhook.output != webhook.output)
                 && self.is_settled_here(facts, job)
             {
                 let done = self.state.delivered(&webhook.output);
@@ -91,39 +91,40 @@ impl Stream {
         }
         let brief = facts.jobs.get(job).and_then(|log| log.brief.as_ref());
         let is_admins =
-            brief.is_some_and(|of| Caller::is_admins_stream(of.owner(), of.plan_name()));
+            brief.is_some_and(|brief| Caller::is_admins_stream(brief.owner(), brief.plan_name()));
         // A stream that is made again repeats cuts and places. Earlier streams keep the ids that receivers know.
-        let names_stream = brief.is_some_and(|of| of.rules > Rules::V2);
+        let names_stream = brief.is_some_and(|brief| brief.rules > Rules::V2);
         let is_halted = facts.jobs[job].stream().is_halted;
         let is_paused = facts.jobs[job].stream().is_paused();
         for place in 0..self.deliveries.all.len() {
             let Deliveries { all, letters, .. } = &mut self.deliveries;
-            let of = &mut all[place];
-            if let Some((past, floor)) = self.state.last_checkpoint().and_then(|of| of.past()) {
-                of.done.advance(past, floor, 0);
-                of.ahead.advance(past, floor, 0);
+            let delivery = &mut all[place];
+            if let Some((past, floor)) = self.state.last_checkpoint().and_then(|gone| gone.past()) {
+                delivery.done.advance(past, floor, 0);
+                delivery.ahead.advance(past, floor, 0);
             }
             if is_paused {
-                (of.error, of.is_gone) = (Some(PAUSED.to_owned()), is_halted);
+                (delivery.error, delivery.is_gone) = (Some(PAUSED.to_owned()), is_halted);
             } else {
-                of.error.take_if(|error| error == PAUSED);
+                delivery.error.take_if(|error| error == PAUSED);
             }
             if is_halted {
                 let latest = facts.now + HALTED_PAUSE;
-                of.paused_until = of.paused_until.min(latest);
-                of.rows.iter_mut().for_each(|sending| sending.due = sending.due.min(latest));
+                delivery.paused_until = delivery.paused_until.min(latest);
+                delivery.rows.iter_mut().for_each(|sending| sending.due = sending.due.min(latest));
             }
-            if of.is_gone {
-                let open: Vec<_> = (0..of.rows.len()).filter(|at| !of.rows[*at].is_over).collect();
-                letters.extend(open.into_iter().map(|at| of.give_up(at)));
+            if delivery.is_gone {
+                let open: Vec<_> =
+                    (0..delivery.rows.len()).filter(|at| !delivery.rows[*at].is_over).collect();
+                letters.extend(open.into_iter().map(|at| delivery.give_up(at)));
             }
-            of.advance();
-            let target = Target { webhook: Arc::clone(&of.webhook), is_admins };
+            delivery.advance();
+            let target = Target { webhook: Arc::clone(&delivery.webhook), is_admins };
             if !is_paused {
-                send_due(facts.now, out, (job, &target), names_stream, of);
+                send_due(facts.now, out, (job, &target), names_stream, delivery);
             }
-            if !of.is_reading && of.has_room() && letters.len() < LETTERS {
-                let (number, after) = (of.number, of.ahead.clone());
+            if !delivery.is_reading && delivery.has_room() && letters.len() < LETTERS {
+                let (number, after) = (delivery.number, delivery.ahead.clone());
                 let wanted = RowsWanted {
                     is_delivery: true,
                     ..requests::rows(facts, (job, target.webhook.output.clone()), after, Some(self))
@@ -142,7 +143,7 @@ impl Stream {
     /// it writes.
     pub(super) fn save_deliveries(&mut self, facts: &Facts, job: JobId, is_end: bool) -> bool {
         let Deliveries { all, letters, saved_at } = &mut self.deliveries;
-        let is_news = all.iter().any(|of| of.is_news);
+        let is_news = all.iter().any(|delivery| delivery.is_news);
         let is_due = is_end || facts.now >= *saved_at + SAVE_EVERY;
         if letters.is_empty() && !(is_news && is_due) {
             return false;
@@ -152,7 +153,7 @@ impl Stream {
         batch.rows = letters.drain(..letters.len().min(LETTERS)).collect();
         // Until a row's dead letter is written down, the next coordinator has to deliver the row.
         if letters.is_empty() {
-            all.iter_mut().for_each(|of| of.is_news = false);
+            all.iter_mut().for_each(|delivery| delivery.is_news = false);
             batch.delivered = self.deliveries.done();
         }
         self.write_batch(facts, job, batch);
@@ -162,7 +163,8 @@ impl Stream {
     /// Output batches that have to be delivered and are missing here, because the disk was full when they
     /// were published.
     pub(super) fn missing_rows(&self, facts: &Facts, job: JobId) -> Vec<(Edge, Coverage)> {
-        let unread = self.deliveries.all.iter().flat_map(|of| of.unread(&self.state.outputs));
+        let unread =
+            self.deliveries.all.iter().flat_map(|delivery| delivery.unread(&self.state.outputs));
         unread.filter_map(|unread| reading::lacks(facts, job, unread)).collect()
     }
 
@@ -185,22 +187,25 @@ impl Streams {
         output: TaskOutput,
     ) {
         let Some(stream) = self.all.get_mut(&job) else { return };
-        let Some(of) = stream.deliveries.all.iter_mut().find(|of| of.number == number) else {
+        let Some(delivery) =
+            stream.deliveries.all.iter_mut().find(|delivery| delivery.number == number)
+        else {
             return;
         };
-        of.is_reading = false;
+        delivery.is_reading = false;
         // If the rows can't be read, their records count as missing, and are fetched.
         if let TaskOutput::Stream(StreamOutput::Rows { rows, cursor, gone, .. }) = output {
             if gone > 0 {
-                let output = &of.webhook.output;
+                let output = &delivery.webhook.output;
                 tracing::warn!(%job, output, gone, "batches of rows were retired before delivery");
-                of.error = Some(format!("{gone} batches of rows were retired before delivery"));
+                delivery.error =
+                    Some(format!("{gone} batches of rows were retired before delivery"));
             }
-            of.pieces.add(rows, &cursor);
-            of.pieces.take().into_iter().for_each(|row| of.push(row, false));
+            delivery.pieces.add(rows, &cursor);
+            delivery.pieces.take().into_iter().for_each(|row| delivery.push(row, false));
             // Without an advance, the next tick asks again.
-            if !of.ahead.reaches(&cursor) {
-                of.ahead.join(&cursor);
+            if !delivery.ahead.reaches(&cursor) {
+                delivery.ahead.join(&cursor);
                 stream.deliver(facts, out, job);
             }
         }
@@ -233,13 +238,14 @@ impl Streams {
         (place, output, json): (Place, &str, String),
     ) -> bool {
         let Some(stream) = self.all.get_mut(&job) else { return false };
-        let Some(of) = stream.deliveries.all.iter_mut().find(|of| of.webhook.output == output)
+        let Some(delivery) =
+            stream.deliveries.all.iter_mut().find(|delivery| delivery.webhook.output == output)
         else {
             return false;
         };
         let Place { edge, batch, position: row } = place;
-        of.is_gone = false;
-        of.push(Row { edge, batch, row, json }, true);
+        delivery.is_gone = false;
+        delivery.push(Row { edge, batch, row, json }, true);
         stream.deliver(facts, out, job);
         true
     }
@@ -255,11 +261,11 @@ impl Streams {
         let Some(stream) = self.all.get_mut(&job) else { return };
         let Deliveries { all, letters, .. } = &mut stream.deliveries;
         let is_halted = facts.jobs.get(job).is_some_and(|log| log.stream().is_halted);
-        let of = |sending: &Sending| {
-            !sending.is_over && sending.attempt.is_some_and(|(of, _)| of == ticket)
+        let is_attempt = |sending: &Sending| {
+            !sending.is_over && sending.attempt.is_some_and(|(number, _)| number == ticket)
         };
         for delivery in all {
-            let Some(at) = delivery.rows.iter().position(of) else { continue };
+            let Some(at) = delivery.rows.iter().position(is_attempt) else { continue };
             let sending = &mut delivery.rows[at];
             sending.attempt = None;
             let Err(NotTaken { why, pause, is_gone }) = result.clone() else {
@@ -292,9 +298,10 @@ fn send_due(
     out: &mut Outbox,
     (job, target): (JobId, &Target),
     names_stream: bool,
-    of: &mut Delivery,
+    delivery: &mut Delivery,
 ) {
-    let open = of.rows.iter_mut().filter(|sending| !sending.is_over && now >= of.paused_until);
+    let open =
+        delivery.rows.iter_mut().filter(|sending| !sending.is_over && now >= delivery.paused_until);
     for sending in open.take(AT_ONCE) {
         sending.attempt.take_if(|(_, since)| now >= *since + PATIENCE);
         if sending.attempt.is_none() && now >= sending.due {

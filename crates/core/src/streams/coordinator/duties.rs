@@ -108,10 +108,9 @@ impl Stream {
         let is_sound = !self.stuck && self.trouble.is_none() && self.is_settled_here(facts, job);
         if is_sound
             && !self.state.is_torn(&self.state.cut())
-            && self
-                .retiring
-                .as_ref()
-                .is_some_and(|of| of.waits_for_views || of.waits_for_rows && self.state.has_late())
+            && self.retiring.as_ref().is_some_and(|retiring| {
+                retiring.waits_for_views || retiring.waits_for_rows && self.state.has_late()
+            })
         {
             return None;
         }
@@ -145,9 +144,11 @@ impl Stream {
         let before = std::mem::replace(&mut self.missing, missing.clone());
         let is_quiet = facts.now >= self.progress_at + MISSING_FOR;
         let lasts = |(edge, numbers): &(Edge, Coverage)| {
-            before.iter().any(|(of, before)| of == edge && !before.and(numbers).is_empty())
+            before
+                .iter()
+                .any(|(earlier, before)| earlier == edge && !before.and(numbers).is_empty())
         };
-        let needs: Vec<_> = missing.into_iter().filter(|of| is_quiet || lasts(of)).collect();
+        let needs: Vec<_> = missing.into_iter().filter(|gap| is_quiet || lasts(gap)).collect();
         (!needs.is_empty()).then(|| {
             let attempt = out.fresh_id();
             self.step = Step::Gather(attempt);

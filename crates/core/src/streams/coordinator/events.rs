@@ -48,7 +48,7 @@ enum RequestKind {
     Whole { there: TableCoverage, holders: BTreeMap<Slot, BTreeSet<NodeId>>, turns: usize },
 }
 
-/// See the module's description.
+/// The requests for events and for complete batches that wait for the owners of slots.
 #[derive(Default)]
 pub(super) struct Reads {
     all: BTreeMap<Origin, Read>,
@@ -241,7 +241,7 @@ impl Reads {
         lacks: &[EdgeCoverage],
     ) {
         for read in self.all.values_mut() {
-            let Some(of) = read.slots.pass_on(attempt, lacks) else { continue };
+            let Some(lacking) = read.slots.pass_on(attempt, lacks) else { continue };
             match &mut read.wanted {
                 // The client asks again, and then learns if the part is gone.
                 RequestKind::Part => {
@@ -253,7 +253,7 @@ impl Reads {
                         let tried = read.slots.passed_on.get(slot);
                         tried.is_some_and(|tried| *tried >= usize::from(facts.config.replicas))
                     };
-                    let gone: SlotSet = of.iter().filter(tried).collect();
+                    let gone: SlotSet = lacking.iter().filter(tried).collect();
                     *left_out = left_out.or(gone);
                     read.slots.leave_out(gone);
                 }

@@ -213,7 +213,8 @@ impl Sealing {
                 self.beaten = self.beaten.max(Some(promised));
                 return false;
             }
-            self.accepted = self.accepted.take().into_iter().chain(accepted).max_by_key(|of| of.0);
+            self.accepted =
+                self.accepted.take().into_iter().chain(accepted).max_by_key(|accepted| accepted.0);
         }
         self.asked.heard(from);
         true

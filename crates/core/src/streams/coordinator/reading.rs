@@ -85,8 +85,9 @@ pub(super) fn summaries(
     for (edge, index) in facts.ledger.edges(job, Edge::is_publisher) {
         let (seal, mut next) = (facts.seal(job, edge), state.read_of(edge));
         let heard_at = state.sources.get(&edge).map(|source| source.heard_at);
-        let counting =
-            index.meta_from(next).filter(|(number, _)| seal.is_none_or(|of| of.counts(*number)));
+        let counting = index
+            .meta_from(next)
+            .filter(|(number, _)| seal.is_none_or(|seal| seal.counts(*number)));
         for (turn, (number, record)) in counting.take(AT_ONCE).enumerate() {
             next = seal.map_or(next, |seal| seal.next(next));
             if number != next || !may_read(edge, number) {
@@ -170,7 +171,8 @@ pub(super) fn segments(
     runs: &[Run],
 ) -> Segments {
     let located = facts.located(job, runs.iter().flat_map(|run| &run.logged), SlotSet::META);
-    let located = located.into_iter().map(|of| ((of.0.edge, of.0.number), of)).collect();
+    let located =
+        located.into_iter().map(|entry| ((entry.0.edge, entry.0.number), entry)).collect();
     let jumps =
         facts.jobs.get(job).map(|log| log.stream().heritage.jumps.clone()).unwrap_or_default();
     Segments {
@@ -188,8 +190,9 @@ pub(super) fn parts(facts: &Facts, job: JobId, state: Option<&State>) -> Option<
     let all = Vec::from_iter(floors.parts(PartOf::Letters).chain(floors.parts(PartOf::Rows)));
     let located =
         all.iter().filter_map(|part| Some((*part, facts.located_at(job, *part, 0)?))).collect();
-    let known =
-        state.and_then(State::last_checkpoint).filter(|of| of.before_ms == floors.before_ms);
+    let known = state
+        .and_then(State::last_checkpoint)
+        .filter(|checkpoint| checkpoint.before_ms == floors.before_ms);
     let entries = || {
         let (edge, first) = floors.checkpoint;
         facts.located(

@@ -11,7 +11,7 @@ use cortado_protocol::{Edge, NodeId};
 /// How long a refusal is named. Batches are sent again more often than this.
 const HOLDS: Duration = Duration::from_secs(10);
 
-/// See the module's description.
+/// The latest refusal of each publisher's batches.
 #[derive(Debug, Default)]
 pub(super) struct Refusals(BTreeMap<Edge, Refused>);
 

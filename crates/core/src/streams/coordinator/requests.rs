@@ -137,7 +137,7 @@ impl Streams {
                         .floors(job)
                         .is_some_and(|floors| floors.is_gone(edge, batch));
                     if let Some(parts) =
-                        reading::parts(facts, job, self.all.get(&job).map(|of| &of.state))
+                        reading::parts(facts, job, self.all.get(&job).map(|stream| &stream.state))
                             .filter(|_| is_gone)
                     {
                         out.run(Task::Stream(job, StreamTask::Compacted(parts, place)), purpose);
@@ -176,7 +176,7 @@ impl Streams {
                 let (edge, batch) = followers::batch_with_cut(facts, job, edge, batch);
                 let found = facts.located_at(job, edge, batch).filter(|_| edge.is_output());
                 let compacted = || {
-                    reading::parts(facts, job, self.all.get(&job).map(|of| &of.state))
+                    reading::parts(facts, job, self.all.get(&job).map(|stream| &stream.state))
                         .map(|parts| StreamTask::CompactedCut(parts, edge, batch))
                 };
                 let Some(task) = found.map(StreamTask::Cut).or_else(compacted) else {
@@ -224,7 +224,7 @@ impl Streams {
     fn parts(&self, facts: &Facts, job: JobId) -> ClientResponse {
         let floors = facts.retention.floors(job).cloned();
         if self.all.get(&job).is_some_and(|stream| {
-            stream.state.gone_before() != floors.as_ref().map(|of| of.before_ms)
+            stream.state.gone_before() != floors.as_ref().map(|floors| floors.before_ms)
         }) {
             return ClientResponse::error(
                 ErrorKind::Unavailable,
@@ -307,18 +307,18 @@ pub(super) fn rows(
         (past.map_or(0, |past| after.pass(past)), Vec::new(), None);
     let has_ended = facts.jobs.get(job).is_some_and(JobLog::is_done);
     let retired = facts.retention.floors(job).map(|floors| floors.before_ms);
-    let lacks_checkpoint =
-        facts.is_running_stream(job) && retired > stream.and_then(|of| of.state.gone_before());
+    let lacks_checkpoint = facts.is_running_stream(job)
+        && retired > stream.and_then(|stream| stream.state.gone_before());
     for (edge, index) in facts.ledger.edges(job, Edge::is_output) {
         let (read, floor) = (after.of(edge).0, index.floor());
         if read < floor && parts.is_none() {
-            parts = reading::parts(facts, job, stream.map(|of| &of.state));
+            parts = reading::parts(facts, job, stream.map(|stream| &stream.state));
         }
         if read < floor && parts.is_none() {
             gone += floor - read;
             after.advance(edge, floor, 0);
         }
-        let writes = stream.and_then(Stream::writes).filter(|(of, _)| *of == edge);
+        let writes = stream.and_then(Stream::writes).filter(|(written, _)| *written == edge);
         let awaited = stream.and_then(|stream| stream.state.awaited(edge));
         let hidden = writes.map(|(_, first)| first).or(awaited).unwrap_or(u64::MAX);
         let hidden = if lacks_checkpoint { 0 } else { hidden };

@@ -86,7 +86,9 @@ impl Stream {
             let limit = Edge::past(left.cut.generation()).min(self.edge.past_before());
             left.drop_outputs(limit, |edge| self.state.read_of(edge));
         }
-        if let Some(done) = self.state.compacting.as_mut().filter(|of| of.is_complete) {
+        if let Some(done) =
+            self.state.compacting.as_mut().filter(|compacting| compacting.is_complete)
+        {
             done.committed_ms = Some(before_ms);
         }
         let mut batch = OutputBatch::new(self.state.cut(), self.state.until_ms());
@@ -105,7 +107,7 @@ impl Stream {
     fn choose_retirement(&mut self, facts: &Facts, (job, log): (JobId, &JobLog)) {
         let (gone, mut promised) = (self.state.gone_before(), facts.retention.promised(job));
         let is_ballot = facts.has_protocol_23();
-        if let Some(retiring) = self.retiring.as_ref().filter(|of| Some(of.before_ms) > gone) {
+        if let Some(retiring) = self.retiring.as_ref().filter(|own| Some(own.before_ms) > gone) {
             let is_beaten = retiring.beaten_ms.is_some() || promised > Some(retiring.before_ms);
             let goes_on = if retiring.is_ballot {
                 !is_beaten || !retiring.asked.may_outbid(facts)
@@ -165,7 +167,7 @@ impl Stream {
         // A retirement would make the compaction void, so both share a checkpoint.
         if log.stopping
             || self.state.manifest().is_some_and(Manifest::is_filling)
-            || self.state.compacting().is_some_and(|of| !of.is_complete)
+            || self.state.compacting().is_some_and(|compacting| !compacting.is_complete)
         {
             return None;
         }
@@ -205,7 +207,7 @@ impl Stream {
             has_successor
                 || is_repaired
                 || self.vacuum.as_ref().is_some_and(Vacuuming::wants_checkpoint),
-            |of| of.is_complete,
+            |compacting| compacting.is_complete,
         )
     }
 
@@ -232,11 +234,10 @@ impl Stream {
 
     /// Members hold outputs that can't be read here: asks them again whether they still do.
     pub(super) fn ask_again(&mut self, facts: &Facts, job: JobId) {
-        if self.retiring.as_ref().is_some_and(|of| of.asked.is_enough(facts))
-            && self
-                .retiring
-                .iter()
-                .any(|of| of.unknown(facts, job).is_some() || of.unread(&self.state).count() > 0)
+        if self.retiring.as_ref().is_some_and(|retiring| retiring.asked.is_enough(facts))
+            && self.retiring.iter().any(|retiring| {
+                retiring.unknown(facts, job).is_some() || retiring.unread(&self.state).count() > 0
+            })
         {
             self.retiring = None;
         }
@@ -254,7 +255,7 @@ impl Stream {
         let lacking = unread
             .chain(checkpoint)
             .chain(archives)
-            .filter_map(|of| reading::lacks(facts, job, of));
+            .filter_map(|wanted| reading::lacks(facts, job, wanted));
         lacking.chain(unknown).collect()
     }
 

@@ -122,7 +122,7 @@ fn obstacle(
         return Some("the stream's coordinator has just begun");
     }
     let is_whole = |cut: &Cut| cut.reaches(&held.ends) && !state.is_torn(cut);
-    if !manifest.map_or_else(|| is_whole(&state.cut()), |of| is_whole(&of.cut)) {
+    if !manifest.map_or_else(|| is_whole(&state.cut()), |manifest| is_whole(&manifest.cut)) {
         return Some("not all acknowledged events are counted yet: see `cortado events status`");
     }
     let manifest = manifest?;
@@ -225,8 +225,9 @@ impl Stream {
         is_wanted: impl Fn(ViewId) -> bool,
     ) -> Option<Pinned> {
         if !self.plan.has_columns() {
-            let retired = self.state.last_checkpoint().is_some_and(|of| of.windows > 0)
-                || self.state.counts().retired > 0;
+            let retired =
+                self.state.last_checkpoint().is_some_and(|checkpoint| checkpoint.windows > 0)
+                    || self.state.counts().retired > 0;
             let from_ms =
                 self.state.retired_ms().filter(|_| retired).map(|at| self.plan.window_start(at));
             let cut = self.state.cut();

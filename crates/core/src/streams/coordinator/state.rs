@@ -80,7 +80,7 @@ impl Window {
 
     /// The number of its events that its last revision does not include.
     fn open(&self) -> u64 {
-        let settled = |of: &Published| of.counted + of.duplicates + of.conflicts;
+        let settled = |last: &Published| last.counted + last.duplicates + last.conflicts;
         self.valid.saturating_sub(self.published.as_ref().map_or(0, settled))
     }
 
@@ -111,7 +111,7 @@ struct Late {
     bytes: u64,
 }
 
-/// See the module's description.
+/// All that a coordinator has read of one stream.
 #[derive(Debug, Default)]
 pub(super) struct State {
     pub(super) sources: BTreeMap<Edge, Source>,
@@ -421,14 +421,14 @@ impl State {
     pub(super) fn is_torn(&self, cut: &Cut) -> bool {
         let is_whole = |edge, end| {
             self.is_over(edge)
-                || self.sources.get(&edge).is_some_and(|of| of.ended && end >= of.read)
+                || self.sources.get(&edge).is_some_and(|source| source.ended && end >= source.read)
         };
         cut.edges().any(|(edge, end)| edge.is_statement() && end > 0 && !is_whole(edge, end))
     }
 
     /// What SQL statements have done, as far as the views have folded them.
     pub(super) fn statements(&self) -> StatementCounts {
-        self.manifest().map(|of| of.statements.clone()).unwrap_or_default()
+        self.manifest().map(|manifest| manifest.statements.clone()).unwrap_or_default()
     }
 
     /// Whether everything read was published.

@@ -30,13 +30,15 @@ pub(super) fn live_status(
 ) -> StreamStatus {
     let status = status_of(facts, job, (log, stream));
     let dispute = stream.comparison.undecided(facts, job);
-    let waits_for = dispute.as_ref().map(|of| of.why.clone());
+    let waits_for = dispute.as_ref().map(|dispute| dispute.why.clone());
     let waits_for = waits_for.or_else(|| self::waits_for(facts, (log, stream), &status));
     let stall = dispute.or_else(|| stall(facts, stream, &status, waits_for.as_deref()));
     let hold = stream.state.retirement_hold(log.stream(), &stream.plan, facts.now);
-    let unlettered = status.publishers.iter().filter_map(|of| {
-        let (edge, end) =
-            (of.publisher.edge(), of.sealed.as_ref().map_or(of.prefix, |seal| seal.end));
+    let unlettered = status.publishers.iter().filter_map(|source| {
+        let (edge, end) = (
+            source.publisher.edge(),
+            source.sealed.as_ref().map_or(source.prefix, |seal| seal.end),
+        );
         Some((edge, stream.state.lettered_of(edge))).filter(|(_, first)| *first < end)
     });
     let lateness = Some(Lateness {
@@ -71,20 +73,25 @@ fn stall(
             waits_for.unwrap_or("makes a large round"),
         );
     }
-    let sealing = stream.sealing.iter().filter(|of| !of.asked.is_enough(facts));
-    if let Some(age) = sealing.map(|of| of.asked.age(facts)).find(|age| *age >= STALLED_AFTER) {
+    let sealing = stream.sealing.iter().filter(|sealing| !sealing.asked.is_enough(facts));
+    if let Some(age) =
+        sealing.map(|sealing| sealing.asked.age(facts)).find(|age| *age >= STALLED_AFTER)
+    {
         let why =
             waits_for.unwrap_or("a publisher is gone, and members have not said what counts of it");
         return stall(StallCause::Publishing, facts.now.saturating_sub(age), why);
     }
     let limit_ms = stream.plan.idle_ms().unsigned_abs() + STALLED_AFTER.as_millis() as u64;
-    let holds = |of: &&PublisherStatus| !(of.ended || of.idle || of.publisher.backfill);
-    let lowest = status.publishers.iter().filter(holds).min_by_key(|of| of.watermark_ms);
-    if let Some(of) = lowest.filter(|of| of.still_ms >= limit_ms && status.open_windows > 0) {
-        let name = &of.publisher.name;
+    let holds =
+        |source: &&PublisherStatus| !(source.ended || source.idle || source.publisher.backfill);
+    let lowest = status.publishers.iter().filter(holds).min_by_key(|source| source.watermark_ms);
+    if let Some(source) =
+        lowest.filter(|source| source.still_ms >= limit_ms && status.open_windows > 0)
+    {
+        let name = &source.publisher.name;
         let why =
             format!("{name} sends events, and none is later than those before: check its clock");
-        return Some(Stall { cause: StallCause::Watermark, for_ms: of.still_ms, why });
+        return Some(Stall { cause: StallCause::Watermark, for_ms: source.still_ms, why });
     }
     let is_overdue = stream.retiring.is_some() && facts.now >= stream.retired_at + RETIRED_WITHIN;
     let why = waits_for.unwrap_or("waits for outputs that other members hold");
@@ -96,7 +103,7 @@ fn status_of(facts: &Facts, job: JobId, (log, stream): (&JobLog, &Stream)) -> St
     let mut publishers: Vec<_> = stream.state.publishers(log.stream()).collect();
     publishers.sort_by_key(|publisher| (&publisher.name, publisher.generation));
     let (waiting, newest_ms) = (stream.state.waiting(), stream.state.newest_ms(log.stream()));
-    let of = |publisher: &&Publisher| {
+    let describe = |publisher: &&Publisher| {
         let read = waiting.get(&publisher.edge()).map_or(0, Coverage::count);
         publisher_status(facts, job, (log.stream(), stream), (*publisher, read), newest_ms)
     };
@@ -106,7 +113,7 @@ fn status_of(facts: &Facts, job: JobId, (log, stream): (&JobLog, &Stream)) -> St
         schema_set: log.stream().newest_set(),
         stopping: log.stream().stopping,
         ended: false,
-        publishers: publishers.iter().map(of).collect(),
+        publishers: publishers.iter().map(describe).collect(),
         watermark_ms: stream.state.watermark(log.stream(), &stream.plan, facts.now),
         events: stream.state.counts(),
         open_windows,
@@ -134,8 +141,8 @@ pub(super) fn summaries(facts: &Facts, job: JobId) -> Vec<Located> {
 /// Two coordinators that end it write the same bytes as a rule, but not always: one may have sealed a publisher
 /// whose last batch the other one had read. So the entry's number is a hash of its bytes, and a second summary is
 /// stored beside the first.
-pub(super) fn summary(facts: &Facts, job: JobId, of: (&JobLog, &Stream)) -> Entry {
-    let status = status_of(facts, job, of);
+pub(super) fn summary(facts: &Facts, job: JobId, (log, stream): (&JobLog, &Stream)) -> Entry {
+    let status = status_of(facts, job, (log, stream));
     // The number of revisions depends on the coordinators.
     let (ended, published, kept_bytes) = (true, status.closed_windows, 0);
     // Promises differ between nodes, and no publisher can be opened any more.
@@ -148,7 +155,7 @@ pub(super) fn summary(facts: &Facts, job: JobId, of: (&JobLog, &Stream)) -> Entr
     (status.lag_ms, status.webhooks) = (None, Vec::new());
     let bytes = serde_json::to_vec_pretty(&EndedStatus {
         status,
-        deleted: of.1.state.statements().deleted,
+        deleted: stream.state.statements().deleted,
     })
     .unwrap_or_default();
     let number = content_hash(&bytes) % RESULT_NUMBERS;
@@ -203,7 +210,7 @@ fn waits_for(
     if let Some(nodes) = stream
         .sealing
         .as_ref()
-        .filter(|of| !of.asked.is_enough(facts))
+        .filter(|sealing| !sealing.asked.is_enough(facts))
         .and_then(|_| names(facts.unreached()))
     {
         return Some(format!(
@@ -219,8 +226,9 @@ fn waits_for(
         );
     }
     // A publisher that is not silent still sends what is missing.
-    let has_gap =
-        |of: &&PublisherStatus| of.beyond_gap > 0 && of.idle && !of.publisher.edge().is_statement();
+    let has_gap = |source: &&PublisherStatus| {
+        source.beyond_gap > 0 && source.idle && !source.publisher.edge().is_statement()
+    };
     let gaps = status.publishers.iter().filter(has_gap);
     if let Some(gaps) = names(gaps.map(named)) {
         return Some(format!(
@@ -239,20 +247,22 @@ fn waits_for(
             return Some(format!("is to end, and waits for the publishers {open}"));
         }
     }
-    let waiting = status.webhooks.iter().find(|of| of.waiting > 0);
-    if let Some(of) = waiting.filter(|_| log.stream().stopping) {
-        let (rows, webhook) = (of.waiting, &of.webhook);
-        let why = of.error.as_ref().map_or_else(String::new, |error| format!(" ({error})"));
+    let waiting = status.webhooks.iter().find(|hook| hook.waiting > 0);
+    if let Some(hook) = waiting.filter(|_| log.stream().stopping) {
+        let (rows, webhook) = (hook.waiting, &hook.webhook);
+        let why = hook.error.as_ref().map_or_else(String::new, |error| format!(" ({error})"));
         return Some(format!("is to end, and delivers {rows} rows to {webhook}{why}"));
     }
     if log.stream().stopping && facts.misses_too_many() {
         return Some("is to end, and waits: too many members are away".to_owned());
     }
     let missed =
-        stream.retiring.as_ref().filter(|of| !of.asked.is_enough(facts)).and_then(|retiring| {
-            let open = retiring.asked.open(facts);
-            names(facts.unreached().filter(|node| open.contains(node)))
-        });
+        stream.retiring.as_ref().filter(|retiring| !retiring.asked.is_enough(facts)).and_then(
+            |retiring| {
+                let open = retiring.asked.open(facts);
+                names(facts.unreached().filter(|node| open.contains(node)))
+            },
+        );
     if let Some(nodes) = missed {
         return Some(format!(
             "keeps what is older than its time of retention until {nodes} agree: start them, or cortado forget"

@@ -194,8 +194,8 @@ fn windows_are_retired_once_all_members_have_promised_it_and_what_they_hold_was_
     let Next::Gather { needs, attempt, .. } = next else { panic!("it is fetched") };
     assert_eq!(needs, [(other, Coverage::range(0, 1))]);
     restore(&mut bench.facts, EntryKey { job, edge: other, number: 0 });
-    let of = (job, attempt, cortado_protocol::META_SLOT);
-    let next = bench.streams.on_output(&bench.facts, &mut bench.out, of, (0, 1), &Bytes::new());
+    let work = (job, attempt, cortado_protocol::META_SLOT);
+    let next = bench.streams.on_output(&bench.facts, &mut bench.out, work, (0, 1), &Bytes::new());
     assert!(matches!(next, Next::Nothing));
     let batch = OutputBatch::new([(Edge::publisher("p", 0), 1)].into_iter().collect(), 0);
     let batch = PublishedBatch::new(other, 0..=0, batch);
@@ -232,8 +232,9 @@ fn seal_while_a_window_is_retired(step: usize) -> Option<JobEntry> {
     for at in 0..10 {
         let mut next = bench.drive();
         if let Next::Gather { attempt, .. } = next {
-            let of = (job, attempt, META_SLOT);
-            next = bench.streams.on_output(&bench.facts, &mut bench.out, of, (0, 1), &Bytes::new());
+            let work = (job, attempt, META_SLOT);
+            next =
+                bench.streams.on_output(&bench.facts, &mut bench.out, work, (0, 1), &Bytes::new());
         }
         if let Next::Replicate(entry) = next {
             return job_entry(&entry);
@@ -282,8 +283,8 @@ fn rows_that_are_missing_here_are_fetched_and_delivered_before_a_stream_ends() {
     assert_eq!(needs, [(edge, Coverage::range(0, 1))]);
     restore(&mut bench.facts, EntryKey { job, edge, number: 0 });
     while bench.out.next().is_some() {}
-    let of = (job, attempt, META_SLOT);
-    let next = bench.streams.on_output(&bench.facts, &mut bench.out, of, (0, 1), &Bytes::new());
+    let work = (job, attempt, META_SLOT);
+    let next = bench.streams.on_output(&bench.facts, &mut bench.out, work, (0, 1), &Bytes::new());
     assert!(matches!(next, Next::Nothing));
     let Some(Out::Run(_, _, Purpose::Deliver(_, number))) = bench.out.next() else {
         panic!("it is read")
@@ -315,7 +316,7 @@ fn rows_that_are_missing_here_are_fetched_and_delivered_before_a_stream_ends() {
 fn readers_of_a_stream_that_has_ended_get_only_rows_that_its_coordinator_knew() {
     let mut bench = Bench::new();
     let (job, mut records) = (bench.job, Vec::new());
-    let of = |node: &str| Edge::output(node.parse().unwrap(), 1);
+    let edge_of = |node: &str| Edge::output(node.parse().unwrap(), 1);
     let append = |bench: &mut Bench, records: &mut Vec<Bytes>, edge, number, batch: OutputBatch| {
         let entry = Entry::meta(EntryKey { job, edge, number }, batch.encode());
         let record = RecordRef { segment: 1, offset: records.len() as u32, len: 1 };
@@ -329,7 +330,7 @@ fn readers_of_a_stream_that_has_ended_get_only_rows_that_its_coordinator_knew() 
     for (node, number, json) in [("b", 0, "b0"), ("b", 1, "on one disk"), ("c", 0, "c0")] {
         let row = OutputRow { output: "analytics.window".to_owned(), json: json.to_owned() };
         let batch = OutputBatch { rows: vec![row], ..batch() };
-        append(&mut bench, &mut records, of(node), number, batch);
+        append(&mut bench, &mut records, edge_of(node), number, batch);
     }
     let read = |bench: &Bench, records: &Vec<Bytes>, writes: Option<&Stream>| {
         let output = (job, "analytics.window".to_owned());
@@ -346,7 +347,7 @@ fn readers_of_a_stream_that_has_ended_get_only_rows_that_its_coordinator_knew() 
     let stream = bench.streams.all.get_mut(&job).unwrap();
     stream.write_batch(&bench.facts, job, batch());
     let Step::Write { entry, first, .. } = &mut stream.step else { panic!("it is written") };
-    (entry.head.key.edge, *first) = (of("b"), 1);
+    (entry.head.key.edge, *first) = (edge_of("b"), 1);
     let writes = &bench.streams.all[&job];
     assert_eq!(read(&bench, &records, Some(writes)), Some((some.clone(), false)));
     assert_eq!(read(&bench, &records, None).unwrap().0.len(), 3);
@@ -354,8 +355,8 @@ fn readers_of_a_stream_that_has_ended_get_only_rows_that_its_coordinator_knew() 
     let done = Manifest::Done { files, chunks: 1, hash: 0, tables };
     bench.facts.jobs.apply(job, Duration::ZERO, 0, JobEntry::Manifest(done));
     assert_eq!(read(&bench, &records, None), None, "the last batch has to arrive first");
-    let last = OutputBatch { end: Some(vec![(of("b"), 1), (of("c"), 2)]), ..batch() };
-    append(&mut bench, &mut records, of("c"), 1, last);
+    let last = OutputBatch { end: Some(vec![(edge_of("b"), 1), (edge_of("c"), 2)]), ..batch() };
+    append(&mut bench, &mut records, edge_of("c"), 1, last);
     assert_eq!(read(&bench, &records, None), Some((some, true)));
 }
 
@@ -467,8 +468,8 @@ fn read_events(bench: &mut Bench, batches: u16) -> Vec<(NodeId, u64, SlotSet)> {
     while bench.out.next().is_some() {}
     let (edge, origin) = (Edge::publisher("p", 0), ("b".parse().unwrap(), 7));
     let request = StreamRequest::Events { edge, from: 0, batches };
-    let of = (origin, bench.job);
-    let answer = bench.streams.on_request(&bench.facts, &mut bench.out, of, request);
+    let client = (origin, bench.job);
+    let answer = bench.streams.on_request(&bench.facts, &mut bench.out, client, request);
     assert!(matches!(answer, requests::Answer::Later));
     asked(&mut bench.out)
 }
@@ -525,9 +526,9 @@ fn events_are_read_from_the_owners_of_all_slots_and_from_the_next_ones_if_some_c
     for (n, (_, attempt, slots)) in works.iter().enumerate() {
         for slot in slots.iter() {
             assert!(answered(&mut bench.out).is_none(), "a slot is missing");
-            let (of, part) = ((job, *attempt, slot), (0, 1));
+            let (work, part) = ((job, *attempt, slot), (0, 1));
             let bytes = Bytes::from(vec![n as u8]);
-            let next = bench.streams.on_output(&bench.facts, &mut bench.out, of, part, &bytes);
+            let next = bench.streams.on_output(&bench.facts, &mut bench.out, work, part, &bytes);
             assert!(matches!(next, Next::Nothing));
         }
     }
@@ -552,10 +553,10 @@ fn answer_whole(bench: &mut Bench, mut works: Vec<(u64, Slot)>) -> usize {
     let mut answered = 0;
     while !works.is_empty() {
         for (attempt, slot) in std::mem::take(&mut works) {
-            let (of, none) = ((bench.job, attempt, slot), Bytes::new());
+            let (work, none) = ((bench.job, attempt, slot), Bytes::new());
             let (facts, out) = (&bench.facts, &mut bench.out);
             assert!(matches!(
-                bench.streams.on_output(facts, out, of, (0, 1), &none),
+                bench.streams.on_output(facts, out, work, (0, 1), &none),
                 Next::Nothing
             ));
             answered += 1;
@@ -581,8 +582,8 @@ fn a_batch_that_is_there_in_part_is_not_there_for_its_publisher() {
     let (job, edge) = (bench.job, Edge::publisher("p", 0));
     while bench.out.next().is_some() {}
     let request = StreamRequest::Coverage { edge, from: 0, whole: true };
-    let of = (("b".parse().unwrap(), 7), job);
-    let answer = bench.streams.on_request(&bench.facts, &mut bench.out, of, request);
+    let client = (("b".parse().unwrap(), 7), job);
+    let answer = bench.streams.on_request(&bench.facts, &mut bench.out, client, request);
     assert!(matches!(answer, requests::Answer::Later));
     let works = asked_whole(&mut bench.out);
     assert_eq!(works.len(), 3);
@@ -594,7 +595,7 @@ fn a_batch_that_is_there_in_part_is_not_there_for_its_publisher() {
 
     // One that is everywhere is there once two owners of each slot have said so.
     let request = StreamRequest::Coverage { edge, from: 0, whole: true };
-    let answer = bench.streams.on_request(&bench.facts, &mut bench.out, of, request);
+    let answer = bench.streams.on_request(&bench.facts, &mut bench.out, client, request);
     assert!(matches!(answer, requests::Answer::Later));
     let works = asked_whole(&mut bench.out);
     assert_eq!(answer_whole(&mut bench, works), 6);
@@ -621,8 +622,8 @@ fn events_that_do_not_fit_an_answer_are_asked_for_in_smaller_parts() {
     let slots = works.flat_map(|(_, attempt, slots)| slots.iter().map(move |slot| (attempt, slot)));
     // Two are too much already: nothing is kept for the third.
     for (attempt, slot) in slots.take(2).collect::<Vec<_>>() {
-        let of = (job, attempt, slot);
-        let next = bench.streams.on_output(&bench.facts, &mut bench.out, of, (0, 1), &large);
+        let work = (job, attempt, slot);
+        let next = bench.streams.on_output(&bench.facts, &mut bench.out, work, (0, 1), &large);
         assert!(matches!(next, Next::Nothing));
     }
     assert_eq!(answered(&mut bench.out), Some((0, Vec::new())));
@@ -666,15 +667,15 @@ fn events_that_no_owner_has_are_left_out_and_count_as_lost_only_if_no_member_is_
         // The nodes that are asked for this slot can't; all others answer.
         while !works.is_empty() {
             for (_, attempt, slots) in std::mem::take(&mut works) {
-                let (facts, out, of) = (&bench.facts, &mut bench.out, (job, attempt));
+                let (facts, out, work) = (&bench.facts, &mut bench.out, (job, attempt));
                 if slots.contains(lacked) {
                     refusals += 1;
-                    bench.streams.on_incomplete(facts, out, of, std::slice::from_ref(&lacks));
+                    bench.streams.on_incomplete(facts, out, work, std::slice::from_ref(&lacks));
                     continue;
                 }
                 for slot in slots.iter() {
-                    let (of, bytes) = ((job, attempt, slot), bytes_of(slot));
-                    let next = bench.streams.on_output(facts, out, of, (0, 1), &bytes);
+                    let (work, bytes) = ((job, attempt, slot), bytes_of(slot));
+                    let next = bench.streams.on_output(facts, out, work, (0, 1), &bytes);
                     assert!(matches!(next, Next::Nothing));
                 }
             }
@@ -716,8 +717,8 @@ fn a_client_that_waits_for_events_gets_an_error_when_they_do_not_come() {
         error.unwrap()
     };
     let works = read_events(&mut bench, 1);
-    let of = (bench.job, works[0].1);
-    bench.streams.on_work_failed(&bench.facts, &mut bench.out, of, "too large");
+    let work = (bench.job, works[0].1);
+    bench.streams.on_work_failed(&bench.facts, &mut bench.out, work, "too large");
     assert_eq!(refused(&mut bench.out), ErrorKind::Ended);
     read_events(&mut bench, 1);
     bench.facts.now += Duration::from_secs(60);
@@ -730,8 +731,9 @@ fn a_client_that_waits_for_events_gets_an_error_when_they_do_not_come() {
 
 /// The status of the bench's stream.
 fn status(bench: &mut Bench) -> StreamStatus {
-    let of = (("a".parse().unwrap(), 1), bench.job);
-    let answer = bench.streams.on_request(&bench.facts, &mut bench.out, of, StreamRequest::Status);
+    let client = (("a".parse().unwrap(), 1), bench.job);
+    let answer =
+        bench.streams.on_request(&bench.facts, &mut bench.out, client, StreamRequest::Status);
     let requests::Answer::Now(response, _) = answer else { panic!("it is known") };
     match *response {
         ClientResponse::Stream(StreamResponse::Status(status)) => *status,
@@ -775,10 +777,10 @@ fn the_next_generation_waits_for_the_end_of_the_last_one_unless_it_follows_it_wi
         let name = "p".to_owned();
         Publisher { name, generation: 1, opened_ms, schema_set, ..Publisher::default() }
     };
-    let of = (("a".parse().unwrap(), 1), bench.job);
+    let client = (("a".parse().unwrap(), 1), bench.job);
     for (publisher, may) in [(next(0, 0), false), (next(9, 1), false), (next(0, 1), true)] {
         let request = StreamRequest::Open(publisher);
-        let answer = bench.streams.on_request(&bench.facts, &mut bench.out, of, request);
+        let answer = bench.streams.on_request(&bench.facts, &mut bench.out, client, request);
         assert_eq!(matches!(answer, requests::Answer::Record(_)), may);
     }
 }
@@ -789,8 +791,8 @@ fn readers_get_no_rounds_while_the_newest_checkpoint_is_unread() {
     let (job, edge) = (bench.job, Edge::output(bench.facts.config.node, 1));
     restore(&mut bench.facts, EntryKey { job, edge, number: 0 });
     let shown = |bench: &Bench| {
-        let (of, stream) = ((job, "sums".to_owned()), bench.streams.all.get(&job));
-        let wanted = requests::rows(&bench.facts, of, Default::default(), stream);
+        let (output, stream) = ((job, "sums".to_owned()), bench.streams.all.get(&job));
+        let wanted = requests::rows(&bench.facts, output, Default::default(), stream);
         wanted.runs.iter().map(|run| run.entries.len()).sum::<usize>()
     };
     assert_eq!(shown(&bench), 1);

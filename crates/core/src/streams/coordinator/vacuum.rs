@@ -55,8 +55,8 @@ impl Stream {
     /// This coordinator's checkpoint of a time is durable, and is about to be taken in.
     pub(super) fn advance_vacuum(&mut self, log: &StreamLog, before_ms: i64) {
         let Some(vacuum) = &mut self.vacuum else { return };
-        let done = self.state.complete_compaction().filter(|of| {
-            of.committed_ms == Some(before_ms) && of.vacuum == Some(vacuum.wanted.0.id)
+        let done = self.state.complete_compaction().filter(|done| {
+            done.committed_ms == Some(before_ms) && done.vacuum == Some(vacuum.wanted.0.id)
         });
         match (&vacuum.phase, done) {
             (Phase::Compacting, Some(done)) => {

@@ -117,8 +117,9 @@ pub(super) fn rows(wanted: RowsWanted, records: &dyn Records) -> Result<StreamOu
     let RowsWanted { output, view, after, gone, runs, ends, fence, parts, is_delivery } = wanted;
     let marks = ends.map(|ends| marks(&ends, records)).transpose()?;
     let counting = |edge: Edge| {
-        let of_edge =
-            |marks: &Marks| marks.iter().flatten().filter(|of| of.0 == edge).map(|of| of.1).max();
+        let of_edge = |marks: &Marks| {
+            marks.iter().flatten().filter(|mark| mark.0 == edge).map(|mark| mark.1).max()
+        };
         marks.as_ref().map_or(u64::MAX, |marks| of_edge(marks).unwrap_or(0))
     };
     let mut page = Page {
@@ -144,7 +145,10 @@ pub(super) fn rows(wanted: RowsWanted, records: &dyn Records) -> Result<StreamOu
             if number.saturating_add(entry.more()) >= end {
                 break;
             }
-            match fence.as_ref().is_some_and(|of| of.bars(edge, number, entry.batch.oldest_ms)) {
+            match fence
+                .as_ref()
+                .is_some_and(|fence| fence.bars(edge, number, entry.batch.oldest_ms))
+            {
                 true => page.cursor.advance(edge, number + 1, 0),
                 false => page.add(edge, number, entry)?,
             }
@@ -153,7 +157,7 @@ pub(super) fn rows(wanted: RowsWanted, records: &dyn Records) -> Result<StreamOu
     let Page { rows, cursor, gone, .. } = page;
     // Some batches may not be here yet.
     let is_read = |run: &OutputRun| cursor.of(run.edge).0 >= counting(run.edge).min(run.held);
-    let had = |edges: &Vec<(Edge, u64)>| edges.iter().all(|of| cursor.of(of.0).0 >= of.1);
+    let had = |edges: &Vec<(Edge, u64)>| edges.iter().all(|end| cursor.of(end.0).0 >= end.1);
     let ended =
         marks.as_ref().is_some_and(|marks| marks.iter().any(had) && runs.iter().all(is_read));
     // A reader would take an empty answer for the end of the rows.
@@ -193,9 +197,9 @@ impl Page {
             .zip(all)
             .filter(|(at, row)| row.output == self.output && (number, *at) >= after)
             .peekable();
-        while let Some((row, of)) = wanted.next_if(|_| self.bytes <= ROWS_BYTES) {
-            self.bytes += of.json.len() + ROW_OVERHEAD;
-            self.rows.push(Row { edge, batch: number, row, json: for_readers(of) });
+        while let Some((row, output)) = wanted.next_if(|_| self.bytes <= ROWS_BYTES) {
+            self.bytes += output.json.len() + ROW_OVERHEAD;
+            self.rows.push(Row { edge, batch: number, row, json: for_readers(output) });
         }
         let (batch, row) = wanted.peek().map_or((number + 1, 0), |(row, _)| (number, *row));
         self.cursor.advance(edge, batch, row);

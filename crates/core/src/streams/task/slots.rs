@@ -28,8 +28,8 @@ pub(crate) fn events(
 ) -> Result<Vec<(Slot, Bytes)>, Stop> {
     if entries.first().is_some_and(|(key, ..)| key.edge.is_part()) {
         let mut all = BTreeMap::from_iter(slots.iter().map(|slot| (slot, Bytes::new())));
-        for_each(entries, records, |entry, of| {
-            all.extend(entry.deltas().filter(|(slot, _)| of.contains(*slot)));
+        for_each(entries, records, |entry, wanted| {
+            all.extend(entry.deltas().filter(|(slot, _)| wanted.contains(*slot)));
             Ok(())
         })?;
         return Ok(Vec::from_iter(all));
@@ -38,9 +38,9 @@ pub(crate) fn events(
     let mut all: Vec<_> = of_events.iter().map(|slot| (slot, Vec::new())).collect();
     let mut counts: Vec<(u64, u32)> = Vec::new();
     let mut taken = 0;
-    for_each(entries, records, |entry, of| {
+    for_each(entries, records, |entry, wanted| {
         let number = entry.head.key.number;
-        for (slot, events) in all.iter_mut().filter(|(slot, _)| of.contains(*slot)) {
+        for (slot, events) in all.iter_mut().filter(|(slot, _)| wanted.contains(*slot)) {
             let delta = entry.delta(*slot).unwrap_or_default();
             let stored = stored_events(number, &delta)?;
             taken += stored
@@ -49,7 +49,7 @@ pub(crate) fn events(
                 .sum::<usize>();
             events.extend(stored);
         }
-        if slots.contains(META_SLOT) && of.contains(META_SLOT) {
+        if slots.contains(META_SLOT) && wanted.contains(META_SLOT) {
             let summary = summary_of(&entry.delta(META_SLOT).unwrap_or_default())?;
             counts.push((number, summary.valid));
         }

@@ -27,7 +27,7 @@ const LETTERS: usize = 512;
 /// Bytes of a view's rows after which an entry ends, before compression.
 const ROWS_BYTES: usize = 2 << 20;
 
-/// See the module's description. An output batch in a task is the pattern for those that the task makes.
+/// Work on the views of a stream. An output batch in a task is the pattern for those that the task makes.
 #[derive(Debug)]
 pub enum ViewTask {
     /// Combine the answers of the slots to a fold.

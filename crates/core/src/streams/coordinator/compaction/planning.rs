@@ -53,7 +53,7 @@ impl Stream {
         if !may_begin {
             return Planned::Nothing;
         }
-        let cut = manifest.map_or_else(|| self.state.cut(), |of| of.cut.clone());
+        let cut = manifest.map_or_else(|| self.state.cut(), |manifest| manifest.cut.clone());
         let planner = Planner { facts, job, log, stream: self, manifest, cut };
         let vacuum = self.vacuum.as_ref().and_then(|vacuum| vacuum.waiting());
         if vacuum.is_none() && !planner.is_due() {
@@ -86,8 +86,9 @@ impl Planner<'_> {
         let has_letters = vacuumed.is_some() && (state.has_letters() || state.has_late());
         !state.is_torn(&self.cut)
             && !has_letters
-            && self.manifest.is_none_or(|of| {
-                !of.has_displaced() && (needed == Cut::default() || of.has_published(&needed))
+            && self.manifest.is_none_or(|manifest| {
+                !manifest.has_displaced()
+                    && (needed == Cut::default() || manifest.has_published(&needed))
             })
     }
 
@@ -101,8 +102,11 @@ impl Planner<'_> {
     fn has_many_outputs(&self) -> bool {
         let all =
             self.above_floors(self.stream.state.outputs.iter().map(|(edge, end)| (*edge, *end)));
-        let runs =
-            self.manifest.iter().flat_map(|of| of.trees.values()).flat_map(|tree| tree.live_runs());
+        let runs = self
+            .manifest
+            .iter()
+            .flat_map(|manifest| manifest.trees.values())
+            .flat_map(|tree| tree.live_runs());
         let of_runs: u64 =
             runs.flat_map(|run| &run.logged).map(|(_, numbers)| numbers.count()).sum();
         let rowless: u64 = self.stream.state.rowless.values().map(Coverage::count).sum();
@@ -144,7 +148,11 @@ impl Planner<'_> {
             let source = self.stream.state.sources.get(&edge)?;
             let resumes = !all
                 && !source.ended
-                && self.log.publishers.get(&edge).is_some_and(|of| source.is_of_file(of));
+                && self
+                    .log
+                    .publishers
+                    .get(&edge)
+                    .is_some_and(|publisher| source.is_of_file(publisher));
             Some((edge, end.saturating_sub(resumes.into())))
         };
         self.cut.edges().filter_map(end).collect()
@@ -163,7 +171,7 @@ impl Planner<'_> {
     fn begin(&self, vacuum: Option<&Vacuum>) -> Compacting {
         let (state, part_bytes) = (&self.stream.state, self.facts.config.memory.stream_part());
         let (compacted, letters) =
-            (state.compacted(), vacuum.map(|of| of.letters.clone()).unwrap_or_default());
+            (state.compacted(), vacuum.map(|vacuum| vacuum.letters.clone()).unwrap_or_default());
         let mut floors = self.ends(vacuum.is_some());
         let tail = floors.iter().map(|(edge, end)| {
             (
@@ -247,11 +255,11 @@ impl Planner<'_> {
             views: self
                 .manifest
                 .iter()
-                .flat_map(|of| of.trees.keys())
+                .flat_map(|manifest| manifest.trees.keys())
                 .copied()
                 .filter(|_| archives)
                 .collect(),
-            vacuum: vacuum.map(|of| of.id),
+            vacuum: vacuum.map(|vacuum| vacuum.id),
             rows: Arc::new(rows),
             floors,
             todo,

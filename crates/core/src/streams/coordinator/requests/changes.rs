@@ -149,7 +149,7 @@ pub(super) fn replace(
     };
     stream.successors.retain(|_, entry| matches!(entry, JobEntry::Successor { view, succession, .. } if views.get(*view).is_none() && !views.is_gone(*view) && !views.is_gone(succession.of)));
     if let Some(new) = views.all().find(|view| {
-        view.succession.as_ref().is_some_and(|of| of.statement == succession.statement)
+        view.succession.as_ref().is_some_and(|known| known.statement == succession.statement)
     }) {
         if views.awaited(new).is_none() {
             return Ok(Answer::Record(JobEntry::Succeeded(new.id, succession.of).into()));

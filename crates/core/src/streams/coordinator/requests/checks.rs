@@ -103,7 +103,9 @@ pub(super) fn check_webhook(
     }
     let webhook = Webhook::of_view(&spec.name, keys)
         .map_err(|why| ClientError::new(ErrorKind::BadInput, why))?;
-    let is_admins =
-        log.brief.as_ref().is_some_and(|of| Caller::is_admins_stream(of.owner(), of.plan_name()));
+    let is_admins = log
+        .brief
+        .as_ref()
+        .is_some_and(|brief| Caller::is_admins_stream(brief.owner(), brief.plan_name()));
     facts.config.streams.check_webhook(&webhook, is_admins)
 }

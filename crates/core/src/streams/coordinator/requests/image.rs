@@ -51,8 +51,8 @@ impl Listing<'_> {
     }
 
     fn floor(&self, edge: Edge) -> u64 {
-        let floors = self.floors.map_or(&[][..], |of| &of.floors);
-        floors.binary_search_by_key(&edge, |(of, _)| *of).map_or(0, |at| floors[at].1)
+        let floors = self.floors.map_or(&[][..], |floors| &floors.floors);
+        floors.binary_search_by_key(&edge, |(known, _)| *known).map_or(0, |at| floors[at].1)
     }
 
     /// What a coordinator has read, if none of it refers to anything else.
@@ -60,7 +60,7 @@ impl Listing<'_> {
         let (Self { facts, job, floors }, cut) = (*self, stream.state.cut());
         let log = facts.jobs[job].stream();
         let is_closed = stream.is_settled_here(facts, job)
-            && stream.state.gone_before() == floors.map(|of| of.before_ms)
+            && stream.state.gone_before() == floors.map(|floors| floors.before_ms)
             && !stream.state.is_torn(&cut)
             && !stream.marked
             && log.seals.iter().all(|(edge, seal)| cut.of(*edge) >= seal.end)
@@ -100,7 +100,7 @@ impl Listing<'_> {
         }
         let parts = floors
             .iter()
-            .flat_map(|of| &of.floors)
+            .flat_map(|floors| &floors.floors)
             .filter(|(edge, floor)| edge.is_part() && *floor == 0);
         all.extend(parts.map(|(edge, _)| (*edge, Coverage::range(0, 1))));
 
@@ -108,13 +108,14 @@ impl Listing<'_> {
         let generation = facts
             .retention
             .generation(job)
-            .max(stream.map_or(0, |of| of.state.promised_generation()));
+            .max(stream.map_or(0, |stream| stream.state.promised_generation()));
         let heritage = Heritage {
             floors: floors.cloned(),
             promise: facts.retention.promised(job).map(|before_ms| (before_ms, generation)),
             jumps: log.heritage.jumps.clone(),
-            has_webhooks: stream.is_some_and(|of| {
-                !of.plan.webhooks().is_empty() || log.views.all().any(|view| view.webhook.is_some())
+            has_webhooks: stream.is_some_and(|stream| {
+                !stream.plan.webhooks().is_empty()
+                    || log.views.all().any(|view| view.webhook.is_some())
             }),
         };
         let extents = all.iter().flat_map(|(edge, numbers)| self.extents(*edge, numbers)).collect();
@@ -127,7 +128,7 @@ impl Listing<'_> {
             .facts
             .ledger
             .edge(self.job, Edge::JOB)
-            .filter(|of| !of.has_pending(SlotSet::META))?;
+            .filter(|held| !held.has_pending(SlotSet::META))?;
         let log = self.facts.jobs[self.job].stream();
         let over =
             log.publishers.keys().chain(log.seals.keys()).filter(|edge| self.is_over(**edge));
@@ -173,9 +174,10 @@ impl Listing<'_> {
         let (_, record) = held.meta_from(number).next().filter(|(found, _)| *found == number)?;
         match edge {
             Edge::JOB => Some((record.len, held.fingerprint(number, record)?.check)),
-            _ if edge.is_publisher() => {
-                held.sources(number).next().map(|(_, of)| (of.bytes / COMPRESSION, of.content))
-            }
+            _ if edge.is_publisher() => held
+                .sources(number)
+                .next()
+                .map(|(_, source)| (source.bytes / COMPRESSION, source.content)),
             _ => Some((record.len, 0)),
         }
     }

@@ -22,12 +22,14 @@ impl State {
 
     /// The compaction that follows from the checkpoint in force.
     pub(crate) fn compacting(&self) -> Option<&Compacting> {
-        self.compacting.as_deref().filter(|of| of.checkpoint_ms == self.gone_before())
+        self.compacting
+            .as_deref()
+            .filter(|compacting| compacting.checkpoint_ms == self.gone_before())
     }
 
     /// The same, if the next checkpoint commits it.
     pub(crate) fn complete_compaction(&self) -> Option<&Compacting> {
-        self.compacting().filter(|of| of.is_complete)
+        self.compacting().filter(|compacting| compacting.is_complete)
     }
 
     pub(super) fn has_corrections(&self) -> bool {
@@ -114,7 +116,7 @@ impl State {
             next.vacuumed = done.deletions.filter(|_| !has_rows).unwrap_or(next.vacuumed);
             (next.has_corrections, next.schema_set) = (self.has_corrections(), self.newest_set());
         }
-        next.digests.retain(|edge, _| self.sources.get(edge).is_some_and(|of| !of.ended));
+        next.digests.retain(|edge, _| self.sources.get(edge).is_some_and(|source| !source.ended));
         let hooks = Vec::from_iter(self.delivered_to_webhooks(log, plan));
         next.remove(|_, part| match &part.holds {
             // A new coordinator reads the rounds of windows from their floor on.
@@ -149,7 +151,8 @@ impl State {
         });
         let ages = BTreeMap::from_iter(ages);
         // A publisher that leaves has nothing left.
-        let floors = BTreeMap::from_iter(left.sources.iter().map(|of| (of.edge, of.floor)));
+        let floors =
+            BTreeMap::from_iter(left.sources.iter().map(|source| (source.edge, source.floor)));
         let floor_of =
             |edge: &Edge| floors.get(edge).copied().unwrap_or_else(|| self.read_of(*edge));
         if ages.iter().any(|(edge, age)| age.after(kept_ms).0 != floor_of(edge)) {
@@ -167,7 +170,7 @@ impl State {
                 .published
                 .iter_mut()
                 .filter(|_| plan.has_columns() && !self.dirty.contains(key))
-                .for_each(|of| of.cut = Arc::clone(&cut));
+                .for_each(|last| last.cut = Arc::clone(&cut));
         }
         self.behind.values_mut().for_each(|batches| batches.retain(trim));
         for (edge, source) in &mut self.sources {

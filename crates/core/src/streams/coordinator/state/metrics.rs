@@ -24,12 +24,14 @@ const SOURCE_BYTES: usize = 512;
 
 impl Window {
     fn bytes(&self) -> usize {
-        let batches = self.batches.values().map(|of| EDGE_BYTES + size_of_val(of.intervals()));
-        let published = self.published.as_ref().map_or(0, |of| {
+        let batches =
+            self.batches.values().map(|numbers| EDGE_BYTES + size_of_val(numbers.intervals()));
+        let published = self.published.as_ref().map_or(0, |last| {
             // The windows of a round share its cut.
             let cut =
-                of.cut.edges().count() * size_of::<(Edge, u64)>() / Arc::strong_count(&of.cut);
-            cut + (of.paths.len() + of.groups.len()) * TALLIED_BYTES + of.alerts.len() * EDGE_BYTES
+                last.cut.edges().count() * size_of::<(Edge, u64)>() / Arc::strong_count(&last.cut);
+            cut + (last.paths.len() + last.groups.len()) * TALLIED_BYTES
+                + last.alerts.len() * EDGE_BYTES
         });
         WINDOW_BYTES + batches.sum::<usize>() + published
     }
@@ -76,8 +78,8 @@ impl State {
     /// Dead letters by class of their reasons, with all classes. Conflicts are a class of their own. A
     /// checkpoint does not contain the classes of its batches.
     pub(crate) fn dead_by_reason(&self) -> BTreeMap<&'static str, u64> {
-        let of = |reason: &Reason| self.reasons.get(reason).copied().unwrap_or_default();
-        let mut all: BTreeMap<_, _> = Reason::ALL.iter().map(|r| (r.name(), of(r))).collect();
+        let letters = |reason: &Reason| self.reasons.get(reason).copied().unwrap_or_default();
+        let mut all: BTreeMap<_, _> = Reason::ALL.iter().map(|r| (r.name(), letters(r))).collect();
         let gone = self.gone.as_ref().map_or(0, |gone| gone.conflicts);
         let first_kind = self.windows.range(..(1, i64::MIN));
         let published = first_kind.filter_map(|(_, window)| window.published.as_ref());

@@ -60,10 +60,12 @@ impl State {
             let times = plan.id_span(start_ms);
             let windows = self.windows.range((0, times.start)..(0, times.end));
             let windows =
-                windows.filter(|((_, start), of)| *start < last || of.published.is_some());
+                windows.filter(|((_, start), window)| *start < last || window.published.is_some());
             let behind = self.behind.range(times.clone()).map(|(_, batches)| batches);
             let mut all = BTreeMap::from_iter(parts.within(times.clone()));
-            for (edge, numbers) in windows.map(|(_, of)| &of.batches).chain(behind).flatten() {
+            for (edge, numbers) in
+                windows.map(|(_, window)| &window.batches).chain(behind).flatten()
+            {
                 all.entry(*edge).or_default().union(numbers);
             }
             IdSpan { start_ms, batches: all.into_iter().collect() }
@@ -76,8 +78,9 @@ impl State {
     /// published again first. Returns the windows of the round that have to wait for that.
     pub(crate) fn touch(&mut self, keys: &[WindowKey], touches: &[Touch]) -> BTreeSet<WindowKey> {
         let lacks = |touch: &&Touch| {
-            let published = self.windows.get(&touch.later).and_then(|of| of.published.as_ref());
-            published.is_some_and(|of| !of.cut.contains(&touch.batches))
+            let published =
+                self.windows.get(&touch.later).and_then(|window| window.published.as_ref());
+            published.is_some_and(|last| !last.cut.contains(&touch.batches))
         };
         let touches: Vec<_> = touches.iter().filter(lacks).collect();
         let mut waiting = BTreeSet::new();
@@ -101,18 +104,20 @@ impl State {
     /// Two coordinators may have published windows without knowing of each other. Then later windows
     /// are published again with the events of the earlier ones.
     pub(super) fn touch_unseen(&mut self, plan: &StreamPlan, key: WindowKey) {
-        let Some(own) = self.windows.get(&key).and_then(|of| of.published.as_ref()) else { return };
+        let Some(own) = self.windows.get(&key).and_then(|window| window.published.as_ref()) else {
+            return;
+        };
         let reach = plan.reach_ms();
         let (from, to) = (key.1.saturating_sub(reach), key.1.saturating_add(reach));
         let mut touched: Vec<(WindowKey, Cut)> = Vec::new();
         for (other, window) in self.windows.range((key.0, from)..=(key.0, to)) {
-            let Some(of) = window.published.as_ref() else { continue };
+            let Some(theirs) = window.published.as_ref() else { continue };
             // One coordinator publishes its windows in order.
-            if *other == key || of.place.0 == own.place.0 {
+            if *other == key || theirs.place.0 == own.place.0 {
                 continue;
             }
             let (earlier, later, at) =
-                if *other < key { (of, own, key) } else { (own, of, *other) };
+                if *other < key { (theirs, own, key) } else { (own, theirs, *other) };
             if !later.cut.contains(&earlier.cut) && !has_read(&earlier.outputs, later.place) {
                 touched.push((at, Cut::clone(&earlier.cut)));
             }

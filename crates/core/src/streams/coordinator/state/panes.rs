@@ -64,7 +64,7 @@ impl State {
 
     /// The same, and the parts with such events.
     pub(crate) fn batches_of(&self, panes: &BTreeSet<i64>, cut: &Cut) -> BatchSet {
-        self.with_parts(self.tail_of(panes, cut), |of| panes.range(of).next().is_some())
+        self.with_parts(self.tail_of(panes, cut), |times| panes.range(times).next().is_some())
     }
 
     /// The number of valid events in the panes that start in these times.
@@ -107,8 +107,8 @@ impl State {
         let end =
             times.end.saturating_add(if self.has_corrections() { plan.reach_ms() } else { 0 });
         let start = times.start.saturating_sub(plan.reach_ms() - 1);
-        self.with_parts(union(self.panes_in(start..end), cut), |of| {
-            start <= *of.end() && *of.start() < end
+        self.with_parts(union(self.panes_in(start..end), cut), |times| {
+            start <= *times.end() && *times.start() < end
         })
     }
 
@@ -126,13 +126,13 @@ impl State {
         batches: &BatchSet,
         cut: &Cut,
     ) -> BatchSet {
-        let is_met = |of: &BatchSet| batch_set::intersects(of, batches);
+        let is_met = |others: &BatchSet| batch_set::intersects(others, batches);
         let parts = Vec::from_iter(
             self.compacted().events().filter(|(part, _)| batches.contains_key(part)),
         );
         let is_met = |pane: &&i64| {
             self.batches_in(**pane).is_some_and(is_met)
-                || parts.iter().any(|(_, of)| of.contains(pane))
+                || parts.iter().any(|(_, times)| times.contains(pane))
         };
         // A correction changes events within the horizon, whose outcomes so far depend on further ones.
         let reach = plan.reach_ms().saturating_mul(1 + i64::from(self.has_corrections()));
@@ -146,8 +146,8 @@ impl State {
         }
         let mut near = union(spans.iter().flat_map(|span| self.panes_in(span.clone())), cut);
         batch_set::extend(&mut near, batches);
-        self.with_parts(near, |of| {
-            spans.iter().any(|span| span.start <= *of.end() && *of.start() < span.end)
+        self.with_parts(near, |times| {
+            spans.iter().any(|span| span.start <= *times.end() && *times.start() < span.end)
         })
     }
 

@@ -96,7 +96,7 @@ impl State {
                 paths: paths.into_iter().map(|(path, count)| (texts.share(&path), count)).collect(),
                 groups: groups
                     .into_iter()
-                    .map(|(of, n)| (texts.share(&group_key(&of)), n))
+                    .map(|(group, n)| (texts.share(&group_key(&group)), n))
                     .collect(),
                 alerts: alerts.into(),
                 place,
@@ -127,7 +127,7 @@ impl State {
 
     /// Some rounds are not read before their last parts are here.
     pub(in crate::streams::coordinator) fn await_parts(&mut self, rounds: &[Unfinished]) {
-        self.unfinished.extend(rounds.iter().map(|of| ((of.edge, of.first), of.last)));
+        self.unfinished.extend(rounds.iter().map(|round| ((round.edge, round.first), round.last)));
     }
 
     /// The last number of the round that begins with this one, as far as it is known.

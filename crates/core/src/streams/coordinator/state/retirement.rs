@@ -128,8 +128,10 @@ impl State {
 
     /// How far the watermark of any live publisher has come; with `backfill`, of any publisher.
     pub(super) fn reached_ms(&self, log: &StreamLog, backfill: bool) -> Option<i64> {
-        let publishers = self.publishers(log).filter(|of| backfill || !of.backfill);
-        let reached = publishers.filter_map(|of| self.sources.get(&of.edge())?.reached_ms).max();
+        let publishers = self.publishers(log).filter(|publisher| backfill || !publisher.backfill);
+        let reached = publishers
+            .filter_map(|publisher| self.sources.get(&publisher.edge())?.reached_ms)
+            .max();
         reached.max(self.compacted().reached_ms[usize::from(backfill)])
     }
 
@@ -208,7 +210,7 @@ impl State {
     ) -> (u64, Sent) {
         let segments = self
             .segments()
-            .filter(|(of, _)| *of == edge)
+            .filter(|(logged, _)| *logged == edge)
             .filter_map(|(_, numbers)| numbers.iter().next());
         let needed =
             delivered.iter().map(|done| done.of(edge).0).chain(segments).min().unwrap_or(u64::MAX);
@@ -225,7 +227,7 @@ impl State {
             let kept =
                 self.windows.range((0, plan.window_start(before_ms))..(0, plan.span_end(*key)));
             kept.filter_map(|(_, window)| window.published.as_ref())
-                .for_each(|of| sum.remove(*key, &of.paths));
+                .for_each(|last| sum.remove(*key, &last.paths));
             let paths = sum.paths.iter().filter(|(_, count)| **count > 0);
             let paths = paths.map(|(path, count)| (path.to_string(), *count)).collect();
             GoneSpan { key: *key, windows: sum.windows, paths }
@@ -259,15 +261,15 @@ impl State {
             let published = window.published.as_ref();
             if key.0 == 0 {
                 left.late += window.open();
-                left.counted += published.map_or(0, |of| of.counted);
-                left.duplicates += published.map_or(0, |of| of.duplicates);
-                left.conflicts += published.map_or(0, |of| of.conflicts);
+                left.counted += published.map_or(0, |last| last.counted);
+                left.duplicates += published.map_or(0, |last| last.duplicates);
+                left.conflicts += published.map_or(0, |last| last.conflicts);
             }
             left.windows += u64::from(published.is_some());
         }
         left.compacted = self.next_parts((log, plan), before_ms, left.generation);
         let has_parts = left.compacted != Compacted::default();
-        let before: BTreeMap<_, _> = left.sources.iter().map(|of| (of.edge, of)).collect();
+        let before: BTreeMap<_, _> = left.sources.iter().map(|gone| (gone.edge, gone)).collect();
         let kept_ms = before_ms.saturating_sub(plan.reach_ms());
         let source = |(edge, source): (&Edge, &Source)| {
             let (age, mut sent) = self.compacted_age(*edge, &source.age);
@@ -280,8 +282,8 @@ impl State {
                 false => (false, source.reached_ms.map(|at| at.min(before_ms))),
             };
             let known = before.get(edge);
-            let received = received + known.map_or(0, |of| of.received);
-            let dead = dead + known.map_or(0, |of| of.dead);
+            let received = received + known.map_or(0, |gone| gone.received);
+            let dead = dead + known.map_or(0, |gone| gone.dead);
             GoneSource { edge: *edge, floor, received, dead, watermark_ms, ended }
         };
         // All members had promised this before the last checkpoint, so all publishers before that generation
@@ -292,23 +294,27 @@ impl State {
         let needs_seals = has_parts
             && (plan.id_fields().is_empty() || plan.has_arrival_times())
             && log.seals.len() <= SEALS;
-        let leaves = |of: &GoneSource| {
-            let is_known = of.edge.generation().is_some_and(|of| of < known_below);
+        let leaves = |source: &GoneSource| {
+            let is_known =
+                source.edge.generation().is_some_and(|generation| generation < known_below);
             is_known
-                && of.ended
-                && of.floor == self.read_of(of.edge)
-                && !(needs_seals && log.seals.contains_key(&of.edge) && !of.edge.is_statement())
+                && source.ended
+                && source.floor == self.read_of(source.edge)
+                && !(needs_seals
+                    && log.seals.contains_key(&source.edge)
+                    && !source.edge.is_statement())
         };
         let sources: Vec<_> = self.sources.iter().map(source).collect();
         // The generation after a sealed one sends its uncounted batches, and a later generation has to know
         // both.
-        let of_publisher = |of: &Publisher| (of.name.clone(), of.opened_ms);
-        let publisher = |of: &GoneSource| log.publishers.get(&of.edge).map(of_publisher);
-        let staying = sources.iter().filter(|of| !leaves(of));
+        let of_publisher = |publisher: &Publisher| (publisher.name.clone(), publisher.opened_ms);
+        let publisher = |source: &GoneSource| log.publishers.get(&source.edge).map(of_publisher);
+        let staying = sources.iter().filter(|source| !leaves(source));
         let staying: BTreeSet<_> = staying.filter_map(publisher).collect();
-        let stays = |of: &GoneSource| publisher(of).is_some_and(|of| staying.contains(&of));
+        let stays =
+            |source: &GoneSource| publisher(source).is_some_and(|source| staying.contains(&source));
         let (over, sources): (Vec<_>, Vec<_>) =
-            sources.into_iter().partition(|of| leaves(of) && !stays(of));
+            sources.into_iter().partition(|source| leaves(source) && !stays(source));
         let mut batches = left.cut.over();
         for GoneSource { floor, received, dead, .. } in over {
             batches += floor;
@@ -316,9 +322,10 @@ impl State {
             left.over.received += received;
             left.over.dead += dead;
         }
-        let read = sources.iter().map(|of| (of.edge, self.read_of(of.edge)));
+        let read = sources.iter().map(|source| (source.edge, self.read_of(source.edge)));
         left.cut = Cut::new(known_below, batches, read);
-        let before: BTreeMap<_, _> = left.outputs.iter().map(|of| (of.edge, of.rows)).collect();
+        let before: BTreeMap<_, _> =
+            left.outputs.iter().map(|output| (output.edge, output.rows)).collect();
         let delivered = Vec::from_iter(self.delivered_to_webhooks(log, plan));
         let output = |edge: &Edge| {
             let (floor, held) = self.retired_outputs(*edge, before_ms, &delivered);
@@ -387,7 +394,7 @@ impl State {
                 self.ages.entry(*edge).or_default().compact(*floor, Sent::default());
             }
             let gone = Coverage::range(0, left.compacted.archived_end(*edge).max(*floor));
-            self.void.retain(|of, first| of != edge || !gone.contains(*first));
+            self.void.retain(|void, first| void != edge || !gone.contains(*first));
             self.rowless.entry(*edge).and_modify(|numbers| *numbers = numbers.minus(&gone));
         }
         if let Some(past) = left.past() {
@@ -418,8 +425,8 @@ impl State {
         let mut state =
             Self { lettered: included.clone(), included, until_ms, fence, ..Self::default() };
         state.take_delivered(&left.delivered);
-        for of in &left.sources {
-            let GoneSource { edge, floor, received, dead, watermark_ms, ended } = *of;
+        for source in &left.sources {
+            let GoneSource { edge, floor, received, dead, watermark_ms, ended } = *source;
             let mut source = Source::new(now);
             (source.read, source.received, source.dead) = (floor, received, dead);
             (source.ended, source.watermark_ms) = (ended, watermark_ms);

@@ -31,7 +31,8 @@ impl Window {
     /// How many intervals and edges a request for it names.
     fn named(&self) -> usize {
         let intervals = self.batches.values().map(|batches| batches.intervals().len());
-        intervals.sum::<usize>() + self.published.as_ref().map_or(0, |of| of.cut.edges().count())
+        intervals.sum::<usize>()
+            + self.published.as_ref().map_or(0, |last| last.cut.edges().count())
     }
 }
 
@@ -145,14 +146,16 @@ impl State {
             if lookback > 0 {
                 let from = plan.before(*key, lookback);
                 let published = self.windows.range(from..=*key);
-                near.extend(published.filter_map(|(of, w)| Some((*of, w.published.as_ref()?))));
+                near.extend(
+                    published.filter_map(|(other, w)| Some((*other, w.published.as_ref()?))),
+                );
             }
         }
-        let recent = |(key, of): (WindowKey, &Published)| Recent {
+        let recent = |(key, last): (WindowKey, &Published)| Recent {
             key,
-            revision: of.cut.batches(),
-            counts: of.groups.clone(),
-            alerts: of.alerts.to_vec(),
+            revision: last.cut.batches(),
+            counts: last.groups.clone(),
+            alerts: last.alerts.to_vec(),
         };
         near.into_iter().map(recent).collect()
     }

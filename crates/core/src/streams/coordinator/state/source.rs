@@ -83,7 +83,8 @@ impl Source {
             self.active_at = now;
         }
         let kinds = brief.windows.chunk_by(|a, b| a.key.0 == b.key.0);
-        let ends = kinds.filter_map(|of_kind| of_kind.iter().map(|of| plan.end_of(of.key)).max());
+        let ends =
+            kinds.filter_map(|of_kind| of_kind.iter().map(|count| plan.end_of(count.key)).max());
         let had_valid_event = self.newest_ms.is_some();
         self.newest_ms = self.newest_ms.max(ends.min());
         let before_ms = self.watermark_ms;
@@ -138,8 +139,8 @@ impl Source {
     }
 
     /// Whether its batches can be made again. These all name the time at which the publisher was opened.
-    pub(in crate::streams::coordinator) fn is_of_file(&self, of: &Publisher) -> bool {
-        self.sent_at_ms == of.opened_ms
+    pub(in crate::streams::coordinator) fn is_of_file(&self, publisher: &Publisher) -> bool {
+        self.sent_at_ms == publisher.opened_ms
     }
 
     /// How long its low watermark has stood still.
@@ -151,10 +152,10 @@ impl Source {
     /// time since the Unix epoch.
     pub(in crate::streams::coordinator) fn late_ms(
         &self,
-        of: &Publisher,
+        publisher: &Publisher,
         (now, wall_ms): (Duration, u64),
     ) -> u64 {
-        if self.is_of_file(of) {
+        if self.is_of_file(publisher) {
             return 0;
         }
         let read_ms = wall_ms.saturating_sub(now.saturating_sub(self.heard_at).as_millis() as u64);

@@ -59,7 +59,7 @@ impl SpanSum {
         let knows_all = |own: &Edge, by: &Last| {
             self.last
                 .iter()
-                .all(|(edge, of)| edge == own || has_read(&by.outputs, (*edge, of.number)))
+                .all(|(edge, last)| edge == own || has_read(&by.outputs, (*edge, last.number)))
         };
         !self.last.is_empty() && !self.last.iter().any(|(own, by)| knows_all(own, by))
     }

@@ -22,9 +22,9 @@ fn log(publishers: &[Publisher]) -> StreamLog {
 }
 
 /// A batch with 10 events in the window that starts at `start_ms`.
-fn brief(of: &Publisher, number: u64, start_ms: i64, low_watermark_ms: i64) -> Brief {
+fn brief(sender: &Publisher, number: u64, start_ms: i64, low_watermark_ms: i64) -> Brief {
     let windows = vec![WindowCount { key: (0, start_ms), events: 10 }];
-    let (edge, last) = (of.edge(), false);
+    let (edge, last) = (sender.edge(), false);
     Brief {
         edge,
         number,
@@ -36,7 +36,7 @@ fn brief(of: &Publisher, number: u64, start_ms: i64, low_watermark_ms: i64) -> B
         bytes: 100,
         letters_bytes: 0,
         schema_set: 0,
-        publisher: of.name.as_str().into(),
+        publisher: sender.name.as_str().into(),
         reasons: Reasons::new(),
         windows,
     }
@@ -191,7 +191,7 @@ fn the_oldest_windows_go_when_events_have_more_bytes_than_are_kept() {
         for second in 0..20 {
             let briefs = publishers
                 .iter()
-                .map(|of| brief(of, second, second as i64 * 1_000, second as i64 * 1_000));
+                .map(|sender| brief(sender, second, second as i64 * 1_000, second as i64 * 1_000));
             state.read((seconds(1), false), &plan, briefs.collect(), None);
         }
         let kept = state.kept_bytes();
@@ -330,7 +330,10 @@ fn publishers_that_have_ended_leave_two_checkpoints_later_and_their_counts_stay(
     state.read((seconds(2), false), &plan, vec![brief(gone, 0, 0, 0)], None);
     assert!(state.cut().contains(&before) && state.cut().batches() == before.batches());
     assert_eq!((state.counts(), state.publishers(&log).count()), (counts, 2));
-    assert_eq!(state.retirement(&plan).map(|of| (of.publishers, of.batches)), Some((1, 2)));
+    assert_eq!(
+        state.retirement(&plan).map(|retired| (retired.publishers, retired.batches)),
+        Some((1, 2))
+    );
     let mut other = State::resumed(seconds(2), second.into(), None);
     other.expect(seconds(2), &log);
     assert_eq!(other.cut().over(), 2);
@@ -384,8 +387,8 @@ fn what_two_coordinators_published_without_knowing_of_each_other_is_published_ag
         let mut state = State::default();
         let briefs = vec![brief(&a, 0, 0, 60_000), brief(&b, 0, 5_000, 60_000)];
         state.read((seconds(1), false), &plan, briefs, None);
-        let batch = |of: &Publisher, start_ms| {
-            let cut = [(of.edge(), 1)].into_iter().collect();
+        let batch = |sender: &Publisher, start_ms| {
+            let cut = [(sender.edge(), 1)].into_iter().collect();
             OutputBatch { windows: vec![window(start_ms)], ..OutputBatch::new(cut, 60_000) }
         };
         let mut first = batch(&a, 0);
@@ -461,9 +464,9 @@ fn events_are_counted_by_part_and_no_more_than_some_parts_are_named() {
     let edge = Edge::output("n".parse().unwrap(), 1);
     state.published(seconds(0), &plan, one((edge, 0), made));
     let parts = state.counted_by_part(&plan);
-    let of = |part: &str| parts.get(&("metrics.daily".to_owned(), part.to_owned())).copied();
-    assert_eq!((of("p23"), of("p04"), of("p03")), (Some(46), Some(8), None));
-    assert_eq!((of("(others)"), parts.len()), (Some(12), 21));
+    let counted = |part: &str| parts.get(&("metrics.daily".to_owned(), part.to_owned())).copied();
+    assert_eq!((counted("p23"), counted("p04"), counted("p03")), (Some(46), Some(8), None));
+    assert_eq!((counted("(others)"), parts.len()), (Some(12), 21));
 }
 
 /// Each of two coordinators knew one publisher only. Whatever supersedes the other one, it lacks something that

@@ -14,7 +14,7 @@ use crate::streams::task::Change;
 /// Most cuts of published rows that are kept for one edge.
 const CUTS: usize = 64;
 
-/// See the module's description.
+/// The views of a stream with columns: their saved manifests, and the rows that were published.
 #[derive(Debug, Default)]
 pub(crate) struct Views {
     pub(crate) live: Option<Box<Live>>,
@@ -207,7 +207,7 @@ impl Views {
 
     /// Whether any rows of a view were read.
     pub(crate) fn has_rows_of(&self, view: ViewId) -> bool {
-        self.swept.values().any(|of| of.views.contains_key(&view))
+        self.swept.values().any(|swept| swept.views.contains_key(&view))
     }
 
     /// Whether a cut has a batch that has got a verdict since the checkpoint.

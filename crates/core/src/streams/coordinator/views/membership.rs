@@ -60,7 +60,7 @@ impl Maintenance<'_> {
         }
         let would_lose_rows = tree.is_none()
             && manifest.has_retired_events(old)
-            && view.succession.as_ref().is_some_and(|of| !of.has_same_keys);
+            && view.succession.as_ref().is_some_and(|succession| !succession.has_same_keys);
         (is_orphan || would_lose_rows || self.log.stopping)
             .then_some((Doing::Drop(view.id), JobEntry::DropView(view.id)))
     }
@@ -131,7 +131,7 @@ impl Maintenance<'_> {
                 .log
                 .views
                 .named(&view.spec.name)
-                .is_none_or(|of| of.id == view.id || of.webhook.is_none())
+                .is_none_or(|named| named.id == view.id || named.webhook.is_none())
         {
             let mut start = Cursor::default();
             for (edge, held) in self.facts.ledger.edges(self.job, Edge::is_output) {

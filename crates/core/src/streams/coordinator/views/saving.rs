@@ -27,7 +27,8 @@ const UNSAVED_FOLDS: u64 = 16;
 impl Maintenance<'_> {
     /// Whether a checkpoint or the end of the stream waits for the views.
     pub(super) fn is_hurried(&self) -> bool {
-        self.live.is_ending || self.stream.retiring.as_ref().is_some_and(|of| of.waits_for_views)
+        self.live.is_ending
+            || self.stream.retiring.as_ref().is_some_and(|retiring| retiring.waits_for_views)
     }
 
     pub(super) fn note_unsaved(&mut self, bytes: u64) {
@@ -50,7 +51,7 @@ impl Maintenance<'_> {
             self.note_unsaved(UNSAVED_FOLDS * self.facts.config.memory.view_fold());
         }
         if self.live.manifest.resident_bytes() > 0 {
-            return self.merge(out, true, |of| of.inputs.iter().any(Run::is_resident));
+            return self.merge(out, true, |merge| merge.inputs.iter().any(Run::is_resident));
         }
         let (state, manifest) = (&self.stream.state, self.live.manifest.clone());
         let mut batch = OutputBatch::new(manifest.cut.clone(), state.until_ms());
@@ -70,10 +71,13 @@ impl Maintenance<'_> {
     /// Takes a step that a new view, a successor or the stream's compaction waits for. Under load, smaller merges would
     /// always come first.
     pub(super) fn catch_up(&mut self, out: &mut Outbox) -> bool {
-        let moves_runs =
-            self.stream.state.compacting().is_some_and(|of| !of.output_floors.is_empty());
-        let is_awaited = |of: &Compaction| {
-            of.heritage.is_some() || moves_runs && !of.inputs.iter().all(Run::is_resident)
+        let moves_runs = self
+            .stream
+            .state
+            .compacting()
+            .is_some_and(|compacting| !compacting.output_floors.is_empty());
+        let is_awaited = |merge: &Compaction| {
+            merge.heritage.is_some() || moves_runs && !merge.inputs.iter().all(Run::is_resident)
         };
         self.fill(out) || !self.live.is_ending && self.merge(out, false, is_awaited)
     }
@@ -87,10 +91,10 @@ impl Maintenance<'_> {
         let (manifest, until_ms) = (&mut self.live.manifest, self.stream.state.until_ms());
         manifest.plan_compactions(&self.stream.plan, until_ms, flush);
         let all = manifest.trees.iter().flat_map(|(view, tree)| {
-            tree.compactions.iter().enumerate().map(|(at, of)| (*view, at, of))
+            tree.compactions.iter().enumerate().map(|(at, merge)| (*view, at, merge))
         });
-        let is_open = |of: &Compaction| !of.is_done() && is_wanted(of);
-        let next = all.filter(|(.., of)| is_open(of)).min_by_key(|(.., of)| of.bytes());
+        let is_open = |merge: &Compaction| !merge.is_done() && is_wanted(merge);
+        let next = all.filter(|(.., merge)| is_open(merge)).min_by_key(|(.., merge)| merge.bytes());
         let Some((view, at, compaction)) = next else { return false };
         let read = compaction.heritage.as_ref().map_or(view, |heritage| heritage.of);
         let Some((read, written)) = self.log.views.get(read).zip(self.log.views.get(view)) else {
@@ -198,8 +202,10 @@ impl Stream {
     pub(super) fn row_ballot(&self, facts: &Facts, job: JobId) -> Option<i64> {
         let gone = self.state.gone_before();
         // Rows that its own promise bars would cost a new edge.
-        let promised =
-            facts.retention.promised(job).max(self.retiring.as_ref().map(|of| of.before_ms));
+        let promised = facts
+            .retention
+            .promised(job)
+            .max(self.retiring.as_ref().map(|retiring| retiring.before_ms));
         let is_settled = promised <= gone && !self.doubts_checkpoint(facts, job);
         is_settled.then(|| gone.unwrap_or(i64::MIN).saturating_add(1))
     }

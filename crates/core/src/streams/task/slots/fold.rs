@@ -24,7 +24,7 @@ pub(crate) enum Target {
     Views { request: Arc<FoldRequest>, set: Arc<StoredSet>, views: Vec<Arc<StoredView>> },
 }
 
-/// See the module's description.
+/// A fold of some slots, for windows or for views.
 #[derive(Debug)]
 pub struct FoldTask {
     pub(crate) plan: Arc<BoundPlan>,
@@ -103,13 +103,13 @@ impl Deltas for Logged<'_> {
     fn list(&self, wanted: &BatchSet) -> Result<Vec<Batch>, FinalError> {
         let FoldTask { batches, entries, .. } = self.task;
         let is_located = |(edge, numbers): (&Edge, &Coverage)| {
-            numbers.is_empty() || batches.get(edge).is_some_and(|of| of.contains_all(numbers))
+            numbers.is_empty() || batches.get(edge).is_some_and(|held| held.contains_all(numbers))
         };
         if !wanted.iter().all(is_located) {
             return Err(FinalError::Damaged);
         }
         let is_wanted =
-            |(edge, number): &Batch| wanted.get(edge).is_some_and(|of| of.contains(*number));
+            |(edge, number): &Batch| wanted.get(edge).is_some_and(|held| held.contains(*number));
         let mut listed: Vec<_> = entries.iter().map(batch_of).filter(is_wanted).collect();
         listed.dedup();
         Ok(listed)
@@ -117,9 +117,9 @@ impl Deltas for Logged<'_> {
 
     fn read(&self, batch: Batch) -> Result<Vec<(Slot, Bytes)>, FinalError> {
         let entries = &self.task.entries;
-        let rest = &entries[entries.partition_point(|of| batch_of(of) < batch)..];
+        let rest = &entries[entries.partition_point(|entry| batch_of(entry) < batch)..];
         let mut deltas = Vec::new();
-        for located in rest.iter().take_while(|of| batch_of(of) == batch) {
+        for located in rest.iter().take_while(|entry| batch_of(entry) == batch) {
             let entry = read_entry(located, self.records).ok_or(FinalError::Damaged)?;
             deltas.extend(entry.deltas().filter(|(slot, _)| located.2.contains(*slot)));
         }
