@@ -165,7 +165,7 @@ impl Stream {
             facts.jobs[job].stream(),
             cut,
             batches,
-            &self.state.all_panes(),
+            &self.state.index.all_panes(),
             scope,
         );
         self.ask_slots(facts, out, job, &request);

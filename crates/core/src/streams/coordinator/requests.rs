@@ -245,7 +245,7 @@ impl Streams {
             .get(&job)
             .filter(|stream| stream.is_settled_here(facts, job) && !stream.plan.has_columns());
         if let Some(stream) = stream {
-            return stream.state.latest(windows);
+            return stream.state.windows.latest(&stream.state.outputs, windows);
         }
         let mut cursor = Cursor::default();
         for (edge, index) in facts.ledger.edges(job, Edge::is_output) {
@@ -264,7 +264,7 @@ impl Streams {
             let (name, owner) = (brief.plan_name().to_owned(), brief.owner().to_owned());
             let status = live_status(facts, *job, (log, stream));
             let dead = stream.state.dead_by_reason();
-            let parts = stream.state.counted_by_part(&stream.plan);
+            let parts = stream.state.windows.counted_by_part(&stream.plan);
             let (close_latency, overdue) =
                 (stream.close_latency.took(), stream.close_latency.overdue(facts.now));
             Some(StreamMetrics { name, owner, status, dead, parts, close_latency, overdue })

@@ -50,7 +50,7 @@ impl Stream {
             return false;
         }
         let (watermark, frozen) = self.note_closable(facts, job, log.stream());
-        if is_early && self.state.closable(&self.plan, watermark, frozen).next().is_none() {
+        if is_early && self.state.index.closable(&self.plan, watermark, frozen).next().is_none() {
             return false;
         }
         let Some(round) = self.state.next_round(&self.plan, watermark, frozen) else {
@@ -71,7 +71,7 @@ impl Stream {
 
     /// Whether the next round needs no pause: the last one could not take all, or no more events will come.
     fn may_hurry(&self, log: &StreamLog) -> bool {
-        self.state.is_behind() || log.stopping && self.state.have_ended(log)
+        self.state.windows.is_behind() || log.stopping && self.state.have_ended(log)
     }
 
     /// Notes which windows can be closed now. Returns the watermark, and the time by which windows get no
@@ -85,7 +85,8 @@ impl Stream {
         let watermark =
             self.state.watermark(log, &self.plan, facts.now).filter(|_| !self.plan.has_columns());
         let frozen = facts.retention.promised(job);
-        self.close_latency.expect(facts.now, self.state.closable(&self.plan, watermark, frozen));
+        self.close_latency
+            .expect(facts.now, self.state.index.closable(&self.plan, watermark, frozen));
         (watermark, frozen)
     }
 
@@ -140,7 +141,11 @@ impl Stream {
     ) {
         let mut keys: Vec<_> = making.wanted.windows.iter().map(|window| window.key).collect();
         let ignores = facts.config.planted == Some(PlantedBug::IgnoreTouches);
-        let waiting = if ignores { BTreeSet::new() } else { self.state.touch(&keys, touches) };
+        let waiting = if ignores {
+            BTreeSet::new()
+        } else {
+            self.state.windows.touch(&mut self.state.index, &keys, touches)
+        };
         keys.retain(|key| !waiting.contains(key));
         if keys.is_empty() && making.fresh.is_empty() {
             self.resume_at = facts.now + ROUND_EVERY;

@@ -232,7 +232,7 @@ impl Stream {
                 self.state.retired_ms().filter(|_| retired).map(|at| self.plan.window_start(at));
             let cut = self.state.cut();
             let events = self.events_snapshot(log, &cut, times, from_ms);
-            let snapshot = Snapshot { counted: self.state.valid_in(&events.times), ..events };
+            let snapshot = Snapshot { counted: self.state.index.valid_in(&events.times), ..events };
             return Some(Pinned { snapshot, cut, views: BTreeMap::new() });
         }
         let manifest @ Manifest { cut, trees, panes, .. } = self.state.manifest()?;

@@ -10,20 +10,20 @@ use cortado_protocol::stream::{Cursor, EventCounts, LateTimes, Publisher, Seal};
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge};
 use cortado_stream::views::StatementCounts;
-use cortado_stream::{Checkpoint, Cut, Fence, SharedTexts, StreamPlan, Tally, WindowKey};
+use cortado_stream::{Checkpoint, Cut, Fence, StreamPlan, WindowKey};
 
+use index::{Window, WindowIndex};
 use source::Source;
-use span::SpanSum;
+use windows::Windows;
 
 use super::age::Age;
 use crate::streams::log::StreamLog;
 use crate::streams::task::{Brief, LETTERS_BYTES, Reasons};
 
-use span::OutputsRead;
-
 pub(super) mod compacting;
 mod compaction;
 mod hold;
+mod index;
 mod keys;
 mod late;
 mod metrics;
@@ -33,74 +33,11 @@ mod published;
 mod retirement;
 pub(super) mod rounds;
 mod source;
-mod span;
-mod sums;
 pub(super) mod views;
+mod windows;
 
 /// Number of batches with unpublished late events beyond which no more summaries are read.
 const LATE_BATCHES: usize = 4_096;
-
-/// The state of one window.
-#[derive(Debug, Default)]
-struct Window {
-    /// The batches that have events in it.
-    batches: BTreeMap<Edge, Coverage>,
-    /// Number of valid events in it, with copies.
-    valid: u64,
-    /// Its last published revision.
-    published: Option<Published>,
-}
-
-/// A published revision of a window.
-#[derive(Debug)]
-struct Published {
-    /// The batches that were included.
-    cut: Arc<Cut>,
-    counted: u64,
-    duplicates: u64,
-    conflicts: u64,
-    /// What it adds to roll-ups: by path.
-    paths: Tally,
-    /// Its counts, by group, if the plan has alerts over it.
-    groups: Tally,
-    /// The groups for which there is an alert.
-    alerts: Box<[(u16, Vec<String>)]>,
-    /// The first output batch of its round.
-    place: (Edge, u64),
-    /// How many batches of each edge of outputs its coordinator had read.
-    outputs: OutputsRead,
-}
-
-impl Window {
-    /// Whether the window has events that its last revision does not include, or is affected by others.
-    fn is_dirty(&self, touched: Option<&Cut>) -> bool {
-        // Only their number tells of the events in parts.
-        self.open() > 0 || self.lacks_batches(touched)
-    }
-
-    /// The number of its events that its last revision does not include.
-    fn open(&self) -> u64 {
-        let settled = |last: &Published| last.counted + last.duplicates + last.conflicts;
-        self.valid.saturating_sub(self.published.as_ref().map_or(0, settled))
-    }
-
-    /// Whether its last revision lacks one of its batches, or of these others.
-    fn lacks_batches(&self, touched: Option<&Cut>) -> bool {
-        let Some(Published { cut, .. }) = &self.published else { return true };
-        if touched.is_some_and(|touched| !cut.contains(touched)) {
-            return true;
-        }
-        let has = |(edge, batches): (&Edge, &Coverage)| batches.end() <= cut.of(*edge);
-        !self.batches.iter().all(has)
-    }
-
-    /// The batches of an edge that its last revision does not include.
-    fn unpublished(&self, edge: Edge) -> Coverage {
-        let Some(batches) = self.batches.get(&edge) else { return Coverage::default() };
-        let included = self.published.as_ref().map_or(0, |published| published.cut.of(edge));
-        batches.minus(&Coverage::range(0, included))
-    }
-}
 
 /// Events of a batch that came too late, and for which there are no rows yet.
 #[derive(Debug, Default)]
@@ -115,17 +52,10 @@ struct Late {
 #[derive(Debug, Default)]
 pub(super) struct State {
     pub(super) sources: BTreeMap<Edge, Source>,
-    windows: BTreeMap<WindowKey, Window>,
-    /// Windows whose last revision lacks batches, or that are affected by others.
-    dirty: BTreeSet<WindowKey>,
-    /// The closed windows that the next rounds take, by their ends; see [`rounds`].
-    sweep: BTreeSet<(i64, WindowKey)>,
+    /// The batches and the counts of each window, or of each pane of a stream with columns.
+    pub(super) index: WindowIndex,
     /// The next retirement: its time, and the windows that are published before it.
     due: Option<(i64, BTreeSet<WindowKey>)>,
-    /// Published windows that need another revision, with at least these batches.
-    touched: BTreeMap<WindowKey, Cut>,
-    /// The batches of retired windows that still decide what counts in others, by start of the window.
-    behind: BTreeMap<i64, BTreeMap<Edge, Coverage>>,
     /// Batches with dead letters that no output includes yet, with the bytes of memory for these letters.
     dead: BTreeMap<(Edge, u64), u64>,
     /// Dead letters of the batches that were read, by class of their reasons.
@@ -134,7 +64,9 @@ pub(super) struct State {
     included: Cut,
     /// The batches whose dead letters are published.
     lettered: Cut,
-    /// Of a stream with columns.
+    /// What is published of a stream with a TOML plan.
+    pub(super) windows: Windows,
+    /// What is published of a stream with columns.
     pub(super) views: views::Views,
     /// Positions of the deliveries to webhooks, by output.
     delivered: BTreeMap<String, Cursor>,
@@ -170,10 +102,6 @@ pub(super) struct State {
     until_ms: i64,
     /// Window rows published.
     pub(super) rows: u64,
-    /// The paths of roll-ups, and the texts by which windows group.
-    texts: SharedTexts,
-    /// The sums over the last revisions of the windows, by span of a roll-up.
-    spans: BTreeMap<WindowKey, SpanSum>,
 }
 
 impl State {
@@ -208,12 +136,12 @@ impl State {
                     self.keep_behind(plan, count.key, [(edge, batch)]);
                     continue;
                 }
-                let window = self.windows.entry(count.key).or_default();
+                let window = self.index.all.entry(count.key).or_default();
                 window.batches.entry(edge).or_default().insert(number);
                 window.valid += u64::from(count.events);
-                let touched = self.touched.get(&count.key);
+                let touched = self.windows.touched(count.key);
                 if window.is_dirty(touched) && !(drop_late && window.published.is_some()) {
-                    self.dirty.insert(count.key);
+                    self.index.dirty.insert(count.key);
                 }
             }
             if (brief.dead > 0 || brief.letters_bytes > 0) && !self.lettered.has(edge, number) {
@@ -232,21 +160,6 @@ impl State {
     /// The position of the deliveries of an output to its webhook.
     pub(super) fn delivered(&self, output: &str) -> Cursor {
         self.delivered.get(output).cloned().unwrap_or_default()
-    }
-
-    /// The position before the rows of the newest windows.
-    pub(super) fn latest(&self, windows: usize) -> Cursor {
-        let published =
-            |(key, window): (&WindowKey, &Window)| Some((key.1, window.published.as_ref()?.place));
-        let mut newest: Vec<_> = self.windows.iter().filter_map(published).collect();
-        newest.sort_unstable_by_key(|(start, _)| std::cmp::Reverse(*start));
-        let mut first = self.outputs.clone();
-        for (_, (edge, batch)) in newest.into_iter().take(windows) {
-            first.entry(edge).and_modify(|first| *first = batch.min(*first)).or_insert(batch);
-        }
-        let mut cursor = Cursor::default();
-        first.into_iter().for_each(|(edge, batch)| cursor.advance(edge, batch, 0));
-        cursor
     }
 
     /// How many batches of a publisher or of an output were read. For an edge that is over, this is
@@ -390,7 +303,7 @@ impl State {
     /// Whether the last revision of some window lacks batches of a publisher, or late batches of the
     /// publisher still decide what counts in other windows.
     pub(super) fn has_unpublished(&self, edge: Edge) -> bool {
-        let open = self.dirty.iter().filter_map(|key| self.windows.get(key));
+        let open = self.index.dirty.iter().filter_map(|key| self.index.all.get(key));
         !self.late_of(edge).is_empty()
             || !self.untold_of(edge).is_empty()
             || open.into_iter().any(|window| !window.unpublished(edge).is_empty())
@@ -401,7 +314,7 @@ impl State {
     pub(super) fn unpublished(&self, edge: Edge) -> Coverage {
         let (mut published, mut open) = (Coverage::default(), self.late_of(edge));
         open.union(&self.untold_of(edge));
-        for window in self.windows.values() {
+        for window in self.index.all.values() {
             let Some(batches) = window.batches.get(&edge) else { continue };
             let unpublished = window.unpublished(edge);
             published.union(&batches.minus(&unpublished));
@@ -433,7 +346,7 @@ impl State {
 
     /// Whether everything read was published.
     pub(super) fn is_settled(&self) -> bool {
-        self.dirty.is_empty() && self.dead.is_empty() && self.late_batches.is_empty()
+        self.index.dirty.is_empty() && self.dead.is_empty() && self.late_batches.is_empty()
     }
 
     /// Whether all publishers have ended.
@@ -463,7 +376,7 @@ impl State {
             counts.received += source.received;
             counts.dead += source.dead;
         }
-        for window in self.windows.range(..(1, i64::MIN)).map(|(_, window)| window) {
+        for window in self.index.all.range(..(1, i64::MIN)).map(|(_, window)| window) {
             if let Some(published) = &window.published {
                 counts.counted += published.counted;
                 counts.duplicates += published.duplicates;
@@ -480,9 +393,9 @@ impl State {
         let is_closed = |(key, window): &(&WindowKey, &Window)| {
             window.published.is_some() && plan.end_of(**key) <= closed_ms
         };
-        let published = self.windows.iter().filter(is_closed).count() as u64;
+        let published = self.index.all.iter().filter(is_closed).count() as u64;
         let gone = self.gone.as_ref().map_or(0, |gone| gone.windows);
-        (self.windows.len() as u64 - published, published + gone)
+        (self.index.all.len() as u64 - published, published + gone)
     }
 }
 

@@ -102,7 +102,7 @@ fn stall(
 fn status_of(facts: &Facts, job: JobId, (log, stream): (&JobLog, &Stream)) -> StreamStatus {
     let mut publishers: Vec<_> = stream.state.publishers(log.stream()).collect();
     publishers.sort_by_key(|publisher| (&publisher.name, publisher.generation));
-    let (waiting, newest_ms) = (stream.state.waiting(), stream.state.newest_ms(log.stream()));
+    let (waiting, newest_ms) = (stream.state.index.waiting(), stream.state.newest_ms(log.stream()));
     let describe = |publisher: &&Publisher| {
         let read = waiting.get(&publisher.edge()).map_or(0, Coverage::count);
         publisher_status(facts, job, (log.stream(), stream), (*publisher, read), newest_ms)
@@ -119,7 +119,7 @@ fn status_of(facts: &Facts, job: JobId, (log, stream): (&JobLog, &Stream)) -> St
         open_windows,
         closed_windows,
         published: stream.state.manifest().map_or(stream.state.rows, |manifest| manifest.rows),
-        lag_ms: stream.state.lag_ms(),
+        lag_ms: stream.state.index.lag_ms(),
         retired: stream.state.retirement(&stream.plan),
         generation: facts.retention.generation(job),
         kept_bytes: stream.plan.retention_ms().map_or(0, |_| stream.state.kept_bytes()),

@@ -164,15 +164,15 @@ impl State {
             !numbers.is_empty()
         };
         let cut = Arc::new(left.cut.clone());
-        for (key, window) in &mut self.windows {
+        for (key, window) in &mut self.index.all {
             window.batches.retain(trim);
             window
                 .published
                 .iter_mut()
-                .filter(|_| plan.has_columns() && !self.dirty.contains(key))
+                .filter(|_| plan.has_columns() && !self.index.dirty.contains(key))
                 .for_each(|last| last.cut = Arc::clone(&cut));
         }
-        self.behind.values_mut().for_each(|batches| batches.retain(trim));
+        self.index.behind.values_mut().for_each(|batches| batches.retain(trim));
         for (edge, source) in &mut self.sources {
             source.sets.retain(|_, numbers| trim(edge, numbers));
             source.age.clone_from(&ages[edge]);

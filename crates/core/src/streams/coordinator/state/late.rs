@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cortado_protocol::stream::{LateSpan, LateTimes};
 use cortado_protocol::{Coverage, Edge};
-use cortado_stream::{Cut, LateBatch, LateEvents, StreamPlan};
+use cortado_stream::{LateBatch, LateEvents, StreamPlan};
 
 use super::State;
 
@@ -50,10 +50,10 @@ impl State {
     /// Returns whether there are any without rows.
     pub(crate) fn settle_late(&mut self, plan: &StreamPlan, before_ms: i64) -> bool {
         let is_settled = |key: &&(u16, i64)| key.0 == 0 && plan.end_of(**key) <= before_ms;
-        let keys = Vec::from_iter(self.dirty.iter().filter(is_settled).copied());
+        let keys = Vec::from_iter(self.index.dirty.iter().filter(is_settled).copied());
         let (parts, mut late) = (self.parts_near(plan, &keys), Vec::new());
         for key in &keys {
-            let Some(window) = self.windows.get(key) else { continue };
+            let Some(window) = self.index.all.get(key) else { continue };
             let parts = parts.within(key.1..plan.end_of(*key)).filter(|_| window.open() > 0);
             late.extend(parts.map(|(part, _)| ((part, 0), key.1)));
             for edge in window.batches.keys() {
@@ -84,9 +84,7 @@ impl State {
             let windows = late.windows.keys().copied().collect();
             batches.push(LateBatch { number: *number, windows });
         }
-        let cut_of = |start: &i64| {
-            Some((*start, Cut::clone(&self.windows.get(&(0, *start))?.published.as_ref()?.cut)))
-        };
+        let cut_of = |start: &i64| Some((*start, self.index.cut_of((0, *start))?.clone()));
         let of_part = batches.iter().filter(|_| edge.is_part()).flat_map(|batch| &batch.windows);
         Some(LateEvents {
             included: of_part.filter_map(cut_of).collect(),

@@ -1,16 +1,14 @@
-//! An event can contradict others with its id, so what counts in a window also depends on earlier
-//! windows. Before new events of an earlier window are published, the published windows that they
-//! affect are published again.
+//! An event can contradict others with its id, so what counts in a window also depends on the batches and parts of the
+//! windows near it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use cortado_protocol::{Coverage, Edge};
 use cortado_stream::batch_set::whole;
-use cortado_stream::{Cut, IdSpan, StreamPlan, Touch, WindowKey};
+use cortado_stream::{IdSpan, StreamPlan, WindowKey};
 
 use super::State;
-use super::span::has_read;
 
 /// Some parts, each with the times of its events.
 pub(super) struct NearParts(Vec<(Edge, Range<i64>)>);
@@ -58,10 +56,10 @@ impl State {
         let last = keys.iter().map(|key| plan.end_of(*key)).max().unwrap_or(i64::MIN);
         let span = |start_ms: i64| {
             let times = plan.id_span(start_ms);
-            let windows = self.windows.range((0, times.start)..(0, times.end));
+            let windows = self.index.all.range((0, times.start)..(0, times.end));
             let windows =
                 windows.filter(|((_, start), window)| *start < last || window.published.is_some());
-            let behind = self.behind.range(times.clone()).map(|(_, batches)| batches);
+            let behind = self.index.behind.range(times.clone()).map(|(_, batches)| batches);
             let mut all = BTreeMap::from_iter(parts.within(times.clone()));
             for (edge, numbers) in
                 windows.map(|(_, window)| &window.batches).chain(behind).flatten()
@@ -74,66 +72,12 @@ impl State {
         spans.filter(|span| !span.batches.is_empty()).collect()
     }
 
-    /// The windows of a round affect others. Those that were published without the new events are
-    /// published again first. Returns the windows of the round that have to wait for that.
-    pub(crate) fn touch(&mut self, keys: &[WindowKey], touches: &[Touch]) -> BTreeSet<WindowKey> {
-        let lacks = |touch: &&Touch| {
-            let published =
-                self.windows.get(&touch.later).and_then(|window| window.published.as_ref());
-            published.is_some_and(|last| !last.cut.contains(&touch.batches))
-        };
-        let touches: Vec<_> = touches.iter().filter(lacks).collect();
-        let mut waiting = BTreeSet::new();
-        for touch in touches.iter().filter(|touch| !keys.contains(&touch.later)) {
-            self.touched.entry(touch.later).or_default().join(&touch.batches);
-            self.dirty.insert(touch.later);
-            waiting.insert(touch.window);
-        }
-        // A window also has to wait if it affects one that waits.
-        loop {
-            let more = touches.iter().filter(|touch| waiting.contains(&touch.later));
-            let more: Vec<_> = more.map(|touch| touch.window).collect();
-            let before = waiting.len();
-            waiting.extend(more);
-            if waiting.len() == before {
-                return waiting;
-            }
-        }
-    }
-
-    /// Two coordinators may have published windows without knowing of each other. Then later windows
-    /// are published again with the events of the earlier ones.
-    pub(super) fn touch_unseen(&mut self, plan: &StreamPlan, key: WindowKey) {
-        let Some(own) = self.windows.get(&key).and_then(|window| window.published.as_ref()) else {
-            return;
-        };
-        let reach = plan.reach_ms();
-        let (from, to) = (key.1.saturating_sub(reach), key.1.saturating_add(reach));
-        let mut touched: Vec<(WindowKey, Cut)> = Vec::new();
-        for (other, window) in self.windows.range((key.0, from)..=(key.0, to)) {
-            let Some(theirs) = window.published.as_ref() else { continue };
-            // One coordinator publishes its windows in order.
-            if *other == key || theirs.place.0 == own.place.0 {
-                continue;
-            }
-            let (earlier, later, at) =
-                if *other < key { (theirs, own, key) } else { (own, theirs, *other) };
-            if !later.cut.contains(&earlier.cut) && !has_read(&earlier.outputs, later.place) {
-                touched.push((at, Cut::clone(&earlier.cut)));
-            }
-        }
-        for (at, cut) in touched {
-            self.touched.entry(at).or_default().join(&cut);
-            self.dirty.insert(at);
-        }
-    }
-
     /// Batches of a publisher that came too late for retired windows, and still decide what counts in
     /// others.
     pub(super) fn late_of(&self, edge: Edge) -> Coverage {
         let settled = self.gone.as_ref().map_or(0, |gone| gone.cut.of(edge));
         let mut late = Coverage::default();
-        for batches in self.behind.values().filter_map(|batches| batches.get(&edge)) {
+        for batches in self.index.behind.values().filter_map(|batches| batches.get(&edge)) {
             late.union(batches);
         }
         late.minus(&Coverage::range(0, settled))
@@ -149,7 +93,7 @@ impl State {
         let Some(gone) = self.gone.as_ref() else { return };
         let kept_ms = gone.retired_ms().saturating_sub(plan.reach_ms());
         if kind == 0 && plan.end_of((kind, start_ms)) > kept_ms {
-            let known = self.behind.entry(start_ms).or_default();
+            let known = self.index.behind.entry(start_ms).or_default();
             for (edge, numbers) in batches {
                 known.entry(edge).or_default().union(&numbers);
             }

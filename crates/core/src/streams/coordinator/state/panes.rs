@@ -13,8 +13,9 @@ use cortado_stream::batch_set::whole;
 use cortado_stream::views::{Counts, Manifest};
 use cortado_stream::{Cut, StreamPlan, batch_set};
 
+use super::State;
+use super::index::{Published, union};
 use super::views::Live;
-use super::{Published, State};
 
 impl State {
     /// The manifest, once this coordinator maintains the views.
@@ -33,7 +34,7 @@ impl State {
         let Some(manifest) = latest.filter(|manifest| self.cut().contains(&manifest.cut)) else {
             return Ok(None);
         };
-        self.dirty = self.windows.keys().copied().collect();
+        self.index.dirty = self.index.all.keys().copied().collect();
         self.settle(&manifest, [])?;
         // It has counted on the runs of another manifest.
         self.compacting = None;
@@ -45,31 +46,9 @@ impl State {
         self.sources.values().filter_map(|source| source.clock_ms(now)).max()
     }
 
-    /// The panes with batches that are not folded, and the retired ones that still decide what counts in others.
-    pub(crate) fn unfolded_panes(&self) -> BTreeSet<i64> {
-        self.dirty.iter().map(|(_, start)| start).chain(self.behind.keys()).copied().collect()
-    }
-
-    fn batches_in(&self, pane: i64) -> Option<&BatchSet> {
-        self.windows
-            .get(&(0, pane))
-            .map(|window| &window.batches)
-            .or_else(|| self.behind.get(&pane))
-    }
-
-    /// The batches of a cut that have events in these panes, and are in no part.
-    pub(crate) fn tail_of(&self, panes: &BTreeSet<i64>, cut: &Cut) -> BatchSet {
-        union(panes.iter().filter_map(|pane| self.batches_in(*pane)), cut)
-    }
-
     /// The same, and the parts with such events.
     pub(crate) fn batches_of(&self, panes: &BTreeSet<i64>, cut: &Cut) -> BatchSet {
-        self.with_parts(self.tail_of(panes, cut), |times| panes.range(times).next().is_some())
-    }
-
-    /// The number of valid events in the panes that start in these times.
-    pub(crate) fn valid_in(&self, times: &Range<i64>) -> u64 {
-        self.windows.range((0, times.start)..(0, times.end)).map(|(_, window)| window.valid).sum()
+        self.with_parts(self.index.tail_of(panes, cut), |times| panes.range(times).next().is_some())
     }
 
     /// Adds the parts whose panes pass a test.
@@ -81,16 +60,6 @@ impl State {
         let parts = self.compacted().events().filter(|(_, panes)| test(panes.clone()));
         batches.extend(parts.map(|(part, _)| whole(part)));
         batches
-    }
-
-    /// The panes with events of batches or parts, retired or not.
-    pub(crate) fn all_panes(&self) -> BTreeSet<i64> {
-        self.windows
-            .range(..(1, i64::MIN))
-            .map(|((_, start), _)| start)
-            .chain(self.behind.keys())
-            .copied()
-            .collect()
     }
 
     /// The batches of a cut that decide which events count in the panes of these times.
@@ -107,15 +76,9 @@ impl State {
         let end =
             times.end.saturating_add(if self.has_corrections() { plan.reach_ms() } else { 0 });
         let start = times.start.saturating_sub(plan.reach_ms() - 1);
-        self.with_parts(union(self.panes_in(start..end), cut), |times| {
+        self.with_parts(union(self.index.panes_in(start..end), cut), |times| {
             start <= *times.end() && *times.start() < end
         })
-    }
-
-    /// The batches of each pane that starts in these times.
-    fn panes_in(&self, Range { start, end }: Range<i64>) -> impl Iterator<Item = &BatchSet> {
-        let kept = self.windows.range((0, start)..(0, end)).map(|(_, window)| &window.batches);
-        self.behind.range(start..end).map(|(_, batches)| batches).chain(kept)
     }
 
     /// The batches of a cut that may have an event within the horizon of one that `batches` have in these panes.
@@ -131,7 +94,7 @@ impl State {
             self.compacted().events().filter(|(part, _)| batches.contains_key(part)),
         );
         let is_met = |pane: &&i64| {
-            self.batches_in(**pane).is_some_and(is_met)
+            self.index.batches_in(**pane).is_some_and(is_met)
                 || parts.iter().any(|(_, times)| times.contains(pane))
         };
         // A correction changes events within the horizon, whose outcomes so far depend on further ones.
@@ -144,7 +107,7 @@ impl State {
                 None => spans.push(start..end),
             }
         }
-        let mut near = union(spans.iter().flat_map(|span| self.panes_in(span.clone())), cut);
+        let mut near = union(spans.iter().flat_map(|span| self.index.panes_in(span.clone())), cut);
         batch_set::extend(&mut near, batches);
         self.with_parts(near, |times| {
             spans.iter().any(|span| span.start <= *times.end() && *times.start() < span.end)
@@ -161,32 +124,20 @@ impl State {
         changed: impl IntoIterator<Item = i64>,
     ) -> Result<(), String> {
         let cut = Arc::new(manifest.cut.clone());
-        self.dirty.extend(changed.into_iter().map(|pane| (0, pane)));
-        for key in std::mem::take(&mut self.dirty) {
+        self.index.dirty.extend(changed.into_iter().map(|pane| (0, pane)));
+        for key in std::mem::take(&mut self.index.dirty) {
             let Counts { counted, duplicates, conflicts } =
                 manifest.panes.get(&key.1).copied().unwrap_or_default();
             let [counted, duplicates, conflicts] =
                 [counted, duplicates, conflicts].map(|events| events.max(0).unsigned_abs());
-            let (paths, groups, alerts, outputs) = Default::default();
-            let (window, cut, place) =
-                (self.windows.entry(key).or_default(), Arc::clone(&cut), (Edge::JOB, 0));
-            window.published = Some(Published {
-                cut,
-                counted,
-                duplicates,
-                conflicts,
-                paths,
-                groups,
-                alerts,
-                place,
-                outputs,
-            });
+            let (window, cut) = (self.index.all.entry(key).or_default(), Arc::clone(&cut));
+            window.published = Some(Published { cut, counted, duplicates, conflicts });
             let (found, valid) =
                 (counted.saturating_add(duplicates).saturating_add(conflicts), window.valid);
             if window.lacks_batches(None) {
-                self.dirty.insert(key);
+                self.index.dirty.insert(key);
             } else if found != valid {
-                self.dirty = self.windows.keys().copied().collect();
+                self.index.dirty = self.index.all.keys().copied().collect();
                 return Err(format!("a pane has {found} events, and its batches say {valid}"));
             }
         }
@@ -198,14 +149,4 @@ impl State {
         let trees = self.manifest().into_iter().flat_map(|manifest| manifest.trees.values());
         trees.flat_map(|tree| tree.live_runs()).flat_map(|run| &run.logged)
     }
-}
-
-fn union<'b>(sets: impl Iterator<Item = &'b BatchSet>, cut: &Cut) -> BatchSet {
-    let mut all = BatchSet::new();
-    batch_set::extend(&mut all, sets.flatten());
-    all.retain(|edge, numbers| {
-        *numbers = numbers.and(&Coverage::range(0, cut.of(*edge)));
-        !numbers.is_empty()
-    });
-    all
 }

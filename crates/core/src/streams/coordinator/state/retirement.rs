@@ -9,12 +9,11 @@ use cortado_protocol::{Coverage, Edge};
 use cortado_stream::compaction::Compacted;
 use cortado_stream::compaction::Sent;
 use cortado_stream::{
-    Checkpoint, Cut, Fence, GoneOutput, GoneSource, GoneSpan, Span, StreamPlan, WindowCount,
-    WindowKey,
+    Checkpoint, Cut, Fence, GoneOutput, GoneSource, StreamPlan, WindowCount, WindowKey,
 };
 
-use super::Window;
-use super::span::SpanSum;
+use super::index::Window;
+use super::windows::Windows;
 use super::{Age, Source, State};
 use crate::streams::log::StreamLog;
 
@@ -192,10 +191,15 @@ impl State {
         let (before_ms, awaited) = self.due.get_or_insert_with(|| {
             (
                 latest_ms,
-                self.dirty.iter().copied().filter(|key| plan.end_of(*key) <= latest_ms).collect(),
+                self.index
+                    .dirty
+                    .iter()
+                    .copied()
+                    .filter(|key| plan.end_of(*key) <= latest_ms)
+                    .collect(),
             )
         });
-        awaited.retain(|key| self.dirty.contains(key));
+        awaited.retain(|key| self.index.dirty.contains(key));
         // Views catch up during the retirement.
         (awaited.is_empty() || plan.has_columns()).then_some(*before_ms)
     }
@@ -219,27 +223,6 @@ impl State {
             .map_or_else(Default::default, |age| age.after(before_ms.min(age.keeping(needed))))
     }
 
-    /// What the windows that end by a time add to the spans that go on.
-    fn retired_spans(&self, plan: &StreamPlan, before_ms: i64) -> Vec<GoneSpan> {
-        let is_cut = |span: &WindowKey| span.1 < before_ms && plan.span_end(*span) > before_ms;
-        let span = |(key, sum): (&WindowKey, &SpanSum)| {
-            let mut sum = sum.clone();
-            let kept =
-                self.windows.range((0, plan.window_start(before_ms))..(0, plan.span_end(*key)));
-            kept.filter_map(|(_, window)| window.published.as_ref())
-                .for_each(|last| sum.remove(*key, &last.paths));
-            let paths = sum.paths.iter().filter(|(_, count)| **count > 0);
-            let paths = paths.map(|(path, count)| (path.to_string(), *count)).collect();
-            GoneSpan { key: *key, windows: sum.windows, paths }
-        };
-        self.spans
-            .iter()
-            .filter(|(key, _)| is_cut(key))
-            .map(span)
-            .filter(|span| span.windows > 0)
-            .collect()
-    }
-
     /// The checkpoint of the windows that end by a time. Everything that was published of them was read.
     /// `generation` is the lowest one of new publishers, if all members have promised that.
     pub(crate) fn checkpoint(
@@ -254,9 +237,10 @@ impl State {
         left.delivered = delivered.map(|(output, at)| (output.clone(), at.clone())).collect();
         left.late += self.late;
         if self.retired_ms().is_none_or(|at| at < plan.last_end_by(before_ms)) {
-            left.spans = self.retired_spans(plan, before_ms);
+            left.spans = self.windows.retired_spans(plan, before_ms);
         }
-        for (key, window) in self.windows.iter().filter(|(key, _)| plan.end_of(**key) <= before_ms)
+        for (key, window) in
+            self.index.all.iter().filter(|(key, _)| plan.end_of(**key) <= before_ms)
         {
             let published = window.published.as_ref();
             if key.0 == 0 {
@@ -374,14 +358,13 @@ impl State {
         let before_ms = left.retired_ms();
         (self.gone, self.fence) = (Some(Arc::clone(&left)), fence);
         let kept_ms = before_ms.saturating_sub(plan.reach_ms());
-        self.behind.retain(|start, _| plan.end_of((0, *start)) > kept_ms);
-        let retired = self.windows.extract_if(.., |key, _| plan.end_of(*key) <= before_ms);
+        self.index.behind.retain(|start, _| plan.end_of((0, *start)) > kept_ms);
+        let retired = self.index.all.extract_if(.., |key, _| plan.end_of(*key) <= before_ms);
         for (key, window) in retired.collect::<Vec<_>>() {
             self.keep_behind(plan, key, window.batches);
         }
-        self.touched.retain(|key, _| plan.end_of(*key) > before_ms);
-        self.dirty.retain(|key| plan.end_of(*key) > before_ms);
-        self.spans.retain(|span, _| plan.span_end(*span) > before_ms);
+        self.windows.retire(plan, before_ms);
+        self.index.dirty.retain(|key| plan.end_of(*key) > before_ms);
         self.sources.retain(|edge, _| !left.cut.is_over(*edge));
         self.sealed.retain(|edge| !left.cut.is_over(*edge));
         self.sources.values_mut().for_each(|source| source.age.retire(kept_ms));
@@ -403,7 +386,6 @@ impl State {
         (self.late, self.late_times) = (0, LateTimes::default());
         self.late_batches.clear();
         self.told_late.clear();
-        self.texts.drop_unused();
     }
 
     /// Puts an [`Edge::past`] in the place of its edges.
@@ -440,13 +422,8 @@ impl State {
             state.ages.insert(*edge, Age::from(*floor));
             state.rows += rows;
         }
-        for GoneSpan { key, windows, paths } in &left.spans {
-            let paths = paths.iter().filter(|(path, _)| Span::has_path(*key, path));
-            let paths = paths.map(|(path, count)| (state.texts.share(path), *count));
-            let sum = SpanSum::new(*windows, paths.collect());
-            state.spans.insert(*key, sum);
-        }
-        state.windows.extend(
+        state.windows = Windows::resumed(&left.spans);
+        state.index.all.extend(
             left.compacted
                 .valid
                 .iter()
@@ -458,7 +435,7 @@ impl State {
             .map(|(part, _)| left.compacted.parts[&part].until_ms)
             .fold(until_ms, i64::max);
         state.compacted_bytes = left.compacted.sent().map(|part| part.bytes).sum();
-        state.dirty = state.windows.keys().copied().collect();
+        state.index.dirty = state.index.all.keys().copied().collect();
         state.gone = Some(left);
         state
     }

@@ -13,25 +13,25 @@ use crate::streams::task::Brief;
 
 /// The state of one edge.
 #[derive(Debug)]
-pub(in crate::streams::coordinator) struct Source {
+pub(crate) struct Source {
     /// The name of its publisher, once a batch was read.
     pub(super) name: String,
     /// Batches whose summaries were read: a gap-free prefix.
-    pub(in crate::streams::coordinator) read: u64,
+    pub(crate) read: u64,
     /// The highest low watermark among them.
-    pub(in crate::streams::coordinator) watermark_ms: Option<i64>,
+    pub(crate) watermark_ms: Option<i64>,
     /// Whether the last of them is the edge's last one.
-    pub(in crate::streams::coordinator) ended: bool,
+    pub(crate) ended: bool,
     /// The same, but not later than an event may be, and without the mark of the last batch.
     pub(super) reached_ms: Option<i64>,
     /// The end of the newest window with a valid event, of the shortest kind.
     pub(super) newest_ms: Option<i64>,
-    pub(in crate::streams::coordinator) received: u64,
-    pub(in crate::streams::coordinator) dead: u64,
+    pub(crate) received: u64,
+    pub(crate) dead: u64,
     /// Their events that came too late; `None` if a checkpoint may include some that were not counted here.
     pub(super) too_late: Option<u64>,
     /// When the last of them was read.
-    pub(in crate::streams::coordinator) heard_at: Duration,
+    pub(crate) heard_at: Duration,
     /// The same of the last one that had more than dead letters.
     active_at: Duration,
     /// When its low watermark last grew.
@@ -121,12 +121,7 @@ impl Source {
 
     /// Whether windows do not wait for the publisher. For the plan's `idle` it has sent no valid event, or its
     /// watermark has stood still while others are in later windows. `newest_ms` is the end of the newest of these.
-    pub(in crate::streams::coordinator) fn is_idle(
-        &self,
-        plan: &StreamPlan,
-        now: Duration,
-        newest_ms: Option<i64>,
-    ) -> bool {
+    pub(crate) fn is_idle(&self, plan: &StreamPlan, now: Duration, newest_ms: Option<i64>) -> bool {
         let idle = Duration::from_millis(plan.idle_ms().unsigned_abs());
         let is_left_behind = now >= self.grown_at + idle && self.newest_ms < newest_ms;
         !self.ended && (now >= self.active_at + idle || is_left_behind)
@@ -139,22 +134,18 @@ impl Source {
     }
 
     /// Whether its batches can be made again. These all name the time at which the publisher was opened.
-    pub(in crate::streams::coordinator) fn is_of_file(&self, publisher: &Publisher) -> bool {
+    pub(crate) fn is_of_file(&self, publisher: &Publisher) -> bool {
         self.sent_at_ms == publisher.opened_ms
     }
 
     /// How long its low watermark has stood still.
-    pub(in crate::streams::coordinator) fn still_for(&self, now: Duration) -> Duration {
+    pub(crate) fn still_for(&self, now: Duration) -> Duration {
         now.saturating_sub(self.grown_at)
     }
 
     /// How long after it was sent the last batch was read, in milliseconds. The clock is also given as the
     /// time since the Unix epoch.
-    pub(in crate::streams::coordinator) fn late_ms(
-        &self,
-        publisher: &Publisher,
-        (now, wall_ms): (Duration, u64),
-    ) -> u64 {
+    pub(crate) fn late_ms(&self, publisher: &Publisher, (now, wall_ms): (Duration, u64)) -> u64 {
         if self.is_of_file(publisher) {
             return 0;
         }

@@ -275,8 +275,8 @@ fn the_state_from_a_checkpoint_equals_the_state_from_all_entries() {
         let dead = state.dead_by_reason();
         assert_eq!((dead.len(), dead["schema"], dead["retired"]), (Reason::ALL.len() + 2, 1, 0));
         assert_eq!(dead.values().sum::<u64>(), counts.dead);
-        let sum = &state.spans[&(0, 0)];
-        assert_eq!((sum.windows, sum.paths.values().sum::<u64>()), (19, 190));
+        let span = &state.known(&plan, &[(0, 11_000)]).spans[0];
+        assert_eq!((span.key, span.windows, span.sums.values().sum::<u64>()), ((0, 0), 19, 190));
         let near = state.near(&plan, &[(0, 11_000)], &state.parts_near(&plan, &[(0, 11_000)]));
         let near = near.iter().map(|span| (span.start_ms, span.batches[0].1.intervals()[0].0));
         let expected = (9..14).map(|number| (number * 1_000, number as u64));
@@ -359,11 +359,15 @@ fn a_window_that_is_touched_is_published_again_before_what_touches_it() {
         let batches = [(a.edge(), batches)].into_iter().collect();
         Touch { window: (0, window), later: (0, later), batches }
     };
-    let known = state.touch(&[(0, 0)], &[touch(0, 5_000, 3), touch(0, 15_000, 4)]);
+    let known = state.windows.touch(
+        &mut state.index,
+        &[(0, 0)],
+        &[touch(0, 5_000, 3), touch(0, 15_000, 4)],
+    );
     assert!(known.is_empty(), "one includes it, the other was never published");
     // The first one touches the second, and that one the third, which is not in the round.
     let touches = [touch(0, 5_000, 4), touch(5_000, 10_000, 4)];
-    let waiting = state.touch(&[(0, 0), (0, 5_000)], &touches);
+    let waiting = state.windows.touch(&mut state.index, &[(0, 0), (0, 5_000)], &touches);
     assert_eq!(waiting, [(0, 0), (0, 5_000)].into_iter().collect());
     // Windows that were published are closed, whatever the watermark.
     let round = state.next_round(&plan, Some(6_000), None).unwrap();
@@ -371,8 +375,9 @@ fn a_window_that_is_touched_is_published_again_before_what_touches_it() {
     let round = state.next_round(&plan, Some(60_000), None).unwrap();
     assert_eq!(keys(&round), [0, 10_000]);
     publish(&mut state, 1, &round);
-    assert!(state.is_settled() && state.touched.is_empty());
-    assert!(state.touch(&[(0, 0), (0, 5_000)], &touches[1..]).is_empty());
+    assert!(state.is_settled());
+    assert!([0, 5_000, 10_000, 15_000].iter().all(|at| state.windows.touched((0, *at)).is_none()));
+    assert!(state.windows.touch(&mut state.index, &[(0, 0), (0, 5_000)], &touches[1..]).is_empty());
 }
 
 #[test]
@@ -442,7 +447,7 @@ fn the_newest_rows_begin_where_the_newest_windows_were_published_last() {
         let round = state.next_round(&plan, Some(60_000), None).unwrap();
         publish(&mut state, number, &round);
     }
-    let begin = |windows| state.latest(windows).of(edge);
+    let begin = |windows| state.windows.latest(&state.outputs, windows).of(edge);
     // The oldest window was published again, last of all.
     assert_eq!(begin(0), (4, 0));
     assert_eq!(begin(1), (2, 0));
@@ -463,7 +468,7 @@ fn events_are_counted_by_part_and_no_more_than_some_parts_are_named() {
     let made = OutputBatch { windows, ..OutputBatch::new(Cut::default(), 0) };
     let edge = Edge::output("n".parse().unwrap(), 1);
     state.published(seconds(0), &plan, one((edge, 0), made));
-    let parts = state.counted_by_part(&plan);
+    let parts = state.windows.counted_by_part(&plan);
     let counted = |part: &str| parts.get(&("metrics.daily".to_owned(), part.to_owned())).copied();
     assert_eq!((counted("p23"), counted("p04"), counted("p03")), (Some(46), Some(8), None));
     assert_eq!((counted("(others)"), parts.len()), (Some(12), 21));
@@ -540,22 +545,22 @@ fn sums_that_lack_what_another_coordinator_published_are_published_again() {
 fn the_lag_is_from_the_newest_window_to_the_newest_published_one() {
     let (a, plan) = (publisher("a", false), plan());
     let mut state = State::default();
-    assert_eq!(state.lag_ms(), None);
+    assert_eq!(state.index.lag_ms(), None);
     let read = |state: &mut State, number: u64, start_ms: i64| {
         state.read((seconds(1), false), &plan, vec![brief(&a, number, start_ms, 60_000)], None);
     };
     [0, 5_000, 15_000].into_iter().zip(0..).for_each(|(at, number)| read(&mut state, number, at));
-    let waiting = |state: &State| state.waiting().remove(&a.edge()).unwrap_or_default();
-    assert_eq!((state.lag_ms(), waiting(&state)), (None, Coverage::range(0, 3)));
+    let waiting = |state: &State| state.index.waiting().remove(&a.edge()).unwrap_or_default();
+    assert_eq!((state.index.lag_ms(), waiting(&state)), (None, Coverage::range(0, 3)));
     let round = state.next_round(&plan, Some(7_000), None).unwrap();
     publish(&mut state, 0, &round);
-    assert_eq!((state.lag_ms(), waiting(&state)), (Some(15_000), Coverage::range(1, 3)));
+    assert_eq!((state.index.lag_ms(), waiting(&state)), (Some(15_000), Coverage::range(1, 3)));
     let round = state.next_round(&plan, Some(60_000), None).unwrap();
     publish(&mut state, 1, &round);
-    assert_eq!((state.lag_ms(), waiting(&state)), (Some(0), Coverage::default()));
+    assert_eq!((state.index.lag_ms(), waiting(&state)), (Some(0), Coverage::default()));
     // A late event waits for a revision.
     read(&mut state, 3, 0);
-    assert_eq!((state.lag_ms(), waiting(&state)), (Some(0), Coverage::range(3, 4)));
+    assert_eq!((state.index.lag_ms(), waiting(&state)), (Some(0), Coverage::range(3, 4)));
 }
 
 #[test]

@@ -35,7 +35,7 @@ impl Maintenance<'_> {
             (self.live.target, self.live.closing_ms) = (read, watermark.min(clock_ms));
         }
         if !self.has_reached_target()
-            && self.new_batches(&self.stream.state.unfolded_panes()).is_empty()
+            && self.new_batches(&self.stream.state.index.unfolded_panes()).is_empty()
         {
             self.live.manifest.cut = self.live.target.clone();
             self.stream.state.settle(&self.live.manifest, [])?;
@@ -66,7 +66,7 @@ impl Maintenance<'_> {
     }
 
     fn new_batches(&self, panes: &BTreeSet<i64>) -> BatchSet {
-        let mut batches = self.stream.state.tail_of(panes, &self.live.target);
+        let mut batches = self.stream.state.index.tail_of(panes, &self.live.target);
         batches.retain(|edge, numbers| {
             *numbers = numbers.minus(&Coverage::range(0, self.live.manifest.cut.of(*edge)));
             !numbers.is_empty()
@@ -86,7 +86,7 @@ impl Maintenance<'_> {
         if self.has_reached_target() || !self.has_room() {
             return false;
         }
-        let (panes, target) = (self.stream.state.unfolded_panes(), &self.live.target);
+        let (panes, target) = (self.stream.state.index.unfolded_panes(), &self.live.target);
         let new = self.new_batches(&panes);
         let (batches, bytes) = self.stream.first_of(self.facts, self.job, &new, self.fold_bytes());
         let left = batch_set::minus(&new, &batches);

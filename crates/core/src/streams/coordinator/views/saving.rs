@@ -134,7 +134,7 @@ fn attach(live: &mut Live, mut manifest: Manifest, checkpoint_ms: Option<i64>) -
 
 impl Stream {
     /// Whether the log has the runs of all views, with all batches that were read.
-    pub(in crate::streams::coordinator) fn has_flushed_views(&self, log: &StreamLog) -> bool {
+    pub(crate) fn has_flushed_views(&self, log: &StreamLog) -> bool {
         !self.plan.has_columns()
             || self.state.manifest().is_some_and(|manifest| {
                 manifest.has_folded(&self.state.cut())
@@ -145,11 +145,7 @@ impl Stream {
     }
 
     /// Adds the manifest to a batch with a checkpoint.
-    pub(in crate::streams::coordinator) fn retire_views(
-        &mut self,
-        log: &StreamLog,
-        batch: &mut OutputBatch,
-    ) {
+    pub(crate) fn retire_views(&mut self, log: &StreamLog, batch: &mut OutputBatch) {
         if let (Some(live), Some(left)) = (&mut self.state.views.live, &batch.retired) {
             let mut manifest = live.manifest.clone();
             // A retirement may have begun before the stream lost its retention. It shortens the life of no view.
@@ -177,7 +173,7 @@ impl Stream {
     }
 
     /// Makes all rows final; returns whether they are published.
-    pub(in crate::streams::coordinator) fn end_views(&mut self, log: &StreamLog) -> bool {
+    pub(crate) fn end_views(&mut self, log: &StreamLog) -> bool {
         let is_flushed = self.has_flushed_views(log);
         let Some(live) = &mut self.state.views.live else { return is_flushed };
         let was_ending = std::mem::replace(&mut live.is_ending, true);
@@ -187,11 +183,7 @@ impl Stream {
     }
 
     /// Whether the checkpoint that was read may be on fewer than W disks, so that a later one could undo it.
-    pub(in crate::streams::coordinator) fn doubts_checkpoint(
-        &self,
-        facts: &Facts,
-        job: JobId,
-    ) -> bool {
+    pub(crate) fn doubts_checkpoint(&self, facts: &Facts, job: JobId) -> bool {
         let floors = facts.retention.floors(job).map(|floors| floors.before_ms);
         (self.plan.has_columns() || facts.has_protocol_24())
             && self.state.gone_before() > floors.max(self.own_checkpoint_ms)

@@ -7,7 +7,7 @@ use cortado_protocol::Edge;
 use cortado_stream::{Span, Tally, WindowKey};
 
 /// How many output batches of each edge the coordinator of a round had read.
-pub(super) type OutputsRead = Arc<[(Edge, u64)]>;
+pub(crate) type OutputsRead = Arc<[(Edge, u64)]>;
 
 /// Whether that coordinator had read an output batch, or a checkpoint that has replaced its edge.
 pub(super) fn has_read(outputs: &OutputsRead, (edge, number): (Edge, u64)) -> bool {
