@@ -41,24 +41,30 @@ use crate::streams::task::StreamOutput;
 mod admission;
 mod age;
 pub(crate) mod barrier;
-mod close_latency;
+
 mod committed;
 mod compaction;
 pub(crate) mod comparison;
+mod crashes;
 mod deliveries;
 mod delivering;
 mod disputes;
 mod duties;
+mod ending;
 mod events;
 mod folds;
 mod gaps;
+mod gate;
+mod gathering;
 mod late;
+mod new_views;
 mod pace;
 mod promises;
 mod reading;
 mod refusals;
 pub(crate) mod requests;
 mod retiring;
+mod round_pacer;
 mod rounds;
 mod sealing;
 mod snapshots;
@@ -66,7 +72,7 @@ mod state;
 mod status;
 mod stream;
 mod vacuum;
-mod vacuuming;
+
 mod views;
 
 use events::Reads;
@@ -153,7 +159,7 @@ impl Streams {
         stream.state.expect(now, log.stream());
         let suspension =
             log.blame().and_then(Blame::suspension).filter(|_| facts.has_protocol_23());
-        stream.update_held(facts, log.stream(), suspension);
+        stream.gate.update(facts, log.stream(), &stream.plan, &stream.state, suspension);
         let is_suspended = stream.is_suspended();
         stream.answer_queries(facts, out, job, &mut self.pins);
         if let Some(manifest) = stream.state.manifest() {
@@ -162,7 +168,7 @@ impl Streams {
         if now < stream.resume_at {
             return Next::Nothing;
         }
-        stream.purge(facts, out, job);
+        stream.vacuums.purge(facts, out, job, &stream.state);
         stream.give_up_frozen(facts, out, job);
         stream.give_up_dropped(log.stream());
         stream.deliver(facts, out, job);
@@ -223,6 +229,13 @@ impl Streams {
         }
     }
 
+    /// A member has purged its log.
+    pub(crate) fn on_purged(&mut self, from: NodeId, job: JobId, before_ms: i64) {
+        if let Some(stream) = self.all.get_mut(&job) {
+            stream.vacuums.purged(from, before_ms);
+        }
+    }
+
     /// A node has refused an entry. If it is a publisher's batch and the node lacks room, the publisher is
     /// slowed down.
     pub(crate) fn lacks_room(
@@ -239,7 +252,7 @@ impl Streams {
     /// An entry is durable here.
     pub(crate) fn appended(&mut self, facts: &Facts, out: &mut Outbox, key: EntryKey) -> Next {
         if let Some(stream) = self.all.get_mut(&key.job) {
-            stream.progress_at = facts.now;
+            stream.gathering.progressed(facts.now);
             // Nothing of a statement is read before its end, but it is alive.
             stream
                 .state
@@ -266,7 +279,7 @@ impl Streams {
     pub(crate) fn after_change(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Next {
         self.reads.give_up_of(Some(job), |node| facts.members.is_lost(node));
         if let Some(stream) = self.all.get_mut(&job) {
-            stream.asked = false;
+            stream.ending.ask_again();
             // Copies are being moved now, so earlier answers about them do not count.
             stream.sealing = None;
             if let Step::Fold { slots, .. } = &mut stream.step {
@@ -280,7 +293,7 @@ impl Streams {
     pub(crate) fn count_again(&mut self, facts: &Facts) {
         for stream in self.all.values_mut() {
             stream.queries.count_again();
-            stream.answered.clear();
+            stream.ending.count_again();
             stream.sealing = None;
             stream.retiring.take_if(|retiring| !retiring.asked.is_enough(facts));
         }
@@ -291,7 +304,7 @@ impl Streams {
         if let Some(stream) = self.all.get_mut(&job)
             && matches!(stream.step, Step::Ask(asked) if asked == attempt)
         {
-            stream.answered.insert(from);
+            stream.ending.heard(from);
         }
     }
 
@@ -320,7 +333,8 @@ impl Streams {
         let Some(stream) = self.all.get_mut(&job) else { return Next::Nothing };
         match &mut stream.step {
             Step::Gather(asked) if *asked == attempt => {
-                (stream.step, stream.gathered_at) = (Step::Idle, facts.now);
+                stream.step = Step::Idle;
+                stream.gathering.ended(facts.now);
             }
             Step::Fold { slots, .. } => slots.take(attempt, slot, part, bytes.clone()),
             _ => return Next::Nothing,
@@ -343,13 +357,13 @@ impl Streams {
         let _within = stream.span.clone().entered();
         match &mut stream.step {
             Step::Gather(asked) if *asked == attempt => {
-                // Asking all nodes may take long: other steps come first before that is repeated.
-                (stream.step, stream.gathered_at) = (Step::Idle, facts.now);
+                stream.step = Step::Idle;
+                stream.gathering.ended(facts.now);
                 stream.ask_again(facts, job);
             }
-            // No node has sent more entries. That proves nothing of those that did not answer in time.
             Step::Ask(asked) if *asked == attempt => {
-                (stream.step, stream.asked) = (Step::Idle, facts.are_read_quorum(&stream.answered));
+                stream.step = Step::Idle;
+                stream.ending.conclude(facts);
             }
             Step::Fold { slots, .. } => {
                 if slots.pass_on(attempt, missing).is_none() {
@@ -471,7 +485,7 @@ impl Streams {
     pub(crate) fn entry_failed(&mut self, facts: &Facts, key: EntryKey, error: &ClientError) {
         let Some(stream) = self.all.get_mut(&key.job) else { return };
         if key.edge == Edge::JOB {
-            stream.new_views.retain(|view, _| JobEntry::number_of_view(*view) != key.number);
+            stream.new_views.failed(key.number);
         }
         if matches!(&stream.step, Step::Store { entry, .. } if entry.head.key == key) {
             tracing::warn!(job = %key.job, error = error.message, "a part can't be stored, so the compaction waits");
@@ -544,17 +558,17 @@ impl Stream {
         if !is_over || facts.misses_too_many() {
             return Next::Nothing;
         }
-        if !self.asked {
-            // A coordinator that this node did not see may have opened another publisher.
+        if !self.ending.has_asked() {
             let attempt = out.fresh_id();
-            (self.step, self.answered) = (Step::Ask(attempt), [facts.config.node].into());
+            self.step = Step::Ask(attempt);
+            self.ending.ask(facts.config.node);
             let needs = vec![(Edge::JOB, Coverage::range(0, JobEntry::NUMBERS))];
             return Next::Gather { job, attempt, needs };
         }
         if !self.end_views(log.stream()) {
             return Next::Nothing;
         }
-        if self.marked {
+        if self.ending.is_marked {
             let summary = status::summary(facts, job, (log, self));
             self.step = Step::Close { summary, written: false, sent: false };
         } else {

@@ -4,18 +4,14 @@
 
 use std::time::Duration;
 
-use cortado_engine::mebi;
 use cortado_protocol::client::BatchOutcome;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::{Admission, PeerMessage, StreamAdmission, StreamNeeds};
-use cortado_protocol::stream::StallCause;
 use cortado_protocol::{Edge, JobId, NodeId, frame};
 
 use super::Streams;
-use super::stream::{Held, Stream};
 use crate::facts::Facts;
 use crate::outbox::Outbox;
-use crate::streams::log::StreamLog;
 
 /// Pause between two counts of the streams' memory.
 const COUNT_EVERY: Duration = Duration::from_secs(1);
@@ -48,7 +44,7 @@ impl Streams {
                     && is_durable(JobEntry::numbers_of(*edge)[0])
         };
         let publishers = needs.publishers.iter().copied().filter(is_opened).collect();
-        let held = self.all.get(&job).and_then(|stream| stream.held.as_ref());
+        let held = self.all.get(&job).and_then(|stream| stream.gate.held());
         let admission = Admission::Stream(StreamAdmission {
             rules: plan.plan.rules(),
             sets: sets.iter().map(|(number, set)| (**number, set.rules)).collect(),
@@ -66,7 +62,7 @@ impl Streams {
 
     /// Bytes of memory that the streams took when they were last counted.
     pub(crate) fn bytes(&self) -> usize {
-        self.all.values().map(|stream| stream.bytes).sum()
+        self.all.values().map(|stream| stream.gate.bytes).sum()
     }
 
     /// Counts the memory of the streams and frees that of old snapshots, if that is due.
@@ -76,62 +72,10 @@ impl Streams {
         }
         self.count_at = facts.now + COUNT_EVERY;
         self.pins.expire(facts.now, facts.config.memory.view_pins());
-        self.all.values_mut().for_each(|stream| stream.bytes = stream.state.bytes());
+        self.all.values_mut().for_each(|stream| stream.gate.bytes = stream.state.bytes());
         let limit = facts.config.memory.streams;
         // While there is room, any stream may use it. Without room, only those above an equal share are held.
         let share = if self.bytes() > limit { limit / self.all.len().max(1) } else { limit };
-        self.all.values_mut().for_each(|stream| stream.share = share);
-    }
-}
-
-impl Stream {
-    /// Finds out whether the stream takes events. `suspension` says why it is suspended, if it is.
-    pub(super) fn update_held(
-        &mut self,
-        facts: &Facts,
-        log: &StreamLog,
-        suspension: Option<String>,
-    ) {
-        let full = || self.lacks_room(facts, log).map(|why| (StallCause::Full, why));
-        let now = suspension.map(|why| (StallCause::Suspended, why)).or_else(full);
-        let before = self.held.take();
-        self.held = now.map(|(cause, why)| {
-            let since = before.filter(|before| before.cause == cause).map(|before| before.since);
-            let since = since.unwrap_or_else(|| {
-                tracing::warn!(cause = cause.name(), why, "the stream takes no events");
-                facts.now
-            });
-            Held { cause, why, since }
-        });
-    }
-
-    fn lacks_room(&self, facts: &Facts, log: &StreamLog) -> Option<String> {
-        if self.bytes > self.share {
-            return Some(format!(
-                "its windows take {} of memory at {}, and it may have {}: raise memory_mib of the nodes, or \
-                 start a stream with a shorter retention or fewer keys",
-                mebi(self.bytes),
-                facts.config.node,
-                mebi(self.share)
-            ));
-        }
-        let kept = self.state.kept_bytes();
-        if let Some(quota) = log.quota_bytes(&self.plan).filter(|quota| kept > *quota) {
-            let advice = match self.plan.has_columns() {
-                true => "raise that with ALTER STREAM … SET (quota_bytes = …)",
-                false => "start a stream with a greater quota, or with a retention_bytes below it",
-            };
-            return Some(format!(
-                "it keeps more than the {quota} bytes of events that its quota_bytes allows: {advice}"
-            ));
-        }
-        let quota = facts.config.streams.quota?;
-        (kept > quota).then(|| {
-            format!(
-                "it keeps more than the {} MiB of events that stream_quota_mib allows: raise that on the \
-                 nodes, or start a stream whose retention_bytes is below it",
-                quota >> 20
-            )
-        })
+        self.all.values_mut().for_each(|stream| stream.gate.share = share);
     }
 }

@@ -52,6 +52,8 @@ pub(super) struct Comparison {
     /// Numbers among which some member has another content.
     suspects: BatchSet,
     disputes: BTreeMap<(Edge, u64), Dispute>,
+    /// How many of the job log's verdicts the coordinator's state reflects.
+    pub(super) followed: usize,
 }
 
 /// One question to all reachable members.

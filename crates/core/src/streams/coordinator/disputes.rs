@@ -51,21 +51,21 @@ impl Stream {
     /// Takes in new verdicts, and goes on with the comparison.
     pub(super) fn compare(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
         let verdicts = &facts.jobs[job].stream().verdicts;
-        if self.verdicts != verdicts.len() && matches!(self.step, Step::Idle) {
+        if self.comparison.followed != verdicts.len() && matches!(self.step, Step::Idle) {
             let was_read = |(edge, number): &_| {
                 (facts.ledger.floor(job, *edge)..self.state.read_of(*edge)).contains(number)
             };
             if verdicts.keys().any(was_read) {
                 self.begin_again(facts, out, job);
             }
-            self.verdicts = verdicts.len();
+            self.comparison.followed = verdicts.len();
         }
         self.comparison.go_on(facts, out, job, self.state.included());
     }
 
     /// Whether it may fold, publish and answer: all that it has read is what the members have.
     pub(super) fn is_undisputed(&self, facts: &Facts, log: &StreamLog) -> bool {
-        self.verdicts == log.verdicts.len() && self.comparison.is_settled(facts)
+        self.comparison.followed == log.verdicts.len() && self.comparison.is_settled(facts)
     }
 
     /// Why it may not, as a sentence.

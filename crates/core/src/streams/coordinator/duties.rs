@@ -1,11 +1,9 @@
 //! The duties of a stream's coordinator. It does one at a time, and they take turns, so that no load keeps one
 //! from being done.
 
-use std::time::Duration;
-
+use cortado_protocol::JobId;
 use cortado_protocol::crash::Crash;
 use cortado_protocol::job::JobEntry;
-use cortado_protocol::{Coverage, Edge, JobId};
 
 use super::events::Reads;
 use super::stream::{Duty, Step, Stream, new_edge};
@@ -16,11 +14,6 @@ use crate::jobs::purpose::Purpose;
 use crate::jobs::task::{READ_STREAM, Task};
 use crate::outbox::Outbox;
 use crate::streams::task::StreamTask;
-
-/// Time for which entries are missing before they are fetched from other nodes.
-const MISSING_FOR: Duration = Duration::from_secs(1);
-/// Time without a further crash after which crashes do not count against a stream that advances.
-const PARDON_AFTER: Duration = Duration::from_secs(600);
 
 impl Stream {
     /// Begins the next duty that has work, or else the end of the stream.
@@ -132,23 +125,15 @@ impl Stream {
 
     /// Fetches what was missing at the last look, too. Other entries are on their way.
     fn gather(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Option<Next> {
-        if facts.now < self.gathered_at + MISSING_FOR {
+        if !self.gathering.is_due(facts.now) {
             return None;
         }
-        self.gathered_at = facts.now;
         let mut missing = reading::gaps(facts, job, &self.state, &self.queries.wanted());
         missing.extend(self.missing_outputs(facts, job));
         missing.extend(self.missing_rows(facts, job));
         missing.extend(self.missing_of_views(facts, job));
         missing.extend(self.missing_of_compaction(facts, job));
-        let before = std::mem::replace(&mut self.missing, missing.clone());
-        let is_quiet = facts.now >= self.progress_at + MISSING_FOR;
-        let lasts = |(edge, numbers): &(Edge, Coverage)| {
-            before
-                .iter()
-                .any(|(earlier, before)| earlier == edge && !before.and(numbers).is_empty())
-        };
-        let needs: Vec<_> = missing.into_iter().filter(|gap| is_quiet || lasts(gap)).collect();
+        let needs = self.gathering.look(facts.now, missing);
         (!needs.is_empty()).then(|| {
             let attempt = out.fresh_id();
             self.step = Step::Gather(attempt);
@@ -156,16 +141,10 @@ impl Stream {
         })
     }
 
-    /// Pardons crashes after which the stream has gone on for long, so that those of a year do not add up.
+    /// Records a pardon of old crashes, if one is due.
     fn pardon(&mut self, facts: &Facts, (job, log): (JobId, &JobLog)) -> Option<Next> {
-        let crashes: Vec<_> = log.blame()?.open().map(Crash::number).collect();
-        if crashes != self.crashes.0 {
-            self.crashes = (crashes, facts.now);
-        }
-        let (crashes, since) = &self.crashes;
-        let is_due = !crashes.is_empty() && self.advanced_at >= *since + PARDON_AFTER;
-        let entry =
-            (is_due && facts.has_protocol_23()).then(|| JobEntry::Pardon(crashes.clone()))?;
-        Some(self.record(job, &entry))
+        let open = log.blame()?.open().map(Crash::number).collect();
+        let crashes = self.crashes.pardoned(facts.now, open, self.advanced_at)?;
+        facts.has_protocol_23().then(|| self.record(job, &JobEntry::Pardon(crashes)))
     }
 }

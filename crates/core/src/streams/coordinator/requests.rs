@@ -265,8 +265,7 @@ impl Streams {
             let status = live_status(facts, *job, (log, stream));
             let dead = stream.state.dead_by_reason();
             let parts = stream.state.windows.counted_by_part(&stream.plan);
-            let (close_latency, overdue) =
-                (stream.close_latency.took(), stream.close_latency.overdue(facts.now));
+            let (close_latency, overdue) = (stream.rounds.took(), stream.rounds.overdue(facts.now));
             Some(StreamMetrics { name, owner, status, dead, parts, close_latency, overdue })
         };
         known.filter_map(metrics).collect()

@@ -10,7 +10,6 @@ use cortado_stream::{Fence, OutputBatch};
 
 use super::promises::Retiring;
 use super::stream::{Step, Stream, new_edge};
-use super::vacuuming::Vacuuming;
 use super::{Streams, reading};
 use crate::facts::Facts;
 use crate::jobs::log::JobLog;
@@ -203,12 +202,11 @@ impl Stream {
         // Until then, each new coordinator folds all batches behind the last checkpoint again.
         let is_repaired =
             manifest.is_some_and(|manifest| self.state.views.has_overruled(&manifest.cut));
-        self.state.compacting().map_or(
-            has_successor
-                || is_repaired
-                || self.vacuum.as_ref().is_some_and(Vacuuming::wants_checkpoint),
-            |compacting| compacting.is_complete,
-        )
+        self.state
+            .compacting()
+            .map_or(has_successor || is_repaired || self.vacuums.wants_checkpoint(), |compacting| {
+                compacting.is_complete
+            })
     }
 
     /// The time of a checkpoint that retires nothing more. There is none without a quorum, since a promise holds up the

@@ -12,6 +12,7 @@ use cortado_protocol::{EntryKey, JobId, Slot, SlotSet, frame};
 use cortado_stream::{EncodedRound, Known, OutputBatch, Touch};
 
 use super::RETRY_AFTER;
+use super::round_pacer::ROUND_EVERY;
 use super::state::rounds::Round;
 use super::stream::{Folded, Step, Stream};
 use crate::config::PlantedBug;
@@ -21,12 +22,6 @@ use crate::jobs::slot_round::SlotRound;
 use crate::outbox::Outbox;
 use crate::streams::log::StreamLog;
 use crate::streams::task::{Making, Packing, PublishedBatch, StreamTask};
-
-/// Pause between two rounds. The rest of a sweep does not wait for it, nor does the first revision of a window.
-const ROUND_EVERY: Duration = Duration::from_millis(100);
-/// A round of several parts is followed by as many pauses, up to this number. Otherwise a trickle of late events
-/// would write a large window again and again.
-const MOST_PAUSES: u64 = 20;
 
 /// How rounds are encoded now.
 pub(super) fn packing(facts: &Facts) -> Packing {
@@ -45,8 +40,9 @@ impl Stream {
         out: &mut Outbox,
         (job, log): (JobId, &JobLog),
     ) -> bool {
-        let is_early = facts.now < self.round_at && !self.may_hurry(log.stream());
-        if is_early && facts.now + ROUND_EVERY < self.round_at {
+        let pause = self.rounds.pause_left(facts.now);
+        let is_early = !pause.is_zero() && !self.may_hurry(log.stream());
+        if is_early && pause > ROUND_EVERY {
             return false;
         }
         let (watermark, frozen) = self.note_closable(facts, job, log.stream());
@@ -85,8 +81,7 @@ impl Stream {
         let watermark =
             self.state.watermark(log, &self.plan, facts.now).filter(|_| !self.plan.has_columns());
         let frozen = facts.retention.promised(job);
-        self.close_latency
-            .expect(facts.now, self.state.index.closable(&self.plan, watermark, frozen));
+        self.rounds.expect(facts.now, self.state.index.closable(&self.plan, watermark, frozen));
         (watermark, frozen)
     }
 
@@ -201,21 +196,21 @@ impl Stream {
             return;
         }
         self.commit_view_step(facts, key.job);
-        self.marked = batch.end.is_some();
+        self.ending.is_marked = batch.end.is_some();
         self.stuck &= batch.windows.is_empty() && batch.late.is_empty();
         if !batch.windows.is_empty() || !batch.late.is_empty() || self.state.has_letters() {
             self.advanced_at = now;
         }
         if !batch.windows.is_empty() || self.state.has_letters() && batch.attachment.is_none() {
-            self.round_at = now + ROUND_EVERY * (key.number + 1 - first).min(MOST_PAUSES) as u32;
+            self.rounds.pause(now, key.number + 1 - first);
         }
-        self.close_latency.published(now, batch.windows.iter().map(|window| window.key));
+        self.rounds.published(now, batch.windows.iter().map(|window| window.key));
         if let Some(left) = &batch.retired {
             let retires = self.plan.last_end_by(left.retired_ms())
                 > self.state.retired_ms().unwrap_or(Floors::NOTHING_RETIRED.end);
             let what = if retires { "windows are retired" } else { "a checkpoint is written" };
             tracing::info!(job = %key.job, before_ms = left.before_ms, parts = left.compacted.parts.len(), "{what}");
-            self.advance_vacuum(facts.jobs[key.job].stream(), left.before_ms);
+            self.vacuums.advance(&self.state, facts.jobs[key.job].stream(), left.before_ms);
             let retired =
                 PeerMessage::Retired { job: key.job, floors: left.floors((key.edge, first)) };
             out.send_to_all(facts.roster.known(), &retired);

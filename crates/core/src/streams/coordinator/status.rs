@@ -10,8 +10,9 @@ use cortado_protocol::stream::{
 };
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, SlotSet, content_hash};
 
+use super::gate::Held;
 use super::reading;
-use super::stream::{Held, Step, Stream};
+use super::stream::{Step, Stream};
 use crate::facts::Facts;
 use crate::jobs::log::JobLog;
 use crate::storage::record::Located;
@@ -63,7 +64,7 @@ fn stall(
         let for_ms = facts.now.saturating_sub(since).as_millis() as u64;
         Some(Stall { cause, for_ms, why: why.to_owned() })
     };
-    if let Some(Held { cause, why, since }) = &stream.held {
+    if let Some(Held { cause, why, since }) = stream.gate.held() {
         return stall(*cause, *since, why);
     }
     if facts.now >= stream.advanced_at + STALLED_AFTER {
@@ -198,7 +199,7 @@ fn waits_for(
     if let Err(reason) = facts.replicas_suffice() {
         return Some(reason);
     }
-    if let Some(held) = &stream.held {
+    if let Some(held) = stream.gate.held() {
         return Some(held.why.clone());
     }
     if log.stream().schemas.is_empty() {

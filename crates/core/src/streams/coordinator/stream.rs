@@ -1,29 +1,31 @@
 //! What a coordinator knows of one stream, and its current step.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::entry::Entry;
-use cortado_protocol::job::JobEntry;
-use cortado_protocol::stream::{StallCause, Vacuumed};
-use cortado_protocol::view::{ViewId, ViewSpec};
-use cortado_protocol::{Coverage, Edge, JobId, NodeId, SlotSet};
+use cortado_protocol::stream::StallCause;
+use cortado_protocol::{Edge, JobId, SlotSet};
 use cortado_stream::{LateEvents, OutputBatch, StreamPlan};
 use tracing::Span;
 
 use super::barrier::Queries;
-use super::close_latency::CloseLatency;
 use super::committed::Committed;
 use super::comparison::Comparison;
+use super::crashes::Crashes;
 use super::deliveries::Deliveries;
+use super::ending::Ending;
+use super::gate::Gate;
+use super::gathering::Gathering;
+use super::new_views::NewViews;
 use super::pace::Pace;
 use super::promises::{Retiring, Sealing};
 use super::refusals::Refusals;
+use super::round_pacer::RoundPacer;
 use super::state::State;
 use super::state::rounds::Round;
-use super::vacuuming::Vacuuming;
+use super::vacuum::Vacuums;
 use crate::facts::Facts;
 use crate::jobs::purpose::Purpose;
 use crate::jobs::slot_round::SlotRound;
@@ -41,9 +43,8 @@ pub(super) struct Stream {
     pub(super) state: State,
     /// Which batches of publishers may be read.
     pub(super) committed: Committed,
-    /// Whether the members have the same contents, and how many of the log's verdicts the state reflects.
+    /// Whether the members have the same contents.
     pub(super) comparison: Comparison,
-    pub(super) verdicts: usize,
     pub(super) step: Step,
     /// The duty whose turn is next.
     pub(super) duty: Duty,
@@ -54,33 +55,12 @@ pub(super) struct Stream {
     pub(super) since: Duration,
     /// No step is taken before this time.
     pub(super) resume_at: Duration,
-    /// When a batch was last durable here.
-    pub(super) progress_at: Duration,
-    /// When missing entries were last looked for, and which ones were missing.
-    pub(super) gathered_at: Duration,
-    pub(super) missing: Vec<(Edge, Coverage)>,
-    /// No round begins before this time, unless windows wait.
-    pub(super) round_at: Duration,
     /// When a round was last published, or nothing waited for one.
     pub(super) advanced_at: Duration,
     /// When windows were last retired, or none were due.
     pub(super) retired_at: Duration,
-    /// Bytes of memory that the state took at the last count, and how many it may take.
-    pub(super) bytes: usize,
-    pub(super) share: usize,
-    /// Why it takes no events, if it takes none.
-    pub(super) held: Option<Held>,
-    /// The crashes that count against it, and since when there has been no further one.
-    pub(super) crashes: (Vec<u64>, Duration),
     /// Why the last round could not be published, if so.
     pub(super) trouble: Option<String>,
-    /// Whether all members were asked for missing entries of the job log since the last change of
-    /// members.
-    pub(super) asked: bool,
-    /// The members that have answered that question.
-    pub(super) answered: BTreeSet<NodeId>,
-    /// Whether the batch that ends the stream is durable.
-    pub(super) marked: bool,
     /// Whether no owner could complete some slot of the last round.
     pub(super) stuck: bool,
     /// The sealing in progress.
@@ -92,36 +72,27 @@ pub(super) struct Stream {
     /// The requests for snapshots.
     pub(super) queries: Queries,
     pub(super) pace: Pace,
-    /// The vacuum in progress, and the last outcomes by their ids.
-    pub(super) vacuum: Option<Vacuuming>,
-    pub(super) vacuumed: VecDeque<(u64, Vacuumed)>,
+    /// The entries that are missing here.
+    pub(super) gathering: Gathering,
+    /// When rounds may begin, and how long windows wait for them.
+    pub(super) rounds: RoundPacer,
+    /// Whether it takes events.
+    pub(super) gate: Gate,
+    pub(super) crashes: Crashes,
+    pub(super) ending: Ending,
+    pub(super) vacuums: Vacuums,
     /// When the need for a compaction is looked at next.
     pub(super) compact_at: Duration,
     /// The number of parts that this coordinator has written.
     pub(super) parts_written: u64,
-    /// The successors whose entries are being written, by the numbers of their statements.
-    pub(super) successors: BTreeMap<u64, JobEntry>,
-    /// Views whose entries are being written, and the last id that this coordinator has given to one.
-    pub(super) new_views: BTreeMap<ViewId, ViewSpec>,
-    pub(super) last_view: Option<ViewId>,
-    /// The ids of the views whose names are being reserved.
-    pub(super) reserving: BTreeMap<ViewId, String>,
+    /// The views that are being created or replaced.
+    pub(super) new_views: NewViews,
     /// The deliveries to webhooks.
     pub(super) deliveries: Deliveries,
-    /// How long windows wait to be published.
-    pub(super) close_latency: CloseLatency,
     /// The nodes that have no room for batches of publishers.
     pub(super) refusals: Refusals,
     /// What is logged about it has this span's fields.
     pub(super) span: Span,
-}
-
-/// Why a stream takes no events.
-pub(super) struct Held {
-    pub(super) cause: StallCause,
-    /// The details and what to do, as a sentence.
-    pub(super) why: String,
-    pub(super) since: Duration,
 }
 
 /// A duty. They follow each other in this order.
@@ -239,7 +210,6 @@ impl Stream {
             state: State::default(),
             committed: Committed::default(),
             comparison: Comparison::default(),
-            verdicts: 0,
             step: Step::Idle,
             duty: Duty::Read,
             edge,
@@ -247,20 +217,9 @@ impl Stream {
             compact_at: now,
             since: now,
             resume_at: now,
-            progress_at: now,
-            gathered_at: now,
-            missing: Vec::new(),
-            round_at: now,
             advanced_at: now,
             retired_at: now,
-            bytes: 0,
-            share: usize::MAX,
-            held: None,
-            crashes: (Vec::new(), now),
             trouble: None,
-            asked: false,
-            answered: BTreeSet::new(),
-            marked: false,
             stuck: false,
             sealing: None,
             retiring: None,
@@ -268,15 +227,15 @@ impl Stream {
             queries: Queries::default(),
             pace: Pace::default(),
             set: None,
-            vacuum: None,
-            vacuumed: VecDeque::new(),
             parts_written: 0,
-            successors: BTreeMap::new(),
-            new_views: BTreeMap::new(),
-            last_view: None,
-            reserving: BTreeMap::new(),
             deliveries: Deliveries::default(),
-            close_latency: CloseLatency::default(),
+            gathering: Gathering::new(now),
+            rounds: RoundPacer::default(),
+            gate: Gate::default(),
+            crashes: Crashes::default(),
+            ending: Ending::default(),
+            vacuums: Vacuums::default(),
+            new_views: NewViews::default(),
             refusals: Refusals::default(),
             span,
         }
@@ -299,7 +258,7 @@ impl Stream {
 
     /// Whether it folds and publishes nothing, because it has crashed nodes.
     pub(super) fn is_suspended(&self) -> bool {
-        self.held.as_ref().is_some_and(|held| held.cause == StallCause::Suspended)
+        self.gate.held().is_some_and(|held| held.cause == StallCause::Suspended)
     }
 
     /// Whether it has read what was published before, or stands still and has to say why.

@@ -2,17 +2,17 @@
 //!
 //! Only the coordinator's memory knows of it. The client repeats its request, so a new coordinator begins again.
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::{Vacuum, Vacuumed};
 use cortado_protocol::{JobId, NodeId};
+use cortado_stream::Cut;
 use cortado_stream::compaction::Holds;
 
-use super::Streams;
 use super::promises::Asked;
-use super::stream::Stream;
-use super::vacuuming::{Phase, Vacuuming};
+use super::state::State;
 use crate::facts::Facts;
 use crate::outbox::Outbox;
 use crate::streams::log::StreamLog;
@@ -22,29 +22,60 @@ const PURGE_PATIENCE: Duration = Duration::from_secs(600);
 /// The outcomes that are kept for their clients.
 const OUTCOMES: usize = 64;
 
-impl Streams {
+/// The vacuum of a stream that is in progress, and the last outcomes by their ids.
+#[derive(Default)]
+pub(super) struct Vacuums {
+    running: Option<Running>,
+    outcomes: VecDeque<(u64, Vacuumed)>,
+}
+
+struct Running {
+    request: Vacuum,
+    /// The batches that were read when the request came.
+    cut: Cut,
+    phase: Phase,
+    outcome: Vacuumed,
+}
+
+enum Phase {
+    Compacting,
+    /// One more checkpoint ends the generations of old publishers, and of parts that were written in vain.
+    Settling,
+    /// The members purge what is below the floors of this time.
+    Purging(i64, Asked),
+}
+
+impl Vacuums {
+    /// The request that waits for a compaction, and the batches that this has to cover.
+    pub(super) fn waiting(&self) -> Option<(&Vacuum, &Cut)> {
+        let running = self.running.as_ref()?;
+        matches!(running.phase, Phase::Compacting).then_some((&running.request, &running.cut))
+    }
+
+    pub(super) fn wants_checkpoint(&self) -> bool {
+        matches!(self.running, Some(Running { phase: Phase::Settling, .. }))
+    }
+
     /// A member has purged its log.
-    pub(crate) fn on_purged(&mut self, from: NodeId, job: JobId, before_ms: i64) {
-        if let Some(Vacuuming { phase: Phase::Purging(wanted_ms, asked), .. }) =
-            self.all.get_mut(&job).and_then(|stream| stream.vacuum.as_mut())
+    pub(super) fn purged(&mut self, from: NodeId, before_ms: i64) {
+        if let Some(Running { phase: Phase::Purging(wanted_ms, asked), .. }) = &mut self.running
             && before_ms >= *wanted_ms
         {
             asked.heard(from);
         }
     }
-}
 
-impl Stream {
     /// The outcome of a vacuum. Without one, it begins unless another vacuum runs.
-    pub(super) fn ask_for_vacuum(&mut self, request: Vacuum) -> Option<Vacuumed> {
+    pub(super) fn ask(&mut self, state: &State, request: Vacuum) -> Option<Vacuumed> {
         let known = self
-            .vacuumed
+            .outcomes
             .iter()
             .find(|(id, _)| *id == request.id)
             .map(|(_, outcome)| outcome.clone());
         if known.is_none() {
-            self.vacuum.get_or_insert_with(|| Vacuuming {
-                wanted: (request, self.state.cut()),
+            self.running.get_or_insert_with(|| Running {
+                request,
+                cut: state.cut(),
                 phase: Phase::Compacting,
                 outcome: Vacuumed::default(),
             });
@@ -53,10 +84,10 @@ impl Stream {
     }
 
     /// This coordinator's checkpoint of a time is durable, and is about to be taken in.
-    pub(super) fn advance_vacuum(&mut self, log: &StreamLog, before_ms: i64) {
-        let Some(vacuum) = &mut self.vacuum else { return };
-        let done = self.state.complete_compaction().filter(|done| {
-            done.committed_ms == Some(before_ms) && done.vacuum == Some(vacuum.wanted.0.id)
+    pub(super) fn advance(&mut self, state: &State, log: &StreamLog, before_ms: i64) {
+        let Some(vacuum) = &mut self.running else { return };
+        let done = state.complete_compaction().filter(|done| {
+            done.committed_ms == Some(before_ms) && done.vacuum == Some(vacuum.request.id)
         });
         match (&vacuum.phase, done) {
             (Phase::Compacting, Some(done)) => {
@@ -84,9 +115,9 @@ impl Stream {
     }
 
     /// Asks the members to purge their logs, and ends the vacuum when they have.
-    pub(super) fn purge(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
-        let Some(Vacuuming { wanted, phase: Phase::Purging(before_ms, asked), outcome }) =
-            &mut self.vacuum
+    pub(super) fn purge(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, state: &State) {
+        let Some(Running { request, phase: Phase::Purging(before_ms, asked), outcome, .. }) =
+            &mut self.running
         else {
             return;
         };
@@ -103,15 +134,15 @@ impl Stream {
                 .into_iter()
                 .for_each(|to| out.send(to, PeerMessage::Purge { job, floors: floors.clone() }));
         }
-        self.vacuumed.push_front((
-            wanted.0.id,
+        self.outcomes.push_front((
+            request.id,
             Vacuumed {
                 absent: asked.unheard(facts),
-                letters: self.state.compacted().letters(),
+                letters: state.compacted().letters(),
                 ..outcome.clone()
             },
         ));
-        self.vacuumed.truncate(OUTCOMES);
-        self.vacuum = None;
+        self.outcomes.truncate(OUTCOMES);
+        self.running = None;
     }
 }

@@ -55,7 +55,7 @@ impl Stream {
         }
         let cut = manifest.map_or_else(|| self.state.cut(), |manifest| manifest.cut.clone());
         let planner = Planner { facts, job, log, stream: self, manifest, cut };
-        let vacuum = self.vacuum.as_ref().and_then(|vacuum| vacuum.waiting());
+        let vacuum = self.vacuums.waiting();
         if vacuum.is_none() && !planner.is_due() {
             Planned::Nothing
         } else if planner.is_ready(vacuum.map(|(_, cut)| cut)) {
@@ -116,7 +116,7 @@ impl Planner<'_> {
     }
 
     fn is_quiet(&self) -> bool {
-        self.facts.now >= self.stream.progress_at + QUIET_AFTER
+        self.stream.gathering.is_quiet_for(self.facts.now, QUIET_AFTER)
             && self.cut.reaches(&self.stream.state.cut())
     }
 

@@ -7,9 +7,8 @@ use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::stream::{Publisher, StreamResponse};
-use cortado_protocol::view::{Succession, ViewId, ViewOptions, ViewResponse, ViewSpec};
+use cortado_protocol::view::{Succession, ViewOptions, ViewResponse, ViewSpec};
 use cortado_stream::Webhook;
-use cortado_stream::views::next_view_id;
 
 use super::answer::{Answer, not_ended, now};
 use super::checks::{bad_input, check_definition, check_webhook};
@@ -19,7 +18,6 @@ use crate::jobs::plan_cache::NotReady;
 use crate::outbox::Outbox;
 use crate::streams::coordinator::stream::Stream;
 use crate::streams::view_log::StoredView;
-use crate::tables::names;
 
 /// The entry that gives a stream another name, behind the prefix of its client.
 pub(super) fn rename(facts: &Facts, log: &JobLog, name: String) -> Result<JobEntry, ClientError> {
@@ -147,7 +145,7 @@ pub(super) fn replace(
     let filling = |batches| {
         Ok(now(ClientResponse::Stream(StreamResponse::View(ViewResponse::Filling(batches)))))
     };
-    stream.successors.retain(|_, entry| matches!(entry, JobEntry::Successor { view, succession, .. } if views.get(*view).is_none() && !views.is_gone(*view) && !views.is_gone(succession.of)));
+    let unrecorded = stream.new_views.unrecorded_successor(views, succession.statement);
     if let Some(new) = views.all().find(|view| {
         view.succession.as_ref().is_some_and(|known| known.statement == succession.statement)
     }) {
@@ -166,8 +164,8 @@ pub(super) fn replace(
     let old = views
         .get(succession.of)
         .ok_or_else(|| ClientError::new(ErrorKind::NotFound, "the view was dropped or replaced"))?;
-    if let Some(entry) = stream.successors.get(&succession.statement) {
-        return Ok(Answer::Record(entry.clone().into()));
+    if let Some(entry) = unrecorded {
+        return Ok(Answer::Record(entry.into()));
     }
     if views.all().any(|other| views.awaited(other) == Some(old.id)) {
         return Err(being_replaced().into());
@@ -192,16 +190,13 @@ pub(super) fn replace(
     }
     check_definition(facts, out, job, stream, &spec)?;
     succession.forgotten.sort_unstable();
-    let last = views.last_id().max(stream.last_view).max(names::last_view(facts, job));
-    // The revisions between both views are for the keys that end.
-    let last = last.map(|ViewId(last)| ViewId(last.saturating_add(1)));
-    let view = *stream.last_view.insert(next_view_id(last, facts.wall_ms, true));
+    let view = stream.new_views.successor_id(facts, job);
     // Readers that are new, or whose keys change, get all rows.
     let goes_on = succession.has_same_keys
         && spec.name == old.spec.name
         && (old.webhook.is_some() || spec.webhook.is_none());
     let (statement, rows_of) = (succession.statement, if goes_on { old.rows_of } else { view });
     let entry = JobEntry::Successor { view, spec, rows_of, succession };
-    stream.successors.insert(statement, entry.clone());
+    stream.new_views.write_successor(statement, entry.clone());
     Ok(Answer::Record(entry.into()))
 }

@@ -62,7 +62,7 @@ impl Listing<'_> {
         let is_closed = stream.is_settled_here(facts, job)
             && stream.state.gone_before() == floors.map(|floors| floors.before_ms)
             && !stream.state.is_torn(&cut)
-            && !stream.marked
+            && !stream.ending.is_marked
             && log.seals.iter().all(|(edge, seal)| cut.of(*edge) >= seal.end)
             && cut.edges().all(|(edge, end)| end == 0 || log.publishers.contains_key(&edge))
             && stream.missing_of_views(facts, job).iter().all(|(edge, _)| *edge != Edge::JOB);

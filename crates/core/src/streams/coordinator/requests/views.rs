@@ -13,7 +13,7 @@ use cortado_protocol::stream::Vacuum;
 use cortado_protocol::stream::{SchemaFile, StreamResponse};
 use cortado_protocol::view::{PageRequest, VIEWS, ViewId, ViewRequest, ViewResponse, ViewSpec};
 use cortado_protocol::{Coverage, Edge, JobId};
-use cortado_stream::views::{Manifest, Pinned, next_view_id};
+use cortado_stream::views::{Manifest, Pinned};
 use cortado_stream::{Columns, SchemaSet, StreamPlan, Webhook};
 
 use super::answer::{Answer, not_ended, now, once_planned};
@@ -173,7 +173,9 @@ impl Streams {
         if request.letters.text.as_ref().is_some_and(String::is_empty) {
             return Err(bad_input("the text of the dead letters is empty".to_owned()));
         }
-        Ok(ClientResponse::Stream(StreamResponse::Vacuumed(stream.ask_for_vacuum(request))))
+        Ok(ClientResponse::Stream(StreamResponse::Vacuumed(
+            stream.vacuums.ask(&stream.state, request),
+        )))
     }
 
     fn running(&mut self, log: &JobLog, job: JobId) -> Result<&mut Stream, ClientError> {
@@ -269,8 +271,8 @@ fn create(
 ) -> Result<Answer, NotReady> {
     let log = &facts.jobs[job];
     let views = &log.stream().views;
-    stream.new_views.retain(|view, _| views.get(*view).is_none() && !views.is_gone(*view));
-    let all = || views.current().map(|view| (&view.id, &view.spec)).chain(&stream.new_views);
+    let unrecorded = stream.new_views.unrecorded(views);
+    let all = || views.current().map(|view| (&view.id, &view.spec)).chain(unrecorded);
     let has_lost =
         |view: &ViewId| names::is_dropped(facts, NameId { stream: job, view: Some(*view) });
     match all().find(|(view, known)| known.name == spec.name && !has_lost(view)) {
@@ -297,25 +299,12 @@ fn create(
         None => {}
     }
     check_definition(facts, out, job, stream, &spec)?;
-    let begun = stream.reserving.extract_if(.., |_, name| *name == spec.name).next();
-    let view = begun
-        .map(|(view, _)| view)
-        .filter(|view| {
-            Some(*view) > views.last_of(&spec.name) && names::is_usable(facts, job, *view)
-        })
-        .unwrap_or_else(|| {
-            // By the clock it also replaces a view of its name that was never acknowledged, and turns up later.
-            let last = views.last_id().max(stream.last_view).max(names::last_view(facts, job));
-            *stream.last_view.insert(next_view_id(last, facts.wall_ms, facts.has_protocol_24()))
-        });
+    let view = stream.new_views.id_for(facts, job, &spec.name);
     if let Some(reserve) = names::reserve_view(facts, job, view, &spec.name) {
-        if stream.reserving.len() >= VIEWS {
-            stream.reserving.pop_first();
-        }
-        stream.reserving.insert(view, spec.name);
+        stream.new_views.reserve(view, spec.name);
         return Ok(Answer::Catalog(reserve.into()));
     }
-    stream.new_views.insert(view, spec.clone());
+    stream.new_views.write(view, spec.clone());
     Ok(Answer::Record(JobEntry::View(view, spec).into()))
 }
 

@@ -1,6 +1,6 @@
-//! How long windows wait to be published: from the moment when this coordinator has read that the watermark
-//! is beyond their end, until their rows are on W disks. Windows that another coordinator publishes do not
-//! count here. The stream notes both moments, and the metrics read the result.
+//! When rounds may begin, and how long windows wait for them: from the moment when this coordinator has read that the
+//! watermark is beyond their end, until their rows are on W disks. Windows that another coordinator publishes do not
+//! count here.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,15 +9,33 @@ use cortado_stream::WindowKey;
 
 use crate::metrics::Durations;
 
-/// The windows that wait to be published, and how long the published ones have waited.
+/// Pause between two rounds. The rest of a sweep does not wait for it, nor does the first revision of a window.
+pub(super) const ROUND_EVERY: Duration = Duration::from_millis(100);
+/// A round of several parts is followed by as many pauses, up to this number. Otherwise a trickle of late events
+/// would write a large window again and again.
+const MOST_PAUSES: u64 = 20;
+
+/// The pause after a round, the windows that wait to be published, and how long the published ones have waited.
 #[derive(Debug, Default)]
-pub(super) struct CloseLatency {
+pub(super) struct RoundPacer {
+    /// No round begins before this time, unless windows wait.
+    next_at: Duration,
     /// Since when each window can be closed.
     since: BTreeMap<WindowKey, Duration>,
     took: Durations,
 }
 
-impl CloseLatency {
+impl RoundPacer {
+    /// A round of so many entries was published.
+    pub(super) fn pause(&mut self, now: Duration, entries: u64) {
+        self.next_at = now + ROUND_EVERY * entries.min(MOST_PAUSES) as u32;
+    }
+
+    /// What is left of the pause.
+    pub(super) fn pause_left(&self, now: Duration) -> Duration {
+        self.next_at.saturating_sub(now)
+    }
+
     /// These windows can be closed now, and no others.
     pub(super) fn expect(&mut self, now: Duration, windows: impl Iterator<Item = WindowKey>) {
         let before = std::mem::take(&mut self.since);
@@ -50,7 +68,7 @@ mod tests {
     fn a_window_waits_from_when_it_can_be_closed_until_it_is_published() {
         let seconds = Duration::from_secs;
         let (a, b, c) = ((0, 0), (0, 1_000), (0, 2_000));
-        let mut latency = CloseLatency::default();
+        let mut latency = RoundPacer::default();
         latency.expect(seconds(10), [a, b].into_iter());
         latency.expect(seconds(11), [a, b, c].into_iter());
         assert_eq!(latency.overdue(seconds(13)), seconds(3));
