@@ -10,6 +10,7 @@ use cortado_protocol::view::Acknowledgement;
 use cortado_protocol::{Edge, Rules, frame};
 use cortado_stream::{Columns, SchemaSet, StreamPlan};
 
+use super::definition::DefinitionError;
 use super::view_log::ViewLog;
 
 /// The schema sets of a stream, by number.
@@ -21,7 +22,7 @@ pub struct StoredSet {
     pub(crate) files: Vec<SchemaFile>,
     pub(crate) rules: Rules,
     compiled: OnceLock<SchemaSet>,
-    columns: OnceLock<Result<Columns, String>>,
+    columns: OnceLock<Result<Columns, DefinitionError>>,
 }
 
 impl StoredSet {
@@ -31,8 +32,12 @@ impl StoredSet {
     }
 
     /// The columns that are in force with it, in the stream with this plan.
-    pub(crate) fn columns(&self, plan: &StreamPlan) -> Result<&Columns, String> {
-        self.columns.get_or_init(|| plan.columns_in(&self.files)).as_ref().map_err(String::clone)
+    pub(crate) fn columns(&self, plan: &StreamPlan) -> Result<&Columns, DefinitionError> {
+        let compile = || {
+            plan.columns_in(&self.files)
+                .map_err(|why| DefinitionError::Columns { why: why.to_string() })
+        };
+        self.columns.get_or_init(compile).as_ref().map_err(Clone::clone)
     }
 
     /// The set that explains dead letters. The first task that needs it compiles it.
@@ -118,16 +123,18 @@ impl StreamLog {
     }
 
     /// The columns that are in force, in the stream with this plan.
-    pub(crate) fn columns<'c>(&'c self, plan: &'c StreamPlan) -> Result<&'c Columns, String> {
+    pub(crate) fn columns<'c>(
+        &'c self,
+        plan: &'c StreamPlan,
+    ) -> Result<&'c Columns, DefinitionError> {
         self.schemas.values().next_back().map_or(Ok(plan.columns()), |set| set.columns(plan))
     }
 
     /// The plan with the options that are in force.
     pub(crate) fn altered(&self, plan: &Arc<StreamPlan>) -> Arc<StreamPlan> {
         // The coordinator has checked them.
-        self.columns(plan)
-            .and_then(|columns| plan.with_options(columns))
-            .map_or_else(|_| Arc::clone(plan), Arc::new)
+        let altered = self.columns(plan).ok().and_then(|columns| plan.with_options(columns).ok());
+        altered.map_or_else(|| Arc::clone(plan), Arc::new)
     }
 
     /// The version of the stream's name.

@@ -135,7 +135,11 @@ fn round(making: Box<Making>, records: &dyn Records) -> Result<StreamOutput, Sto
         Made::Touched(touches) => Ok(StreamOutput::Touched(touches, making)),
         Made::Batch(batch) => {
             drop((making, fresh));
-            packing.pack(batch).map(Box::new).map(StreamOutput::Output).map_err(Stop::Failed)
+            packing
+                .pack(batch)
+                .map(Box::new)
+                .map(StreamOutput::Output)
+                .map_err(|error| Stop::Failed(error.to_string()))
         }
     }
 }
@@ -146,7 +150,11 @@ fn late(telling: Telling) -> Result<StreamOutput, Stop> {
     let rows = rows.map_err(|mismatch| Stop::Mismatch(mismatch.to_string()))?;
     let late = late.batches.into_iter().map(|batch| (late.edge, batch)).collect();
     let batch = OutputBatch { rows, late, ..OutputBatch::new(cut, until_ms) };
-    packing.pack(batch).map(Box::new).map(StreamOutput::Output).map_err(Stop::Failed)
+    packing
+        .pack(batch)
+        .map(Box::new)
+        .map(StreamOutput::Output)
+        .map_err(|error| Stop::Failed(error.to_string()))
 }
 
 fn read_fresh(

@@ -10,6 +10,8 @@ use cortado_protocol::view::Succession;
 use cortado_protocol::view::{ViewId, ViewSpec};
 use cortado_stream::Webhook;
 
+use super::definition::DefinitionError;
+
 /// A view.
 #[derive(Clone, Debug)]
 pub struct StoredView {
@@ -24,7 +26,7 @@ pub struct StoredView {
     pub(crate) version: u32,
     /// The options that it began with.
     first: ViewSpec,
-    compiled: Arc<OnceLock<Result<View, String>>>,
+    compiled: Arc<OnceLock<Result<View, DefinitionError>>>,
 }
 
 impl StoredView {
@@ -52,9 +54,14 @@ impl StoredView {
     }
 
     /// Its query. The first task that needs it compiles it.
-    pub(crate) fn compiled(&self) -> Result<&View, String> {
-        let view = self.compiled.get_or_init(|| View::open(&self.spec.definition));
-        view.as_ref().map_err(|why| format!("the view '{}' can't be read: {why}", self.spec.name))
+    pub(crate) fn compiled(&self) -> Result<&View, DefinitionError> {
+        let compile = || {
+            View::open(&self.spec.definition).map_err(|why| DefinitionError::View {
+                name: self.spec.name.clone(),
+                why: why.to_string(),
+            })
+        };
+        self.compiled.get_or_init(compile).as_ref().map_err(Clone::clone)
     }
 }
 

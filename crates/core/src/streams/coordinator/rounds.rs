@@ -169,7 +169,7 @@ impl Stream {
         let packing = if batch.end.is_some() { Packing::Whole } else { packing(facts) };
         match packing.pack(batch) {
             Ok(round) => self.write(job, round),
-            Err(why) => self.start_over(facts.now, job, &why),
+            Err(error) => self.start_over(facts.now, job, &error.to_string()),
         }
     }
 

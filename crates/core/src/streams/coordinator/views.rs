@@ -9,7 +9,7 @@ use cortado_protocol::{Coverage, Edge, JobId, Slot};
 use cortado_stream::{EncodedRound, OutputBatch};
 
 use super::reading;
-use super::state::views::{Doing, Live};
+use super::state::views::{Doing, Live, ViewsError};
 use super::stream::{Step, Stream};
 use crate::facts::Facts;
 use crate::outbox::Outbox;
@@ -37,7 +37,7 @@ impl Stream {
         &mut self,
         facts: &Facts,
         job: JobId,
-        work: impl FnOnce(&mut Maintenance<'_>) -> Result<T, String>,
+        work: impl FnOnce(&mut Maintenance<'_>) -> Result<T, ViewsError>,
     ) -> Option<T> {
         let done = self.state.take_views().transpose()?.and_then(|mut live| {
             live.edge = Some(self.edge);
@@ -46,7 +46,8 @@ impl Stream {
             self.state.views.live = Some(live);
             Ok(done)
         });
-        done.inspect_err(|why| {
+        done.inspect_err(|error| {
+            let why = &error.to_string();
             tracing::error!(%job, why, "the views are not those of their batches");
             self.start_over(facts.now, job, why);
         })
@@ -158,7 +159,7 @@ impl Stream {
 }
 
 impl Maintenance<'_> {
-    fn begin(&mut self, out: &mut Outbox) -> Result<bool, String> {
+    fn begin(&mut self, out: &mut Outbox) -> Result<bool, ViewsError> {
         if self.change_views() {
             return Ok(true);
         }
@@ -190,7 +191,7 @@ impl Maintenance<'_> {
         Ok(false)
     }
 
-    fn commit(&mut self, doing: Doing) -> Result<(), String> {
+    fn commit(&mut self, doing: Doing) -> Result<(), ViewsError> {
         match (doing, self.live.outcome.take()) {
             (Doing::Fold(fold), Some(Change::Absorbed(absorbed))) => {
                 self.commit_fold(fold, absorbed)?
@@ -215,7 +216,7 @@ impl Maintenance<'_> {
                 self.live.manifest.drop_view(view, self.log.views.heir(view));
                 self.live.paces.remove(&view);
             }
-            (doing, _) => return Err(format!("the step {doing:?} has another outcome")),
+            (doing, _) => return Err(ViewsError::Outcome(Box::new(doing))),
         }
         Ok(())
     }

@@ -174,16 +174,18 @@ pub enum Packing {
     Whole,
 }
 
+/// A round has to be one entry, and does not fit into one.
+#[derive(Debug, thiserror::Error)]
+#[error("a round of this size needs protocol 23: finish the upgrade (see `cortado nodes`)")]
+pub(crate) struct RoundTooLarge;
+
 impl Packing {
     /// Encodes a round.
-    pub(crate) fn pack(self, batch: OutputBatch) -> Result<EncodedRound, String> {
+    pub(crate) fn pack(self, batch: OutputBatch) -> Result<EncodedRound, RoundTooLarge> {
         let limit = if let Self::Parts(limit) = self { limit } else { ENTRY_BYTES / 2 };
         let round = EncodedRound::new(batch, limit);
         match self {
-            Self::Whole if round.entries.len() > 1 => Err(
-                "a round of this size needs protocol 23: finish the upgrade (see `cortado nodes`)"
-                    .to_owned(),
-            ),
+            Self::Whole if round.entries.len() > 1 => Err(RoundTooLarge),
             _ => Ok(round),
         }
     }

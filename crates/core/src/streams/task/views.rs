@@ -20,6 +20,7 @@ use super::parts::read;
 use super::values::{Change, StreamOutput};
 use crate::storage::reading::{Records, Stop};
 use crate::storage::record::Located;
+use crate::streams::definition::DefinitionError;
 use crate::streams::view_log::StoredView;
 
 /// Most dead letters of conflicts in one entry.
@@ -100,6 +101,12 @@ impl From<TreeError> for Stop {
     }
 }
 
+impl From<DefinitionError> for Stop {
+    fn from(error: DefinitionError) -> Self {
+        Self::Failed(error.to_string())
+    }
+}
+
 impl Segments {
     fn label(&self) -> Label<'_> {
         Label { name: &self.view.spec.name, ids: (self.job, self.view.id), jumps: &self.jumps }
@@ -121,7 +128,7 @@ impl Segments {
                 }
             }
         };
-        let view = self.view.compiled().map_err(Stop::Failed)?;
+        let view = self.view.compiled()?;
         work(Reading { view, load: &load, step_bytes: self.step_bytes })
             .map_err(|error| stopped.take().unwrap_or(error.into()))
     }
@@ -135,7 +142,7 @@ pub(super) fn execute(task: ViewTask, records: &dyn Records) -> Result<StreamOut
             Ok(compacted(merged, &compaction, &pattern))
         }
         ViewTask::Inherit(segments, heir, compaction, pattern) => {
-            let heir = heir.compiled().map_err(Stop::Failed)?;
+            let heir = heir.compiled()?;
             let merged = segments.read(records, |reading| compaction.inherit(reading, heir))?;
             Ok(compacted(merged, &compaction, &pattern))
         }
@@ -147,8 +154,7 @@ pub(super) fn execute(task: ViewTask, records: &dyn Records) -> Result<StreamOut
             let (old, new) = (&*segments.view, &*successor);
             // Readers take only the rows of the view that has the name. They may read these before or after the switch.
             let readers = if old.rows_of == new.rows_of { &[old][..] } else { &[old, new] };
-            let compiled =
-                (old.compiled().map_err(Stop::Failed)?, new.compiled().map_err(Stop::Failed)?);
+            let compiled = (old.compiled()?, new.compiled()?);
             let keeps_keys =
                 Heir::new(compiled.0, compiled.1).is_some_and(|heir| heir.keeps_order_of_keys());
             let swept = match keeps_keys && old.rows_of == new.rows_of {
@@ -236,10 +242,10 @@ fn attached(pattern: &OutputBatch, all: impl Iterator<Item = Attachment>) -> Opt
 fn absorbed(
     Absorbing { answers, views, stamp, told, pattern }: Absorbing,
 ) -> Result<StreamOutput, Stop> {
-    let views: Result<Vec<_>, String> =
+    let views: Result<Vec<_>, DefinitionError> =
         views.iter().map(|view| Ok((view.id, view.compiled()?))).collect();
     let answers: Vec<_> = answers.into_iter().map(|(_, answer)| answer).collect();
-    let mut absorbed = absorb(&answers, &views.map_err(Stop::Failed)?, stamp)?;
+    let mut absorbed = absorb(&answers, &views?, stamp)?;
     let letters = absorbed.take_letters(&pattern.cut, &told);
     let entries = letters.chunks(LETTERS).zip((0..letters.len().div_ceil(LETTERS)).rev());
     let round = EncodedRound::of_all(entries.map(|(rows, more)| OutputBatch {

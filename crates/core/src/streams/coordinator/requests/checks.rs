@@ -28,17 +28,17 @@ pub(super) fn check_definition(
     spec: &ViewSpec,
 ) -> Result<(), NotReady> {
     let log = &facts.jobs[job];
-    check(facts, log, spec).map_err(bad_input)?;
+    check(facts, log, spec)?;
     let rules = if facts.has_protocol_24() { Rules::V3 } else { Rules::V2 };
     View::check_rules(&spec.definition, rules).map_err(bad_input)?;
     let inputs = facts.plans.view_inputs(out, job, &spec.definition, Budget::NEW)?;
-    let columns = log.stream().columns(&stream.plan).map_err(bad_input)?;
+    let columns = log.stream().columns(&stream.plan).map_err(ClientError::from)?;
     // An older node reads a column only as its own type.
     let typed = columns.typed();
     let is_readable = |input: &EventColumn| {
         if facts.has_protocol_25() { columns.can_read(input) } else { typed.contains(input) }
     };
-    check_each(&inputs, &spec.name, is_readable).map_err(bad_input)?;
+    check_each(&inputs, &spec.name, is_readable)?;
     Ok(check_webhook(facts, log, spec)?)
 }
 
@@ -46,24 +46,24 @@ fn check(
     facts: &Facts,
     log: &JobLog,
     ViewSpec { name, definition, .. }: &ViewSpec,
-) -> Result<(), String> {
+) -> Result<(), ClientError> {
     let is_plain = (1..=NAME_BYTES).contains(&name.len())
         && name.chars().all(|c| c.is_alphanumeric() || c == '_');
     if !is_plain || RESERVED.contains(&name.as_str()) {
-        return Err(format!(
+        return Err(bad_input(format!(
             "the name of a view has 1 to {NAME_BYTES} letters, digits and '_', and is none of {}",
             RESERVED.join(", ")
-        ));
+        )));
     }
     let room = (facts.config.memory.jobs / 4)
         .saturating_sub(log.stream().views.bytes())
         .min(DEFINITION_BYTES);
     if definition.len() > room {
-        return Err(format!(
+        return Err(bad_input(format!(
             "the view and its tables take {}, and {} are left for it: join fewer rows, or drop a view",
             mebi(definition.len()),
             mebi(room)
-        ));
+        )));
     }
     Ok(())
 }
@@ -76,7 +76,7 @@ pub(super) fn check_inputs(
     inputs: &[EventColumn],
     name: &str,
     columns: &Columns,
-) -> Result<(), String> {
+) -> Result<(), ClientError> {
     check_each(inputs, name, |input| columns.can_read(input))
 }
 
@@ -84,9 +84,10 @@ fn check_each(
     inputs: &[EventColumn],
     name: &str,
     is_readable: impl Fn(&EventColumn) -> bool,
-) -> Result<(), String> {
+) -> Result<(), ClientError> {
     inputs.iter().find(|input| !is_readable(input)).map_or(Ok(()), |input| {
-        Err(format!("the view '{name}' needs the column '{}' of the type {}", input.name, input.ty))
+        let EventColumn { name: column, ty, .. } = input;
+        Err(bad_input(format!("the view '{name}' needs the column '{column}' of the type {ty}")))
     })
 }
 

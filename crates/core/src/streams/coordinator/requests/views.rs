@@ -329,10 +329,11 @@ pub(super) fn check_columns(
     if log.schemas.is_empty() || !plan.has_columns() {
         return Ok(());
     }
-    log.columns(plan).and_then(|before| before.check_change(columns)).map_err(bad_input)?;
+    let before = log.columns(plan).map_err(ClientError::from)?;
+    before.check_change(columns).map_err(bad_input)?;
     let checks = log.views.all().map(|view| {
         let inputs = facts.plans.view_inputs(out, job, &view.spec.definition, Budget::ACCEPTED)?;
-        Ok(check_inputs(&inputs, &view.spec.name, columns).map_err(bad_input)?)
+        Ok(check_inputs(&inputs, &view.spec.name, columns)?)
     });
     // All views are asked for, so that their tasks begin together.
     Vec::from_iter(checks).into_iter().collect()

@@ -15,7 +15,7 @@ use cortado_stream::{Cut, StreamPlan, batch_set};
 
 use super::State;
 use super::index::{Published, union};
-use super::views::Live;
+use super::views::{Live, ViewsError};
 
 impl State {
     /// The manifest, once this coordinator maintains the views.
@@ -24,13 +24,11 @@ impl State {
     }
 
     /// Takes the views out for a step. The first time, they go on from the latest manifest.
-    pub(crate) fn take_views(&mut self) -> Result<Option<Box<Live>>, String> {
+    pub(crate) fn take_views(&mut self) -> Result<Option<Box<Live>>, ViewsError> {
         if self.views.live.is_some() {
             return Ok(self.views.live.take());
         }
-        let latest = self.views.latest(self.gone_before());
-        let latest =
-            latest.map_err(|error| format!("the manifest of the views can't be read: {error}"))?;
+        let latest = self.views.latest(self.gone_before())?;
         let Some(manifest) = latest.filter(|manifest| self.cut().contains(&manifest.cut)) else {
             return Ok(None);
         };
@@ -122,7 +120,7 @@ impl State {
         &mut self,
         manifest: &Manifest,
         changed: impl IntoIterator<Item = i64>,
-    ) -> Result<(), String> {
+    ) -> Result<(), ViewsError> {
         let cut = Arc::new(manifest.cut.clone());
         self.index.dirty.extend(changed.into_iter().map(|pane| (0, pane)));
         for key in std::mem::take(&mut self.index.dirty) {
@@ -138,7 +136,7 @@ impl State {
                 self.index.dirty.insert(key);
             } else if found != valid {
                 self.index.dirty = self.index.all.keys().copied().collect();
-                return Err(format!("a pane has {found} events, and its batches say {valid}"));
+                return Err(ViewsError::PaneCount { found, valid });
             }
         }
         Ok(())

@@ -14,6 +14,17 @@ use crate::streams::task::Change;
 /// Most cuts of published rows that are kept for one edge.
 const CUTS: usize = 64;
 
+/// The state of the views does not fit the log. The coordinator drops it, and goes on from the latest manifest.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ViewsError {
+    #[error("the manifest of the views can't be read: {0}")]
+    Manifest(#[from] FrameError),
+    #[error("a pane has {found} events, and its batches say {valid}")]
+    PaneCount { found: u64, valid: u64 },
+    #[error("the step {0:?} has another outcome")]
+    Outcome(Box<Doing>),
+}
+
 /// The views of a stream with columns: their saved manifests, and the rows that were published.
 #[derive(Debug, Default)]
 pub(crate) struct Views {

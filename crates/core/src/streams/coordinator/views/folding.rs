@@ -11,7 +11,7 @@ use cortado_stream::{Cut, batch_set};
 use super::Maintenance;
 use crate::config::PlantedBug;
 use crate::outbox::Outbox;
-use crate::streams::coordinator::state::views::{Doing, Fold};
+use crate::streams::coordinator::state::views::{Doing, Fold, ViewsError};
 
 /// Pause between two folds that nobody waits for.
 const FOLD_EVERY: Duration = Duration::from_millis(250);
@@ -20,7 +20,7 @@ const FIRST_GROWTH: u64 = 16;
 
 impl Maintenance<'_> {
     /// Sets the next target if the last one is complete, and passes batches without events.
-    pub(super) fn plan_folds(&mut self) -> Result<(), String> {
+    pub(super) fn plan_folds(&mut self) -> Result<(), ViewsError> {
         let read = self.stream.state.cut();
         let is_wanted = self.facts.now >= self.live.fold_at
             || self.is_hurried()
@@ -135,7 +135,11 @@ impl Maintenance<'_> {
         self.live.doing = Some(Doing::Fold(fold));
     }
 
-    pub(super) fn commit_fold(&mut self, fold: Fold, mut absorbed: Absorbed) -> Result<(), String> {
+    pub(super) fn commit_fold(
+        &mut self,
+        fold: Fold,
+        mut absorbed: Absorbed,
+    ) -> Result<(), ViewsError> {
         self.stream.stuck = false;
         self.note_unsaved(fold.bytes);
         if let Some(batches) = fold.refolded {

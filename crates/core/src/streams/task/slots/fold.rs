@@ -66,7 +66,7 @@ impl FoldTask {
             Target::Windows(wanted) => fold_windows(stream, wanted, worker),
             Target::Views { request, set, views } => {
                 let views: Result<Vec<_>, _> = views.iter().map(|view| view.compiled()).collect();
-                let columns = set.columns(stream).map_err(Stop::Failed)?;
+                let columns = set.columns(stream)?;
                 let rekeying =
                     Rekeying { plan: stream, slots: self.plan.spec.slots.into(), wanted: slots };
                 let rekeyed = RekeyedDeltas { stored: deltas, rekeying };
@@ -75,7 +75,7 @@ impl FoldTask {
                 } else {
                     worker
                 };
-                fold_views(stream, columns, &views.map_err(Stop::Failed)?, request, worker)
+                fold_views(stream, columns, &views?, request, worker)
             }
         };
         if let Some(error) = ids.take_error() {
