@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use cortado_protocol::access::{Access, AccessRequest, Scopes, ScramKeys, Token};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
@@ -19,9 +19,6 @@ use crate::{Cluster, Error};
 
 /// The start of every token, by which people and scanners for secrets recognize one.
 const TOKEN: &str = "cortado_";
-/// How long a new token waits for members that have not met yet, and the pause between two looks at them.
-const MEETING: Duration = Duration::from_secs(10);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// Makes the profile of another client with the authority in a cluster's folder. Returns where a copy
 /// of its certificate is kept.
@@ -63,7 +60,7 @@ pub struct NewToken {
     pub has_scram: bool,
 }
 
-/// Makes a token and sends its hashes to the cluster. It can log in by SCRAM, unless some nodes are too old for that.
+/// Makes a token and sends its hashes to the cluster.
 ///
 /// # Errors
 /// [`Error::BadInput`] if the name can't be one, or the role is that of a publisher; otherwise like
@@ -73,25 +70,8 @@ pub async fn make_token(cluster: &Cluster, name: &str, role: Role) -> Result<New
         return make_publisher_token(cluster, name, &[]).await;
     }
     let (token, made) = new_token(name, role)?;
-    let with_scram = AccessRequest::AddWithScram(token.clone(), scram_keys(name, &made.text));
-    let has_scram =
-        protocol_of(cluster).await? >= ClientRequest::Access(with_scram.clone()).since();
-    accepted(cluster, if has_scram { with_scram } else { AccessRequest::Add(token) }).await?;
-    Ok(NewToken { has_scram, ..made })
-}
-
-/// The protocol in force. A cluster that has just started gets time to agree on it, since a token can't get keys later.
-async fn protocol_of(cluster: &Cluster) -> Result<u32, Error> {
-    let began = Instant::now();
-    loop {
-        let (_, versions) = cluster.view_with_versions().await?;
-        // The oldest nodes name no versions at all.
-        let is_meeting = versions.in_force.is_none() && !versions.members.is_empty();
-        if !is_meeting || began.elapsed() >= MEETING.min(cluster.patience()) {
-            return Ok(versions.usable());
-        }
-        tokio::time::sleep(LOOK_EVERY).await;
-    }
+    accepted(cluster, AccessRequest::AddWithScram(token, scram_keys(name, &made.text))).await?;
+    Ok(NewToken { has_scram: true, ..made })
 }
 
 /// The keys by RFC 5802, section 3.

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_engine::{Budget, Plan};
+use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClusterView};
 use cortado_protocol::job::{JobSpec, JobStatus, TableFiles};
 use cortado_protocol::listing::JobRow;
-use cortado_protocol::{JobId, Rules};
 use cortado_sdk::Requests;
 use cortado_sdk::requests::{self, status_after};
 use cortado_sdk::streams::await_cancelled;
@@ -96,16 +96,6 @@ pub async fn submit(
     tables: Vec<TableFiles>,
 ) -> Result<JobSpec, Error> {
     let (ClusterView { slots, .. }, rules) = cluster.terms().await?;
-    submit_under(cluster, (job, slots, rules), source, tables).await
-}
-
-/// Submits a job with so many slots and these rules.
-pub(crate) async fn submit_under(
-    cluster: &Cluster,
-    (job, slots, rules): (JobId, u8, Rules),
-    source: &PlanSource,
-    tables: Vec<TableFiles>,
-) -> Result<JobSpec, Error> {
     source.plan.clone().under(rules).check_rules().map_err(Error::BadInput)?;
     let spec = JobSpec {
         job,

@@ -10,7 +10,6 @@ use cortado_protocol::stream::{
     Floors, Publisher, StoredEvent, StreamRequest, StreamResponse, StreamStatus,
 };
 use cortado_protocol::{Edge, JobId, META_SLOT, PartOf, Rules, Slot};
-use cortado_sdk::Requests;
 use cortado_stream::compaction::Contents;
 use cortado_stream::{Cut, events_of_part};
 use futures_util::future::try_join_all;
@@ -49,8 +48,8 @@ impl<'c> Parts<'c> {
         status: &StreamStatus,
     ) -> Result<Self, Error> {
         let mut parts = Self { cluster, job, all: Vec::new(), floors: None, slots: 0 };
-        // Only a checkpoint lists parts, and nodes of an earlier release do not know the request.
-        if status.retired.is_none() || cluster.terms().await?.1 < Rules::V3 {
+        // Only a checkpoint lists parts.
+        if status.retired.is_none() {
             return Ok(parts);
         }
         let (floors, slots) =

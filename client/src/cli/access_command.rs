@@ -49,11 +49,6 @@ pub(super) async fn token(
             "{name} may use HTTP as {role}; it is not shown again. To take it back: cortado revoke {id}"
         ));
     }
-    if !made.has_scram && role != Role::Publisher {
-        output::note(
-            "the PostgreSQL port takes this token only under TLS or on loopback, because not all nodes are known to run this release; see `cortado nodes`",
-        );
-    }
     let value =
         json!({ "id": id, "name": name, "role": role, "streams": streams, "token": made.text });
     output.show(&value, |_| made.text.clone())

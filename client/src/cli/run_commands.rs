@@ -10,7 +10,6 @@ use cortado_engine::sql::SqlState;
 use cortado_protocol::job::{JobSpec, TableFiles};
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::{JobId, Rules};
-use cortado_sdk::{Requests, terms};
 use cortado_session::{Answer, Options, Planned, Script, Session};
 use serde_json::json;
 
@@ -205,7 +204,7 @@ async fn submit(
     output: Output,
 ) -> Result<(), Error> {
     // Mistakes in the files show without a cluster. A job that exists has its own rules, and has looked at them.
-    let looked = job.is_none().then(|| look(&work, Rules::NEWEST, &rest.data)).transpose()?;
+    let looked = job.is_none().then(|| look(&work, &rest.data)).transpose()?;
     let exists = match job {
         Some(job) => existing(cluster, job).await?,
         None => None,
@@ -230,12 +229,9 @@ async fn submit(
                 spec
             }
             None => {
-                let look = |rules| look(&work, rules, &rest.data);
-                let newest = looked.map_or_else(|| look(Rules::NEWEST), Ok)?;
+                let (source, tables) = looked.map_or_else(|| look(&work, &rest.data), Ok)?;
                 rest.announce(id, output)?;
-                let (view, rules) = cluster.terms().await?;
-                let (source, tables) = if rules.checks_files() { newest } else { look(rules)? };
-                job::submit_under(cluster, (id, view.slots, rules), &source, tables).await?
+                job::submit(cluster, id, &source, tables).await?
             }
         };
         submitted.store(true, Ordering::Relaxed);
@@ -244,30 +240,23 @@ async fn submit(
     .await
 }
 
-/// Looks at the files by some rules, and says what they are taken for. Returns the plan with what it leaves open and
+/// Looks at the files, and says what they are taken for. Returns the plan with what it leaves open and
 /// the files tell, and the files.
 fn look(
     Work { name, source, tables, .. }: &Work<'_>,
-    rules: Rules,
     data: &Path,
 ) -> Result<(PlanSource, Vec<TableFiles>), Error> {
     if let Some(tables) = tables {
-        terms::check_sql(rules)?;
         return Ok((source.clone(), tables.clone()));
     }
-    if !rules.checks_files() {
-        output::warn(&format!(
-            "not all nodes are upgraded, so the files are read by rules {rules} (docs/reference/compatibility.md)"
-        ));
-    }
-    let sniffed = dataset::sniff(data, &source.plan.clone().under(rules))?;
+    let sniffed = dataset::sniff(data, &source.plan.clone().under(Rules::NEWEST))?;
     output::note(&sniffed.note);
     sniffed.warnings.iter().for_each(|warning| output::warn(warning));
     let PlanSource { plan, text } = match sniffed.options.is_empty() {
         true => source.clone(),
         false => PlanSource::parse(sniffed.complete(&source.text), name)?,
     };
-    let plan = plan.under(rules);
+    let plan = plan.under(Rules::NEWEST);
     let tables = dataset::scan(data, &plan)?;
     Ok((PlanSource { plan, text }, tables))
 }

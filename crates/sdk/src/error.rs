@@ -119,6 +119,12 @@ impl Error {
         }
     }
 
+    /// The error for a cluster whose catalog has not begun within the caller's patience.
+    #[must_use]
+    pub fn no_catalog() -> Self {
+        Self::Unreachable("the catalog has not begun; `cortado nodes` says why".to_owned())
+    }
+
     /// The error for an answer of the wrong kind.
     #[must_use]
     pub fn unexpected() -> Self {

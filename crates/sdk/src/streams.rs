@@ -1,18 +1,17 @@
 //! Starts streams and changes their schemas, for `cortado events` and for SQL.
 
-mod compat;
-
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cortado_engine::sql::SqlState;
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::CatalogRequest;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::gaps::{LateGaps, ViewGaps};
 use cortado_protocol::job::{JobSpec, JobState, JobStatus, ListedJob};
 use cortado_protocol::stream::{LateTimes, LetterFilter, Vacuum, Vacuumed};
 use cortado_protocol::stream::{SchemaFile, StreamRequest, StreamResponse, StreamStatus};
 use cortado_protocol::view::{Acknowledgement, ViewId, ViewRequest, ViewResponse};
-use cortado_protocol::{JobId, Rules};
 use cortado_report::newest;
 use cortado_stream::slots_of_stream;
 use tokio::time::Instant;
@@ -65,10 +64,7 @@ pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started
         return adopt(cluster, job, new).await;
     }
     let (view, rules) = cluster.terms().await?;
-    let slots = match rules {
-        Rules::V1 => view.slots,
-        _ => slots_of_stream(view.members.len(), view.slots),
-    };
+    let slots = slots_of_stream(view.members.len(), view.slots);
     let job = terms::new_job_id();
     let spec = JobSpec {
         job,
@@ -78,7 +74,7 @@ pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started
         slots,
         tables: Vec::new(),
     };
-    let has_catalog = compat::has_catalog(cluster, rules).await?;
+    await_catalog(cluster).await?;
     let is_rival = |other: &JobId| *other != job && Some(*other) != before;
     match status_after(cluster, ClientRequest::submit(rules, spec)).await {
         Err(taken) if taken.code() == SqlState::DUPLICATE_TABLE => {
@@ -87,20 +83,24 @@ pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started
         }
         submitted => drop(submitted?),
     }
-    if !has_catalog && let Some(other) = running(cluster, new.name).await?.filter(is_rival) {
-        compat::give_way(cluster, job).await?;
-        return adopt(cluster, other, new).await;
-    }
     put_first_set(cluster, job, new.schemas).await?;
     Ok(Started::New(job))
 }
 
-/// The jobs of all streams that the caller may see, in the order of their ids.
-pub async fn list(cluster: &dyn Requests) -> Result<Vec<ListedJob>, Error> {
-    list_until(cluster, |_| false).await
+/// Waits until the catalog has begun, which decides between two new streams of one name.
+async fn await_catalog(cluster: &dyn Requests) -> Result<(), Error> {
+    let (list, began) = (ClientRequest::Catalog(CatalogRequest::LIST), Instant::now());
+    while cluster.ask(list.clone()).await?.0 == ClientResponse::Objects(None) {
+        if began.elapsed() >= cluster.patience() {
+            return Err(Error::no_catalog());
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+    Ok(())
 }
 
-/// The same, but some may be missing if the others are enough for the caller.
+/// The jobs of all streams that the caller may see, in the order of their ids.
+/// Some may be missing if the others are enough for the caller.
 async fn list_until(
     cluster: &dyn Requests,
     are_enough: impl Fn(&[ListedJob]) -> bool,

@@ -81,7 +81,7 @@ pub(crate) enum Purpose {
     /// They are a new table.
     Create,
     /// They are added to a table, as this version of the catalog defines it.
-    Insert { table: JobId, version: u64 },
+    Insert { version: u64 },
 }
 
 /// A job that is done.

@@ -11,10 +11,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use cortado_engine::{Budget, Durability, Plan};
-use cortado_protocol::catalog::{Name, Objects};
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::Name;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobSpec, JobStatus};
-use cortado_protocol::{JobId, Rules};
 use tokio::task::JoinHandle;
 
 use self::catalog::{CatalogClient, unknown_outcome};
@@ -54,7 +54,6 @@ impl Remote {
     /// Forgets what an earlier statement has seen.
     pub(crate) fn begin_statement(&mut self) {
         (self.submission, self.running) = (None, None);
-        self.terms.take_if(|terms| terms.rules < Rules::NEWEST);
         self.forget_streams();
     }
 
@@ -67,10 +66,7 @@ impl Remote {
         if let Some(directory) = &self.directory {
             return Ok(Arc::clone(directory));
         }
-        let names = match self.catalog.has_begun() {
-            true => self.list().await?.names,
-            false => compat::names(&*self.port).await?.into(),
-        };
+        let names = self.catalog.list().await?.names;
         Ok(self.learn(names))
     }
 
@@ -83,39 +79,19 @@ impl Remote {
             return Ok(*self.terms.insert(terms));
         }
         let (view, rules) = self.port.terms().await?;
-        terms::check_sql(rules)?;
         let durability = Durability { replicas: view.replicas, min_copies: view.min_copies };
         let terms = Terms { slots: view.slots, rules, durability };
-        if rules == Rules::NEWEST {
-            self.shared.set_terms(terms);
-        }
+        self.shared.set_terms(terms);
         Ok(*self.terms.insert(terms))
     }
 
-    /// The objects that the caller may see.
-    async fn list(&mut self) -> Result<Listed, Error> {
-        if self.terms().await?.rules >= Rules::V3
-            && let Some(listed) = self.catalog.list().await?
-        {
-            return Ok(listed);
-        }
-        match compat::list(&*self.port).await {
-            // The catalog may just have begun.
-            Err(error @ (Error::BadInput(_) | Error::Conflict(_))) => {
-                self.terms = None;
-                self.catalog.list().await?.ok_or(error)
-            }
-            objects => Ok(Objects { objects: objects?, ..Objects::default() }.into()),
-        }
-    }
-
-    /// The same, for a new transaction.
+    /// The objects that the caller may see, for a new transaction.
     pub(crate) async fn begin(&mut self) -> Result<Listed, Error> {
-        let listed = self.list().await?;
-        if self.catalog.has_begun() {
-            self.learn(Arc::clone(&listed.names));
-            self.catalog.begin_lease(listed.version);
-        }
+        // A cluster that can't take new work says so first.
+        self.terms().await?;
+        let listed = self.catalog.list().await?;
+        self.learn(Arc::clone(&listed.names));
+        self.catalog.begin_lease(listed.version);
         Ok(listed)
     }
 
@@ -146,7 +122,7 @@ impl Remote {
                 None => self.submit(job, terms::new_job_id()).await?,
             },
             Purpose::Create => self.submit_head(job).await?,
-            Purpose::Insert { table, version } => self.submit_insert(job, table, version).await?,
+            Purpose::Insert { version } => self.submit_insert(job, version).await?,
         });
         listener.tell(Event::Submitted(spec.job));
         if !job.prepared.plan.tables().is_empty() {
@@ -244,7 +220,7 @@ impl Remote {
     pub(crate) async fn profile(&self, job: JobId) -> Result<Vec<(u64, Option<u64>)>, Error> {
         match self.port.ask(ClientRequest::Profile(job)).await? {
             (ClientResponse::Profile(stages), _) => {
-                Ok(stages.iter().map(|of| (of.rows, Some(of.millis))).collect())
+                Ok(stages.iter().map(|stage| (stage.rows, Some(stage.millis))).collect())
             }
             _ => Err(Error::unexpected()),
         }

@@ -4,5 +4,5 @@ pub(crate) mod lines;
 pub(crate) mod port;
 
 pub(crate) use cortado_sdk::streams::{
-    NewStream, Started, gaps, left_by, list, put_schemas, schemas, start, status, vacuum,
+    NewStream, Started, gaps, left_by, put_schemas, schemas, start, status, vacuum,
 };

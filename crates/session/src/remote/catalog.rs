@@ -56,17 +56,17 @@ impl CatalogClient {
         }
     }
 
-    /// `None` before the catalog has begun.
-    pub(super) async fn list(&mut self) -> Result<Option<Listed>, Error> {
+    /// The objects that the caller may see.
+    pub(super) async fn list(&mut self) -> Result<Listed, Error> {
         self.list_for(None).await
     }
 
     /// A list with the content of an object. The next lists have it, too.
     pub(crate) async fn list_with(&mut self, object: JobId) -> Result<Listed, Error> {
-        self.list_for(Some(object)).await?.ok_or_else(Error::unexpected)
+        self.list_for(Some(object)).await
     }
 
-    async fn list_for(&mut self, object: Option<JobId>) -> Result<Option<Listed>, Error> {
+    async fn list_for(&mut self, object: Option<JobId>) -> Result<Listed, Error> {
         let (began, listing) = (Instant::now(), self.shared.listing(self.port.caller()));
         loop {
             let is_new = AtomicBool::new(false);
@@ -85,14 +85,13 @@ impl CatalogClient {
                         self.shared.weigh_listing(self.port.caller(), listing, listed.bytes());
                     }
                     self.seen = Some((listed.version, Instant::now()));
-                    return Ok(Some(listed));
+                    return Ok(listed);
                 }
-                None if !self.has_begun() => return Ok(None),
-                // A node with a new disk has not heard of the catalog yet.
+                // A node of release 0.2.0 says this until it has heard of the catalog.
                 None if began.elapsed() < self.port.patience() => {
                     tokio::time::sleep(LONGEST_PAUSE).await
                 }
-                None => return Err(Error::unexpected()),
+                None => return Err(Error::no_catalog()),
             }
         }
     }

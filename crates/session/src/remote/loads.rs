@@ -9,7 +9,7 @@ use cortado_protocol::job::{JobSpec, JobState};
 use cortado_protocol::part::PartId;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
-use super::{Remote, compat};
+use super::Remote;
 use crate::job::{Job, loaded};
 use crate::{Error, requests, terms};
 
@@ -22,7 +22,8 @@ const ASK_EVERY: Duration = Duration::from_millis(50);
 impl Remote {
     /// The results of those loads of a table that are no parts yet.
     pub(crate) async fn describe(&mut self, table: &Object) -> Result<Vec<StoredTable>, Error> {
-        let (loads, port) = (table.content.as_ref().map_or(&[][..], |of| &of.loads), &*self.port);
+        let (loads, port) =
+            (table.content.as_ref().map_or(&[][..], |content| &content.loads), &*self.port);
         let known = &self.shared.descriptions;
         let asked = stream::iter(loads.to_vec()).map(|load| async move {
             if let Some(described) = known.get(&load) {
@@ -37,9 +38,9 @@ impl Remote {
         let Err(Error::NotFound(why)) = described else { return described };
         let is_same = |now: &Object| {
             (now.id, now.changed) == (table.id, table.changed)
-                && now.content.as_ref().is_none_or(|of| of.loads == loads)
+                && now.content.as_ref().is_none_or(|content| content.loads == loads)
         };
-        if !self.list().await?.objects.values().any(is_same) {
+        if !self.catalog.list().await?.objects.values().any(is_same) {
             return Err(Error::stale());
         }
         Err(Error::Incomplete(format!(
@@ -52,15 +53,9 @@ impl Remote {
     pub(super) async fn submit_insert(
         &mut self,
         job: &Job,
-        table: JobId,
         version: u64,
     ) -> Result<JobSpec, Error> {
-        let id = if self.catalog.has_begun() {
-            new_id(version, false)
-        } else {
-            compat::insert_id(table)
-        };
-        self.submit_write(job, id).await
+        self.submit_write(job, new_id(version, false)).await
     }
 
     /// A statement begins again if the catalog does not take its id any more.
@@ -73,7 +68,7 @@ impl Remote {
 
     /// A load begins again if a statement has dropped, replaced or rewritten its table.
     pub(super) async fn check_not_overtaken(&self, job: JobId) -> Result<(), Error> {
-        if !job.is_load() || !self.catalog.has_begun() {
+        if !job.is_load() {
             return Ok(());
         }
         match self.catalog.fate(job).await? {
@@ -85,50 +80,29 @@ impl Remote {
         }
     }
 
-    /// If another statement was faster, or the catalog has begun meanwhile, the statement begins again.
+    /// If another statement was faster, the statement begins again.
     async fn submit_load(&mut self, job: &Job, id: JobId) -> Result<JobSpec, Error> {
         match self.submit(job, id).await {
             Err(Error::Conflict(why)) => Err(Error::Conflict(SqlState::SERIALIZATION.tag(why))),
-            Err(refused @ Error::BadInput(_)) if !self.catalog.has_begun() => {
-                self.list().await?;
-                Err(if self.catalog.has_begun() { Error::stale() } else { refused })
-            }
             submitted => submitted,
         }
     }
 
     pub(super) async fn submit_head(&mut self, job: &Job) -> Result<JobSpec, Error> {
-        let had_catalog = self.catalog.has_begun();
-        let (name, listed) = (job.prepared.plan.name(), self.list().await?);
+        let (name, listed) = (job.prepared.plan.name(), self.catalog.list().await?);
         let has_name =
-            |of: &&Object| of.name == name && (of.owner == self.port.caller().name || !had_catalog);
-        let begun = listed.objects.values().find(has_name);
-        if had_catalog != self.catalog.has_begun() || begun.is_some_and(|of| of.exists) {
-            return Err(Error::stale());
-        }
-        if let Some(begun) = begun {
+            |table: &&Object| table.name == name && table.owner == self.port.caller().name;
+        if let Some(begun) = listed.objects.values().find(has_name) {
+            if begun.exists {
+                return Err(Error::stale());
+            }
             match self.await_job(begun.id).await? {
                 Some(JobState::Done) => return Err(Error::stale()),
                 Some(state) if !state.is_final() => return self.continue_head(job, begun).await,
-                _ if had_catalog => drop(self.catalog.ask(CatalogRequest::Abort(begun.id)).await?),
-                // Without the catalog a deletion has no condition, and a job that is not found may be done elsewhere.
-                Some(_) => requests::delete(&*self.port, begun.id, true).await?,
-                None => {}
+                _ => drop(self.catalog.ask(CatalogRequest::Abort(begun.id)).await?),
             }
         }
-        if had_catalog {
-            return self.submit_load(job, new_id(listed.version, true)).await;
-        }
-        for head in compat::heads(name) {
-            match self.submit_load(job, head).await {
-                Err(Error::NotFound(_)) => {}
-                submitted => return submitted,
-            }
-        }
-        Err(Error::BadInput(format!(
-            "the name '{name}' was used {} times: choose another one",
-            u16::MAX
-        )))
+        self.submit_load(job, new_id(listed.version, true)).await
     }
 
     /// The state of a load that has taken a name. Its client may be about to submit it.

@@ -236,10 +236,7 @@ impl Session {
         let mut purpose = Purpose::Create;
         if !table.columns.is_empty() {
             job.owner.clone_from(&table.owner);
-            purpose = Purpose::Insert {
-                table: table.id,
-                version: self.backend.confirmed_version().await?,
-            };
+            purpose = Purpose::Insert { version: self.backend.confirmed_version().await? };
         }
         turn.warn(job.prepared.plan.warnings());
         if !self.options.detach {
