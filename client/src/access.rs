@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use cortado_protocol::access::{Access, AccessRequest, Scopes, ScramKeys, Token};
 use cortado_protocol::client::{ClientRequest, ClientResponse};

@@ -9,7 +9,7 @@ use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{
     Floors, Publisher, StoredEvent, StreamRequest, StreamResponse, StreamStatus,
 };
-use cortado_protocol::{Edge, JobId, META_SLOT, PartOf, Rules, Slot};
+use cortado_protocol::{Edge, JobId, META_SLOT, PartOf, Slot};
 use cortado_stream::compaction::Contents;
 use cortado_stream::{Cut, events_of_part};
 use futures_util::future::try_join_all;

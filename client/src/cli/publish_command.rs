@@ -178,8 +178,8 @@ pub(super) async fn run(
     let late = match plan.retention_ms() {
         None => Ok(TooLate::default()),
         Some(_) => tokio::select! {
-            late = run.too_late(valid) => late.map_err(|error| error.to_string()),
-            _ = interrupt.recv() => Err("interrupted".to_owned()),
+            late = run.too_late(valid) => late,
+            _ = interrupt.recv() => Err(Error::Interrupted),
         },
     };
     report(&publisher, &counts, &run, late, output).await
@@ -190,12 +190,12 @@ async fn report(
     publisher: &str,
     counts: &Counts,
     run: &Run<'_>,
-    late: Result<TooLate, String>,
+    late: Result<TooLate, Error>,
     output: Output,
 ) -> Result<(), Error> {
     let [events, dead, known] =
         [&counts.events, &counts.dead, &counts.known].map(|count| count.load(Ordering::Relaxed));
-    let TooLate { events: too_late, earlier } = late.clone().unwrap_or_default();
+    let TooLate { events: too_late, earlier } = late.as_ref().copied().unwrap_or_default();
     let dead_count = dead + too_late;
     let letters = run.letters(dead_count).await;
     for letter in letters.iter().take(SHOWN) {

@@ -24,7 +24,7 @@ const BATCHES_PER_SECOND: f64 = 5.0;
 /// Bytes after which a batch of a file ends.
 const FILE_BATCH_BYTES: usize = 256 << 10;
 
-/// See the module's description.
+/// Makes the batches of one generation, and compares them with those that have arrived.
 pub(super) struct Maker {
     pub(super) job: JobId,
     pub(super) publisher: Publisher,

@@ -17,7 +17,7 @@ const PIECE_BYTES: usize = 256 << 10;
 /// Most bytes of a pipe that are held back until its first JSON object has arrived.
 const HELD_BYTES: usize = 16 << 20;
 
-/// See the module's description.
+/// An open file, or standard input, that is read in pieces.
 pub(super) struct Text {
     /// What errors call it.
     name: PathBuf,

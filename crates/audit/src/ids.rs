@@ -34,7 +34,7 @@ struct Span {
     used: u64,
 }
 
-/// See the module's description.
+/// The ids of the events in the file, by spans of time.
 pub(crate) struct Ids {
     span_ms: i64,
     spans: BTreeMap<i64, Span>,

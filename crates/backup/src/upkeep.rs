@@ -37,9 +37,9 @@ pub struct Pruned {
 }
 
 /// Tells damage from other errors.
-fn damage_in<T>(outcome: Result<T, Error>) -> Result<Result<T, String>, Error> {
+fn damage_in<T>(outcome: Result<T, Error>) -> Result<Result<T, Error>, Error> {
     match outcome {
-        Err(Error::Incomplete(damage)) => Ok(Err(damage)),
+        Err(damage @ Error::Incomplete(_)) => Ok(Err(damage)),
         other => other.map(Ok),
     }
 }
@@ -70,7 +70,7 @@ impl Repository {
                     );
                     all.push(index.summary(id));
                 }
-                Err(damage) => faults.push(damage),
+                Err(damage) => faults.push(damage.to_string()),
             }
         }
         Ok((all, faults))
@@ -85,7 +85,7 @@ impl Repository {
         for id in self.chosen(id).await?.into_iter().rev() {
             let (files, mut faults) = match damage_in(self.index(&id).await)? {
                 Ok(index) => (index.files, Vec::new()),
-                Err(damage) => (Vec::new(), vec![damage]),
+                Err(damage) => (Vec::new(), vec![damage.to_string()]),
             };
             let unread =
                 Vec::from_iter(files.iter().filter(|file| !read.contains_key(&file.name())));
@@ -94,7 +94,10 @@ impl Repository {
                 .map(|file| async move { (file, self.entries(file).await) })
                 .buffer_unordered(AT_ONCE);
             while let Some((file, entries)) = reads.next().await {
-                read.insert(file.name(), damage_in(entries)?.err());
+                read.insert(
+                    file.name(),
+                    damage_in(entries)?.err().map(|damage| damage.to_string()),
+                );
                 verified.bytes += file.bytes;
                 watcher.progress(read.len(), total, verified.bytes);
             }

@@ -19,7 +19,7 @@ pub enum Error {
 
 impl Error {
     pub(crate) fn of(url: String, error: &object_store::Error) -> Self {
-        use object_store::Error as Of;
+        use object_store::Error as Store;
         let text = error.to_string();
         // The body of a refusal may quote the request, with its token.
         let code = text
@@ -27,18 +27,18 @@ impl Error {
             .and_then(|(_, rest)| rest.split_once('<'))
             .map(|(code, _)| code);
         let is_forbidden =
-            matches!(error, Of::PermissionDenied { .. } | Of::Unauthenticated { .. });
+            matches!(error, Store::PermissionDenied { .. } | Store::Unauthenticated { .. });
         match (error, code) {
             (_, Some("NoSuchBucket")) => Self::Refused(format!(
                 "{url}: the bucket does not exist; create it, or check AWS_ENDPOINT_URL"
             )),
-            (Of::NotFound { .. }, _) => Self::Missing(url),
-            (Of::Precondition { .. }, _) => Self::Changed(url),
-            (Of::InvalidPath { .. }, _) => Self::Refused(format!("{url}: {text}")),
+            (Store::NotFound { .. }, _) => Self::Missing(url),
+            (Store::Precondition { .. }, _) => Self::Changed(url),
+            (Store::InvalidPath { .. }, _) => Self::Refused(format!("{url}: {text}")),
             _ if is_forbidden
                 || ["403 Forbidden", "400 Bad Request", "redirect"]
                     .iter()
-                    .any(|of| text.contains(of)) =>
+                    .any(|status| text.contains(status)) =>
             {
                 Self::Refused(format!(
                     "{url}: the service refuses the request ({}); check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN and AWS_REGION",

@@ -125,8 +125,9 @@ async fn list_until(
 /// [`Error::Unreachable`] if none is found to run, and silent members may have one; otherwise like [`Requests::ask`].
 pub async fn find(cluster: &dyn Requests, name: &str) -> Result<Option<ListedJob>, Error> {
     let pick = |streams: &[ListedJob]| newest(streams, name, &cluster.caller().name).cloned();
-    let runs =
-        |streams: &[ListedJob]| pick(streams).is_some_and(|of| of.state == JobState::Running);
+    let runs = |streams: &[ListedJob]| {
+        pick(streams).is_some_and(|stream| stream.state == JobState::Running)
+    };
     Ok(pick(&list_until(cluster, runs).await?))
 }
 

@@ -29,7 +29,7 @@ impl<'t> Line<'t> {
     }
 }
 
-/// See the module's description.
+/// The payload of one batch, and what is known of each of its lines.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Events {
     payload: Vec<u8>,

@@ -53,7 +53,7 @@ const DOOMED_BYTES: usize = 16;
 /// Receives each line, with the number of the input's line on which it begins, from 1.
 type Out<'o> = dyn FnMut(u64, Line<'_>) + 'o;
 
-/// See the module's description.
+/// Takes JSON text in pieces of any size, and gives one line for each event.
 pub struct Framer {
     plan: StreamPlan,
     rules: Rules,

@@ -73,7 +73,8 @@ impl From<ClientError> for NotOpened {
 /// long as `ending`.
 pub(crate) async fn open_next(
     port: &impl Port,
-    (name, backfill): (&str, bool),
+    name: &str,
+    backfill: bool,
     ending: Duration,
 ) -> Result<Opened, NotOpened> {
     let deadline = Instant::now() + port.patience();
@@ -151,7 +152,7 @@ pub(crate) async fn await_seal(
 ) -> Result<(Option<Seal>, StreamStatus), ClientError> {
     loop {
         let status = status(port).await?;
-        let seal = match status.publishers.iter().find(|of| of.publisher == *publisher) {
+        let seal = match status.publishers.iter().find(|listed| listed.publisher == *publisher) {
             Some(own) => own.sealed.clone(),
             // Nothing of it is kept any more.
             None => Some(Seal { end: first, ..Seal::default() }),
@@ -215,15 +216,16 @@ async fn is_outdated(
 
 /// The generations with a name, the oldest first.
 pub(crate) fn of_name<'s>(status: &'s StreamStatus, name: &str) -> Vec<&'s PublisherStatus> {
-    let mut all: Vec<_> = status.publishers.iter().filter(|of| of.publisher.name == name).collect();
-    all.sort_by_key(|of| of.publisher.generation);
+    let mut all: Vec<_> =
+        status.publishers.iter().filter(|listed| listed.publisher.name == name).collect();
+    all.sort_by_key(|listed| listed.publisher.generation);
     all
 }
 
 /// Those of them that still take batches.
 fn unended<'s>(status: &'s StreamStatus, name: &str) -> std::vec::IntoIter<&'s PublisherStatus> {
     let mut all = of_name(status, name);
-    all.retain(|of| !of.ended && of.sealed.is_none());
+    all.retain(|listed| !listed.ended && listed.sealed.is_none());
     all.into_iter()
 }
 
@@ -258,13 +260,13 @@ fn choose(
 
 /// The seals of a publisher's last generations, back to the first one that was not sealed, and the first
 /// of these generations. Each of them sent the batches that did not count before.
-fn sealed<'p>(of_name: &[&'p PublisherStatus]) -> (Vec<Seal>, Option<&'p Publisher>) {
+fn sealed<'p>(generations: &[&'p PublisherStatus]) -> (Vec<Seal>, Option<&'p Publisher>) {
     let mut seals = Vec::new();
     let mut first = None;
-    for of in of_name.iter().rev() {
-        let Some(seal) = &of.sealed else { break };
+    for listed in generations.iter().rev() {
+        let Some(seal) = &listed.sealed else { break };
         seals.insert(0, seal.clone());
-        first = Some(&of.publisher);
+        first = Some(&listed.publisher);
     }
     (seals, first)
 }
@@ -314,7 +316,7 @@ async fn end_within(
             }
             let status = status(port).await?;
             if status.ended
-                || unended(&status, &publisher.name).all(|of| of.publisher != *publisher)
+                || unended(&status, &publisher.name).all(|listed| listed.publisher != *publisher)
             {
                 return Ok(());
             }
@@ -354,7 +356,7 @@ mod tests {
     #[test]
     fn a_generation_after_sealed_ones_continues_their_source() {
         let seal = |end| Some(Seal { end, ..Seal::default() });
-        let of = |generation, opened_ms, sealed| PublisherStatus {
+        let listed = |generation, opened_ms, sealed| PublisherStatus {
             publisher: Publisher {
                 name: "p".into(),
                 generation,
@@ -374,13 +376,13 @@ mod tests {
             late_ms: 0,
             refused: None,
         };
-        let publishers = vec![of(0, 10, None), of(1, 70, seal(4)), of(2, 70, seal(2))];
+        let publishers = vec![listed(0, 10, None), listed(1, 70, seal(4)), listed(2, 70, seal(2))];
         let mut status =
             StreamStatus { publishers, schema_set: Some(0), ..StreamStatus::default() };
         let (publisher, seals) = choose(&status, "p", false).unwrap();
         assert_eq!((publisher.generation, publisher.opened_ms, seals.len()), (3, 70, 2));
         // A generation that has not ended goes on, with the options that it has.
-        status.publishers.push(PublisherStatus { ended: false, ..of(3, 70, None) });
+        status.publishers.push(PublisherStatus { ended: false, ..listed(3, 70, None) });
         assert_eq!(
             choose(&status, "p", false).unwrap(),
             (status.publishers[3].publisher.clone(), seals)

@@ -152,7 +152,9 @@ impl<P: Port> Lane<P> {
             return Ok(true);
         }
         let (seal, status) = await_seal(&self.port, &self.publisher, 0).await?;
-        match seal.filter(|_| status.publishers.iter().any(|of| of.publisher == self.publisher)) {
+        match seal
+            .filter(|_| status.publishers.iter().any(|listed| listed.publisher == self.publisher))
+        {
             Some(seal) => Ok(seal.end > 0),
             None => Err(ClientError::new(
                 ErrorKind::Unavailable,
@@ -225,8 +227,7 @@ async fn try_open(port: &impl Port, publisher: &Publisher) -> Result<bool, Clien
             Err(refusal) => {
                 let is_overtaken = status.next_generation(&publisher.name) != publisher.generation;
                 let may_pass = is_overtaken
-                    || matches!(refusal.kind, ErrorKind::Unavailable | ErrorKind::Conflict)
-                    || refusal.message.contains(&publisher.name);
+                    || matches!(refusal.kind, ErrorKind::Unavailable | ErrorKind::Conflict);
                 return if may_pass && !is_listed { Ok(false) } else { Err(refusal) };
             }
         }
@@ -244,10 +245,12 @@ fn rivals<'s>(
     name: &str,
     own: Option<&'s Publisher>,
 ) -> impl Iterator<Item = &'s Publisher> {
-    let is_newer = move |of: &Publisher| own.is_some_and(|own| of.generation > own.generation);
-    let open =
-        of_name(status, name).into_iter().filter(move |of| !of.ended || is_newer(&of.publisher));
-    open.map(|of| &of.publisher).filter(move |of| Some(*of) != own)
+    let is_newer =
+        move |other: &Publisher| own.is_some_and(|own| other.generation > own.generation);
+    let open = of_name(status, name)
+        .into_iter()
+        .filter(move |listed| !listed.ended || is_newer(&listed.publisher));
+    open.map(|listed| &listed.publisher).filter(move |other| Some(*other) != own)
 }
 
 #[cfg(test)]

@@ -92,7 +92,7 @@ struct Generation {
     schemas: Arc<SchemaSet>,
 }
 
-/// See the module's description. Its futures may be dropped at any time.
+/// Sends events that can be read only once, one batch at a time. Its futures may be dropped at any time.
 pub struct Live<P> {
     port: P,
     plan: StreamPlan,
@@ -162,12 +162,12 @@ impl<P: Port> Live<P> {
     async fn open_any(&self) -> Result<Opened, ClientError> {
         let LiveOptions { ref name, naming, backfill, .. } = self.options;
         if naming == Naming::Exact {
-            let opened = open_next(&self.port, (name, backfill), self.port.patience()).await;
+            let opened = open_next(&self.port, name, backfill, self.port.patience()).await;
             return opened.map_err(|(NotOpened::Blocked(error) | NotOpened::Failed(error))| error);
         }
         for number in 1..=NAMES {
             let name = if number == 1 { name.clone() } else { format!("{name}~{number}") };
-            match open_next(&self.port, (&name, backfill), ENDING).await {
+            match open_next(&self.port, &name, backfill, ENDING).await {
                 Ok(opened) => return Ok(opened),
                 Err(NotOpened::Blocked(_)) => {}
                 Err(NotOpened::Failed(error)) => return Err(error),

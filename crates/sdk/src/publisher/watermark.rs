@@ -8,7 +8,7 @@ use cortado_stream::{SchemaSet, StreamPlan, is_valid};
 use crate::publisher::events::Events;
 use crate::publisher::schemas::blocking;
 
-/// See the module's description.
+/// Follows the times of the valid events that a publisher sends.
 #[derive(Clone, Debug)]
 pub struct Watermark {
     plan: StreamPlan,

@@ -61,7 +61,7 @@ pub(crate) async fn fetch_parts(
     folder: &Path,
 ) -> Result<Blocks, Error> {
     let (wanted, mut blocks) =
-        (parts.iter().map(|of| first(of.blocks, of)).collect(), Blocks::new());
+        (parts.iter().map(|part| first(part.blocks, part)).collect(), Blocks::new());
     spool(port, wanted, u64::MAX, folder, &mut blocks).await.map(|_| blocks)
 }
 
@@ -122,9 +122,9 @@ pub(crate) async fn fetch_cached(
     }
     let Some((own, mut wanted)) = split(plan, own, most) else { return Ok(None) };
     let mut found = CachedBlocks::new();
-    let cached = wanted.iter_mut().map(|of| cache.take(of, &mut found)).sum();
+    let cached = wanted.iter_mut().map(|want| cache.take(want, &mut found)).sum();
     let Some(left) = most.checked_sub(cached) else { return Ok(None) };
-    wanted.retain(|of| !of.numbers.is_empty());
+    wanted.retain(|want| !want.numbers.is_empty());
     let keep = |key, bytes| cache.add(key, bytes, &mut found).map_err(local::failed);
     Ok(read_all(port, wanted, left, keep).await?.then_some((own, found)))
 }
@@ -132,11 +132,11 @@ pub(crate) async fn fetch_cached(
 /// The process's own blocks that a plan reads, and what it wants of the nodes. `None` if that surely has too many bytes.
 fn split(plan: &Plan, own: &Blocks, most: u64) -> Option<(Blocks, Vec<Wanted>)> {
     let (mut blocks, mut wanted, mut least) = (Blocks::new(), Vec::new(), 0_u64);
-    for (of, bytes) in plan.wanted_blocks() {
-        least = least.saturating_add(if of.scans.iter().any(Vec::is_empty) { bytes } else { 0 });
-        match own.get(&of.part) {
-            Some(part) => drop(blocks.insert(of.part, part.clone())),
-            None => wanted.push(of),
+    for (want, bytes) in plan.wanted_blocks() {
+        least = least.saturating_add(if want.scans.iter().any(Vec::is_empty) { bytes } else { 0 });
+        match own.get(&want.part) {
+            Some(part) => drop(blocks.insert(want.part, part.clone())),
+            None => wanted.push(want),
         }
     }
     (least <= most).then_some((blocks, wanted))
@@ -154,16 +154,17 @@ async fn read_all(
         for Piece { part, number, bytes, is_last } in
             read(port, &wanted[..wanted.len().min(PARTS)]).await?
         {
-            let of = wanted.iter_mut().find(|of| of.part == part).ok_or_else(Error::unexpected)?;
-            (of.offset, fetched) = (of.offset + bytes.len(), fetched + bytes.len() as u64);
+            let want =
+                wanted.iter_mut().find(|want| want.part == part).ok_or_else(Error::unexpected)?;
+            (want.offset, fetched) = (want.offset + bytes.len(), fetched + bytes.len() as u64);
             begun.push(bytes);
             if is_last {
                 keep((part, number), std::mem::take(&mut begun).concat().into())?;
-                of.numbers.remove(number);
-                of.offset = 0;
+                want.numbers.remove(number);
+                want.offset = 0;
             }
         }
-        wanted.retain(|of| !of.numbers.is_empty());
+        wanted.retain(|want| !want.numbers.is_empty());
     }
     Ok(wanted.is_empty())
 }

@@ -46,7 +46,7 @@ struct Peek {
     indent: usize,
 }
 
-/// See the module's description.
+/// Text that is no event, from its start to where it is taken to end.
 pub(super) struct Broken {
     context: Context,
     /// The text so far, up to one byte more than an event may have.

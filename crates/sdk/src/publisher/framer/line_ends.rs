@@ -6,7 +6,7 @@ pub(super) const BOM: &[u8] = b"\xef\xbb\xbf";
 /// The record separator, which is before each value of a JSON text sequence (RFC 7464).
 pub(super) const RS: u8 = 0x1e;
 
-/// See the module's description.
+/// Knows whether a text has shown a line feed yet.
 #[derive(Default)]
 pub(super) struct LineEnds {
     has_line_feeds: bool,

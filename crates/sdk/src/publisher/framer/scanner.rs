@@ -34,7 +34,7 @@ enum Next {
     RestOfWord,
 }
 
-/// See the module's description.
+/// The position in a JSON value whose end is not found yet.
 #[derive(Default)]
 pub(super) struct Scanner {
     /// Bytes that are scanned.

@@ -213,8 +213,8 @@ fn no_text_takes_quadratic_time() {
     }
 }
 
-fn pick<'c>(random: &mut StdRng, of: &[&'c str]) -> &'c str {
-    of[random.random_range(0..of.len())]
+fn pick<'c>(random: &mut StdRng, choices: &[&'c str]) -> &'c str {
+    choices[random.random_range(0..choices.len())]
 }
 
 #[test]

@@ -51,8 +51,15 @@ impl Port for &Mutex<Stream> {
                 ClientResponse::Stream(StreamResponse::Schemas { set: 0, files: Vec::new() })
             }
             StreamRequest::Coverage { edge, .. } => {
-                let of = status.publishers.iter().find(|of| of.publisher.edge() == edge).unwrap();
-                ClientResponse::Coverage(TableCoverage { floor: of.prefix, ..Default::default() })
+                let listed = status
+                    .publishers
+                    .iter()
+                    .find(|listed| listed.publisher.edge() == edge)
+                    .unwrap();
+                ClientResponse::Coverage(TableCoverage {
+                    floor: listed.prefix,
+                    ..Default::default()
+                })
             }
             StreamRequest::Open(publisher) => {
                 status.publishers.push(opened(publisher));
@@ -66,20 +73,23 @@ impl Port for &Mutex<Stream> {
     async fn send(&self, header: BatchHeader, _: Bytes) -> Result<Outcome, ClientError> {
         let Stream { status, faults, durable } = &mut *self.lock().unwrap();
         let head = header.stream.unwrap();
-        let of =
-            status.publishers.iter_mut().find(|of| of.publisher.edge() == head.edge()).unwrap();
+        let listed = status
+            .publishers
+            .iter_mut()
+            .find(|listed| listed.publisher.edge() == head.edge())
+            .unwrap();
         match faults.pop_front() {
             Some(Fault::Sealed(end)) => {
-                of.sealed = Some(Seal { end, ..Seal::default() });
+                listed.sealed = Some(Seal { end, ..Seal::default() });
                 Ok(Outcome::Closed)
             }
             Some(Fault::Unknown { gap }) => {
-                of.beyond_gap = u64::from(gap);
+                listed.beyond_gap = u64::from(gap);
                 Err(ClientError::new(ErrorKind::Unavailable, "no answer"))
             }
             Some(Fault::Held) => Ok(Outcome::Held("full".into())),
             None => {
-                (of.prefix, of.ended) = (header.number + 1, head.last);
+                (listed.prefix, listed.ended) = (header.number + 1, head.last);
                 durable.push((head.publisher, head.generation, header.number, head.last));
                 Ok(Outcome::Durable { rejected: 0 })
             }
