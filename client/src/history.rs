@@ -6,11 +6,9 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Instant;
 
-use cortado_protocol::Rules;
-use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{Cursor, Publisher, Row, StoredEvent, StreamStatus};
 use cortado_protocol::{Edge, JobId};
-use cortado_sdk::Requests;
+use cortado_sdk::{Requests, requests};
 use cortado_stream::{Cut, Recount, Recounted, RowAt, StreamPlan};
 use futures_util::{StreamExt, TryStreamExt};
 use serde_json::{Map, Value};
@@ -39,13 +37,9 @@ const TRIES: usize = 5;
 /// # Errors
 /// Like [`Cluster::request`].
 pub async fn plan(cluster: &Cluster, job: JobId) -> Result<StreamPlan, Error> {
-    match cluster.request(&ClientRequest::Spec(job)).await? {
-        (ClientResponse::Spec(spec), tail) => {
-            StreamPlan::parse_under(&spec.plan_toml, Rules::of_tail(&tail))
-                .map_err(|error| Error::BadInput(error.to_string()))
-        }
-        (other, _) => Err(crate::cluster::unexpected(&other)),
-    }
+    let (spec, rules) = requests::spec_and_rules(cluster, job).await?;
+    StreamPlan::parse_under(&spec.plan_toml, rules)
+        .map_err(|error| Error::BadInput(error.to_string()))
 }
 
 /// Visits the valid events of a publisher in batch order, from the first of `batches` until they or the

@@ -9,6 +9,8 @@ use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{Cursor, StreamRequest, StreamResponse};
 use cortado_protocol::view::{BatchSet, ViewId, ViewRequest, ViewResponse, ViewStatus};
+use cortado_sdk::terms;
+use cortado_sdk::views::has_protocol_25;
 use cortado_stream::Cut;
 use cortado_stream::recount_views::LastRows;
 
@@ -16,7 +18,6 @@ use futures_util::{StreamExt, TryStreamExt};
 
 use crate::cluster::unexpected;
 use crate::history::AT_ONCE;
-use crate::job::new_job_id;
 use crate::{Cluster, Error, stream};
 
 async fn ask(
@@ -41,7 +42,7 @@ pub(crate) async fn name_now(
     job: JobId,
     view: ViewId,
 ) -> Result<Option<String>, Error> {
-    if cluster.view_with_versions().await?.1.usable() < 25 {
+    if !has_protocol_25(cluster).await? {
         return Ok(None);
     }
     let current = match ask(cluster, job, ViewRequest::Current(view)).await?.0 {
@@ -58,10 +59,11 @@ pub(crate) async fn batches_in(
     job: JobId,
     times: Range<i64>,
 ) -> Result<BatchSet, Error> {
-    // The last bits of a new id are random.
-    let request = ViewRequest::Snapshot { query: new_job_id().0 as u64, views: Vec::new(), times };
+    let request = ViewRequest::Snapshot { query: terms::random(), views: Vec::new(), times };
     match ask(cluster, job, request).await?.0 {
-        ClientResponse::Stream(StreamResponse::View(ViewResponse::Snapshot(of))) => Ok(of.kept),
+        ClientResponse::Stream(StreamResponse::View(ViewResponse::Snapshot(snapshot))) => {
+            Ok(snapshot.kept)
+        }
         other => Err(unexpected(&other)),
     }
 }

@@ -4,10 +4,9 @@ use cortado_protocol::backup::Image;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::stream::{Cursor, StreamRequest, StreamResponse, StreamStatus};
-use cortado_protocol::version::Versions;
 use cortado_protocol::view::ViewRequest;
-use cortado_protocol::{Edge, JobId, Rules, frame};
-use cortado_sdk::{Error, Requests, streams, terms};
+use cortado_protocol::{Edge, JobId, frame};
+use cortado_sdk::{Error, Requests, requests, streams, terms};
 use cortado_session::Session;
 use cortado_stream::{Cut, DEAD_PROCESSING};
 
@@ -16,8 +15,7 @@ use crate::selection::{Item, Selection};
 
 /// The protocol in force. It only rises, so no entry that was read before needs a newer one.
 pub(crate) async fn protocol(cluster: &dyn Requests) -> Result<u32, Error> {
-    let (_, tail) = cluster.ask(ClientRequest::Cluster).await?;
-    Versions::decode(&tail).in_force.ok_or_else(|| {
+    cluster.cluster_view().await?.1.in_force.ok_or_else(|| {
         Error::Unreachable(
             "the nodes have not agreed on a protocol yet; see `cortado nodes`".into(),
         )
@@ -72,10 +70,7 @@ async fn describe(
     Item { id: job, views, .. }: Item,
     name: &str,
 ) -> Result<(Stream, Image), Error> {
-    let (ClientResponse::Spec(spec), tail) = cluster.ask(ClientRequest::Spec(job)).await? else {
-        return Err(Error::unexpected());
-    };
-    let rules = Rules::of_tail(&tail);
+    let (spec, rules) = requests::spec_and_rules(cluster, job).await?;
     let (status, mut acknowledged) = (streams::status(cluster, job).await?, Cut::default());
     if !status.ended && status.schema_set.is_some() {
         let barrier =

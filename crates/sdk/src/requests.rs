@@ -126,8 +126,13 @@ pub(crate) async fn for_known_job<T, F: Future<Output = Result<T, Error>>>(
 
 /// The specification of a job.
 pub async fn spec(cluster: &dyn Requests, job: JobId) -> Result<JobSpec, Error> {
+    Ok(spec_and_rules(cluster, job).await?.0)
+}
+
+/// The specification of a job, and the rules under which it was submitted.
+pub async fn spec_and_rules(cluster: &dyn Requests, job: JobId) -> Result<(JobSpec, Rules), Error> {
     match cluster.ask(ClientRequest::Spec(job)).await? {
-        (ClientResponse::Spec(spec), _) => Ok(spec),
+        (ClientResponse::Spec(spec), tail) => Ok((spec, Rules::of_tail(&tail))),
         _ => Err(Error::unexpected()),
     }
 }

@@ -1,4 +1,4 @@
-//! Starts streams and changes their schemas, for `cortado events` and for SQL.
+//! Starts streams and changes their schemas, for `cortado events`, SQL and backups.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
