@@ -1,11 +1,10 @@
-"""SCRAM, and the tokens that are too old for it."""
+"""Logins by SCRAM."""
 
 import re
-from pathlib import Path
 
 import psycopg
 import pytest
-from conftest import Cluster, first_host, running
+from conftest import Cluster, first_host
 
 
 def refusal(url: str, **options: str) -> str:
@@ -36,21 +35,3 @@ def test_a_node_without_http_has_the_port_and_keeps_its_keys(own_cluster: Cluste
     own_cluster.run("local", "start", "node-1")
     with psycopg.connect(url, require_auth="scram-sha-256") as connection:
         assert connection.execute("SELECT 1").fetchall() == [(1,)]
-
-
-def test_a_token_from_before_an_upgrade_is_a_plain_password(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("CORTADO_MAX_PROTOCOL", "23")
-    with running(tmp_path) as cluster:
-        old = cluster.run("init", "token", "old", "--role", "client")["token"]
-        cluster.run("local", "down")
-        monkeypatch.delenv("CORTADO_MAX_PROTOCOL")
-        cluster.run("local", "up", "--dir", cluster.folder)
-        url = cluster.login()[0]
-        for options in [
-            {"require_auth": "scram-sha-256"},
-            {"require_auth": "password", "user": "old", "password": old},
-        ]:
-            with psycopg.connect(url, **options) as connection:
-                assert connection.execute("SELECT 1").fetchall() == [(1,)]
-        with pytest.raises(psycopg.OperationalError, match="the password is no token"):
-            psycopg.connect(url, user="old")

@@ -1,8 +1,12 @@
-//! Nodes whose version, R or W does not fit, and data folders that a node must not use.
+//! Nodes whose version, R or W does not fit, and data folders that a node must not use, and what older clients have made.
 
+use cortado_protocol::access::{AccessRequest, Token};
+use cortado_protocol::client::ClientRequest;
+use cortado_protocol::rights::Role;
 use cortado_protocol::{PROTOCOL_VERSION, Rules};
+use ring::digest::{SHA256, digest};
 use serde_json::Value;
-use tests::cluster::{Cluster, Coffee, Shape, job_id, wait_for};
+use tests::cluster::{Cluster, Coffee, Postgres, Shape, job_id, wait_for};
 
 /// Waits until node-1 shows a member as ill for this reason, and checks that the member owns no slot.
 fn await_misfit(cluster: &Cluster, name: &str, why: &str) {
@@ -52,10 +56,12 @@ fn a_node_can_not_fall_behind_the_protocol_in_force() {
     let (coffee, cluster) = (Coffee::new(Shape::TINY), Cluster::up(4));
     let job = run_job(&cluster, &coffee, 1);
     assert_eq!(cluster.json(&["rules", &job])["rules"], Rules::NEWEST.0);
-    let held = || cluster.local("start").args(&["node-4"]).env("CORTADO_MAX_PROTOCOL", "22").run();
+    let held = || cluster.local("start").args(&["node-4"]).env("CORTADO_MAX_PROTOCOL", "24").run();
     cluster.kill("node-4");
+    let outdated = cluster.local("start").args(&["node-4"]).env("CORTADO_MAX_PROTOCOL", "23").run();
+    outdated.exits(5, &["finish the upgrade to release 0.2.0", "or stop all nodes"]);
     // Its data folder has its promise.
-    let needs = format!("needs protocol {PROTOCOL_VERSION}, and max_protocol is 22");
+    let needs = format!("needs protocol {PROTOCOL_VERSION}, and max_protocol is 24");
     held().exits(5, &[&needs, "nothing was changed"]);
     // With an empty folder it starts, and the others know better.
     cluster.local("wipe-disk").args(&["node-4"]).run().ok();
@@ -63,7 +69,27 @@ fn a_node_can_not_fall_behind_the_protocol_in_force() {
     await_misfit(
         &cluster,
         "node-4",
-        &format!("it speaks protocol 22, and the cluster {PROTOCOL_VERSION}"),
+        &format!("it speaks protocol 24, and the cluster {PROTOCOL_VERSION}"),
     );
     run_job(&cluster, &coffee, 2);
+}
+
+#[test]
+fn a_token_that_a_client_without_scram_has_made_is_a_plain_password() {
+    let (cluster, secret) = (Cluster::up(1), "5e".repeat(32));
+    let hash = digest(&SHA256, secret.as_bytes()).as_ref().try_into().unwrap();
+    let token = Token { id: 9, hash, name: "old".into(), role: Role::Client, made_ms: 1 };
+    cluster.request(&ClientRequest::Access(AccessRequest::Add(token)));
+    let new = cluster.token("new", "client");
+
+    let (address, old) =
+        (cluster.nodes()[0].pg_addr().unwrap(), format!("cortado_{:016x}_{secret}", 9));
+    let sessions = [
+        Postgres::log_in_plainly(address, "old", &old),
+        Postgres::log_in(address, "new", new.trim_start_matches("Bearer ")),
+    ];
+    for session in sessions {
+        assert_eq!(session.unwrap().query("SELECT 1").rows, ["1"]);
+    }
+    assert_eq!(Postgres::log_in_plainly(address, "old", "wrong").err().unwrap(), "28P01");
 }

@@ -45,11 +45,7 @@ impl Postgres {
     /// # Panics
     /// If the connection breaks or the node violates the protocol, like all methods here. Also if it offers no SCRAM.
     pub fn log_in(address: SocketAddr, user: &str, token: &str) -> Result<Self, String> {
-        let socket = TcpStream::connect(address).expect("the node listens");
-        socket.set_read_timeout(Some(PATIENCE)).expect("the time is not zero");
-        let mut this = Self { socket, settings: BTreeMap::new() };
-        let startup = format!("user\0{user}\0database\0cortado\0\0");
-        this.send("", &[&VERSION.to_be_bytes(), startup.as_bytes()]);
+        let mut this = Self::start_up(address, user);
         assert!(this.authentication(10)?.contains("SCRAM-SHA-256\0"));
 
         let first = format!("n=,r={:032x}", rand::random::<u128>());
@@ -58,8 +54,32 @@ impl Postgres {
         let (response, signature) = prove(token, &first, &this.authentication(11)?);
         this.send("p", &[response.as_bytes()]);
         assert_eq!(this.authentication(12)?, signature, "the node does not know the token");
-        this.authentication(0)?;
-        this.answer("").error.map_or(Ok(this), |(code, _)| Err(code))
+        this.logged_in()
+    }
+
+    /// Logs in by sending the token.
+    ///
+    /// # Errors
+    /// The SQLSTATE of a refusal.
+    pub fn log_in_plainly(address: SocketAddr, user: &str, token: &str) -> Result<Self, String> {
+        let mut this = Self::start_up(address, user);
+        this.authentication(3)?;
+        this.send("p", &[token.as_bytes(), b"\0"]);
+        this.logged_in()
+    }
+
+    fn start_up(address: SocketAddr, user: &str) -> Self {
+        let socket = TcpStream::connect(address).expect("the node listens");
+        socket.set_read_timeout(Some(PATIENCE)).expect("the time is not zero");
+        let mut this = Self { socket, settings: BTreeMap::new() };
+        let startup = format!("user\0{user}\0database\0cortado\0\0");
+        this.send("", &[&VERSION.to_be_bytes(), startup.as_bytes()]);
+        this
+    }
+
+    fn logged_in(mut self) -> Result<Self, String> {
+        self.authentication(0)?;
+        self.answer("").error.map_or(Ok(self), |(code, _)| Err(code))
     }
 
     /// Sends a simple query.
@@ -104,7 +124,7 @@ impl Postgres {
         if kind == b'E' {
             return Err(error_of(body).0);
         }
-        assert_eq!((kind, body.get_u32()), (b'R', step), "this is no step of SCRAM");
+        assert_eq!((kind, body.get_u32()), (b'R', step), "this is no step of the login");
         Ok(text_of(&body))
     }
 

@@ -5,6 +5,7 @@ use std::ops::Deref;
 use std::path::PathBuf;
 
 use cortado::local::{Folder, NodeFolder, PortClaim, ProcessId};
+use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_transport::{Authority, Party};
 use rustix::process::Signal;
 use serde_json::Value;
@@ -73,6 +74,16 @@ impl Cluster {
     #[must_use]
     pub fn with(self, nodes: usize, options: &[&str]) -> Self {
         self.started(nodes, |up| up.args(options))
+    }
+
+    /// Sends a request as the admin, and returns the answer.
+    ///
+    /// # Panics
+    /// If the request fails.
+    pub fn request(&self, request: &ClientRequest) -> ClientResponse {
+        let asked = async { cortado::Cluster::from_folder(&self.dir())?.request(request).await };
+        let runtime = tokio::runtime::Runtime::new().expect("a runtime can be made");
+        runtime.block_on(asked).unwrap_or_else(|error| panic!("{request:?}: {error}")).0
     }
 
     /// Starts so many nodes with the `local up` that `adjust` returns, and claims their ports.

@@ -1,9 +1,9 @@
-//! A rolling upgrade under an upload and a stream. The older release is today's program, held to protocol 22.
+//! A rolling upgrade under an upload and a stream. The older release is today's program, held to its protocol.
 
 use std::io::Write;
 
 use cortado::generate::events::EventOptions;
-use cortado_protocol::{PROTOCOL_VERSION, Rules};
+use cortado_protocol::{OLDEST_PROTOCOL, PROTOCOL_VERSION, Rules};
 use serde_json::{Value, json};
 use tests::cluster::{
     Cluster, Coffee, Shape, job_id, path_text, plain_events, short_windows, uploaded_percent,
@@ -12,7 +12,7 @@ use tests::cluster::{
 
 use super::model::{compare, compare_days, model};
 
-/// Events that are published in each step: before the first node, with each node, and with the new rules.
+/// Events that are published in each step: before the first node, with each node, and with the new protocol.
 const PER_STEP: u64 = 500;
 
 /// A low rate, in bytes a second, and small batches keep batches in flight all the time.
@@ -26,7 +26,7 @@ fn rules(cluster: &Cluster, job: &str) -> Value {
 #[test]
 fn five_nodes_are_upgraded_one_by_one_under_an_upload_and_a_stream() {
     let coffee = Coffee::new(Shape::MIDDLE);
-    let cluster = Cluster::up_held(5, 22);
+    let cluster = Cluster::up_held(5, OLDEST_PROTOCOL);
     let stream = cluster.start_stream(&short_windows());
     let options = EventOptions { duplicates: 0.05, invalid: 0.05, ..plain_events("north", 0) };
     let publish = ["events", "publish", "--publisher", "north", "--from", "-"];
@@ -57,8 +57,11 @@ fn five_nodes_are_upgraded_one_by_one_under_an_upload_and_a_stream() {
 
     for node in cluster.nodes() {
         await_batches();
-        assert_eq!(cluster.json(&["nodes"])["protocol"], 22, "a member has not promised more");
-        assert_eq!(cluster.json(&["events", "upgrade"])["new_schema_set"], Value::Null);
+        assert_eq!(
+            cluster.json(&["nodes"])["protocol"],
+            OLDEST_PROTOCOL,
+            "a member has not promised more"
+        );
         let sent = publish_more();
         cluster.kill(node.name().as_str());
         cluster.start(node.name().as_str());
@@ -71,12 +74,11 @@ fn five_nodes_are_upgraded_one_by_one_under_an_upload_and_a_stream() {
     let upgraded = cluster.json(&["events", "upgrade"]);
     assert_eq!(
         upgraded,
-        json!({ "stream": "events", "rules": Rules::NEWEST.0, "new_schema_set": 1 })
+        json!({ "stream": "events", "rules": Rules::NEWEST.0, "new_schema_set": null })
     );
     let sent = publish_more();
     drop(pipe);
     publisher.wait().ok();
-    // A publisher that starts now names the new set from its first batch on.
     let last: Vec<_> = (sent..sent + PER_STEP).map(|n| options.event(n).line).collect();
     cluster.publish_lines("south", &last);
 
@@ -89,7 +91,7 @@ fn five_nodes_are_upgraded_one_by_one_under_an_upload_and_a_stream() {
         .run()
         .ok();
     coffee.check(&cluster, &job, &job);
-    assert_eq!([rules(&cluster, &job), rules(&cluster, &stream)], [1, Rules::NEWEST.0]);
+    assert_eq!([rules(&cluster, &job), rules(&cluster, &stream)], [Rules::NEWEST.0; 2]);
     cluster.cortado(&["events", "stop"]).run().ok();
     wait_for("the stream to end", 30, || (super::status(&cluster)["ended"] == true).then_some(()));
     let events = (0..sent + PER_STEP).map(|n| options.event(n));

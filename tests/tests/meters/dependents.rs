@@ -101,11 +101,7 @@ fn a_plain_view_fails_if_a_client_who_does_not_see_it_drops_its_object() {
 }
 
 fn ask(meter: &Meter, request: CatalogRequest) -> ClientResponse {
-    let asked = async {
-        let cluster = cortado::Cluster::from_folder(&meter.cluster.dir()).unwrap();
-        cluster.request(&ClientRequest::Catalog(request)).await
-    };
-    tokio::runtime::Runtime::new().unwrap().block_on(asked).unwrap().0
+    meter.cluster.request(&ClientRequest::Catalog(request))
 }
 
 fn list(meter: &Meter) -> Objects {

@@ -47,8 +47,7 @@ fn cancel_delivers_the_final_rows_to_a_webhook_that_has_failed_before() {
 
 #[test]
 fn a_cancelled_stream_that_has_not_ended_can_be_read_and_deleted() {
-    // Under protocol 23, the stream waits for its publisher.
-    let meter = Meter::on(Cluster::up_held(1, 23), &[&usage("idle = '1h'"), TOTALS]);
+    let meter = Meter::up(1, &[&usage("idle = '1h'"), TOTALS]);
     let publish = ["events", "publish", "--stream", "usage", "--from", "-"];
     let (publisher, mut pipe) = meter.cluster.cortado(&publish).piped();
     writeln!(pipe, "{}", prompt(1, "11-05T10:00", "acme", 7)).unwrap();

@@ -3,13 +3,12 @@
 use std::ops::Range;
 
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, path_text, wait_for};
+use tests::cluster::path_text;
 
 use super::meter::Meter;
 
 const STREAM: &str =
-    "CREATE STREAM usage (id uuid, time timestamp, PRIMARY KEY (id, time)) WITH (time = 'time');
-    CREATE MATERIALIZED VIEW calls AS SELECT count(*) AS n FROM usage";
+    "CREATE STREAM usage (id uuid, time timestamp, PRIMARY KEY (id, time)) WITH (time = 'time')";
 
 fn events(ids: Range<u32>, zone: &str) -> Vec<Value> {
     ids.map(
@@ -21,7 +20,8 @@ fn events(ids: Range<u32>, zone: &str) -> Vec<Value> {
 /// Of four nodes, none owns all slots.
 #[test]
 fn an_upgraded_stream_compares_keys_by_value_and_a_retry_counts_once() {
-    let meter = Meter::on(Cluster::up_held(4, 23), &[STREAM]);
+    let meter = Meter::with_rules_2(4, STREAM);
+    meter.csv("CREATE MATERIALIZED VIEW calls AS SELECT count(*) AS n FROM usage");
     let file = path_text(&meter.cluster.path("audit.db"));
     let check = |counted: u32, duplicates: u32| {
         let both = meter.csv("SELECT n FROM calls UNION ALL SELECT count(*) FROM usage");
@@ -38,11 +38,7 @@ fn an_upgraded_stream_compares_keys_by_value_and_a_retry_counts_once() {
     meter.publish(&[events(0..20, ".000Z"), events(0..5, "Z")].concat(), &[]);
     check(25, 0);
 
-    meter.cluster.local("down").run().ok();
-    meter.cluster.local("up").run().ok();
-    wait_for("rules 3", 30, || {
-        (meter.events(&["upgrade", "--json"]).json()["rules"] == 3).then_some(())
-    });
+    assert_eq!(meter.events(&["upgrade", "--json"]).json()["new_schema_set"], 1);
     meter.publish(&[events(0..30, ".000Z"), events(0..30, "+00:00")].concat(), &[]);
     check(35, 50);
     meter.events(&["stop", "--wait"]);

@@ -2,8 +2,12 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+use cortado_protocol::Rules;
+use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::job::JobSpec;
+use cortado_protocol::stream::{StreamRequest, StreamResponse};
 use serde_json::{Value, json};
-use tests::cluster::{Answer, Cluster, Cortado, Finished, path_text};
+use tests::cluster::{Answer, Cluster, Cortado, Finished, job_id, path_text};
 
 pub(super) const HOURLY: &str = "CREATE MATERIALIZED VIEW hourly WITH (retention = '400d') AS
     SELECT date_trunc('hour', time) AS hour, subject, model, sum(tokens) AS tokens, count(*) AS calls
@@ -49,6 +53,27 @@ impl Meter {
         let meter =
             Self { token: cluster.token("billing", "admin"), node: "node-1".into(), cluster };
         meter.csv(&statements.join(";"));
+        meter
+    }
+
+    /// Starts a cluster with the stream `usage` as a client of release 0.1.2 creates it: with rules 2.
+    pub(super) fn with_rules_2(nodes: usize, create_stream: &str) -> Self {
+        let meter = Self::up(nodes, &[create_stream]);
+        let (model, job) = (meter.job().parse().unwrap(), job_id(1).parse().unwrap());
+        let (
+            ClientResponse::Spec(spec),
+            ClientResponse::Stream(StreamResponse::Schemas { files, .. }),
+        ) = (
+            meter.cluster.request(&ClientRequest::Spec(model)),
+            meter.cluster.request(&ClientRequest::Stream(model, StreamRequest::Schemas)),
+        )
+        else {
+            panic!("the stream does not describe itself")
+        };
+        meter.csv("DROP STREAM usage");
+        meter.cluster.request(&ClientRequest::submit(Rules::V2, JobSpec { job, ..spec }));
+        let schemas = StreamRequest::put_schemas(Rules::V2, 0, files);
+        meter.cluster.request(&ClientRequest::Stream(job, schemas));
         meter
     }
 

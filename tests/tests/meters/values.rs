@@ -1,7 +1,12 @@
 //! Numerics, quotients and guessed types on a cluster.
 
+use cortado_engine::Type;
+use cortado_engine::sql::{Catalog, Language, Query, StreamTable};
+use cortado_engine::view::{Draft, EventColumn};
+use cortado_protocol::client::ClientRequest;
+use cortado_protocol::stream::StreamRequest;
+use cortado_protocol::view::{ViewRequest, ViewSpec};
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, wait_for};
 
 use super::meter::Meter;
 
@@ -39,15 +44,19 @@ fn a_meter_keeps_small_prices_and_names_a_row_that_fails() {
 
 #[test]
 fn a_view_from_before_an_upgrade_keeps_its_meaning_and_warns() {
-    let meter = Meter::on(Cluster::up_held(3, 23), &[&stream("bigint"), &view("old", COST)]);
+    let meter = Meter::with_rules_2(3, &stream("bigint"));
+    let columns = vec![EventColumn { name: "n".to_owned(), ty: Type::Int }];
+    let streams = [("usage".to_owned(), StreamTable::unplaced("usage", columns, None))].into();
+    let catalog = Catalog { language: Language::V1, streams, ..Catalog::default() };
+    let draft = Draft::new(&Query::new(COST), &catalog).unwrap();
+    let definition = draft.define(Vec::<&[u8]>::new()).unwrap();
+    let old =
+        ViewSpec { name: "old".to_owned(), definition, refresh_ms: 1_000, ..ViewSpec::default() };
+    let create = StreamRequest::View(ViewRequest::Create(old));
+    meter.cluster.request(&ClientRequest::Stream(meter.job().parse().unwrap(), create));
     meter.post(&[json!({ "id": "a", "n": 2_000_000 })]);
-    meter.sql(COST).run().exits(0, &["until all nodes are upgraded"]);
     assert_eq!(meter.csv("SELECT id FROM usage WHERE id ~ '^' || 'a'"), ["a"]);
-    meter.cluster.local("down").run().ok();
-    meter.cluster.local("up").run().ok();
-    wait_for("rules 3", 30, || {
-        (meter.events(&["upgrade", "--json"]).json()["rules"] == 3).then_some(())
-    });
+    assert_eq!(meter.events(&["upgrade", "--json"]).json()["new_schema_set"], 1);
     meter.csv(&view("new", COST));
     assert_eq!(meter.csv("SELECT old.cost, new.cost FROM old, new"), ["0.000000,0.300000"]);
     meter.sql("FROM old").run().exits(0, &["rounds each quotient"]);
