@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::stream::LateTimes;
+use crate::late_times::LateTimes;
 
 /// The gaps of one view. Times are milliseconds since the Unix epoch.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,7 +84,7 @@ impl LateGaps {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::stream::LateSpan;
+    use crate::late_times::LateSpan;
 
     /// So many events in each of some spans of 10 ms.
     fn late(spans: &[(i64, u64)]) -> LateTimes {

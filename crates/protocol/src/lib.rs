@@ -37,6 +37,7 @@ pub mod health;
 mod id;
 pub mod job;
 pub mod kept;
+mod late_times;
 pub mod limits;
 pub mod listing;
 pub mod part;

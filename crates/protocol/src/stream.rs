@@ -20,11 +20,13 @@ mod vacuum;
 
 pub use contents::{Content, Holding, Verdict};
 pub use digest::Digest;
-pub use late::{LateSpan, LateTimes, Lateness, RetirementHold};
+pub use late::{Lateness, RetirementHold};
 pub use place::Place;
 pub use rows::{Cursor, GOES_ON, Row, RowPages};
 pub use stall::{Stall, StallCause};
 pub use vacuum::{LetterFilter, Vacuum, Vacuumed};
+
+pub use crate::late_times::{LateSpan, LateTimes};
 
 /// The part of a batch's head that only batches of events have.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::gaps::{LateGaps, ViewGaps};
-use crate::stream::LateTimes;
+use crate::late_times::LateTimes;
 use crate::{Coverage, Edge};
 
 /// Most views of one stream.
