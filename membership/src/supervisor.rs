@@ -270,11 +270,11 @@ impl Supervisor {
     ///
     /// A node that could not be started has not crashed: the attempt does not count as a revival,
     /// and is repeated after growing pauses.
-    pub fn revived(&mut self, now: Duration, node: NodeId, result: Result<(), String>) {
+    pub fn revived(&mut self, now: Duration, node: NodeId, result: Result<(), impl ToString>) {
         let started = result.is_ok();
         let what = match result {
             Ok(()) => Happening::Revived(node),
-            Err(reason) => Happening::ReviveFailed { node, reason },
+            Err(error) => Happening::ReviveFailed { node, reason: error.to_string() },
         };
         self.outbox.push_back(Step::Record(what));
         if let Some(target) = self.targets.get_mut(&node) {

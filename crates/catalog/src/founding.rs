@@ -62,7 +62,7 @@ impl Founder {
     }
 
     pub(crate) fn is_forcing(&self) -> bool {
-        self.attempt.as_ref().is_some_and(|of| of.is_forced)
+        self.attempt.as_ref().is_some_and(|attempt| attempt.is_forced)
     }
 
     /// A leader or another founder is at work.
@@ -114,14 +114,15 @@ impl Founder {
         (from, id): (NodeId, u64),
         report: Report,
     ) {
-        if self.attempt.as_ref().is_some_and(|of| of.id == id && of.ballot.is_none())
+        if self.attempt.as_ref().is_some_and(|attempt| attempt.id == id && attempt.ballot.is_none())
             && let Some(mut attempt) = self.count(from, report)
         {
             let reports = std::mem::take(&mut attempt.reports);
-            let number = reports.values().map(|of| of.promised.number + 1).max().unwrap_or(1);
+            let number =
+                reports.values().map(|report| report.promised.number + 1).max().unwrap_or(1);
             self.attempt = Some(Attempt {
                 ballot: Some(Ballot { number, founder }),
-                probed: reports.values().map(|of| of.voter_id).collect(),
+                probed: reports.values().map(|report| report.voter_id).collect(),
                 ask_at: Duration::ZERO,
                 ..attempt
             });
@@ -136,7 +137,8 @@ impl Founder {
         out: &mut Outgoing,
     ) {
         let ballot = report.promised;
-        let Some(attempt) = self.attempt.as_mut().filter(|of| of.ballot == Some(ballot)) else {
+        let Some(attempt) = self.attempt.as_mut().filter(|attempt| attempt.ballot == Some(ballot))
+        else {
             return;
         };
         // A member on a new disk may have forgotten a greater ballot, whose epoch the earlier promises do not show.
@@ -147,13 +149,13 @@ impl Founder {
         attempt.released.merge(released);
         let Some(Attempt { reports, released, .. }) = self.count(from, report) else { return };
         let first = verdict::newest(&reports).map_or(from, |(node, _)| node);
-        let others = reports.iter().filter(|(node, _)| **node != first).map(|(_, of)| of);
+        let others = reports.iter().filter(|(node, _)| **node != first).map(|(_, report)| report);
         let voters = reports
             .get(&first)
             .into_iter()
             .chain(others)
             .take(voters::MOST)
-            .map(|of| of.voter_id)
+            .map(|report| report.voter_id)
             .collect();
         let (adopted, may_lack) =
             (Box::new(released.state()), self.verdict != Some(Verdict::Complete));
@@ -163,11 +165,12 @@ impl Founder {
     /// Adds a report. The last one ends a step, and returns the attempt if it may go on.
     fn count(&mut self, from: NodeId, report: Report) -> Option<Attempt> {
         // A member that the attempt has left out may have the catalog.
-        self.attempt.take_if(|of| !of.is_forced && report.members > of.members.len());
+        self.attempt
+            .take_if(|attempt| !attempt.is_forced && report.members > attempt.members.len());
         self.attempt.as_mut()?.reports.insert(from, report);
-        let attempt = self
-            .attempt
-            .take_if(|of| of.members.iter().all(|node| of.reports.contains_key(node)))?;
+        let attempt = self.attempt.take_if(|attempt| {
+            attempt.members.iter().all(|node| attempt.reports.contains_key(node))
+        })?;
         match self.verdict.insert(verdict::judge(&attempt.reports)) {
             Verdict::Complete | Verdict::Restored => Some(attempt),
             Verdict::Incomplete | Verdict::Partial if attempt.is_forced => Some(attempt),

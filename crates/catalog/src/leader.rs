@@ -105,7 +105,7 @@ impl Leader {
     pub(crate) fn is_heard(&self, now: Duration, log: &Log) -> bool {
         now < self.since + SILENCE
             || log.config().is_majority(|voter_id| {
-                self.heard.values().any(|(of, at)| *of == voter_id && now < *at + SILENCE)
+                self.heard.values().any(|(heard, at)| *heard == voter_id && now < *at + SILENCE)
             })
     }
 
@@ -140,7 +140,7 @@ impl Leader {
             .learners
             .iter()
             .chain(&config.voters)
-            .filter(|voter_id| self.heard.values().all(|(of, _)| of != *voter_id));
+            .filter(|voter_id| self.heard.values().all(|(heard, _)| heard != *voter_id));
         let mut present = BTreeMap::from_iter(
             named.filter_map(|voter_id| Some((voter_id.among(&view.members)?, *voter_id))),
         );

@@ -33,7 +33,8 @@ pub enum Output {
     Ready(u64),
 }
 
-/// See the module's description. [`Replica::advance`] has to follow each input, and to run at least twice a second.
+/// One node's copy of the catalog, and its part in the Raft group. [`Replica::advance`]
+/// has to follow each input, and to run at least twice a second.
 pub struct Replica {
     me: NodeId,
     identity: Identity,
@@ -171,7 +172,7 @@ impl Replica {
     fn step(&mut self, view: &View) -> Vec<u64> {
         let (mut ready, is_mixed) = (Vec::new(), self.stranger(view).is_some());
         let (promised, durable) = (self.identity.promised, self.storage.durable);
-        if let Some(group) = self.group.as_mut().filter(|of| of.epoch.ballot >= promised) {
+        if let Some(group) = self.group.as_mut().filter(|group| group.epoch.ballot >= promised) {
             let on_disk =
                 if durable.epoch == group.epoch { durable.last } else { Position::default() };
             group.advance(view, on_disk, &mut self.outgoing);
@@ -211,8 +212,11 @@ impl Replica {
     }
 
     fn version(&self) -> Version {
-        let (epoch, (term, vote, last)) =
-            self.group.as_ref().map(|of| (of.epoch, of.log.hard_state())).unwrap_or_default();
+        let (epoch, (term, vote, last)) = self
+            .group
+            .as_ref()
+            .map(|group| (group.epoch, group.log.hard_state()))
+            .unwrap_or_default();
         Version { identity: self.identity, epoch, term, vote, last }
     }
 }

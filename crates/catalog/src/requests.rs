@@ -44,7 +44,7 @@ impl Requests {
     }
 
     pub(crate) fn on_answer(&mut self, id: u64, answer: (Epoch, u64)) {
-        if let Some(question) = self.question.as_mut().filter(|of| of.id == id) {
+        if let Some(question) = self.question.as_mut().filter(|question| question.id == id) {
             question.answer = Some(answer);
         }
     }
@@ -52,7 +52,7 @@ impl Requests {
     /// Removes and returns the tickets that a state with this index serves.
     pub(crate) fn take_ready(&mut self, epoch: Epoch, applied: u64) -> Vec<u64> {
         let ready = self.question.take_if(|question| {
-            question.answer.take_if(|(of, _)| *of != epoch);
+            question.answer.take_if(|(answered_in, _)| *answered_in != epoch);
             question.batch.is_empty() || question.answer.is_some_and(|(_, index)| index <= applied)
         });
         ready.into_iter().flat_map(|question| question.batch.into_keys()).collect()

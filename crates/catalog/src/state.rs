@@ -132,7 +132,7 @@ impl State {
         let seen = self.objects.iter().filter(|(_, entry)| sees(&entry.named.owner));
         let mut listed = Vec::from_iter(seen.map(|(id, entry)| entry.brief(*id)));
         listed.sort_by(|a, b| a.name.cmp(&b.name));
-        let first = listed.iter().position(|of| Some(&of.id) == wanted.last()).unwrap_or(0);
+        let first = listed.iter().position(|object| Some(&object.id) == wanted.last()).unwrap_or(0);
         let (wanted, mut bytes) = (BTreeSet::from_iter(wanted), 0);
         for at in (first..listed.len()).chain(0..first) {
             let content = &self.objects[&listed[at].id].content;
@@ -226,16 +226,20 @@ impl State {
     fn hold(&mut self, Lease { version, session }: Lease) {
         self.leases.hold(version);
         let reserved = self.objects.values_mut().filter_map(|entry| entry.reserved.as_mut());
-        reserved.filter(|of| of.session == session).for_each(|of| of.periods_left = PERIODS);
+        reserved
+            .filter(|reservation| reservation.session == session)
+            .for_each(|reservation| reservation.periods_left = PERIODS);
     }
 
     fn begin_period(&mut self) {
         self.leases.begin_period(self.version);
-        self.names.values_mut().for_each(|of| of.periods_left = of.periods_left.saturating_sub(1));
+        self.names
+            .values_mut()
+            .for_each(|entry| entry.periods_left = entry.periods_left.saturating_sub(1));
         for entry in self.objects.values_mut() {
-            entry.reserved.take_if(|of| {
-                of.periods_left -= 1;
-                of.periods_left == 0
+            entry.reserved.take_if(|reservation| {
+                reservation.periods_left -= 1;
+                reservation.periods_left == 0
             });
         }
     }

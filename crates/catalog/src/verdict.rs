@@ -35,11 +35,11 @@ pub(crate) fn newest(reports: &Reports) -> Option<(NodeId, &Held)> {
 /// Added nodes are made for more members than the first ones. So they can't stand in for a first member, whom a peer
 /// on a new disk does not remember.
 fn without_log(reports: &Reports) -> Verdict {
-    let sizes = || reports.values().map(|of| of.made_for);
+    let sizes = || reports.values().map(|report| report.made_for);
     let first = sizes().min().unwrap_or(0);
     if sizes().filter(|size| *size == first).count() < first {
         Verdict::Partial
-    } else if reports.values().any(|of| of.has_parts) {
+    } else if reports.values().any(|report| report.has_parts) {
         Verdict::Incomplete
     } else {
         Verdict::Complete
@@ -49,26 +49,28 @@ fn without_log(reports: &Reports) -> Verdict {
 pub(crate) fn judge(reports: &Reports) -> Verdict {
     let all = || reports.values();
     let Some((_, newest)) = newest(reports) else { return without_log(reports) };
-    let is_here = |voter_id: VoterId| all().any(|of| of.voter_id == voter_id);
+    let is_here = |voter_id: VoterId| all().any(|report| report.voter_id == voter_id);
     let can_win = |candidate: &Report| {
         let log = candidate.log.as_ref().filter(|log| log.epoch == newest.epoch)?;
-        let is_ahead = |of: &Held| of.epoch == log.epoch && of.last > log.last;
+        let is_ahead = |other: &Held| other.epoch == log.epoch && other.last > log.last;
         let votes = |voter_id| {
-            all().any(|of| of.voter_id == voter_id && !of.log.as_ref().is_some_and(is_ahead))
+            all().any(|report| {
+                report.voter_id == voter_id && !report.log.as_ref().is_some_and(is_ahead)
+            })
         };
         log.configs
             .last()
             .map(|config| config.votes(candidate.voter_id) && config.is_majority(votes))
     };
-    if all().flat_map(|of| &of.log).any(|log| log.epoch.catalog != newest.epoch.catalog) {
+    if all().flat_map(|report| &report.log).any(|log| log.epoch.catalog != newest.epoch.catalog) {
         Verdict::Mixed
-    } else if all().all(|of| of.promised <= newest.epoch.ballot)
-        && all().any(|of| can_win(of) == Some(true))
+    } else if all().all(|report| report.promised <= newest.epoch.ballot)
+        && all().any(|report| can_win(report) == Some(true))
     {
         Verdict::Works
     } else if newest.configs.iter().all(|config| config.need(is_here)) {
         Verdict::Complete
-    } else if all().all(|of| of.is_copy) {
+    } else if all().all(|report| report.is_copy) {
         Verdict::Restored
     } else {
         Verdict::Incomplete

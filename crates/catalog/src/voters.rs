@@ -49,7 +49,8 @@ pub(crate) fn choose(mut all: Vec<Candidate<'_>>, min_copies: usize) -> Option<B
 fn surplus(voters: &[Candidate<'_>]) -> Option<usize> {
     let answering = voters.iter().filter(|(claim, ..)| *claim <= Claim::Ready);
     let zones = BTreeSet::from_iter(answering.filter_map(|(.., zone)| *zone));
-    let has_half = |zone| 2 * voters.iter().filter(|(.., of)| *of == zone).count() >= voters.len();
+    let has_half =
+        |zone| 2 * voters.iter().filter(|(.., other)| *other == zone).count() >= voters.len();
     voters.iter().rposition(|(.., zone)| zones.len() >= 3 && has_half(*zone))
 }
 

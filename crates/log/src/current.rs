@@ -2,7 +2,7 @@
 
 use std::io;
 
-use crate::footer::{Builder, Of};
+use crate::footer::{Builder, Origin};
 use crate::format::{
     DATA_START, RECORD_HEADER_BYTES, RecordMeta, RecordRef, SegmentHeader, segment_name,
 };
@@ -64,8 +64,8 @@ impl Current {
             return Ok(());
         }
         let (segment, first_sequence) = (self.segment, self.first_sequence);
-        let of = Of { log_id, segment, first_sequence };
-        let footer = std::mem::take(&mut self.footer).finish(of, self.end);
+        let origin = Origin { log_id, segment, first_sequence };
+        let footer = std::mem::take(&mut self.footer).finish(origin, self.end);
         let end = match storage.write_at(&self.name, self.end.into(), &footer) {
             // Some file systems reserve no space. Without a footer the next start reads the records.
             Err(error) if is_full(&error) => self.end.into(),

@@ -71,13 +71,13 @@ impl Builder {
     }
 
     /// The footer, to be written at `start`.
-    pub(crate) fn finish(mut self, of: Of, start: u32) -> Vec<u8> {
+    pub(crate) fn finish(mut self, origin: Origin, start: u32) -> Vec<u8> {
         let mut trailer = [0; TRAILER_BYTES];
         trailer[..8].copy_from_slice(&MAGIC);
         trailer[8..12].copy_from_slice(&start.to_le_bytes());
         trailer[12..16].copy_from_slice(&self.entries.to_le_bytes());
-        trailer[16..24].copy_from_slice(&of.first_sequence.to_le_bytes());
-        let crc = of.crc(&self.bytes, &trailer);
+        trailer[16..24].copy_from_slice(&origin.first_sequence.to_le_bytes());
+        let crc = origin.crc(&self.bytes, &trailer);
         trailer[28..].copy_from_slice(&crc.to_le_bytes());
         self.bytes.extend_from_slice(&trailer);
         self.bytes
@@ -86,14 +86,14 @@ impl Builder {
 
 /// The segment of a footer.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Of {
+pub(crate) struct Origin {
     pub(crate) log_id: u128,
     pub(crate) segment: u32,
     /// Sequence number of the segment's first record.
     pub(crate) first_sequence: u64,
 }
 
-impl Of {
+impl Origin {
     fn crc(self, entries: &[u8], trailer: &[u8; TRAILER_BYTES]) -> u32 {
         let mut hasher = Hasher::new();
         hasher.update(&self.log_id.to_le_bytes());
@@ -107,7 +107,7 @@ impl Of {
 /// A footer that was read and is valid.
 #[derive(Debug)]
 pub(crate) struct Footer {
-    of: Of,
+    origin: Origin,
     bytes: Bytes,
     entries: u32,
     /// Where it begins, and the segment's records end.
@@ -123,21 +123,25 @@ pub(crate) struct Listed<'f> {
 
 impl Footer {
     /// The footer of a segment whose file has this length, if there is a valid one.
-    pub(crate) fn read(storage: &dyn Storage, of: Of, len: u64) -> io::Result<Option<Self>> {
-        let name = segment_name(of.segment);
+    pub(crate) fn read(
+        storage: &dyn Storage,
+        origin: Origin,
+        len: u64,
+    ) -> io::Result<Option<Self>> {
+        let name = segment_name(origin.segment);
         let Some((trailer, at)) = trailer(storage, &name, len)? else { return Ok(None) };
         let (start, entries) = (u32_at(&trailer, 8), u32_at(&trailer, 12));
-        let possible = u64_at(&trailer, 16) == of.first_sequence && start >= DATA_START;
+        let possible = u64_at(&trailer, 16) == origin.first_sequence && start >= DATA_START;
         // One record alone may have a longer head.
         let most = (FOOTER_BYTES + PAYLOAD_BYTES) as u64;
         let bytes = at.checked_sub(start.into()).filter(|bytes| possible && *bytes <= most);
         let Some(bytes) = bytes else { return Ok(None) };
         let mut all = vec![0; bytes as usize];
         let read = read_full(storage, &name, start.into(), &mut all)?;
-        if read < all.len() || u32_at(&trailer, 28) != of.crc(&all, &trailer) {
+        if read < all.len() || u32_at(&trailer, 28) != origin.crc(&all, &trailer) {
             return Ok(None);
         }
-        let footer = Self { of, bytes: all.into(), entries, start };
+        let footer = Self { origin, bytes: all.into(), entries, start };
         Ok(footer.is_sound().then_some(footer))
     }
 
@@ -148,14 +152,14 @@ impl Footer {
             let Some(end) = end_of(entry.record, offset) else { return false };
             (at, offset, entries) = (next, end, entries + 1);
         }
-        let last = self.of.first_sequence.saturating_add(self.entries.into());
+        let last = self.origin.first_sequence.saturating_add(self.entries.into());
         let whole = at == self.bytes.len() && entries == self.entries;
         whole && offset == self.start.into() && last <= HIGHEST_SEQUENCE
     }
 
     fn entry(&self, at: usize) -> Option<(RawEntry, usize)> {
         let bytes = self.bytes.get(at..at + ENTRY_BYTES)?;
-        let (record, head) = record_and_head(self.of.segment, bytes);
+        let (record, head) = record_and_head(self.origin.segment, bytes);
         let end = (at + ENTRY_BYTES).checked_add(head as usize)?;
         if end > self.bytes.len() || head > record.len {
             return None;
@@ -166,7 +170,7 @@ impl Footer {
 
     /// All records, in order.
     pub(crate) fn records(&self) -> impl Iterator<Item = Listed<'_>> {
-        let (mut at, mut sequence) = (0, self.of.first_sequence);
+        let (mut at, mut sequence) = (0, self.origin.first_sequence);
         std::iter::from_fn(move || {
             let (entry, next) = self.entry(at)?;
             let RawEntry { record, kind, wall_ms, group, head } = entry;
@@ -183,7 +187,7 @@ impl Footer {
 
     /// The segment it is of.
     pub(crate) fn segment(&self) -> u32 {
-        self.of.segment
+        self.origin.segment
     }
 
     /// How many records there are.

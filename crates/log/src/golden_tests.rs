@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use golden::{Format, Golden};
 
-use crate::footer::{Builder, Footer, Of};
+use crate::footer::{Builder, Footer, Origin};
 use crate::format::{
     Address, DATA_START, RecordHeader, RecordMeta, RecordRef, frame_bytes, payload_crc,
     segment_name,
@@ -50,17 +50,18 @@ fn records_and_footers_have_their_released_bytes() {
 
 /// The footer of a segment with one record. Checks that it can be read.
 fn footer() -> Vec<u8> {
-    let of = Of { log_id: LOG_ID, segment: 3, first_sequence: META.sequence };
+    let origin = Origin { log_id: LOG_ID, segment: 3, first_sequence: META.sequence };
     let record = RecordRef { segment: 3, offset: DATA_START, len: 9 };
     let start = u64::from(DATA_START) + frame_bytes(record);
     let mut builder = Builder::default();
     builder.add(record, &META, b"head");
-    let bytes = builder.finish(of, start as u32);
+    let bytes = builder.finish(origin, start as u32);
     let storage = MemStorage::new();
     storage.create(&segment_name(3)).unwrap();
     storage.write_at(&segment_name(3), start, &bytes).unwrap();
-    let footer = Footer::read(&storage, of, start + bytes.len() as u64).unwrap().unwrap();
-    let listed: Vec<_> = footer.records().map(|of| (of.record, of.meta, of.head)).collect();
+    let footer = Footer::read(&storage, origin, start + bytes.len() as u64).unwrap().unwrap();
+    let listed: Vec<_> =
+        footer.records().map(|listed| (listed.record, listed.meta, listed.head)).collect();
     assert_eq!(listed, [(record, META, &b"head"[..])]);
     bytes
 }

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use crate::current::{discard_spare, is_full};
 use crate::error::{OpenError, StateError};
-use crate::footer::{Builder, Footer, Listed, Of};
+use crate::footer::{Builder, Footer, Listed, Origin};
 use crate::format::{
     BadHeader, DATA_START, FORMAT_VERSION, RecordMeta, RecordRef, SegmentHeader, frame_bytes,
     segment_number,
@@ -201,7 +201,7 @@ impl Replay<'_, '_> {
         }
         // Footers number records from the header's number on: it must be the one that is expected.
         let numbered = file.header.filter(|header| header.first_sequence == self.expected);
-        let of = numbered.map(|header| Of {
+        let origin = numbered.map(|header| Origin {
             log_id: self.log_id,
             segment: file.number,
             first_sequence: header.first_sequence,
@@ -212,12 +212,12 @@ impl Replay<'_, '_> {
                 // Deleted segments leave gaps in the numbers, which are no loss.
                 let adjacent = next.number == file.number + 1;
                 let end = next.header.filter(|_| adjacent).map(|header| header.first_sequence);
-                match self.footer(file, of, end)? {
+                match self.footer(file, origin, end)? {
                     Some(footer) => self.listed(&footer, end),
                     None => self.sealed(&mut scanner, end)?,
                 }
             }
-            None => self.last(&mut scanner, file, of)?,
+            None => self.last(&mut scanner, file, origin)?,
         }
         if (records, damage) == (self.report.records, self.report.damage.len())
             && file.header.is_some()
@@ -231,13 +231,13 @@ impl Replay<'_, '_> {
     fn footer(
         &self,
         file: &Segment,
-        of: Option<Of>,
+        origin: Option<Origin>,
         end: Option<u64>,
     ) -> io::Result<Option<Footer>> {
-        let Some(of) = of else { return Ok(None) };
-        let footer = Footer::read(self.storage, of, file.len)?;
+        let Some(origin) = origin else { return Ok(None) };
+        let footer = Footer::read(self.storage, origin, file.len)?;
         // One that says more than the next segment's header is not to be trusted.
-        Ok(footer.filter(|f| end.is_none_or(|end| of.first_sequence + f.count() <= end)))
+        Ok(footer.filter(|f| end.is_none_or(|end| origin.first_sequence + f.count() <= end)))
     }
 
     /// Delivers what a footer lists.
@@ -283,9 +283,9 @@ impl Replay<'_, '_> {
         &mut self,
         scanner: &mut Scanner<'_>,
         file: &Segment,
-        of: Option<Of>,
+        origin: Option<Origin>,
     ) -> io::Result<()> {
-        self.cut_footer(scanner, file, of)?;
+        self.cut_footer(scanner, file, origin)?;
         let mut offset = DATA_START;
         let mut footer = Some(Builder::default());
         let mut proven = self.mark;
@@ -329,8 +329,10 @@ impl Replay<'_, '_> {
         }
         self.storage.resize(&scanner.name, offset.into())?;
         self.storage.sync(&scanner.name)?;
-        match of.zip(footer) {
-            Some((of, footer)) => self.add_footer(scanner, footer.finish(of, offset), offset),
+        match origin.zip(footer) {
+            Some((origin, footer)) => {
+                self.add_footer(scanner, footer.finish(origin, offset), offset)
+            }
             None => Ok(()),
         }
     }
@@ -341,10 +343,10 @@ impl Replay<'_, '_> {
         &self,
         scanner: &mut Scanner<'_>,
         file: &Segment,
-        of: Option<Of>,
+        origin: Option<Origin>,
     ) -> io::Result<()> {
-        let Some(of) = of else { return Ok(()) };
-        if let Some(footer) = Footer::read(self.storage, of, file.len)? {
+        let Some(origin) = origin else { return Ok(()) };
+        if let Some(footer) = Footer::read(self.storage, origin, file.len)? {
             self.storage.resize(&scanner.name, footer.start.into())?;
             scanner.len = footer.start;
         }

@@ -75,7 +75,7 @@ impl Schedule {
         if let Some(purging) = &mut self.purging {
             let collected = log.purge(purging)?;
             (self.copied, self.has_failed) =
-                (collected.as_ref().map(|of| of.segment), !purging.has_succeeded());
+                (collected.as_ref().map(|collected| collected.segment), !purging.has_succeeded());
             self.purging.take_if(|_| collected.is_none());
             return Ok(collected);
         }

@@ -383,7 +383,7 @@ impl Floors {
         if edge.is_output() {
             return self.past().is_some_and(|(past, _)| past.replaces(edge));
         }
-        edge.generation().is_some_and(|of| of < self.generation)
+        edge.generation().is_some_and(|generation| generation < self.generation)
             && self.floors.binary_search_by_key(&edge, |(edge, _)| *edge).is_err()
     }
 
@@ -553,7 +553,7 @@ impl StreamStatus {
     /// them.
     #[must_use]
     pub fn deleted(&self) -> u64 {
-        self.lateness.as_ref().map_or(0, |of| of.deleted)
+        self.lateness.as_ref().map_or(0, |lateness| lateness.deleted)
     }
 
     /// The duplicates without the [deleted](Self::deleted) events, as users see them.
@@ -565,8 +565,8 @@ impl StreamStatus {
     /// The generation with which a publisher of this name is opened next.
     #[must_use]
     pub fn next_generation(&self, name: &str) -> u32 {
-        let of_name = self.publishers.iter().filter(|of| of.publisher.name == name);
-        let next = of_name.map(|of| of.publisher.generation + 1).max();
+        let of_name = self.publishers.iter().filter(|status| status.publisher.name == name);
+        let next = of_name.map(|status| status.publisher.generation + 1).max();
         self.generation.max(next.unwrap_or_default())
     }
 }

@@ -145,25 +145,26 @@ impl MemberMap {
     /// The zones over which copies are spread. No change gives a member two zones.
     #[must_use]
     pub fn zones(&self) -> Zones {
-        self.topologies().flat_map(|of| of.zones.clone()).collect()
+        self.topologies().flat_map(|topology| topology.zones.clone()).collect()
     }
 
     /// Whether the copies of a member count. Only such a member takes roles.
     #[must_use]
     pub fn counts(&self, node: NodeId, min_copies: usize) -> bool {
-        self.topologies().all(|of| of.domain_of(min_copies)(node).is_some())
+        self.topologies().all(|topology| topology.domain_of(min_copies)(node).is_some())
     }
 
     /// The slots that have enough copies.
     #[must_use]
     pub fn safe_slots(&self, copies: &[(NodeId, SlotSet)], min_copies: usize) -> SlotSet {
-        self.topologies().fold(SlotSet::ALL, |safe, of| safe.and(of.safe_slots(copies, min_copies)))
+        self.topologies()
+            .fold(SlotSet::ALL, |safe, topology| safe.and(topology.safe_slots(copies, min_copies)))
     }
 
     /// Whether copies at these nodes are enough.
     pub fn suffice(&self, nodes: impl IntoIterator<Item = NodeId>, min_copies: usize) -> bool {
         let nodes = Vec::from_iter(nodes);
-        self.topologies().all(|of| of.domains(&nodes, min_copies) >= min_copies)
+        self.topologies().all(|topology| topology.domains(&nodes, min_copies) >= min_copies)
     }
 }
 
@@ -202,7 +203,7 @@ pub type PgAddrs = BTreeMap<NodeId, Option<SocketAddr>>;
 #[must_use]
 pub fn pg_addrs(tail: &[u8]) -> PgAddrs {
     frame::first_of_postcard::<(Versions, Vec<u64>, Option<CatalogStatus>, Tolerance, _)>(tail)
-        .map(|of| of.4)
+        .map(|fields| fields.4)
         .unwrap_or_default()
 }
 

@@ -54,8 +54,8 @@ mod tests {
 
     fn me(generation: u64, ip: &str) -> Identity {
         let address = format!("{ip}:1").parse().unwrap();
-        let of = Identity::addressee("node-1".parse().unwrap(), address);
-        Identity { generation, peer_port: 2, client_port: 3, ..of }
+        let addressee = Identity::addressee("node-1".parse().unwrap(), address);
+        Identity { generation, peer_port: 2, client_port: 3, ..addressee }
     }
 
     fn at(second: u64) -> Duration {

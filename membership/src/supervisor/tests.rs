@@ -1,6 +1,8 @@
 use super::*;
 use crate::{Identity, Member};
 
+const STARTED: Result<(), &str> = Ok(());
+
 fn id(n: usize) -> NodeId {
     format!("node-{n}").parse().unwrap()
 }
@@ -58,7 +60,7 @@ fn a_dead_node_is_inspected_then_started() {
         Happening::Reviving { node: id(2), kill: false, attempt: 1, reviver: "process".into() };
     let told = Step::Tell(vec![trouble(2, 1, 300, false)]);
     assert_eq!(steps(&mut supervisor), [Step::Record(reviving), start(id(2)), told]);
-    supervisor.revived(s(1), id(2), Ok(()));
+    supervisor.revived(s(1), id(2), STARTED);
     assert_eq!(steps(&mut supervisor), [Step::Record(Happening::Revived(id(2)))]);
     supervisor.set_view(s(2), &view(5, &[]));
     assert_eq!((steps(&mut supervisor), supervisor.next_deadline()), (vec![], None));
@@ -168,7 +170,7 @@ fn a_node_that_dies_again_and_again_is_given_up_and_the_next_supervisor_knows() 
                     Step::Inspect(node) => supervisor.inspected(s(now), node, Evidence::Exited),
                     Step::Revive { node, .. } => {
                         starts.push(now);
-                        supervisor.revived(s(now), node, Ok(()));
+                        supervisor.revived(s(now), node, STARTED);
                     }
                     Step::Tell(troubles) => told.push(troubles),
                     Step::Record(_) => {}
@@ -207,7 +209,7 @@ fn the_restart_limit_applies_to_a_node_across_supervisors() {
     supervisor.set_view(s(100), &view(5, &[2]));
     supervisor.inspected(s(100), id(2), Evidence::Exited);
     assert!(deeds(&mut supervisor).contains(&start(id(2))), "the third");
-    supervisor.revived(s(100), id(2), Ok(()));
+    supervisor.revived(s(100), id(2), STARTED);
     supervisor.tick(s(103));
     supervisor.inspected(s(103), id(2), Evidence::Exited);
     let told = vec![trouble(2, 3, 297, true)];
@@ -221,7 +223,7 @@ fn a_seen_end_is_acted_on_before_the_detector_knows() {
     assert_eq!(deeds(&mut supervisor), [Step::Inspect(id(3))]);
     supervisor.inspected(s(1), id(3), Evidence::Exited);
     assert_eq!(deeds(&mut supervisor), [start(id(3))]);
-    supervisor.revived(s(1), id(3), Ok(()));
+    supervisor.revived(s(1), id(3), STARTED);
     assert_eq!((deeds(&mut supervisor), supervisor.next_deadline()), (vec![], None));
     // A false alarm.
     supervisor.ended(s(2), id(3));
@@ -276,7 +278,7 @@ fn a_node_that_answers_but_is_ill_for_half_a_minute_is_restarted_once() {
     assert_eq!(deeds(&mut supervisor), [Step::Inspect(id(2))]);
     supervisor.inspected(s(61), id(2), Evidence::Ill);
     assert_eq!(deeds(&mut supervisor), [Step::Revive { node: id(2), kill: true }]);
-    supervisor.revived(s(62), id(2), Ok(()));
+    supervisor.revived(s(62), id(2), STARTED);
     supervisor.set_view(s(63), &ill(3));
     supervisor.tick(s(80));
     assert_eq!(deeds(&mut supervisor), [], "it gets another half minute");
@@ -293,7 +295,7 @@ fn starts_that_fail_are_no_crashes_and_are_tried_further_and_further_apart() {
         assert_eq!(deeds(&mut supervisor), [Step::Inspect(id(2))]);
         supervisor.inspected(now, id(2), Evidence::Exited);
         assert_eq!(deeds(&mut supervisor), [start(id(2))]);
-        supervisor.revived(now, id(2), Err("no space left".into()));
+        supervisor.revived(now, id(2), Err("no space left"));
         assert_eq!(supervisor.next_deadline(), Some(now + s(pause)));
         now += s(pause);
         supervisor.tick(now);
@@ -301,7 +303,7 @@ fn starts_that_fail_are_no_crashes_and_are_tried_further_and_further_apart() {
     assert_eq!(deeds(&mut supervisor), [Step::Inspect(id(2))]);
     supervisor.inspected(now, id(2), Evidence::Exited);
     assert_eq!(deeds(&mut supervisor), [start(id(2))]);
-    supervisor.revived(now, id(2), Ok(()));
+    supervisor.revived(now, id(2), STARTED);
     let troubles = supervisor.troubles(now);
     assert_eq!(troubles, [trouble(2, 1, 300, false)], "the one that started it counts");
 }
@@ -330,7 +332,7 @@ fn checked(
                 Step::Revive { node, kill } => {
                     assert!(node == id(2) && kill);
                     restarts.push(now);
-                    supervisor.revived(s(now), node, Ok(()));
+                    supervisor.revived(s(now), node, STARTED);
                 }
                 Step::Record(Happening::CrashLooping { .. }) => given_up += 1,
                 Step::Record(_) | Step::Tell(_) => {}

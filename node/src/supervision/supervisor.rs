@@ -102,7 +102,7 @@ async fn run<T: Fn(Vec<Trouble>)>(
                     supervisor.inspected(started.elapsed(), node, evidence);
                 }
                 Ok(Done::Revived(node, result)) => {
-                    supervisor.revived(started.elapsed(), node, result.map_err(|error| error.to_string()));
+                    supervisor.revived(started.elapsed(), node, result);
                 }
                 Err(error) => tracing::error!(%error, "a reviver failed"),
             },

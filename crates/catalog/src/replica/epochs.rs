@@ -48,8 +48,8 @@ impl Replica {
         if own.zip(epoch).is_some_and(|(own, other)| own.catalog != other.catalog) {
             return self.on_stranger(view, from);
         }
-        let later = epoch.filter(|of| epoch > own && of.ballot >= promised);
-        match (message, later, self.group.as_mut().filter(|of| of.epoch.ballot >= promised)) {
+        let later = epoch.filter(|other| epoch > own && other.ballot >= promised);
+        match (message, later, self.group.as_mut().filter(|group| group.epoch.ballot >= promised)) {
             (Message::Founding(step), ..) => self.on_founding(view, from, step),
             (Message::Snapshot(snapshot), Some(epoch), _) => _ = self.join(epoch, *snapshot),
             (_, Some(_), _) => self.outgoing.push((from, Message::Hello)),

@@ -104,8 +104,8 @@ impl Replica {
             version: self.state().map_or(0, |state| state.version()),
             leader,
             voters: self.voters(view),
-            lag: group.map_or(0, |of| {
-                of.leaders_index.max(of.log.last().index) - of.log.applied().position.index
+            lag: group.map_or(0, |group| {
+                group.leaders_index.max(group.log.last().index) - group.log.applied().position.index
             }),
             problem: is_hindered.then(|| self.problem(view)),
         })

@@ -63,7 +63,7 @@ impl State {
             return self.target(load, table).map(|_| false);
         };
         let is_same = known.spec.is_none_or(|known| known == spec)
-            && self.table_of(load).is_some_and(|of| of.owner == table.owner);
+            && self.table_of(load).is_some_and(|known| known.owner == table.owner);
         is_same.then_some(true).ok_or(Conflict::OtherPlan(load))
     }
 
@@ -107,13 +107,13 @@ impl State {
     /// The table that a new load goes into.
     fn target(&self, load: JobId, table: &Table) -> Result<JobId, Conflict> {
         let id = self.unused(load).ok_or(Conflict::Closed(load))?;
-        let mut named = self.objects.iter().filter(|(_, of)| of.named == *table);
+        let mut named = self.objects.iter().filter(|(_, entry)| entry.named == *table);
         if id.creates {
             let is_free = named.next().is_none() && !self.is_of_stream(&table.owner, &table.name);
             return is_free.then_some(load).ok_or_else(|| Conflict::Taken(table.name.clone()));
         }
-        let seen = named.rfind(|(_, of)| {
-            of.kind == ObjectKind::Table && of.defined.is_some_and(|at| at <= id.version)
+        let seen = named.rfind(|(_, entry)| {
+            entry.kind == ObjectKind::Table && entry.defined.is_some_and(|at| at <= id.version)
         });
         seen.map(|(head, _)| *head).ok_or_else(|| Conflict::Dropped(table.name.clone()))
     }
@@ -131,12 +131,16 @@ impl State {
     }
 
     pub(super) fn is_removed(&self, id: JobId) -> Result<bool, Conflict> {
-        if self.objects.values().any(|of| of.kind == ObjectKind::Snapshot && of.has_part(id)) {
+        if self
+            .objects
+            .values()
+            .any(|entry| entry.kind == ObjectKind::Snapshot && entry.has_part(id))
+        {
             return Err(Conflict::InSnapshot(id));
         }
         let Some(Load { table, phase, .. }) = self.loads.get(&id) else { return Ok(true) };
         let may_be_masked =
-            |of: &Entry| of.has_part(id) && of.content.parts.iter().any(Part::is_mask);
+            |entry: &Entry| entry.has_part(id) && entry.content.parts.iter().any(Part::is_mask);
         let is_mixed = matches!(phase, Phase::Retired { .. })
             || self.objects.get(table).is_some_and(may_be_masked);
         if is_mixed && *table != id { Err(Conflict::Merged(id)) } else { Ok(false) }

@@ -48,25 +48,29 @@ impl State {
 
     /// Whether a stream or a view has the name that a table wants.
     pub(super) fn is_of_stream(&self, owner: &str, name: &str) -> bool {
-        self.names().any(|of| of.is_called(owner, name) && self.holds(of))
+        self.names().any(|other| other.is_called(owner, name) && self.holds(other))
     }
 
     /// Whether a stream or a view keeps others from its name.
     fn holds(&self, name: &Name) -> bool {
-        let streams = self.names().filter(|of| of.id.view.is_none() && of.is_namesake(name));
+        let streams =
+            self.names().filter(|other| other.id.view.is_none() && other.is_namesake(name));
         name.state == NameState::Live
             || name.state.has_data() && Name::current(streams) == Some(name)
     }
 
     /// A new stream may follow one that has ended.
     fn is_taken(&self, name: &Name, is_of_sql: bool) -> bool {
-        let competes = |of: &Name| match (name.id.view, of.id.view) {
-            (None, None) => of.state == NameState::Live,
-            _ => is_of_sql && self.holds(of),
+        let competes = |other: &Name| match (name.id.view, other.id.view) {
+            (None, None) => other.state == NameState::Live,
+            _ => is_of_sql && self.holds(other),
         };
-        self.names().any(|of| of.is_namesake(name) && competes(of))
+        self.names().any(|other| other.is_namesake(name) && competes(other))
             || is_of_sql
-                && self.objects.values().any(|of| name.is_called(&of.named.owner, &of.named.name))
+                && self
+                    .objects
+                    .values()
+                    .any(|object| name.is_called(&object.named.owner, &object.named.name))
     }
 
     pub(super) fn has_reserved(&self, name: &Name, is_of_sql: bool) -> Result<bool, Conflict> {
@@ -82,7 +86,7 @@ impl State {
             None if self
                 .names
                 .values()
-                .any(|of| of.periods_left > 0 && of.name.is_namesake(name)) =>
+                .any(|entry| entry.periods_left > 0 && entry.name.is_namesake(name)) =>
             {
                 Err(Conflict::Reserved(full()))
             }
@@ -92,8 +96,8 @@ impl State {
     }
 
     pub(super) fn reserve(&mut self, name: &Name, is_of_sql: bool) {
-        let lapsed = self.names_of(name.id.stream).find(|of| {
-            of.id.view.is_some() && of.state == NameState::Reserved && of.is_namesake(name)
+        let lapsed = self.names_of(name.id.stream).find(|view| {
+            view.id.view.is_some() && view.state == NameState::Reserved && view.is_namesake(name)
         });
         if let Some(lapsed) = lapsed.cloned() {
             self.report(&Name { state: NameState::Dropped, ..lapsed });
@@ -107,15 +111,16 @@ impl State {
         self.name(*id).is_none_or(|known| {
             known.state < *state || known.state.has_data() && known.version < *version
         }) && (id.view.is_none()
-            || self.name(NameId::of(id.stream)).is_some_and(|of| of.state.has_data()))
+            || self.name(NameId::of(id.stream)).is_some_and(|stream| stream.state.has_data()))
     }
 
     pub(crate) fn report(&mut self, name: &Name) {
         if !self.is_news(name) {
             return;
         }
-        let reserved = self.names.get(&name.id).filter(|of| of.name.state == NameState::Reserved);
-        let has_lost = reserved.is_some_and(|of| self.is_taken(name, of.is_of_sql));
+        let reserved =
+            self.names.get(&name.id).filter(|entry| entry.name.state == NameState::Reserved);
+        let has_lost = reserved.is_some_and(|entry| self.is_taken(name, entry.is_of_sql));
         let name = match has_lost || name.state == NameState::Dropped {
             true => Name {
                 full: String::new(),
@@ -125,8 +130,8 @@ impl State {
             },
             false => {
                 let both = || self.name(name.id).into_iter().chain([name]);
-                let state = both().map(|of| of.state).fold(name.state, Ord::max);
-                Name { state, ..both().max_by_key(|of| of.version).unwrap_or(name).clone() }
+                let state = both().map(|other| other.state).fold(name.state, Ord::max);
+                Name { state, ..both().max_by_key(|other| other.version).unwrap_or(name).clone() }
             }
         };
         if name.id.view.is_none() && !name.state.has_data() {
@@ -138,9 +143,10 @@ impl State {
 
     fn put_name(&mut self, entry: NameEntry) {
         self.names.insert(entry.name.id, entry);
-        let unlisted = self.names.values().filter(|of| !is_listed(&of.name));
+        let unlisted = self.names.values().filter(|entry| !is_listed(&entry.name));
         if unlisted.clone().count() > REMEMBERED
-            && let Some(oldest) = unlisted.min_by_key(|of| of.changed).map(|of| of.name.id)
+            && let Some(oldest) =
+                unlisted.min_by_key(|entry| entry.changed).map(|entry| entry.name.id)
         {
             self.names.remove(&oldest);
         }

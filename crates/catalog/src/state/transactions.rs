@@ -30,8 +30,10 @@ impl State {
         if commit.snapshot == Commit::PROVISIONAL {
             return Some(Verdict::Stale);
         }
-        let mut later = self.decided.iter().rev().take_while(|of| of.version > commit.sent_after);
-        let known = later.find(|of| of.commit == commit.id).map(|of| of.verdict);
+        let mut later =
+            self.decided.iter().rev().take_while(|decided| decided.version > commit.sent_after);
+        let known =
+            later.find(|decided| decided.commit == commit.id).map(|decided| decided.verdict);
         known.or((!(self.forgotten..=self.version).contains(&commit.sent_after))
             .then_some(Verdict::Unknown))
     }
@@ -46,7 +48,7 @@ impl State {
             self.forgotten = self.forgotten.max(oldest.version);
         }
         for (id, entry) in &mut self.objects {
-            entry.reserved.take_if(|of| of.session == commit.session);
+            entry.reserved.take_if(|reservation| reservation.session == commit.session);
             if verdict == Verdict::Committed && commit.reserves.contains(id) {
                 entry.reserved =
                     Some(Reservation { session: commit.session, periods_left: PERIODS });
@@ -67,15 +69,15 @@ impl State {
         };
         let headings = edits.iter().filter_map(|edit| edit.heading.as_ref());
         let mut owners = entries(|_| true)
-            .map(|of| &of.named.owner)
-            .chain(headings.map(|of| &of.owner))
+            .map(|entry| &entry.named.owner)
+            .chain(headings.map(|heading| &heading.owner))
             .chain(closes.and_then(|writer| self.writers.get(&writer)));
         let mut reserved = entries(|edit| edit.written != Stripes::NONE || edit.heading.is_some())
-            .flat_map(|of| of.reserved);
+            .flat_map(|entry| entry.reserved);
         let is_current = || {
             *snapshot >= self.recovered
                 && reads.iter().all(|(id, read)| {
-                    self.objects.get(id).is_some_and(|of| of.is_as_of(*snapshot, *read))
+                    self.objects.get(id).is_some_and(|entry| entry.is_as_of(*snapshot, *read))
                 })
                 && !(commit.reads_names && self.named > *snapshot)
                 && closes.is_none_or(|writer| self.writers.contains_key(&writer))
@@ -88,7 +90,7 @@ impl State {
             Verdict::Forbidden
         } else if !is_current() {
             Verdict::Stale
-        } else if reserved.any(|of| of.session != commit.session) {
+        } else if reserved.any(|reservation| reservation.session != commit.session) {
             Verdict::Busy
         } else if !self.has_room(edits) {
             Verdict::Full
@@ -101,24 +103,30 @@ impl State {
     fn fits(&self, edit: &Edit) -> bool {
         let entry = self.objects.get(&edit.object);
         let mut shared = BTreeSet::new();
-        if edit.creates && edit.heading.as_ref().is_some_and(|of| of.kind == ObjectKind::Snapshot) {
+        if edit.creates
+            && edit.heading.as_ref().is_some_and(|heading| heading.kind == ObjectKind::Snapshot)
+        {
             shared.extend(
-                self.objects.values().flat_map(|of| &of.content.loads).copied().chain(self.parts()),
+                self.objects
+                    .values()
+                    .flat_map(|entry| &entry.content.loads)
+                    .copied()
+                    .chain(self.parts()),
             );
         }
         let is_kept = |Part { id, .. }: &Part| match id.is_written() {
             true => self.is_open(*id),
-            false => entry.is_some_and(|of| of.content.loads.contains(id)),
+            false => entry.is_some_and(|entry| entry.content.loads.contains(id)),
         };
         entry.is_none() == edit.creates
             && edit.added.iter().all(|part| shared.contains(&part.id) || is_kept(part))
-            && edit.removed.iter().all(|id| entry.is_some_and(|of| of.has_part(*id)))
+            && edit.removed.iter().all(|id| entry.is_some_and(|entry| entry.has_part(*id)))
     }
 
     fn has_free_names(&self, Commit { drops, edits, .. }: &Commit) -> bool {
         let renamed = Vec::from_iter(edits.iter().filter_map(|edit| {
             let had = |new: &&Heading| {
-                self.objects.get(&edit.object).is_some_and(|of| of.named.name == new.name)
+                self.objects.get(&edit.object).is_some_and(|entry| entry.named.name == new.name)
             };
             Some((&edit.object, edit.heading.as_ref().filter(|new| !had(new))?))
         }));
@@ -131,27 +139,30 @@ impl State {
                 && self
                     .objects
                     .values()
-                    .all(|of| (&of.named.owner, &of.named.name) != (*owner, *name))
+                    .all(|entry| (&entry.named.owner, &entry.named.name) != (*owner, *name))
         };
         names.len() == renamed.len()
             && !names.iter().any(is_of_stream)
-            && staying.all(|(_, of)| !names.contains(&(&of.named.owner, &of.named.name)))
+            && staying.all(|(_, entry)| !names.contains(&(&entry.named.owner, &entry.named.name)))
     }
 
     /// What shrinks an object always has room.
     fn has_room(&self, edits: &[Edit]) -> bool {
-        let mut bytes: usize = self.objects.values().map(|of| of.content.bytes()).sum();
+        let mut bytes: usize = self.objects.values().map(|entry| entry.content.bytes()).sum();
         let mut objects = self.objects.len();
-        let snapshots = self.objects.values().filter(|of| of.kind == ObjectKind::Snapshot);
-        let mut of_snapshots: usize = snapshots.map(|of| of.content.bytes()).sum();
+        let snapshots = self.objects.values().filter(|entry| entry.kind == ObjectKind::Snapshot);
+        let mut of_snapshots: usize = snapshots.map(|entry| entry.content.bytes()).sum();
         edits.iter().all(|edit| {
-            let old =
-                self.objects.get(&edit.object).map(|of| of.content.clone()).unwrap_or_default();
+            let old = self
+                .objects
+                .get(&edit.object)
+                .map(|entry| entry.content.clone())
+                .unwrap_or_default();
             let before = old.bytes();
             let after = edit.applied_to(old).bytes();
             (bytes, objects) =
                 (bytes + after.saturating_sub(before), objects + usize::from(edit.creates));
-            if edit.heading.as_ref().is_some_and(|of| of.kind == ObjectKind::Snapshot) {
+            if edit.heading.as_ref().is_some_and(|heading| heading.kind == ObjectKind::Snapshot) {
                 of_snapshots += after;
             }
             !(edit.creates && (objects > OBJECTS || of_snapshots > SNAPSHOT_BYTES))
@@ -185,6 +196,6 @@ impl State {
 }
 
 fn is_well_formed(Edit { object, creates, heading, .. }: &Edit) -> bool {
-    heading.as_ref().map_or(!creates, |of| of.name.len() <= NAME_BYTES)
+    heading.as_ref().map_or(!creates, |heading| heading.name.len() <= NAME_BYTES)
         && (!creates || object.is_writer())
 }

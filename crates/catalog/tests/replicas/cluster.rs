@@ -111,7 +111,7 @@ impl Cluster {
 
     pub(crate) fn leader(&self) -> usize {
         (0..self.nodes.len())
-            .find(|node| self.status(*node).and_then(|of| of.leader) == Some(name(*node)))
+            .find(|node| self.status(*node).and_then(|status| status.leader) == Some(name(*node)))
             .unwrap()
     }
 
@@ -185,8 +185,9 @@ impl Cluster {
                     .map(name),
             )
         };
-        let (members, reachable) = (those(|_| true), those(|of| of.replica.is_some()));
-        let is_blank = self.nodes[node].replica.as_ref().is_some_and(|of| !of.is_in_force());
+        let (members, reachable) = (those(|_| true), those(|node| node.replica.is_some()));
+        let is_blank =
+            self.nodes[node].replica.as_ref().is_some_and(|replica| !replica.is_in_force());
         View {
             now: Duration::from_millis(self.ms),
             entropy: if self.reuses_voter_ids && is_blank { 0 } else { self.nodes[node].boot },
@@ -194,7 +195,7 @@ impl Cluster {
             made_for: self.nodes[node].made_for,
             members,
             reachable,
-            live: those(|of| of.replica.is_some() && !of.drains),
+            live: those(|node| node.replica.is_some() && !node.drains),
             zones: Default::default(),
             has_parts: !self.shown.is_empty(),
             min_copies: self.min_copies,

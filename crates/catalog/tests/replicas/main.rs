@@ -27,8 +27,8 @@ fn storm(seed: u64) {
         let size = cluster.nodes.len();
         let [node, other] = [(); 2].map(|()| cluster.rng.random_range(0..size));
         let has_rejoined = |node| {
-            cluster.status(node).is_some_and(|of| {
-                of.lag == 0 && (of.voters.contains(&name(node)) || of.voters.len() == 5)
+            cluster.status(node).is_some_and(|status| {
+                status.lag == 0 && (status.voters.contains(&name(node)) || status.voters.len() == 5)
             })
         };
         let may_lose = !seed.is_multiple_of(6) && lost.is_none_or(has_rejoined);

@@ -261,7 +261,7 @@ fn a_segment_that_has_vanished_or_was_overwritten_is_a_loss() {
     let [whole, vanished, overwritten] = [(); 3].map(|()| copy(&storage));
     vanished.delete(&name).unwrap();
     overwritten.write_at(&name, 0, &[0xAB; 1 << 15]).unwrap();
-    let has_lost = |of| open(of).1.report.has_lost_records();
+    let has_lost = |disk| open(disk).1.report.has_lost_records();
     for _ in 0..2 {
         assert_eq!([&whole, &vanished, &overwritten].map(has_lost), [false, true, true]);
     }

@@ -86,8 +86,8 @@ proptest! {
                 Op::Forget(group) => {
                     let mut moved_to = BTreeMap::new();
                     for moved in forget(&mut log, group) {
-                        let of = |(_, record): &(&u64, &RecordRef)| **record == moved.from;
-                        let old = refs.iter().find(of).map(|(sequence, _)| *sequence).unwrap();
+                        let was_moved = |(_, record): &(&u64, &RecordRef)| **record == moved.from;
+                        let old = refs.iter().find(was_moved).map(|(sequence, _)| *sequence).unwrap();
                         refs.insert(old, moved.to);
                         moved_to.insert(old, moved.to);
                     }

@@ -105,6 +105,8 @@ impl Name {
     /// Of the streams that have had one name, the one that runs, or else the newest. A released cluster may have
     /// several that run, and uses the oldest.
     pub fn current<'n>(streams: impl Iterator<Item = &'n Self>) -> Option<&'n Self> {
-        streams.max_by_key(|of| ((of.state == NameState::Live).then_some(Reverse(of.id)), of.id))
+        streams.max_by_key(|stream| {
+            ((stream.state == NameState::Live).then_some(Reverse(stream.id)), stream.id)
+        })
     }
 }

@@ -116,8 +116,9 @@ impl<'s> OldLog<'s> {
         if crc.finalize() != number(4) || header[60] != ENTRY {
             return None;
         }
-        let payload =
-            rest.get(..number(56) as usize).filter(|of| crc32fast::hash(of) == number(8))?;
+        let payload = rest
+            .get(..number(56) as usize)
+            .filter(|payload| crc32fast::hash(payload) == number(8))?;
         let extent = Extent { segment, offset: offset + HEADER_BYTES, len: payload.len() };
         Some(Record { payload, extent, wall_ms: u64::from_le_bytes(array(header, 32)) })
     }

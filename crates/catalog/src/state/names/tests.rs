@@ -23,7 +23,7 @@ fn reserve(state: &mut State, name: &Name) -> Result<bool, Conflict> {
 
 fn report(state: &mut State, name: &Name, now: NameState) -> Option<NameState> {
     state.apply(&Change::Report(vec![Name { state: now, ..name.clone() }]));
-    state.name(name.id).map(|of| of.state)
+    state.name(name.id).map(|known| known.state)
 }
 
 fn creates_table(state: &mut State, owner: &str, name: &str) -> bool {
@@ -89,7 +89,7 @@ fn of_the_reserved_views_with_one_name_only_the_greatest_id_can_be_committed() {
 #[test]
 fn a_stream_follows_an_ended_one_whose_views_keep_their_names() {
     let (mut state, [old, new]) = (State::default(), [1, 2].map(|job| stream(job, "x")));
-    let [of_old, of_new] = [&old, &new].map(|of| of.of_view(ViewId(1), "v", Reserved));
+    let [of_old, of_new] = [&old, &new].map(|stream| stream.of_view(ViewId(1), "v", Reserved));
     report(&mut state, &old, Live);
     report(&mut state, &of_old, Live);
     assert!(reserve(&mut state, &new).is_err());
