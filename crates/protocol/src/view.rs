@@ -122,16 +122,21 @@ pub enum ViewRequest {
     /// Like [`ViewRequest::Page`], with the rows that `HAVING` hides.
     UnfilteredPage(PageRequest),
     /// Asks which id a view has now, after all its replacements. Answered by [`ViewResponse::Current`].
+    #[doc(hidden)]
     Current(ViewId),
     /// Answered by [`ViewResponse::Gaps`]. A stream without columns answers it, too.
+    #[doc(hidden)]
     Gaps,
     /// Ends the warnings of some gaps. Answered by the job's status once that is durable, or by a conflict if the stream
     /// does not have them.
+    #[doc(hidden)]
     Acknowledge(Acknowledgement),
     /// Like [`ViewRequest::Page`], but only the columns with these places are computed. The others may be null, and
     /// their expressions can't fail.
+    #[doc(hidden)]
     PageOfColumns(PageRequest, BTreeSet<usize>),
     /// The same for [`ViewRequest::UnfilteredPage`].
+    #[doc(hidden)]
     UnfilteredPageOfColumns(PageRequest, BTreeSet<usize>),
 }
 
@@ -195,8 +200,10 @@ pub enum ViewResponse {
     /// The successor of a view still has to be filled from so many batches.
     Filling(u64),
     /// The id that a view has now; `None` if it was dropped.
+    #[doc(hidden)]
     Current(Option<ViewId>),
     /// What the stream and its views lack for good.
+    #[doc(hidden)]
     Gaps {
         /// The events that came too late.
         late: LateGaps,

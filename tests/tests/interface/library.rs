@@ -11,7 +11,7 @@ use quote::{ToTokens, quote};
 use syn::punctuated::Punctuated;
 use syn::{Attribute, Fields, FnArg, ImplItem, Item, ItemImpl, Signature, Token, TraitItem, Type};
 
-use self::names::{Modules, Name, is_for_tests, is_public};
+use self::names::{Modules, Name, is_for_tests, is_hidden, is_public};
 use self::spelling::{Scope, Speller};
 use super::record::{Lines, demand};
 
@@ -86,7 +86,7 @@ impl Library<'_> {
             Item::Enum(choice) => {
                 self.lines.insert(format!("{path}: enum"));
                 self.derives(path, &choice.attrs);
-                for variant in &choice.variants {
+                for variant in choice.variants.iter().filter(|variant| !is_hidden(&variant.attrs)) {
                     let path = format!("{path}::{}", variant.ident);
                     let form = match &variant.fields {
                         Fields::Named(_) => " {..}".to_owned(),

@@ -140,8 +140,16 @@ pub(super) fn is_public(visibility: &Visibility) -> bool {
 }
 
 pub(super) fn is_for_tests(attributes: &[Attribute]) -> bool {
+    has_attribute(attributes, "cfg", "test")
+}
+
+pub(super) fn is_hidden(attributes: &[Attribute]) -> bool {
+    has_attribute(attributes, "doc", "hidden")
+}
+
+fn has_attribute(attributes: &[Attribute], name: &str, argument: &str) -> bool {
     attributes.iter().any(|attribute| match &attribute.meta {
-        Meta::List(list) => list.path.is_ident("cfg") && list.tokens.to_string() == "test",
+        Meta::List(list) => list.path.is_ident(name) && list.tokens.to_string() == argument,
         _ => false,
     })
 }
