@@ -1,4 +1,4 @@
-//! The stored tables of a cluster whose [catalog](crate::catalog) has not begun. A table is a list of *loads*: jobs whose
+//! The stored tables of release 0.1.2, which had no [catalog](crate::catalog). A table is a list of *loads*: jobs whose
 //! batches are kept. The id of a load names its table. The catalog adopts these loads with their ids.
 //!
 //! The load with the number 0 is the *head*. A table exists while its head is done. A dropped head leaves a
@@ -15,8 +15,6 @@
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
-
-use serde::{Deserialize, Serialize};
 
 use crate::job::{JobState, ListedJob};
 use crate::{JobId, content_hash};
@@ -90,19 +88,12 @@ impl LoadId {
         self.number == 0
     }
 
-    /// The head that has to be dropped before this generation can begin.
+    /// A range with the ids of all loads.
     #[must_use]
-    pub fn earlier_head(self) -> Option<Self> {
-        Some(Self { generation: self.generation.checked_sub(1)?, ..self.head() })
-    }
-
-    /// A range with the ids of all loads of a name, or of all tables.
-    #[must_use]
-    pub fn range(name: Option<&str>) -> RangeInclusive<JobId> {
-        let table = name.map(|name| Self::new(name, 0, 0).table);
-        let first = Self { table: table.unwrap_or(0), generation: 0, number: 0 };
-        let table = table.unwrap_or((1 << TABLE_BITS) - 1);
-        first.job()..=Self { table, generation: u16::MAX, number: u32::MAX }.job()
+    pub const fn all() -> RangeInclusive<JobId> {
+        let first = Self { table: 0, generation: 0, number: 0 };
+        let last = Self { table: (1 << TABLE_BITS) - 1, generation: u16::MAX, number: u32::MAX };
+        first.job()..=last.job()
     }
 }
 
@@ -112,22 +103,6 @@ impl JobId {
     pub const fn is_load(self) -> bool {
         (self.0 | RELEASED) & FIXED == MARK
     }
-}
-
-/// What one member knows of the loads that [`ClientRequest::Loads`](crate::client::ClientRequest::Loads) asks for: the
-/// tail of its answer to the entry node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct KnownLoads {
-    /// Those whose specification it has.
-    pub listed: Vec<ListedJob>,
-    /// Those of which it has a manifest that says done.
-    pub done: Vec<JobId>,
-    /// The heads whose tombstone it has.
-    pub dropped: Vec<JobId>,
-    /// The number of members, as far as it knows.
-    pub members: u16,
-    /// Whether it may have lost entries with its log, and its copies are not restored yet.
-    pub lost_log: bool,
 }
 
 /// The loads that have one name.
@@ -209,8 +184,7 @@ mod tests {
             let (first, second) = (LoadId::new(&a.0, a.1, a.2), LoadId::new(&b.0, b.1, b.2));
             prop_assert_eq!(LoadId::of(first.job()), Some(first));
             prop_assert_eq!(first.cmp(&second), first.job().cmp(&second.job()));
-            prop_assert!(LoadId::range(None).contains(&first.job()));
-            prop_assert_eq!(LoadId::range(Some(&a.0)).contains(&second.job()), a.0 == b.0);
+            prop_assert!(LoadId::all().contains(&first.job()));
         }
     }
 

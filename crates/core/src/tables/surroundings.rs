@@ -51,7 +51,7 @@ fn has_unadopted(facts: &Facts) -> bool {
 /// What this node knows of the loads and the streams that have begun without a catalog.
 pub(crate) fn released(facts: &Facts) -> Released {
     let mut released = Released {
-        deleted: facts.ledger.forgotten_among(LoadId::range(None)).collect(),
+        deleted: facts.ledger.forgotten_among(LoadId::all()).collect(),
         names: facts.jobs.iter().flat_map(|(job, _)| names::unreported(facts, job)).collect(),
         ..Released::default()
     };
