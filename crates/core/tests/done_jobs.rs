@@ -163,6 +163,8 @@ impl Node {
             } else if let PeerMessage::OfferDone { round, .. } = message {
                 let (log, others) = (LogId(2), Vec::new());
                 self.hear(peer, PeerMessage::HaveDone { round, log, others }, Bytes::new());
+            } else if let PeerMessage::Keep { number, .. } = message {
+                self.hear(peer, PeerMessage::Kept { number }, Bytes::new());
             }
         }
     }

@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use serde_json::json;
-use tests::cluster::{Cluster, Webhook, wait_for};
+use tests::cluster::{Webhook, wait_for};
 
 use super::meter::{HOURLY, Meter, TOTALS, prompt, usage};
 use crate::terminal::on_a_terminal;

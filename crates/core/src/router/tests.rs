@@ -94,9 +94,11 @@ impl Bench {
         }
     }
 
+    /// It has met the other members, and counts for quorums.
     fn new(boot: u64) -> Self {
         let mut bench = Self::alone(boot);
         bench.sees(&["a", "b", "c"]);
+        bench.core.end_recovery();
         for peer in ["b", "c"] {
             bench.meets(peer);
         }

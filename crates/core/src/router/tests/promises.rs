@@ -124,9 +124,13 @@ fn a_draining_node_leaves_after_every_owner_confirmed() {
     let held = bench.core.held(job);
     assert!(!held.is_empty());
     bench.wait(1);
-    bench.has("b", 1, job, 1, held.clone());
+    let [of_b, of_c] = ["b", "c"].map(|peer| {
+        assert!(!bench.keeps_pages(peer).is_empty(), "it hands its state files over");
+        bench.core.links.expected(node(peer))
+    });
+    bench.has("b", of_b, job, 1, held.clone());
     assert!(!bench.drained, "one owner is not all");
-    bench.has("c", 0, job, 1, held);
+    bench.has("c", of_c, job, 1, held);
     // The others are notified that it has left, and get some time to acknowledge that.
     let told = |to: &str| {
         let departed = |m: &PeerMessage| matches!(m, PeerMessage::Roster(told) if told.departed == [(node("a"), 1)]);

@@ -25,7 +25,7 @@ impl Bench {
         }
     }
 
-    /// The node is not recovering, and this protocol is in force.
+    /// This protocol is in force.
     fn under(mut self, protocol: u32) -> Self {
         self.idle(1);
         self.core.facts.agreement.fix(protocol);
@@ -48,7 +48,7 @@ impl Bench {
     }
 
     /// A peer writes down all pages that it is sent, and returns them.
-    fn keeps_pages(&mut self, peer: &str) -> Vec<Fact> {
+    pub(super) fn keeps_pages(&mut self, peer: &str) -> Vec<Fact> {
         let is_page = |(to, message, _): &(_, _, _)| {
             *to == node(peer) && matches!(message, PeerMessage::Keep { .. })
         };

@@ -60,7 +60,9 @@ fn save(bench: &mut Bench) -> Bytes {
 fn said(bench: &mut Bench) -> Vec<PeerMessage> {
     let sent = std::mem::take(&mut bench.sent).into_iter();
     let to_peer = sent.filter(|(to, ..)| *to == node("b")).map(|(_, message, _)| message);
-    to_peer.filter(|message| !matches!(message, PeerMessage::Roster(_))).collect()
+    to_peer
+        .filter(|message| !matches!(message, PeerMessage::Roster(_) | PeerMessage::DiskStatus(_)))
+        .collect()
 }
 
 fn refusals(bench: &mut Bench) -> Vec<NotStored> {
