@@ -16,10 +16,12 @@ use cortado_protocol::{JobId, Rules};
 use futures_util::future::BoxFuture;
 use tokio::time::{Instant, sleep};
 
-use crate::{Error, Observer, Progress, terms};
+use crate::{Error, Observer, Progress};
 
 /// Pause before nodes are asked again for a job that exists.
 const AGAIN_AFTER: Duration = Duration::from_millis(200);
+/// Pause between two looks at a cluster whose members are meeting.
+const FORMING_PAUSE: Duration = Duration::from_millis(20);
 
 /// The outcome of a call, later. It may be dropped at any time.
 pub type Reply<'a, T> = BoxFuture<'a, Result<T, Error>>;
@@ -48,10 +50,27 @@ pub trait Requests: Send + Sync {
         })
     }
 
-    /// The members, and the rules of a new job.
+    /// The members once the cluster has formed, and the rules of work that is new now.
+    ///
+    /// # Errors
+    /// [`Error::BadInput`] if the cluster has not finished an earlier upgrade; otherwise like [`Requests::ask`].
     fn terms(&self) -> Reply<'_, (ClusterView, Rules)> {
-        let unformed = move |reason: String| self.unreachable(&reason);
-        Box::pin(terms::for_new_work(move || self.cluster_view(), self.patience(), unformed))
+        Box::pin(async {
+            let began = Instant::now();
+            loop {
+                let (view, versions) = self.cluster_view().await?;
+                if view.formed {
+                    versions.check().map_err(|outdated| Error::BadInput(outdated.to_string()))?;
+                    return Ok((view, versions.rules()));
+                }
+                if began.elapsed() >= self.patience() {
+                    let (seen, expected) = (view.members.len(), view.expected_nodes);
+                    let why = format!("the cluster is forming: {seen} of {expected} nodes seen");
+                    return Err(self.unreachable(&why));
+                }
+                sleep(FORMING_PAUSE).await;
+            }
+        })
     }
 
     /// The error for a cluster that has made no progress within the patience.

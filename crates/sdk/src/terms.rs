@@ -3,16 +3,10 @@
 use std::time::Duration;
 
 use cortado_engine::{Durability, Plan};
-use cortado_protocol::client::ClusterView;
 use cortado_protocol::content_hash;
-use cortado_protocol::version::Versions;
 use cortado_protocol::{JobId, Rules};
-use tokio::time::Instant;
 
 pub use crate::publisher::now_ms;
-
-/// Pause between two looks at a cluster whose members are meeting.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 /// What a cluster gives new work.
 #[derive(Clone, Copy)]
@@ -42,30 +36,6 @@ pub fn new_query_id(keeps: bool) -> JobId {
 pub fn slots_for(plan: &Plan, usual: u8) -> u8 {
     let loads = plan.stored().iter().flat_map(|table| &table.loads).map(|load| load.slots);
     loads.chain(plan.streams().iter().map(|stream| stream.slots)).fold(usual, u8::max)
-}
-
-/// The members that `look` finds once the cluster has formed, and the rules of work that is new now.
-///
-/// # Errors
-/// That of `look`, or that of `unformed` if the cluster does not form within `patience`.
-pub async fn for_new_work<E, F: Future<Output = Result<(ClusterView, Versions), E>>>(
-    look: impl Fn() -> F,
-    patience: Duration,
-    unformed: impl FnOnce(String) -> E,
-) -> Result<(ClusterView, Rules), E> {
-    let began = Instant::now();
-    loop {
-        let (view, versions) = look().await?;
-        if view.formed {
-            return Ok((view, versions.rules()));
-        }
-        if began.elapsed() >= patience {
-            let (seen, expected) = (view.members.len(), view.expected_nodes);
-            let forming = format!("the cluster is forming: {seen} of {expected} nodes seen");
-            return Err(unformed(forming));
-        }
-        tokio::time::sleep(LOOK_EVERY).await;
-    }
 }
 
 /// Sixty-four random bits.

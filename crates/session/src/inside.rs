@@ -8,16 +8,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use cortado_protocol::JobId;
 use cortado_protocol::client::{
-    BatchOutcome, ClientError, ClientRequest, ClientResponse, ClusterView, ErrorKind,
+    BatchOutcome, ClientError, ClientRequest, ClientResponse, ErrorKind,
 };
 use cortado_protocol::job::{BatchHeader, JobSpec, JobStatus};
 use cortado_protocol::rights::Caller;
-use cortado_protocol::version::Versions;
-use cortado_protocol::{JobId, Rules};
 use tokio::runtime::Builder;
 
-use crate::{Error, Observer, Options, OwnFiles, Port, Reply, Requests, Session, terms};
+use crate::{Error, Observer, Options, OwnFiles, Port, Reply, Requests, Session};
 
 /// How long a request is repeated while the cluster is not available.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -105,16 +104,6 @@ pub async fn ask(
 impl Requests for Inside {
     fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)> {
         Box::pin(async { Ok(ask(self, request, &[ErrorKind::Unavailable]).await?) })
-    }
-
-    fn terms(&self) -> Reply<'_, (ClusterView, Rules)> {
-        let look = move || async move {
-            match Requests::ask(self, ClientRequest::Cluster).await? {
-                (ClientResponse::Cluster(view), tail) => Ok((view, Versions::decode(&tail))),
-                _ => Err(Error::unexpected()),
-            }
-        };
-        Box::pin(terms::for_new_work(look, PATIENCE, Error::Unreachable))
     }
 
     fn caller(&self) -> &Caller {
