@@ -2,18 +2,23 @@
 //! `cortado sql` and `POST /api/v1/sql` share it.
 //!
 //! ```text
-//! Script ──▶ Session ──┬─▶ Finder: what the files of a pattern are
-//!                      ├─▶ Shared: the caches and the read rounds of a process
-//!                      └─▶ Port: a cluster; without one, this process computes
+//! Script ──▶ Session ──▶ statements ──┬─▶ Runner: reads cuts, and computes plans ──▶ Planner ──▶ Finder: files
+//!                                     └─▶ Transaction ──┬─▶ Shared: the caches and the read rounds of a process
+//!                                                       └─▶ Port: a cluster; without one, this process computes
 //! ```
+//!
+//! The transaction, the planner and the runner each own their state. A statement is a function of those that it needs,
+//! and of a context through which it reads the options and the variables of its session.
 //!
 //! Planning and writing block the thread, so a server gives each session a thread of its own.
 
 mod answer;
-mod backend;
+mod backups;
+mod context;
 mod csv;
 mod files;
 mod finder;
+mod idempotency;
 mod input;
 pub mod inside;
 mod job;
@@ -23,24 +28,30 @@ mod listener;
 mod local;
 mod lock;
 pub mod losses;
+mod names;
 mod pipes;
 mod plain_view;
+mod planner;
 mod port;
 mod rejects;
 mod remote;
 mod report;
 mod rows;
+mod runner;
 mod script;
 mod session;
 pub mod shared;
 mod snapshot;
 mod sources;
 mod staging;
+mod statements;
 mod streams;
 mod system;
 pub mod tables;
 mod temporary;
+mod transaction;
 mod views;
+mod work;
 
 use cortado_sdk as blocking;
 use cortado_sdk as error;
@@ -63,7 +74,8 @@ pub use self::rejects::check_accepted;
 pub use self::report::{Report, ReportRows};
 pub use self::rows::{Rows, RowsReader, RowsWriter, type_name};
 pub use self::script::Script;
-pub use self::session::{Planned, Session};
+pub use self::session::Session;
 pub use self::shared::Shared;
 pub use self::snapshot::snapshot_name;
 pub use self::staging::Staging;
+pub use self::statements::queries::Planned;

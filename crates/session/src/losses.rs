@@ -4,8 +4,8 @@ use cortado_engine::sql::Statement;
 use cortado_protocol::JobId;
 use cortado_stream::time_text;
 
-use crate::backend::Backend;
 use crate::requests::Requests;
+use crate::transaction::Transaction;
 use crate::views::named::NamedView;
 use crate::views::requests as views;
 use crate::{Error, streams};
@@ -41,16 +41,16 @@ pub fn of_deleting(stream: &str, views: &[String]) -> Option<String> {
 }
 
 pub(crate) async fn of_statement(
-    backend: &mut Backend,
+    txn: &mut Transaction,
     statement: &Statement,
 ) -> Result<Option<String>, Error> {
     match statement {
         Statement::DropStream { name, cascade: true, .. } => {
-            let (_, directory) = backend.streams().await?;
+            let (_, directory) = txn.streams().await?;
             Ok(of_deleting(name, &directory.views_under(name)))
         }
         Statement::DropView { name, .. } => {
-            let (port, directory) = backend.streams().await?;
+            let (port, directory) = txn.streams().await?;
             match directory.view(name).filter(|view| view.stream.is_running()) {
                 Some(view) => of_dropping(&*port, &view).await,
                 None => Ok(None),

@@ -1,6 +1,6 @@
 //! What a session decides about tables, without I/O.
 //!
-//! A statement opens a [`Table`] in a [`Transaction`], computes the [`Step`]s that make its new parts, and appends them.
+//! A statement opens a [`Table`] in a [`CatalogTransaction`], computes the [`Step`]s that make its new parts, and appends them.
 //! The transaction then gives the commit.
 
 pub mod compaction;
@@ -13,4 +13,4 @@ pub use self::steps::Step;
 pub use self::table::Table;
 pub(crate) use self::table::definition_of;
 pub(crate) use self::temporary::TemporaryTables;
-pub use self::transaction::Transaction;
+pub use self::transaction::CatalogTransaction;

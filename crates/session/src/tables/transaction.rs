@@ -13,7 +13,7 @@ use crate::shared::Listed;
 
 /// Nobody else sees its changes before the commit.
 #[derive(Clone, Debug, Default)]
-pub struct Transaction {
+pub struct CatalogTransaction {
     version: u64,
     is_provisional: bool,
     /// Other transactions share them until it changes one.
@@ -29,7 +29,7 @@ pub struct Transaction {
     pub(crate) temporary: TemporaryTables,
 }
 
-impl Transaction {
+impl CatalogTransaction {
     /// A transaction that has done nothing yet.
     #[must_use]
     pub fn new(Listed { version, objects, is_provisional, .. }: Listed) -> Self {

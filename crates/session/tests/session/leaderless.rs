@@ -12,7 +12,7 @@ use cortado_protocol::catalog::{CatalogRequest, Object, Objects, Stripes};
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::rights::{Caller, Role};
-use cortado_session::tables::{Table, Transaction};
+use cortado_session::tables::{CatalogTransaction, Table};
 use cortado_session::{Error, Observer, Options, OwnFiles, Port, Reply, Requests, Session};
 
 use crate::bench::{Bench, run};
@@ -102,7 +102,7 @@ fn table(not_null: bool) -> Object {
         columns: vec![column],
         ..Table::default()
     };
-    let mut transaction = Transaction::default();
+    let mut transaction = CatalogTransaction::default();
     transaction.write(&table, Stripes::ALL);
     transaction.object(table.id).unwrap().clone()
 }

@@ -1,4 +1,4 @@
-//! Runs statements in one [`Transaction`], with the steps and the reads of the shipped session.
+//! Runs statements in one [`CatalogTransaction`], with the steps and the reads of the shipped session.
 
 use cortado_engine::blocks::Written;
 use cortado_engine::sql::{
@@ -8,7 +8,7 @@ use cortado_protocol::catalog::{Object, Stripes};
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::part::{Part, PartId, PartKind};
 use cortado_session::shared::Listed;
-use cortado_session::tables::{Step, Table, Transaction, compaction};
+use cortado_session::tables::{CatalogTransaction, Step, Table, compaction};
 
 use super::computing::Computer;
 use super::journal::OWNER;
@@ -18,14 +18,14 @@ use crate::data::SLOTS;
 
 pub(super) struct Attempt<'l> {
     line: &'l Line,
-    pub(super) transaction: Transaction,
+    pub(super) transaction: CatalogTransaction,
     pub(super) computer: Computer<'l>,
     pub(super) answers: Vec<(Statement, Answer)>,
 }
 
 impl<'l> Attempt<'l> {
     pub(super) fn new(line: &'l Line, listed: Listed) -> Self {
-        let (transaction, computer) = (Transaction::new(listed), Computer::new(line));
+        let (transaction, computer) = (CatalogTransaction::new(listed), Computer::new(line));
         Self { line, transaction, computer, answers: Vec::new() }
     }
 

@@ -1,0 +1,133 @@
+//! What a statement may read of its session, and where it reports to.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use cortado_dataset::Depth;
+use cortado_engine::sql::{
+    Constraints, OnConflict, Settings, SqlState, Statement, StoredTable, Variables,
+};
+use cortado_protocol::JobId;
+use serde::{Deserialize, Serialize};
+
+use crate::Error;
+use crate::files::Options;
+use crate::input::Input;
+use crate::listener::{Event, Listener};
+use crate::script::Script;
+
+/// What the caller has given a session. Statements only read it.
+#[derive(Default)]
+pub(crate) struct Environment {
+    pub(crate) options: Options,
+    pub(crate) variables: Variables,
+    pub(crate) idempotency_key: Option<String>,
+    /// Whether the caller carries the rows of `COPY`, and keeps those of cursors.
+    pub(crate) is_served: bool,
+    /// The rows for the present `COPY … FROM STDIN`.
+    pub(crate) input: Option<Input>,
+}
+
+/// The statement that runs. A step of it runs with a changed copy.
+#[derive(Clone, Copy)]
+pub(crate) struct StatementContext<'a> {
+    pub(crate) env: &'a Environment,
+    pub(crate) script: &'a Script,
+    /// Its index in the script.
+    pub(crate) at: usize,
+    pub(crate) listener: &'a dyn Listener,
+    /// Whether it follows `BEGIN`.
+    pub(crate) is_in_block: bool,
+    /// How much of its files is read for their types.
+    pub(crate) depth: Depth,
+    /// The tables that a generated query reads under hidden names.
+    pub(crate) sources: Option<&'a BTreeMap<String, StoredTable>>,
+    /// What follows this step of a load.
+    pub(crate) rest: Option<&'a Rest>,
+    /// Whether the user has not asked for this step.
+    pub(crate) is_aside: bool,
+    /// Whether its query is only described, and so needs no rows.
+    pub(crate) only_binds: bool,
+    /// A name in the query, and the name of the stream that it stands for.
+    pub(crate) alias: Option<(&'a str, &'a str)>,
+    /// Those of its text, if they are not the session's.
+    pub(crate) settings: Option<&'a Settings>,
+}
+
+/// What a statement does with its staged rows.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Rest {
+    Create { replaces: bool, constraints: Vec<Constraints> },
+    Insert { table: JobId, alias: String, conflict: Option<OnConflict> },
+}
+
+impl<'a> StatementContext<'a> {
+    /// The context of a statement that tells nobody of its steps.
+    pub(crate) fn new(env: &'a Environment, script: &'a Script, at: usize) -> Self {
+        let (listener, depth) = (&(), Depth::Sample);
+        let (is_in_block, sources, rest, is_aside, only_binds, alias, settings) =
+            Default::default();
+        Self {
+            env,
+            script,
+            at,
+            listener,
+            is_in_block,
+            depth,
+            sources,
+            rest,
+            is_aside,
+            only_binds,
+            alias,
+            settings,
+        }
+    }
+
+    pub(crate) fn statement(self) -> Option<&'a Statement> {
+        self.script.statements().get(self.at)
+    }
+
+    /// The context of a step that the user has not asked for, and hears nothing of.
+    pub(crate) fn aside(self) -> Self {
+        Self { listener: &(), is_aside: true, ..self }
+    }
+
+    /// The folder for the files that hold rows.
+    pub(crate) fn folder(self) -> &'a Path {
+        &self.env.options.temporary
+    }
+
+    /// Whether the statement commits by itself, and with nothing else.
+    pub(crate) const fn is_alone(self) -> bool {
+        !self.is_in_block && self.env.idempotency_key.is_none()
+    }
+
+    pub(crate) fn note(self, note: &str) {
+        self.listener.tell(Event::Note(note));
+    }
+
+    pub(crate) fn warn(self, warning: &str) {
+        self.listener.tell(Event::Warning(warning));
+    }
+
+    pub(crate) fn warn_all(self, warnings: impl IntoIterator<Item = impl AsRef<str>>) {
+        warnings.into_iter().for_each(|warning| self.warn(warning.as_ref()));
+    }
+
+    /// Checks that nothing expects a change of a stream or of its views to be part of a transaction.
+    pub(crate) fn check_outside_of_transactions(self) -> Result<(), Error> {
+        if self.is_in_block {
+            let message = "ROLLBACK could not take a change of a stream back; run it outside of the transaction";
+            return Err(Error::coded(SqlState::IN_TRANSACTION, message));
+        }
+        self.check_direct()
+    }
+
+    pub(crate) fn check_direct(self) -> Result<(), Error> {
+        if self.env.idempotency_key.is_some() || self.env.options.detach {
+            let message = "a change of a stream takes no idempotency key and no --detach; an event with a key counts once anyway";
+            return Err(Error::coded(SqlState::UNSUPPORTED, message));
+        }
+        Ok(())
+    }
+}

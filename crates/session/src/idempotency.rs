@@ -1,0 +1,172 @@
+//! Idempotency keys. Each transaction that has one adds a row to a hidden table of its caller, in the same commit. So a
+//! day of keys takes disk, and no room in the catalog.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use cortado_engine::Type;
+use cortado_engine::sql::{Query, SqlState, Statement, StoredColumn, quoted};
+use cortado_protocol::catalog::Stripes;
+use cortado_protocol::{content_hash, wide_hash};
+use serde_json::{Value, json};
+
+use crate::Error;
+use crate::answer::Answer;
+use crate::context::StatementContext;
+use crate::listener::Event;
+use crate::runner::Runner;
+use crate::tables::Table;
+use crate::terms::now;
+use crate::transaction::Transaction;
+use crate::work::work_of;
+
+const TABLE: &str = "\0requests";
+/// Hashes of the key and of the script, the first statement of the transaction, Unix seconds, JSON, and the id of a load.
+const COLUMNS: [(&str, Type); 6] = [
+    ("id", Type::Text),
+    ("script", Type::Text),
+    ("place", Type::Int),
+    ("made", Type::Int),
+    ("answers", Type::Text),
+    ("job", Type::Text),
+];
+const KEPT_FOR: Duration = Duration::from_secs(24 * 3_600);
+/// Most bytes of a key.
+const KEY_BYTES: usize = 255;
+/// The answers of so many of a transaction's last changes are kept.
+const ANSWERS: usize = 1_000;
+
+/// Checks before a script begins that its key can keep its promise.
+pub(crate) fn check_repeatable(cx: StatementContext<'_>) -> Result<(), Error> {
+    let Some(key) = cx.env.idempotency_key.as_ref().filter(|_| cx.at == 0) else {
+        return Ok(());
+    };
+    if !(1..=KEY_BYTES).contains(&key.len()) {
+        return Err(Error::BadInput(format!("an idempotency key has 1 to {KEY_BYTES} bytes")));
+    }
+    let mut from_copy =
+        cx.script.statements().iter().skip_while(|of| !matches!(of, Statement::Copy { .. }));
+    if from_copy.any(Statement::is_change) {
+        let message = "a repeated COPY would overwrite its file with the rows after the change; run it without the key";
+        return Err(Error::coded(SqlState::UNSUPPORTED, message));
+    }
+    if cx.script.statements().iter().any(Statement::changes_streams) {
+        let message = "an idempotency key covers tables and plain views; send statements about streams without one";
+        return Err(Error::coded(SqlState::UNSUPPORTED, message));
+    }
+    let is_forgotten = |of: &Statement| {
+        of.returning().is_some()
+            || matches!(of, Statement::CreateTable(new) if new.temporary.is_some())
+    };
+    if cx.script.statements().iter().any(is_forgotten) {
+        let message = "an idempotency key keeps no rows of RETURNING and no temporary table; send these statements without one";
+        return Err(Error::coded(SqlState::UNSUPPORTED, message));
+    }
+    Ok(())
+}
+
+/// The hashes of the key and of the script, and the caller's table of keys.
+async fn keyed_request(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+) -> Result<Option<([String; 2], Table)>, Error> {
+    let Some(key) = &cx.env.idempotency_key else { return Ok(None) };
+    let script =
+        json!([content_hash(cx.script.text().as_bytes()), cx.env.options.parameters]).to_string();
+    let hashes = [
+        format!("{:032x}", wide_hash(key.as_bytes())),
+        format!("{:x}", content_hash(script.as_bytes())),
+    ];
+    txn.require_catalog().await?;
+    let owner = txn.me();
+    let listed = txn
+        .catalog()
+        .await?
+        .objects()
+        .find(|of| of.name == TABLE && of.owner == owner)
+        .map(|of| of.id);
+    if let Some(id) = listed {
+        return Ok(Some((hashes, txn.table(id, Stripes::NONE).await?)));
+    }
+    let mut columns = COLUMNS.map(|(name, ty)| StoredColumn::new(name, ty)).to_vec();
+    columns[0].constraints.key = Some(0);
+    let id = txn.new_id().await?.job();
+    Ok(Some((hashes, Table { id, name: TABLE.to_owned(), owner, columns, ..Table::default() })))
+}
+
+/// The answers of the transaction that begins with this statement, if it is committed already.
+pub(crate) async fn recall(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    at: usize,
+) -> Result<Option<BTreeMap<usize, Answer>>, Error> {
+    let Some(([id, script], table)) = keyed_request(txn, cx).await? else { return Ok(None) };
+    let query = Query::generated(format!(
+        "SELECT script, answers, job FROM {} WHERE id = '{id}' AND (place = {at} OR script <> '{script}') AND {} LIMIT 1",
+        quoted(TABLE),
+        kept_of(&table)
+    ));
+    let sources = [(TABLE.to_owned(), table.stored())].into();
+    let aside = StatementContext { sources: Some(&sources), ..cx.aside() };
+    let row = runner.query(txn, aside, work_of(&query)).await?.values(1)?.pop();
+    let Some([Some(earlier), Some(answers), Some(job)]) = row.as_deref() else {
+        return Ok(None);
+    };
+    if *earlier != script {
+        return Err(Error::Conflict(
+            "this idempotency key was used for other statements or parameters; choose a new key"
+                .to_owned(),
+        ));
+    }
+    cx.note("an earlier request with this idempotency key has made the change; its files are not read again, and \
+         queries see the tables as they are now");
+    job.parse().into_iter().for_each(|job| cx.listener.tell(Event::Submitted(job)));
+    serde_json::from_str(answers).map(Some).map_err(|why| {
+        Error::Incomplete(format!("the change was made, but its answer can't be read: {why}"))
+    })
+}
+
+/// Adds the key to the transaction. Of two that add the same key at once, one begins again and recalls the other.
+pub(crate) async fn remember(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    at: usize,
+    answers: Vec<(usize, Value)>,
+) -> Result<(), Error> {
+    let Some(([id, script], mut table)) =
+        keyed_request(txn, cx).await?.filter(|_| !answers.is_empty())
+    else {
+        return Ok(());
+    };
+    let answers = json!(BTreeMap::from_iter(answers.into_iter().rev().take(ANSWERS)))
+        .to_string()
+        .replace('\'', "''");
+    let job = runner
+        .intake()
+        .load
+        .filter(|_| !cx.is_in_block)
+        .map(|load| load.job().to_string())
+        .unwrap_or_default();
+    let row = Query::generated(format!(
+        "VALUES ('{id}', '{script}', {at}, {}, '{answers}', '{job}')",
+        now().as_secs()
+    ));
+    let step = table.new_rows(Default::default(), Vec::new(), row);
+    let written = runner.write(txn, cx.aside(), &mut table, step).await?;
+    table.append(written.rows);
+    let transaction = txn.catalog().await?;
+    transaction.write(&table, written.stripes);
+    transaction.read(table.id, written.stripes);
+    Ok(())
+}
+
+/// The condition for the rows of a table that still count.
+pub(crate) fn kept_of(table: &Table) -> String {
+    if table.name == TABLE {
+        format!("made >= {}", now().saturating_sub(KEPT_FOR).as_secs())
+    } else {
+        "true".to_owned()
+    }
+}

@@ -1,0 +1,333 @@
+//! Checks the names of tables, streams and views, and words what is wrong with them.
+
+use cortado_engine::sql::{SqlState, TEMPORARY, nearest};
+use cortado_protocol::catalog::{Name, NameId, Object, ObjectKind, Stripes};
+use cortado_protocol::rights::Right;
+
+use crate::Error;
+use crate::answer::Answer;
+use crate::context::StatementContext;
+use crate::kind::Kind;
+use crate::sources::Sources;
+use crate::system::Layout;
+use crate::tables::Table;
+use crate::transaction::Transaction;
+
+/// Most temporary tables of a session.
+const TABLES: usize = 256;
+
+/// Whether `CREATE` may give a name to something of this kind. It may not if `IF NOT EXISTS` applies.
+pub(crate) async fn may_create(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    kind: Kind,
+    name: &str,
+    if_not_exists: bool,
+) -> Result<bool, Error> {
+    let Some(found) = txn.public_kind_of(name).await? else { return Ok(true) };
+    if let Some(object) = txn.named(name).await?.filter(|of| found == of.kind.into()) {
+        txn.catalog().await?.read(object.id, Stripes::NONE);
+        if object.name == name && object.owner != txn.me() {
+            cx.warn(&format!("the {found} '{name}' belongs to '{}'", object.owner));
+            if kind != found || !if_not_exists && txn.has_catalog().await? {
+                return Ok(true);
+            }
+        }
+    }
+    let has_ended = found == Kind::Stream
+        && txn.streams().await?.1.stream(name).is_some_and(|of| !of.is_running());
+    let exists =
+        format!("the {found} '{name}' exists{}", if has_ended { " and has ended" } else { "" });
+    let advice = match found {
+        _ if found != kind => format!("choose another name for the {kind}"),
+        _ if if_not_exists => {
+            cx.note(&format!("{exists}, and stays as it is"));
+            return Ok(false);
+        }
+        Kind::Table => format!("add rows with INSERT INTO {name}"),
+        Kind::Stream if has_ended => "choose another name".to_owned(),
+        Kind::Stream => format!("change its columns with ALTER STREAM {name}"),
+        Kind::Snapshot => "choose another name".to_owned(),
+        Kind::View => "write CREATE OR REPLACE MATERIALIZED VIEW".to_owned(),
+        Kind::PlainView => "write CREATE OR REPLACE VIEW".to_owned(),
+    };
+    Err(Error::Conflict(
+        SqlState::DUPLICATE_TABLE
+            .tag(format!("{exists}; {advice}, or DROP {} {name} first", found.keywords())),
+    ))
+}
+
+/// The outcome of a `CREATE` that has failed. If another statement was faster, it is that of a `CREATE` that comes later.
+pub(crate) async fn not_created(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    kind: Kind,
+    name: &str,
+    if_not_exists: bool,
+    error: Error,
+) -> Result<Answer, Error> {
+    txn.end();
+    txn.begin_statement();
+    // The statement may have met a stream that has lost the name, too.
+    let may_have_lost = error.code() == SqlState::DUPLICATE_TABLE
+        || matches!(error, Error::NotFound(_) | Error::Ended(_));
+    if !may_have_lost || may_create(txn, cx, kind, name, if_not_exists).await? {
+        return Err(error);
+    }
+    Ok(Answer::Unchanged)
+}
+
+/// Says how to reach a stream or a view whose name stands for something else.
+pub(crate) async fn warn_if_hidden(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    name: &str,
+    id: NameId,
+) -> Result<(), Error> {
+    let (_, directory) = txn.streams().await?;
+    let found = match txn.public_kind_of(name).await? {
+        Some(Kind::Stream) => directory.stream(name).map(|of| of.listed.id),
+        Some(Kind::View) => {
+            directory.view(name).map(|of| NameId { stream: of.stream.job(), view: Some(of.id) })
+        }
+        _ => None,
+    };
+    // Statements turn names into lower case.
+    let bare = &name[Name::prefix(name).len()..];
+    if found != Some(id) || bare != bare.to_lowercase() {
+        let view = id.view.map(|_| format!(":{bare}")).unwrap_or_default();
+        let warning =
+            format!("one '{name}' can't be reached by that name; write \"{}{view}\"", id.stream);
+        cx.warn(&warning);
+    }
+    Ok(())
+}
+
+/// Like [`may_create`], for a table or a plain view. [`take_name`] has to follow.
+pub(crate) async fn make_room(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    kind: ObjectKind,
+    name: &str,
+    if_not_exists: bool,
+    replaces: bool,
+) -> Result<bool, Error> {
+    let is_own = txn.named(name).await?.is_some_and(|of| of.kind == kind && of.owner == txn.me());
+    Ok(replaces && is_own || may_create(txn, cx, kind.into(), name, if_not_exists).await?)
+}
+
+/// Drops what has a name: an object that is replaced, or a load that has failed to create one. Returns its full name.
+pub(crate) async fn take_name(txn: &mut Transaction, name: &str) -> Result<Vec<String>, Error> {
+    let Some(old) = txn.named(name).await?.filter(|of| of.name != name || of.owner == txn.me())
+    else {
+        return Ok(Vec::new());
+    };
+    if !old.exists && txn.remote()?.await_job(old.id).await?.is_some_and(|state| !state.is_final())
+    {
+        return Err(Error::being_created(&old));
+    }
+    txn.catalog().await?.remove(old.id);
+    Ok(vec![old.full_name()])
+}
+
+/// The same for a stream or a materialized view, which no transaction creates.
+pub(crate) async fn free_name(txn: &mut Transaction, name: &str) -> Result<(), Error> {
+    if txn.has_catalog().await? && txn.named(name).await?.is_some_and(|of| !of.exists) {
+        take_name(txn, name).await?;
+        txn.commit().await?;
+        txn.end();
+    }
+    Ok(())
+}
+
+/// Checks that a stream or a materialized view can be given a name.
+pub(crate) async fn claim_name(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    kind: Kind,
+    name: &str,
+) -> Result<(), Error> {
+    if let Some(found) =
+        txn.public_kind_of(name).await?.filter(|found| matches!(found, Kind::Stream | Kind::View))
+    {
+        return Err(Error::Conflict(
+            SqlState::DUPLICATE_TABLE
+                .tag(format!("the {found} '{name}' exists; choose another name")),
+        ));
+    }
+    may_create(txn, cx, kind, name, false).await?;
+    free_name(txn, name).await
+}
+
+/// Checks that the caller may change an object, and says so if a bare name has reached that of another owner.
+pub(crate) fn check_owner(
+    txn: &Transaction,
+    cx: StatementContext<'_>,
+    name: &str,
+    object: &Object,
+) -> Result<(), Error> {
+    txn.port().map_or(Ok(()), |port| port.caller().may_with(Right::Change, &object.owner))?;
+    if !name.contains(':') && object.owner != txn.me() {
+        cx.note(&format!("the {} '{name}' belongs to '{}'", Kind::from(object.kind), object.owner));
+    }
+    Ok(())
+}
+
+/// The outcome of a `DROP` that has found nothing of its kind.
+pub(crate) async fn nothing_to_drop(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    kind: Kind,
+    name: &str,
+    if_exists: bool,
+) -> Result<Answer, Error> {
+    if let Some(other) = txn.kind_of(name).await?.filter(|found| *found != kind) {
+        let message = format!("'{name}' is a {other}; write DROP {} {name}", other.keywords());
+        return Err(Error::coded(SqlState::WRONG_KIND, message));
+    }
+    if !if_exists {
+        return Err(Error::BadInput(
+            SqlState::UNDEFINED_TABLE.tag(missing_message(txn, kind, name).await?),
+        ));
+    }
+    txn.catalog().await?.read_names();
+    cx.note(&format!("there is no {kind} '{name}'"));
+    Ok(Answer::Unchanged)
+}
+
+/// The message for a name that nothing of this kind has.
+pub(crate) async fn missing_message(
+    txn: &mut Transaction,
+    kind: Kind,
+    name: &str,
+) -> Result<String, Error> {
+    const FILES: &str = "Files stand in single quotes: FROM 'sales.csv'";
+    if kind == Kind::Table
+        && let Some(job) = txn.unfinished(name).await?
+    {
+        return Ok(format!(
+            "there is no table '{name}' yet: job {job} has not finished creating it. If its client was \
+             stopped, run the same CREATE TABLE again"
+        ));
+    }
+    let names = txn.names().await?;
+    let of_client =
+        names.iter().find(|of| of.split_once(':').is_some_and(|(_, bare)| bare == name));
+    let near = nearest(name, names.iter().map(String::as_str)).filter(|near| *near != name);
+    let advice = match (of_client, near, kind) {
+        (Some(whole), ..) => format!("did you mean \"{whole}\"?"),
+        (_, Some(near), _) if near.to_lowercase() == name => {
+            format!("SHOW STREAMS says how to reach {near}")
+        }
+        (_, Some(near), _) => format!("did you mean {near}?"),
+        _ if txn.port().is_none() => {
+            format!(
+                "without a cluster, tables end with the command, and there are no streams. {FILES}"
+            )
+        }
+        (.., Kind::Table) => {
+            format!("SHOW TABLES, SHOW STREAMS and SHOW VIEWS list yours. {FILES}")
+        }
+        (.., Kind::Snapshot) => "SHOW SNAPSHOTS lists yours".to_owned(),
+        (.., Kind::Stream) => "SHOW STREAMS lists yours".to_owned(),
+        (.., Kind::View | Kind::PlainView) => "SHOW VIEWS lists yours".to_owned(),
+    };
+    Ok(format!("there is no {kind} '{name}'; {advice}"))
+}
+
+/// Like [`make_room`], for a temporary table.
+pub(crate) fn make_temporary_room(
+    txn: &Transaction,
+    cx: StatementContext<'_>,
+    name: &str,
+    if_not_exists: bool,
+    replaces: bool,
+) -> Result<bool, Error> {
+    txn.port().map_or(Ok(()), |port| port.caller().may(Right::Change))?;
+    if cx.env.options.detach {
+        return Err(Error::coded(
+            SqlState::UNSUPPORTED,
+            "a temporary table ends with its session, so it takes no --detach",
+        ));
+    }
+    let all = txn.temporary();
+    match all.named(name) {
+        None if all.objects().len() >= TABLES => Err(Error::coded(
+            SqlState::LIMIT,
+            format!("a session has at most {TABLES} temporary tables; DROP some"),
+        )),
+        Some(_) if if_not_exists => {
+            cx.note(&format!("the temporary table '{name}' exists, and stays as it is"));
+            Ok(false)
+        }
+        _ if replaces => Ok(true),
+        _ => check_free_temporary(txn, name).map(|()| true),
+    }
+}
+
+/// Fails if a temporary table has a name.
+pub(crate) fn check_free_temporary(txn: &Transaction, name: &str) -> Result<(), Error> {
+    let taken = |_| {
+        let message = format!(
+            "the temporary table '{name}' exists; choose another name, or DROP TABLE {name} first"
+        );
+        Err(Error::Conflict(SqlState::DUPLICATE_TABLE.tag(message)))
+    };
+    txn.temporary().named(name).map_or(Ok(()), taken)
+}
+
+/// Drops the temporary table with a name. Returns whether there was one.
+pub(crate) async fn drop_temporary(txn: &mut Transaction, name: &str) -> Result<bool, Error> {
+    let Some(id) = txn.temporary().named(name).map(|of| of.id) else {
+        return Ok(false);
+    };
+    txn.catalog().await?.remove(id);
+    Ok(true)
+}
+
+/// The table that a statement changes. The transaction depends on these of its rows.
+pub(crate) async fn target_table(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    name: &str,
+    rows: Stripes,
+) -> Result<Table, Error> {
+    if let Some(found) =
+        txn.resolve(name).await?.filter(|of| of.exists && of.kind == ObjectKind::Table)
+    {
+        check_owner(txn, cx, name, &found)?;
+        return txn.table(found.id, rows).await;
+    }
+    let message = match txn.kind_of(name).await? {
+        Some(Kind::Stream) => {
+            format!("'{name}' is a stream; DELETE FROM {name} removes its events")
+        }
+        Some(Kind::View) => {
+            format!("'{name}' is a view; only the events of its stream change its rows")
+        }
+        Some(Kind::PlainView) => format!("'{name}' is a view; change the tables that it reads"),
+        None if Layout::named(name).is_some() => {
+            format!("'{name}' is a system relation, which can only be read")
+        }
+        _ => {
+            return Err(Error::coded(
+                SqlState::UNDEFINED_TABLE,
+                missing_message(txn, Kind::Table, name).await?,
+            ));
+        }
+    };
+    Err(Error::coded(SqlState::WRONG_KIND, message))
+}
+
+/// Checks that a view reads only what outlasts the session.
+pub(crate) fn check_lasting(sources: &Sources) -> Result<(), Error> {
+    match sources.catalog.stored.keys().find_map(|key| key.strip_prefix(TEMPORARY)) {
+        Some(name) => Err(Error::coded(
+            SqlState::UNSUPPORTED,
+            format!(
+                "a view can't read the temporary table '{name}'; copy it with CREATE TABLE … AS, or write public.{name} for what it hides"
+            ),
+        )),
+        None => Ok(()),
+    }
+}

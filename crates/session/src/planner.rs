@@ -1,0 +1,225 @@
+//! Plans a statement: binds its text again and again, and each time looks up what the binder has missed.
+
+pub(crate) mod lookup;
+pub(crate) mod pins;
+mod system;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use cortado_dataset::{Depth, Survey};
+use cortado_engine::sql::{
+    self, Catalog, Description, Language, Prepared, Query, SqlError, SqlState, Statement,
+    Unprepared, Work,
+};
+
+use self::pins::why_gone;
+use crate::Error;
+use crate::context::StatementContext;
+use crate::files::{Files, Seen};
+use crate::finder::Finder;
+use crate::kind::Kind;
+use crate::names::missing_message;
+use crate::pipes::Pipes;
+use crate::sources::Sources;
+use crate::transaction::Transaction;
+use crate::work::{PLAN, not_planned, work_of};
+
+/// The planner of a session. It remembers the files that statements have named.
+pub(crate) struct Planner {
+    finder: Arc<dyn Finder>,
+    seen: Seen,
+    pipes: Pipes,
+    /// The columns of the tables, streams and views that statements have named.
+    stored_columns: BTreeSet<String>,
+    /// Whether more scripts may follow, so that an option which names nothing so far is no mistake.
+    is_open_ended: bool,
+}
+
+/// How the name of a view is looked up.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Lookup {
+    /// In the cache first, for a statement whose snapshot will confirm the view.
+    Cached,
+    /// In the cluster.
+    Fresh,
+}
+
+impl Planner {
+    pub(crate) fn new(finder: Arc<dyn Finder>) -> Self {
+        let (seen, pipes, stored_columns, is_open_ended) = Default::default();
+        Self { finder, seen, pipes, stored_columns, is_open_ended }
+    }
+
+    pub(crate) fn finder(&self) -> &dyn Finder {
+        &*self.finder
+    }
+
+    pub(crate) fn set_finder(&mut self, finder: Arc<dyn Finder>) {
+        self.finder = finder;
+    }
+
+    pub(crate) const fn set_open_ended(&mut self) {
+        self.is_open_ended = true;
+    }
+
+    /// The columns that statements have met.
+    pub(crate) fn known_columns(&self) -> impl Iterator<Item = &String> {
+        self.seen.columns.iter().chain(&self.stored_columns)
+    }
+
+    /// Whether it keeps a copy of a pipe or of a remote object.
+    pub(crate) fn has_copies(&self) -> bool {
+        !self.pipes.is_empty()
+    }
+
+    /// Makes the next statement download its remote objects again.
+    pub(crate) fn drop_downloads(&mut self) {
+        self.pipes.drop_downloads();
+    }
+
+    /// Calls `prepare` until the catalog has all that it needs. No name is taken from the cache.
+    pub(crate) async fn plan<T>(
+        &mut self,
+        txn: &mut Transaction,
+        cx: StatementContext<'_>,
+        prepare: impl Fn(&Catalog) -> Result<T, Unprepared>,
+    ) -> Result<(T, Sources), Error> {
+        self.try_plan(txn, cx, Lookup::Fresh, &[], prepare).await?.ok_or_else(not_planned)
+    }
+
+    /// Like [`Planner::plan`], but it begins with the `expected` names. There is no plan for a load
+    /// whose query has to run first.
+    pub(crate) async fn try_plan<T>(
+        &mut self,
+        txn: &mut Transaction,
+        cx: StatementContext<'_>,
+        mut lookup: Lookup,
+        expected: &[String],
+        prepare: impl Fn(&Catalog) -> Result<T, Unprepared>,
+    ) -> Result<Option<(T, Sources)>, Error> {
+        let (options, finder) = (&cx.env.options, Arc::clone(&self.finder));
+        let catalog = Catalog {
+            parameters: options.parameters.clone(),
+            settings: cx.settings.cloned().unwrap_or_else(|| cx.env.variables.settings()),
+            stored: cx.sources.cloned().unwrap_or_default(),
+            temporary: hiding_names(txn, cx),
+            ..Catalog::default()
+        };
+        let mut sources = Sources { catalog, ..Sources::default() };
+        let mut files = Files::new(options, &*finder);
+        let is_query = !options.detach && matches!(cx.statement(), Some(Statement::Query(_)));
+        if !sources.catalog.settings.is_default() && Language::of(txn.rules().await?) < Language::V2
+        {
+            return Err(Error::coded(
+                SqlState::UNSUPPORTED,
+                "a dialect or a time zone needs all nodes to run this release; see `cortado nodes`",
+            ));
+        }
+        for name in expected {
+            self.look_up(txn, cx, name, lookup, &mut sources).await?;
+        }
+        let planned = loop {
+            match prepare(&sources.catalog) {
+                // This process computes it, so the nodes need not know its language.
+                Ok(planned) if is_query && sources.has_only_views() => break Ok(planned),
+                Ok(planned) => match Language::of(txn.rules().await?) {
+                    language if language == sources.catalog.language => break Ok(planned),
+                    older => sources.catalog.language = older,
+                },
+                Err(Unprepared::NeedsContext) => self.add_context(txn, cx, &mut sources).await?,
+                Err(Unprepared::Indirect) => return Ok(None),
+                // Another view may have the name by now.
+                Err(Unprepared::Wrong(_)) if sources.is_cached => {
+                    sources.views.clear();
+                    sources.catalog.views.clear();
+                    (sources.is_cached, lookup) = (false, Lookup::Fresh);
+                }
+                Err(Unprepared::Wrong(error)) => match txn.rules().await.map(Language::of) {
+                    Ok(older) if older != sources.catalog.language => {
+                        sources.catalog.language = older
+                    }
+                    _ => break Err(cx.script.mistake(&error)),
+                },
+                Err(Unprepared::NeedsFiles(pattern) | Unprepared::NeedsAllRows(pattern)) => {
+                    txn.lengthen().await?;
+                    let is_sampled = sources.catalog.sampled.contains(&pattern);
+                    let depth = if is_sampled { Depth::AllRows } else { cx.depth };
+                    let survey = Survey { depth, rules: txn.rules().await? };
+                    files.add(pattern, survey, &mut self.pipes, &mut sources.catalog).await?;
+                }
+                Err(Unprepared::NeedsTable(name, error)) => {
+                    if !self.look_up(txn, cx, &name, lookup, &mut sources).await? {
+                        let message = match why_gone(&name) {
+                            Some(why) => why,
+                            None => missing_message(txn, Kind::Table, &name).await?,
+                        };
+                        return Err(cx.script.mistake(&SqlError { message, ..error }));
+                    }
+                }
+            }
+        };
+        self.learn_columns(&sources.catalog);
+        // How the files were read may explain a mistake.
+        files.tell(&mut self.seen, cx.listener);
+        let planned = planned?;
+        match self.seen.unused(options).filter(|_| !cx.is_aside) {
+            Some(unused) if self.is_open_ended && !files.is_empty() => {
+                cx.warn(&unused);
+            }
+            Some(unused) if !self.is_open_ended && !cx.script.may_name_files_after(cx.at) => {
+                return Err(Error::BadInput(unused));
+            }
+            _ => {}
+        }
+        if files.root != options.data && txn.port().is_some() && sources.views.is_empty() {
+            let root = files.root.display();
+            cx.note(&format!("the job's dataset is the folder {root}"));
+        }
+        Ok(Some((planned, Sources { root: files.root, ..sources })))
+    }
+
+    fn learn_columns(&mut self, Catalog { stored, streams, views, .. }: &Catalog) {
+        let of_tables = stored.values().flat_map(|table| table.visible()).map(|of| &of.name);
+        let typed =
+            streams.values().map(|of| &of.columns).chain(views.values().map(|of| &of.columns));
+        self.stored_columns.extend(
+            of_tables
+                .chain(typed.flatten().map(|of| &of.name))
+                .filter(|name| !name.starts_with('#'))
+                .cloned(),
+        );
+    }
+
+    /// Plans a query that does not run.
+    pub(crate) async fn plan_query(
+        &mut self,
+        txn: &mut Transaction,
+        cx: StatementContext<'_>,
+        query: &Query,
+    ) -> Result<Prepared, Error> {
+        let work = work_of(query);
+        Ok(self.plan(txn, cx, |catalog| sql::prepare(PLAN, &work, catalog)).await?.0)
+    }
+
+    /// The types of the columns and of the parameters of some work.
+    pub(crate) async fn describe_work(
+        &mut self,
+        txn: &mut Transaction,
+        cx: StatementContext<'_>,
+        work: &Work,
+    ) -> Result<Description, Error> {
+        let cx = StatementContext { only_binds: true, ..cx };
+        Ok(self.plan(txn, cx, |catalog| sql::describe(work, catalog)).await?.0)
+    }
+}
+
+/// The names that mean temporary tables. These hide nothing from the queries that the session makes for itself.
+fn hiding_names(txn: &Transaction, cx: StatementContext<'_>) -> BTreeSet<String> {
+    let is_given = |name: &String| {
+        cx.settings.is_some()
+            || cx.sources.is_some_and(|all| all.contains_key(name))
+            || cx.alias.is_some_and(|(alias, _)| alias == name)
+    };
+    txn.temporary().objects().map(|of| of.name.clone()).filter(|name| !is_given(name)).collect()
+}

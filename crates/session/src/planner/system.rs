@@ -1,0 +1,162 @@
+//! Gives queries the system relations.
+
+use std::sync::Arc;
+
+use cortado_engine::sql::{Context, Description, Query, StoredColumn, quoted};
+use cortado_protocol::rights::Role;
+
+use super::Planner;
+use crate::Error;
+use crate::blocking::blocking;
+use crate::context::StatementContext;
+use crate::kind::Kind;
+use crate::requests::Reply;
+use crate::sources::Sources;
+use crate::system::{Contents, Inventory, Known, Layout, Packed, Schema, Sheet, contents_of};
+use crate::transaction::Transaction;
+use crate::work::work_of;
+
+impl Planner {
+    /// Adds a system relation to the sources, under a name.
+    pub(super) async fn add_system(
+        &mut self,
+        txn: &mut Transaction,
+        cx: StatementContext<'_>,
+        (name, layout): (&str, &'static Layout),
+        sources: &mut Sources,
+    ) -> Result<(), Error> {
+        txn.require_catalog().await?;
+        let Packed { table, blocks } = self.packed(txn, cx, layout, sources).await?;
+        txn.keep_private(blocks);
+        sources.catalog.stored.insert(name.to_owned(), table);
+        sources.full_names.insert(name.to_owned(), layout.full_name());
+        sources.has_private = true;
+        Ok(())
+    }
+
+    /// Gives the sources the context. A query that has it already needs the objects in it.
+    pub(super) async fn add_context(
+        &mut self,
+        txn: &mut Transaction,
+        cx: StatementContext<'_>,
+        sources: &mut Sources,
+    ) -> Result<(), Error> {
+        let mut context = session_context(txn, cx);
+        if sources.catalog.context.is_some() {
+            context.objects =
+                Some(Box::pin(known_objects(txn, cx, sources)).await?.inventory.objects());
+            sources.has_private = true;
+        }
+        sources.catalog.context = Some(context);
+        Ok(())
+    }
+
+    async fn packed(
+        &mut self,
+        txn: &mut Transaction,
+        cx: StatementContext<'_>,
+        layout: &'static Layout,
+        sources: &mut Sources,
+    ) -> Result<Packed, Error> {
+        let (mut sheet, me) = (Sheet::new(layout), txn.me());
+        match if cx.only_binds { Contents::Empty } else { contents_of(layout) } {
+            Contents::Empty => {}
+            Contents::Constant(write) => write(&mut sheet),
+            Contents::OfVariables(write) => write(&cx.env.variables, &mut sheet),
+            contents @ (Contents::OfInventory(write) | Contents::OfTypes(write)) => {
+                let known = known_objects(txn, cx, sources).await?;
+                if let Some(packed) = known.packed(layout) {
+                    return Ok(packed);
+                }
+                let inventory = match contents {
+                    Contents::OfTypes(_) => {
+                        Arc::new(self.with_types(txn, cx, &known.inventory).await?)
+                    }
+                    _ => Arc::clone(&known.inventory),
+                };
+                let pack = move || {
+                    write(&inventory, &mut sheet);
+                    sheet.pack(&me).inspect(|packed| known.keep(layout, packed.clone()))
+                };
+                return blocking(pack).await;
+            }
+        }
+        sheet.pack(&me)
+    }
+
+    /// An inventory with the types of its plain views. A view that can't be read has no columns.
+    fn with_types<'a>(
+        &'a mut self,
+        txn: &'a mut Transaction,
+        cx: StatementContext<'a>,
+        inventory: &Inventory,
+    ) -> Reply<'a, Inventory> {
+        let mut inventory = inventory.clone();
+        Box::pin(async move {
+            // The transaction does not depend on the tables of these views.
+            let before = txn.catalog().await?.clone();
+            let cx = StatementContext::new(cx.env, cx.script, cx.at).aside();
+            for relation in &mut inventory.relations {
+                let view = &mut relation.entry;
+                if (view.kind, view.schema) != (Kind::PlainView, Schema::Public) {
+                    continue;
+                }
+                let all = work_of(&Query::generated(format!("FROM public.{}", quoted(&view.name))));
+                let Description { columns, declared, .. } =
+                    match self.describe_work(txn, cx, &all).await {
+                        Err(Error::Mistake { .. } | Error::BadInput(_) | Error::Incomplete(_)) => {
+                            Description::default()
+                        }
+                        described => described?,
+                    };
+                Arc::make_mut(&mut view.shape).columns = columns
+                    .into_iter()
+                    .enumerate()
+                    .map(|(at, (name, ty))| StoredColumn {
+                        declared: declared.get(&at).copied(),
+                        ..StoredColumn::new(name, ty)
+                    })
+                    .collect();
+            }
+            *txn.catalog().await? = before;
+            Ok(inventory)
+        })
+    }
+}
+
+/// What the session sees. All relations of a query show the same.
+async fn known_objects(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    sources: &mut Sources,
+) -> Result<Arc<Known>, Error> {
+    if let Some(known) = &sources.known {
+        return Ok(Arc::clone(known));
+    }
+    let is_admin = txn.port().is_none_or(|port| port.caller().role == Role::Admin);
+    let caller = (txn.me(), is_admin);
+    let (last, shapes) = txn.shared().inventories.get(&caller).unzip();
+    let entries = txn.entries(&shapes.unwrap_or_default()).await?;
+    cx.warn_all(&entries.warnings);
+    let known = match last {
+        Some(last) if last.entries == entries.by_id => last,
+        _ => Arc::new(Known::new(txn.me(), is_admin, entries.by_id)),
+    };
+    txn.shared().inventories.insert(
+        caller,
+        (Arc::clone(&known), Arc::new(entries.shapes)),
+        known.bytes(),
+    );
+    Ok(Arc::clone(sources.known.insert(known)))
+}
+
+/// What queries read of their session.
+fn session_context(txn: &Transaction, cx: StatementContext<'_>) -> Context {
+    let variables = cx
+        .env
+        .variables
+        .all()
+        .map(|(name, value)| (name.to_lowercase(), value.to_owned()))
+        .collect();
+    Context { now_us: txn.now().as_micros() as i64, user: txn.me(), variables, objects: None }
+}

@@ -1,0 +1,202 @@
+//! Runs the queries of a statement: has them planned, reads their streams at one cut each, and computes them.
+
+pub(crate) mod copies;
+pub(crate) mod jobs;
+mod kept;
+mod misfits;
+mod placement;
+pub(crate) mod ready;
+pub(crate) mod staleness;
+pub(crate) mod writes;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use cortado_engine::Receipt;
+use cortado_engine::sql::{self, Catalog, Query, SqlState, Work};
+use cortado_protocol::job::JobSpec;
+use cortado_protocol::part::PartId;
+use cortado_protocol::rights::Right;
+
+use self::ready::Ready;
+use self::staleness::warn_of_views;
+use crate::Error;
+use crate::context::StatementContext;
+use crate::planner::{Lookup, Planner};
+use crate::rows::Rows;
+use crate::shared::Plans;
+use crate::transaction::Transaction;
+use crate::views::named::NamedStream;
+use crate::work::{PLAN, columns_of, not_planned, prepare_again, unrounded};
+
+/// How often a query begins, while snapshots expire or definitions change under it.
+const ATTEMPTS: usize = 6;
+
+/// The runner of a session. It remembers what the present statement has written.
+pub(crate) struct Runner {
+    planner: Planner,
+    /// Whether statements leave kept results.
+    keeps: bool,
+    intake: Intake,
+    /// The load of the present statement, if this process has computed it.
+    own_load: Option<OwnLoad>,
+}
+
+/// What a statement has taken in.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Intake {
+    /// The id of its new rows.
+    pub(crate) load: Option<PartId>,
+    /// A hash of the files that it has written into tables.
+    pub(crate) files: u64,
+    /// Whether the catalog knows that id, so that another client can finish the statement.
+    pub(crate) is_resumable: bool,
+}
+
+/// A load that is no job, and is to leave a kept result.
+struct OwnLoad {
+    spec: JobSpec,
+    receipt: Receipt,
+    /// The description of its rows.
+    result: Vec<u8>,
+}
+
+impl Runner {
+    pub(crate) fn new(planner: Planner) -> Self {
+        Self { planner, keeps: true, intake: Intake::default(), own_load: None }
+    }
+
+    pub(crate) const fn planner(&mut self) -> &mut Planner {
+        &mut self.planner
+    }
+
+    pub(crate) const fn keep_results(&mut self, keeps: bool) {
+        self.keeps = keeps;
+    }
+
+    pub(crate) const fn intake(&self) -> Intake {
+        self.intake
+    }
+
+    /// Begins a statement, or begins it again, with what it has taken in so far.
+    pub(crate) fn begin_statement(&mut self, intake: Intake) {
+        (self.intake, self.own_load) = (intake, None);
+    }
+
+    /// Plans a query, and computes its rows.
+    pub(crate) async fn query(
+        &mut self,
+        txn: &mut Transaction,
+        cx: StatementContext<'_>,
+        work: Work,
+    ) -> Result<Rows, Error> {
+        let ready = self.ready(txn, cx, PLAN, work).await?;
+        self.rows(txn, cx, ready).await
+    }
+
+    /// Plans queries under this name, and reads their streams.
+    pub(crate) async fn ready(
+        &mut self,
+        txn: &mut Transaction,
+        cx: StatementContext<'_>,
+        name: &str,
+        work: Work,
+    ) -> Result<Ready, Error> {
+        let (shared, is_shared) =
+            (Arc::clone(txn.shared()), cx.sources.is_none() && txn.port().is_some());
+        let hides_none = txn.temporary().objects().len() == 0;
+        let mut outline = Plans::outline_of(&work).filter(|_| is_shared && hides_none);
+        let expected = outline.as_ref().and_then(|outline| shared.plans.names(outline));
+        let prepare = |catalog: &Catalog| match is_shared {
+            true => shared.plans.prepare(name, &work, catalog),
+            false => sql::prepare(name, &work, catalog),
+        };
+        for attempt in 0..ATTEMPTS {
+            let lookup = if attempt == 0 { Lookup::Cached } else { Lookup::Fresh };
+            let planned = self.planner.try_plan(
+                txn,
+                cx,
+                lookup,
+                expected.as_deref().unwrap_or_default(),
+                prepare,
+            );
+            let (prepared, mut sources) = planned.await?.ok_or_else(not_planned)?;
+            if let Some(outline) = outline.take().filter(|_| expected.is_none()) {
+                shared.plans.note_names(outline, &sources.catalog);
+            }
+            if attempt == 0 {
+                cx.warn_all(prepared.plan.warnings());
+            }
+            let Some(port) = txn.port().filter(|_| !sources.all_streams().is_empty()) else {
+                return Ok(Ready { prepared, work, sources, pages: BTreeMap::new() });
+            };
+            let is_read = |stream: &&NamedStream| sources.all_streams().contains_key(&stream.job());
+            if let Some(pending) = txn.pending_stream().filter(is_read) {
+                return Err(Error::coded(
+                    SqlState::UNSUPPORTED,
+                    format!(
+                        "a query would lack the events that this transaction has inserted into '{}'; COMMIT first",
+                        pending.name
+                    ),
+                ));
+            }
+            if sources.needs_job() {
+                port.caller().may(Right::Submit).map_err(|refusal| {
+                    Error::Forbidden(format!("a query over files or events is a job: {refusal}"))
+                })?;
+                port.lengthen().await?;
+            }
+            let read = sources.read((&port, &shared), &prepared.plan, cx.folder(), cx.listener);
+            if let Some(pages) = read.await? {
+                let prepared = match work {
+                    Work::Reports(_) if !sources.needs_job() => prepared,
+                    _ => prepare_again(cx, name, &work, &sources.catalog)?,
+                };
+                warn_of_views(txn, cx, &sources).await?;
+                self.warn_of_misfits(txn, cx, &sources, &prepared.plan).await?;
+                return Ok(Ready { prepared, work, sources, pages });
+            }
+            txn.remote()?.forget_streams();
+        }
+        Err(Error::Unreachable(format!(
+            "the query has begun {ATTEMPTS} times, and each time its stream's coordinator or definition has changed \
+             before all rows were read. It is safe to try again"
+        )))
+    }
+
+    pub(crate) async fn rows(
+        &self,
+        txn: &mut Transaction,
+        cx: StatementContext<'_>,
+        ready: Ready,
+    ) -> Result<Rows, Error> {
+        let columns = columns_of(&ready.prepared);
+        Ok(self.compute(txn, cx, ready).await?.1.into_rows(columns))
+    }
+
+    /// The rows of a query whose result the cluster does not keep.
+    pub(crate) async fn rows_aside(
+        &mut self,
+        txn: &mut Transaction,
+        cx: StatementContext<'_>,
+        query: Query,
+    ) -> Result<Rows, Error> {
+        self.work_aside(txn, cx, unrounded(query)).await
+    }
+
+    pub(crate) async fn work_aside(
+        &mut self,
+        txn: &mut Transaction,
+        cx: StatementContext<'_>,
+        work: Work,
+    ) -> Result<Rows, Error> {
+        let rows = self.query(txn, StatementContext { is_aside: true, ..cx }, work).await?;
+        if let Some(job) = rows.job.filter(|job| !job.keeps_nothing())
+            && let Err(error) = crate::requests::delete(&*txn.remote()?.port, job, true).await
+        {
+            cx.warn(&format!("the result of job {job} has these rows, too ({error}); `cortado delete {job}` removes it"));
+        }
+        rows.receipt.as_deref().map_or(Ok(()), crate::rejects::check_accepted)?;
+        Ok(rows)
+    }
+}

@@ -1,0 +1,122 @@
+//! Brings the rows of views to the nodes. A transient query reads a copy in a part that no table lists, which goes with the
+//! transaction's lease. A job uploads the rows like files.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cortado_engine::sql::{self, FileTable, Prepared, Query, StoredColumn, ViewTable};
+use cortado_engine::view::pack_pages;
+use cortado_engine::{Block, FinalError, Spool, Tally};
+use cortado_protocol::client_key;
+use cortado_protocol::part::{Part, PartKind};
+
+use super::Runner;
+use super::ready::Ready;
+use crate::blocking::blocking;
+use crate::context::StatementContext;
+use crate::job::Job;
+use crate::local::scratch::TemporaryFiles;
+use crate::sources::Sources;
+use crate::staging::{self, Staging};
+use crate::tables::Table;
+use crate::transaction::Transaction;
+use crate::views::pages::Pages;
+use crate::work::{PLAN, columns_of, prepare_again, unrounded};
+use crate::{Error, local};
+
+/// The name under which the user's files appear beside the rows of views.
+const FILES: &str = "files";
+
+impl Runner {
+    /// A job that uploads its files, and the rows of its views.
+    pub(crate) async fn job_of(
+        &self,
+        txn: &mut Transaction,
+        cx: StatementContext<'_>,
+        ready: Ready,
+    ) -> Result<Job, Error> {
+        let Ready { prepared, work, sources: Sources { mut catalog, root, .. }, pages } = ready;
+        let Some(port) = txn.port().filter(|_| !pages.is_empty()) else {
+            return Job::new(prepared, root, self.planner.finder()).await;
+        };
+        let staging = Staging::new(cx.folder())?;
+        if !catalog.files.is_empty() {
+            staging.link(FILES, &root)?;
+        }
+        for table in catalog.files.values_mut() {
+            table.pattern = format!("{FILES}/{}", table.pattern);
+        }
+        for (number, (view, pages)) in pages.into_iter().enumerate() {
+            let all = Query::generated(format!("FROM {}", sql::quoted(&view)));
+            let all = prepare_again(cx, PLAN, &unrounded(all), &catalog)?;
+            let (columns, pages) = (columns_of(&all), [(view.clone(), pages)].into());
+            let rows =
+                local::in_place(Arc::clone(&port), all, pages, Default::default(), &cx.env.options)
+                    .await?
+                    .into_rows(columns);
+            let (key, file) = (key_of(&view), format!("view-{number}.ndjson"));
+            let table = FileTable { rows: rows.count, ..staging::table(&file, &rows.columns) };
+            staging.write(&file, rows, Some(Arc::clone(&port))).await?;
+            catalog.files.insert(key.clone(), table);
+            catalog.views.entry(view).and_modify(|table| table.file = Some(key));
+        }
+        let prepared = prepare_again(cx, prepared.plan.name(), &work, &catalog)?;
+        Job::staged(prepared, staging, self.planner.finder()).await
+    }
+}
+
+/// The plan of a transient query that reads copies of its views.
+pub(super) async fn copy_views(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    ready: Ready,
+) -> Result<Prepared, Error> {
+    let Ready { prepared, work, sources: Sources { mut catalog, .. }, pages } = ready;
+    if pages.is_empty() {
+        return Ok(prepared);
+    }
+    txn.lengthen().await?;
+    for (name, pages) in pages {
+        let Some(view) = catalog.views.get_mut(&name) else { continue };
+        let copy = pack_view(txn, cx, view, txn.me(), pages).await?.stored();
+        catalog.stored.insert(view.copy.insert(key_of(&name)).clone(), copy);
+    }
+    prepare_again(cx, prepared.plan.name(), &work, &catalog)
+}
+
+/// The rows of a view as a table of this owner, which the catalog does not list.
+pub(crate) async fn pack_view(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    view: &ViewTable,
+    owner: String,
+    pages: Pages,
+) -> Result<Table, Error> {
+    let (id, slots) = (txn.new_id().await?.with(PartKind::Rows), txn.terms().await?.0);
+    let fields = view.columns.clone();
+    let (scratch, key) = (TemporaryFiles::new(cx.folder(), txn.port()), client_key(&owner));
+    let mut part = Part { id, slots, width: fields.len() as u16, ..Part::default() };
+    let packed = blocking(move || {
+        let (mut blocks, spool) = (BTreeMap::new(), Spool::default());
+        let mut keep = |tally: Tally, bytes: Bytes| -> Result<(), FinalError> {
+            let block = Block::from(bytes);
+            spool.evict(&scratch, &block)?;
+            local::add_block(&mut part, &mut blocks, tally, block);
+            Ok(())
+        };
+        pack_pages(&pages.blocks, &fields, key, &mut keep).map_err(local::failed)?;
+        Ok((part, blocks))
+    });
+    let (part, blocks) = packed.await?;
+    txn.keep([(id, blocks)].into()).await?;
+    let columns = view.columns.iter().map(|of| StoredColumn::new(&of.name, of.ty)).collect();
+    let mut table = Table { name: view.name.clone(), owner, columns, ..Table::default() };
+    table.append(part);
+    Ok(table)
+}
+
+/// The key of a view's rows in a catalog. No pattern that a query may write has `://`.
+fn key_of(view: &str) -> String {
+    format!("view://{view}")
+}

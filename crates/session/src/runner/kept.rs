@@ -1,0 +1,120 @@
+//! A small query, `INSERT` or `CREATE TABLE` is no job. It leaves a [kept result](cortado_protocol::kept) like that of a
+//! job, so that `status`, `result` and `verify` work with its id.
+
+use cortado_engine::blocks::Written;
+use cortado_engine::sql::{Load, Loaded, StoredTable};
+use cortado_engine::{Receipt, ReportFile, TableReceipt};
+use cortado_protocol::client::ClientRequest;
+use cortado_protocol::job::{JobSpec, Manifest, ResultFile, TableTotal};
+use cortado_protocol::kept::KeptResult;
+use cortado_protocol::{JobId, Rules, content_hash};
+
+use super::{OwnLoad, Runner};
+use crate::context::StatementContext;
+use crate::job::Done;
+use crate::listener::Event;
+use crate::tables::Table;
+use crate::transaction::Transaction;
+use crate::{Error, terms};
+
+impl Runner {
+    /// Lets the result and the receipt describe all rows that the statement has offered to its table.
+    pub(crate) fn describe_own_load(&mut self, table: &Table, new: &Written) {
+        let Some(OwnLoad { receipt, result, .. }) = &mut self.own_load else { return };
+        let stored = StoredTable {
+            name: table.name.clone(),
+            owner: table.owner.clone(),
+            columns: new.columns.clone(),
+            loads: vec![Load::from(&new.rows)],
+            ..StoredTable::default()
+        };
+        *result = format!(
+            "{}\n",
+            serde_json::json!(Loaded { table: stored, misfits: new.misfits.clone() })
+        )
+        .into();
+        receipt.queries.clear();
+        receipt.tables = vec![TableReceipt {
+            name: "input".to_owned(),
+            files: 0,
+            bytes: new.rows.bytes,
+            batches: new.rows.blocks,
+            content_hash: format!("{:016x}", new.rows.hash),
+            rows_in: new.rows.rows,
+            rows_accepted: new.rows.rows,
+            rows_rejected: 0,
+            rejected: Vec::new(),
+            left_out: Vec::new(),
+        }];
+        for file in &mut receipt.results {
+            (file.rows, file.bytes, file.hash) =
+                (new.rows.rows, result.len() as u64, format!("{:016x}", content_hash(result)));
+        }
+    }
+
+    /// Commits a single statement with its kept result. Nobody learns the id of one that has failed.
+    pub(crate) async fn commit_alone(
+        &mut self,
+        txn: &mut Transaction,
+        cx: StatementContext<'_>,
+    ) -> Result<Vec<JobId>, Error> {
+        let Some(OwnLoad { spec, mut receipt, result }) = self.own_load.take() else {
+            return txn.commit().await;
+        };
+        let (job, terms) = (spec.job, txn.remote()?.terms().await?);
+        receipt.durability = terms.durability;
+        receipt.summary = receipt.sentence();
+        let rows = receipt.results.first().map_or(0, |of| of.rows);
+        let kept = kept_result(
+            spec,
+            terms.rules,
+            (&result, &receipt),
+            TableTotal { rows, ..TableTotal::default() },
+        );
+        let crowded = txn.commit_with(Some(kept)).await?;
+        cx.listener.tell(Event::Submitted(job));
+        cx.listener.tell(Event::Done { job: Some(job), receipt: &receipt });
+        Ok(crowded)
+    }
+}
+
+/// Puts the result of a query that this process has computed on W disks.
+pub(super) async fn keep_result(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    spec: JobSpec,
+    done: &mut Done,
+) -> Result<(), Error> {
+    let (job, rules) = (spec.job, txn.rules().await?);
+    let kept = kept_result(spec, rules, (&done.file.read()?, &done.receipt), TableTotal::default());
+    txn.remote()?.port.ask(ClientRequest::Keep(kept.into())).await?;
+    done.job = Some(job);
+    cx.listener.tell(Event::Submitted(job));
+    cx.listener.tell(Event::Done { job: done.job, receipt: &done.receipt });
+    Ok(())
+}
+
+fn kept_result(
+    spec: JobSpec,
+    rules: Rules,
+    (result, receipt): (&[u8], &Receipt),
+    total: TableTotal,
+) -> KeptResult {
+    let ReportFile { name, bytes, rows } = receipt.to_file();
+    let results = receipt.results.iter().map(|of| ResultFile {
+        name: of.name.clone(),
+        bytes: of.bytes,
+        rows: of.rows,
+    });
+    let files = results.chain([ResultFile { name, bytes: bytes.len() as u64, rows }]).collect();
+    let bytes = [result, &bytes].concat();
+    let manifest =
+        Manifest::Done { files, chunks: 1, hash: content_hash(&bytes), tables: vec![total] };
+    KeptResult {
+        spec,
+        rules,
+        made: terms::now().as_secs() as u32,
+        manifest: Some(manifest),
+        bytes: bytes.into(),
+    }
+}

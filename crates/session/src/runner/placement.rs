@@ -1,0 +1,204 @@
+//! Decides where a plan is computed. The first of these places that can take it does:
+//!
+//! 1. this thread, for a plan that reads little and ends soon;
+//! 2. another thread of this process, for a while, if the nodes would first have to be sent rows;
+//! 3. the nodes, as a transient query, or as a job if it has files or writes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cortado_engine::Plan;
+use cortado_engine::sql::{Prepared, Statement};
+use cortado_protocol::Rules;
+use cortado_protocol::rights::Role;
+
+use super::Runner;
+use super::copies::copy_views;
+use super::jobs::run_job;
+use super::kept::keep_result;
+use super::ready::Ready;
+use crate::context::StatementContext;
+use crate::job::{Done, Job, Purpose};
+use crate::port::Port;
+use crate::remote::blocks;
+use crate::transaction::Transaction;
+use crate::work::prepare_again;
+use crate::{Error, local, terms};
+
+/// Most bytes of tables that a plan reads in this process, unless no node can take it.
+const TABLE_BYTES: u64 = 4 << 20;
+/// The same of views and temporary tables: on this thread, and on another one. Sending rows to the nodes costs more than most queries.
+const VIEW_BYTES: (u64, u64) = (256 << 10, 512 << 20);
+/// Most bytes of a plan over system relations that the nodes get.
+const PLAN_BYTES: usize = 512 << 10;
+/// How long that other thread computes.
+const TIME: Duration = Duration::from_secs(5);
+
+impl Runner {
+    /// Computes a query. Returns the plan that has run, and its outcome.
+    pub(crate) async fn compute(
+        &self,
+        txn: &mut Transaction,
+        cx: StatementContext<'_>,
+        mut ready: Ready,
+    ) -> Result<(Prepared, Done), Error> {
+        let keeps = self.keeps_result(txn, cx, &ready) && txn.can_keep().await?;
+        if let Some(mut done) = in_place(txn, cx, &ready, keeps).await? {
+            ready.name_cuts(&mut done.receipt);
+            return Ok((ready.prepared, done));
+        }
+        if txn.port().is_some() && txn.copy_private(&mut ready.sources.catalog).await? {
+            ready.prepared =
+                prepare_again(cx, ready.prepared.plan.name(), &ready.work, &ready.sources.catalog)?;
+        }
+        let purpose = purpose_of(txn, &ready.prepared.plan, keeps, is_explain(cx)).await?;
+        let plan = &ready.prepared.plan;
+        if !self.keeps && !cx.is_aside && !plan.tables().is_empty() && plan.write().is_none() {
+            cx.warn("a query over files is a job, so its result is kept; `cortado delete JOB` removes it");
+        }
+        let job = match purpose {
+            Purpose::Transient { .. } => Job::without_files(copy_views(txn, cx, ready).await?),
+            _ => self.job_of(txn, cx, ready).await?,
+        };
+        Ok((job.prepared.clone(), run_job(txn, cx, job, purpose).await?))
+    }
+
+    /// Whether the cluster is to answer for a query under an id.
+    fn keeps_result(&self, txn: &Transaction, cx: StatementContext<'_>, ready: &Ready) -> bool {
+        let is_query = matches!(
+            cx.statement(),
+            Some(Statement::Query(_) | Statement::Copy { .. } | Statement::Explain { .. })
+        );
+        let may_own = txn.port().is_some_and(|port| port.caller().role != Role::Reader);
+        self.keeps
+            && is_query
+            && may_own
+            && !cx.is_aside
+            && !cx.is_in_block
+            && ready.pages.is_empty()
+            && !ready.sources.has_private
+    }
+}
+
+/// How the nodes run a plan whose rows are its result.
+pub(super) async fn purpose_of(
+    txn: &mut Transaction,
+    plan: &Plan,
+    keeps: bool,
+    is_profiled: bool,
+) -> Result<Purpose, Error> {
+    let is_transient = plan.tables().is_empty()
+        && plan.write().is_none()
+        && has_transient_queries(txn, plan).await?;
+    Ok(if is_transient { Purpose::Transient { keeps, is_profiled } } else { Purpose::Query })
+}
+
+async fn has_transient_queries(txn: &mut Transaction, plan: &Plan) -> Result<bool, Error> {
+    let reads_parts = !plan.stored().is_empty() || !plan.views().is_empty();
+    Ok(txn.port().is_some()
+        && txn.rules().await? >= Rules::V3
+        && (!reads_parts || txn.has_catalog().await?))
+}
+
+/// Computes a plan in this process, unless the nodes are to.
+async fn in_place(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    ready: &Ready,
+    keeps: bool,
+) -> Result<Option<Done>, Error> {
+    let (Ready { prepared, sources, pages, .. }, Some(port)) = (ready, txn.port()) else {
+        return Ok(None);
+    };
+    let (writes, has_only_views) = (prepared.plan.write().is_some(), sources.has_only_views());
+    if sources.needs_job() || writes && cx.env.options.detach && !cx.is_aside {
+        return Ok(None);
+    }
+    if !has_only_views
+        && (port.caller().name.is_empty() || !has_transient_queries(txn, &prepared.plan).await?)
+    {
+        return Ok(None);
+    }
+    let of_views: u64 = pages.values().map(|of| of.bytes).sum();
+    if of_views <= VIEW_BYTES.0
+        && !is_explain(cx)
+        && let Some(done) = at_once(txn, cx, &*port, ready, keeps).await?
+    {
+        return Ok(Some(done));
+    }
+    port.lengthen().await?;
+    if pages.is_empty()
+        && !writes
+        && !sources.has_private
+        && txn.own_blocks(&prepared.plan).is_empty()
+    {
+        return Ok(None);
+    }
+    // A plan with all objects of a large catalog is more than the nodes take.
+    let is_too_long = sources.known.is_some() && prepared.text.len() > PLAN_BYTES;
+    // A reader can't send rows to the nodes, and nodes of an earlier release know another language.
+    let must = (!pages.is_empty() || sources.has_private) && port.caller().role == Role::Reader
+        || is_too_long
+        || has_only_views && txn.rules().await? < Rules::NEWEST;
+    if !must && of_views + txn.private_bytes(&prepared.plan) > VIEW_BYTES.1 {
+        return Ok(None);
+    }
+    on_another_thread(txn, cx, port, ready, must).await
+}
+
+async fn at_once(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    port: &dyn Port,
+    ready: &Ready,
+    keeps: bool,
+) -> Result<Option<Done>, Error> {
+    let plan = &ready.prepared.plan;
+    let own = txn.own_blocks(plan);
+    let fetched = blocks::fetch_cached(port, plan, &own, TABLE_BYTES, &txn.shared().blocks);
+    let Some(blocks) = fetched.await? else { return Ok(None) };
+    let (slots, durability) = match keeps {
+        true => txn.remote()?.terms().await.map(|terms| (terms.slots, terms.durability))?,
+        false => (local::SLOTS, local::DURABILITY),
+    };
+    let job = Job { owner: txn.me(), ..Job::without_files(ready.prepared.clone()) };
+    let spec = job.spec(terms::new_query_id(keeps), slots);
+    match local::at_once((plan, &spec), &ready.pages, blocks, durability) {
+        Ok(Some(mut done)) if keeps => {
+            keep_result(txn, cx, spec, &mut done).await.map(|()| Some(done))
+        }
+        // The nodes keep a failure under its id.
+        Err(_) if keeps => Ok(None),
+        done => Ok(done?.filter(can_be_stored)),
+    }
+}
+
+async fn on_another_thread(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    port: Arc<dyn Port>,
+    ready: &Ready,
+    must: bool,
+) -> Result<Option<Done>, Error> {
+    let Ready { prepared, pages, .. } = ready;
+    let most = if must { u64::MAX } else { TABLE_BYTES + txn.private_bytes(&prepared.plan) };
+    let own = txn.own_blocks(&prepared.plan);
+    let fetched = blocks::fetch(&port, &prepared.plan, &own, most, cx.folder());
+    let Some(blocks) = fetched.await? else { return Ok(None) };
+    let computing = local::in_place(port, prepared.clone(), pages.clone(), blocks, &cx.env.options);
+    if must {
+        return computing.await.map(Some);
+    }
+    Ok(tokio::time::timeout(TIME, computing).await.ok().transpose()?.filter(can_be_stored))
+}
+
+/// `EXPLAIN ANALYZE` shows what the nodes measure.
+fn is_explain(cx: StatementContext<'_>) -> bool {
+    matches!(cx.statement(), Some(Statement::Explain { .. }))
+}
+
+/// Whether a request can carry each of the new blocks.
+fn can_be_stored(done: &Done) -> bool {
+    done.blocks.values().flat_map(BTreeMap::values).all(|block| block.len() <= blocks::PUT_BYTES)
+}

@@ -1,0 +1,74 @@
+//! Warns of a view whose meaning, or whose copy of a joined table, is out of date.
+
+use cortado_engine::sql::StoredTable;
+use cortado_engine::view::{Freshness, View};
+use cortado_protocol::catalog::{ObjectKind, Stripes};
+use cortado_protocol::table::LoadId;
+
+use crate::Error;
+use crate::context::StatementContext;
+use crate::sources::Sources;
+use crate::transaction::Transaction;
+
+/// Warns of the views whose definitions may not mean what they say.
+pub(crate) async fn warn_of_views(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    sources: &Sources,
+) -> Result<(), Error> {
+    for (name, open) in &sources.views {
+        cx.warn_all(outdated(name, &open.view));
+    }
+    warn_of_stale_joins(txn, cx, sources).await
+}
+
+async fn warn_of_stale_joins(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    sources: &Sources,
+) -> Result<(), Error> {
+    for (view, open) in &sources.views {
+        for name in open.view.joined_tables() {
+            let table = match joined_table(txn, &name).await {
+                // The view has its own copy.
+                Err(Error::Incomplete(_) | Error::Conflict(_)) => None,
+                table => table?,
+            };
+            let change = match table {
+                None => "was dropped since, or is not yours to read",
+                Some(table) => match open.view.freshness(&name, &table) {
+                    Freshness::Stale => "has changed since",
+                    Freshness::SameSize if has_predecessor(&table) => {
+                        "may have been replaced since"
+                    }
+                    Freshness::SameSize | Freshness::Fresh => continue,
+                },
+            };
+            cx.warn(&format!(
+                "the view '{view}' joins the table '{name}' as it was when the view was created, and that table \
+                 {change}; REFRESH MATERIALIZED VIEW {view} takes its present rows"
+            ));
+        }
+    }
+    Ok(())
+}
+
+async fn joined_table(txn: &mut Transaction, name: &str) -> Result<Option<StoredTable>, Error> {
+    match txn.named(name).await?.filter(|of| of.exists && of.kind == ObjectKind::Table) {
+        Some(object) => Ok(Some(txn.table(object.id, Stripes::NONE).await?.stored())),
+        None => Ok(None),
+    }
+}
+
+/// Whether another table may have had its name when a view without a fingerprint was created.
+fn has_predecessor(table: &StoredTable) -> bool {
+    table.loads.first().is_some_and(|head| LoadId::of(head.job).is_none_or(|id| id.generation > 0))
+}
+
+/// The warning for a view whose query has a wrong meaning in the version of SQL that it was created with.
+pub(crate) fn outdated(name: &str, view: &View) -> Option<String> {
+    view.faults().map(|faults| format!(
+            "the view '{name}' keeps the meaning of release 0.1, which {faults}; a view that is created once all \
+             nodes are upgraded does not"
+))
+}

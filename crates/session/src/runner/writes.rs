@@ -1,0 +1,208 @@
+//! Computes the parts of a statement.
+
+use cortado_engine::blocks::Written;
+use cortado_engine::sql::{Choice, Declared, Misfit, Origin, SqlState, StoredColumn, Work};
+use cortado_protocol::catalog::{CatalogRequest, Fate};
+use cortado_protocol::part::PartId;
+use cortado_protocol::{JobId, content_hash};
+
+use super::ready::Ready;
+use super::{OwnLoad, Runner};
+use crate::Error;
+use crate::context::StatementContext;
+use crate::job::Job;
+use crate::listener::Unresumable;
+use crate::rejects::check_accepted;
+use crate::tables::{Step, Table};
+use crate::transaction::Transaction;
+use crate::work::PLAN;
+
+impl Runner {
+    /// The id of the statement's new rows.
+    pub(crate) async fn load_id(&self, txn: &mut Transaction) -> Result<PartId, Error> {
+        match self.intake.load {
+            Some(load) => Ok(load),
+            None => txn.new_id().await,
+        }
+    }
+
+    /// Computes a step, and widens the columns of its table. The first step with new rows has the id of their load.
+    pub(crate) async fn write(
+        &mut self,
+        txn: &mut Transaction,
+        cx: StatementContext<'_>,
+        table: &mut Table,
+        Step { mut write, sources }: Step,
+    ) -> Result<Written, Error> {
+        txn.require_catalog().await?;
+        let first = match write.origin {
+            Origin::New(load) if !cx.is_aside && self.intake.load.is_none() => {
+                Some(*self.intake.load.insert(load))
+            }
+            _ => None,
+        };
+        write.writer = first.unwrap_or(txn.new_id().await?);
+        write.slots = txn.terms().await?.0;
+        let cx = StatementContext { sources: Some(&sources), ..cx };
+        let name = match write.origin {
+            Origin::New(_) => &table.name,
+            Origin::Changed(_) => PLAN,
+            Origin::Merged => "compaction",
+        };
+        let mut ready = self.ready(txn, cx, name, Work::Write(Box::new(write))).await?;
+        let unresumable = Unresumable(cx.listener);
+        let cx = match self.make_resumable(txn, cx, table, &mut ready).await? {
+            true => cx,
+            false => StatementContext { listener: &unresumable, ..cx },
+        };
+        let (prepared, done) =
+            self.compute(txn, cx, ready).await.map_err(|error| with_digits(error, table))?;
+        check_accepted(&done.receipt)?;
+        for files in done.receipt.tables.iter().take(prepared.plan.tables().len()) {
+            self.intake.files =
+                self.intake.files.wrapping_add(content_hash(files.content_hash.as_bytes()));
+        }
+        let written: Written = done.loaded()?;
+        if let Some(column) = written
+            .misfits
+            .iter()
+            .find(|(_, of)| *of == Misfit::TooLong)
+            .and_then(|(at, _)| table.columns.get(*at))
+            && cx.env.variables.settings().has(Choice::StrictLength)
+        {
+            return Err(Error::coded(
+                SqlState::TOO_LONG,
+                format!(
+                    "a text is too long for the column '{}', which is {}",
+                    column.name,
+                    column.type_name()
+                ),
+            ));
+        }
+        if let Some(load) = first.filter(|_| {
+            self.keeps
+                && table.temporary.is_none()
+                && done.job.is_none()
+                && !cx.is_in_block
+                && txn.port().is_some()
+        }) {
+            let job = Job { owner: table.owner.clone(), ..Job::without_files(prepared) };
+            let spec = job.spec(load.job(), written.rows.slots);
+            self.own_load = Some(OwnLoad { spec, receipt: done.receipt, result: Vec::new() });
+        }
+        match table.temporary {
+            Some(_) => txn.keep_temporary(&written, done.blocks, cx.folder()).await?,
+            None => txn.keep(done.blocks).await?,
+        }
+        table.widen(&written.columns).map(|()| written)
+    }
+
+    /// Notes the rest of a statement in its plan, with the tables and views that it reads. Returns whether the statement
+    /// can be resumed.
+    async fn make_resumable(
+        &mut self,
+        txn: &mut Transaction,
+        cx: StatementContext<'_>,
+        table: &Table,
+        ready: &mut Ready,
+    ) -> Result<bool, Error> {
+        let plan = &ready.prepared.plan;
+        // Another session would finish the statement in its own settings, and without this one's tables.
+        let is_alone = cx.is_alone()
+            && table.temporary.is_none()
+            && !ready.sources.has_private
+            && cx.env.variables.settings().is_default();
+        let has_user = txn.port().is_some_and(|port| port.can_resume());
+        let Some(rest) = cx.rest.filter(|_| is_alone && has_user && !plan.tables().is_empty())
+        else {
+            return Ok(false);
+        };
+        txn.confirmed_version().await?;
+        let reads_own =
+            plan.stored().iter().any(|of| (&of.name, &of.owner) == (&table.name, &table.owner));
+        let touched = txn.catalog().await?.touched();
+        let reads = Vec::from_iter(touched.filter(|id| reads_own || *id != table.id));
+        ready.note_rest(cx, serde_json::json!((rest, reads)).to_string())?;
+        let writer = self.load_id(txn).await?.job();
+        txn.catalog().await?.close(writer);
+        self.intake.is_resumable = true;
+        Ok(true)
+    }
+
+    /// Gives up the rows of a resumable statement that has failed. The statement must not run again if another client has
+    /// finished it.
+    pub(crate) async fn give_up(&self, txn: &mut Transaction, error: Error) -> Error {
+        let writer = self.intake.load.filter(|_| self.intake.is_resumable).map(|id| id.job());
+        let (Some(writer), Some(remote)) = (writer, txn.cluster()) else { return error };
+        if matches!(error, Error::Unreachable(_)) {
+            return error;
+        }
+        let fate = async {
+            remote.catalog.ask(CatalogRequest::Abort(writer)).await?;
+            remote.catalog.fate(writer).await
+        };
+        match fate.await {
+            Ok(Fate::Committed) => Error::Conflict(format!(
+                "another client has resumed the job {writer} and stored its rows; do not run the statement again"
+            )),
+            Ok(Fate::Unknown) if error.is_stale() => forgotten(writer),
+            Err(unreachable) if error.is_stale() => unreachable,
+            _ => error,
+        }
+    }
+}
+
+/// Warns of the values that did not fit their columns.
+pub(crate) fn warn_of_values(cx: StatementContext<'_>, table: &Table, misfits: &[(usize, Misfit)]) {
+    for (column, misfit) in
+        misfits.iter().filter_map(|(at, misfit)| Some((table.columns.get(*at)?, *misfit)))
+    {
+        cx.warn(&warning(&table.name, column, misfit));
+    }
+}
+
+fn warning(table: &str, column: &StoredColumn, misfit: Misfit) -> String {
+    let (name, ty) = (&column.name, column.type_name());
+    let what = match misfit {
+        Misfit::Widened(_) => {
+            "records no declared scale, and now keeps the further digits of the new values"
+                .to_owned()
+        }
+        Misfit::Rounded => {
+            format!("is {ty}, so some values were rounded; a cast in the query ends this warning")
+        }
+        Misfit::TooLong => format!("is {ty}, and has got longer texts; they are stored whole"),
+        Misfit::LostTime => {
+            "has dates, so the times of day were left out; a cast in the query ends this warning"
+                .to_owned()
+        }
+    };
+    format!("the column '{name}' of the table '{table}' {what}")
+}
+
+/// Adds the declared digits of a table to the error for a number that is too large.
+fn with_digits(error: Error, table: &Table) -> Error {
+    let limited = table
+        .columns
+        .iter()
+        .filter(|of| !of.is_dropped() && matches!(of.declared, Some(Declared::Digits(_))));
+    let limits = Vec::from_iter(
+        limited.map(|of| format!("{} for the column '{}'", of.type_name(), of.name)),
+    );
+    match error
+        .to_string()
+        .strip_suffix(&SqlState::OUT_OF_RANGE.tag(""))
+        .filter(|_| !limits.is_empty())
+    {
+        Some(why) => Error::Ended(
+            SqlState::OUT_OF_RANGE.tag(format!("{why}. The table has {}", limits.join(", "))),
+        ),
+        None => error,
+    }
+}
+
+pub(crate) fn forgotten(job: JobId) -> Error {
+    Error::Ended(SqlState::OUTCOME_UNKNOWN.tag(format!(
+"the statement of job {job} has ended long ago; `cortado explain {job}` says whether a table has its rows"
+)))
+}

@@ -1,0 +1,213 @@
+//! What a session does beside running statements: for a prompt, the PostgreSQL port, backups and the nodes' upkeep.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
+
+use cortado_dataset::Depth;
+use cortado_engine::sql::{Description, Statement, Write};
+use cortado_engine::{Plan, Type};
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::{Name, Object};
+use cortado_protocol::part::PartId;
+
+use super::{Call, Session};
+use crate::answer::Answer;
+use crate::backups::{export_object, import_objects, pin_version};
+use crate::input::InputWriter;
+use crate::listener::Listener;
+use crate::planner::pins::pin_views;
+use crate::rows::RowsWriter;
+use crate::script::Script;
+use crate::statements::description::{describe_statement, input_writer};
+use crate::statements::queries::{Planned, plan_reports};
+use crate::statements::tables::compaction::{compact, due_tables};
+use crate::statements::tables::job_rows::{delete_job, table_of_job};
+use crate::statements::tables::resume::{resumable, resume};
+use crate::{Error, losses};
+
+/// The script of work that no statement has asked for.
+static NO_SCRIPT: LazyLock<Script> = LazyLock::new(Script::default);
+
+impl Session {
+    /// The names of the tables, streams and views, and of the columns that statements have met.
+    ///
+    /// # Errors
+    /// Like [`Requests::ask`](crate::Requests::ask).
+    pub async fn names(&mut self) -> Result<BTreeSet<String>, Error> {
+        self.txn.begin_statement();
+        let names = self.txn.names().await;
+        self.end_unless_in_block();
+        Ok(names?.into_iter().chain(self.runner.planner().known_columns().cloned()).collect())
+    }
+
+    /// Says what a statement would delete of views that can't be computed again, if anything.
+    ///
+    /// # Errors
+    /// Like [`Requests::ask`](crate::Requests::ask).
+    pub async fn loss_of(&mut self, statement: &Statement) -> Result<Option<String>, Error> {
+        self.txn.begin_statement();
+        let loss = losses::of_statement(&mut self.txn, statement).await;
+        self.end_unless_in_block();
+        loss
+    }
+
+    /// Plans one job with this name for a script of `COPY` statements, so that it reads each file once.
+    ///
+    /// # Errors
+    /// [`Error::Mistake`] if the script has another statement; otherwise like [`Session::execute`].
+    pub async fn plan_reports(
+        &mut self,
+        name: &str,
+        script: &Script,
+        depth: Depth,
+        listener: &dyn Listener,
+    ) -> Result<Planned, Error> {
+        self.end_unless_in_block();
+        let at = script.statements().len().saturating_sub(1);
+        let (txn, runner, cx) = self.parts(Call { script, at, listener, depth });
+        plan_reports(txn, runner, cx, name).await
+    }
+
+    /// Describes a statement, and changes nothing. The columns of `COPY` are those that it carries.
+    ///
+    /// # Errors
+    /// Like [`Session::execute`].
+    pub async fn description(&mut self, script: &Script, at: usize) -> Result<Description, Error> {
+        self.end_unless_in_block();
+        let (txn, runner, cx) = self.parts(Call::silent(script, at));
+        txn.begin_statement();
+        let described = describe_statement(txn, runner, cx).await;
+        self.end_unless_in_block();
+        described
+    }
+
+    /// A writer for rows of so many texts.
+    ///
+    /// # Errors
+    /// If no temporary file can be made.
+    pub fn new_rows(&self, width: usize) -> Result<RowsWriter, Error> {
+        RowsWriter::new(&self.env.options.temporary, width, self.txn.port())
+    }
+
+    /// The columns that a `COPY … FROM STDIN` carries, and the writer for its rows.
+    ///
+    /// # Errors
+    /// Like [`Session::execute`].
+    pub async fn new_input(
+        &mut self,
+        script: &Script,
+        at: usize,
+    ) -> Result<(Vec<(String, Type)>, InputWriter), Error> {
+        let columns = self.description(script, at).await?.columns;
+        let (txn, _, cx) = self.parts(Call::silent(script, at));
+        let writer = input_writer(txn, cx, &columns).await;
+        self.end_unless_in_block();
+        Ok((columns, writer?))
+    }
+
+    /// Takes these rows for the next statement.
+    ///
+    /// # Errors
+    /// If the disk has no room.
+    pub fn feed(&mut self, rows: InputWriter) -> Result<(), Error> {
+        rows.finish().map(|input| self.env.input = Some(input))
+    }
+
+    /// Commits the statement of a job that is done, and whose client was stopped.
+    ///
+    /// # Errors
+    /// Those of the statement. [`Error::Conflict`] with the code 40001 if what it has read has changed.
+    pub async fn resume(&mut self, job: JobId, listener: &dyn Listener) -> Result<Answer, Error> {
+        let (txn, runner, cx) = self.parts(Call { listener, ..Call::silent(&NO_SCRIPT, 0) });
+        resume(txn, runner, cx, job).await
+    }
+
+    /// What the plan of a job writes, if another client can finish its statement.
+    ///
+    /// # Errors
+    /// [`Error::BadInput`] if it can't.
+    pub fn resumable(job: JobId, plan: &Plan) -> Result<&Write, Error> {
+        resumable(job, plan)
+    }
+
+    /// The table that a job has created, or that has rows which the job has inserted.
+    ///
+    /// # Errors
+    /// Like [`Requests::ask`](crate::Requests::ask).
+    pub async fn table_of_job(&mut self, job: JobId) -> Result<Option<String>, Error> {
+        let (txn, runner, cx) = self.parts(Call::silent(&NO_SCRIPT, 0));
+        table_of_job(txn, runner, cx, job).await
+    }
+
+    /// Deletes a job that has ended. If it has inserted rows, these go, too; if it has created a table, that goes.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] if there is no such job, and no table has its rows; [`Error::Conflict`] if a plain view reads
+    /// what would go; otherwise like [`Requests::ask`](crate::Requests::ask).
+    pub async fn delete_job(&mut self, job: JobId) -> Result<(), Error> {
+        let (txn, runner, cx) = self.parts(Call::silent(&NO_SCRIPT, 0));
+        delete_job(txn, runner, cx, job).await
+    }
+
+    /// The tables that need a compaction. `settled` keeps the versions at which the others were looked at.
+    ///
+    /// # Errors
+    /// Like [`Requests::ask`](crate::Requests::ask).
+    pub async fn due_tables(
+        &mut self,
+        settled: &mut BTreeMap<JobId, u64>,
+    ) -> Result<Vec<JobId>, Error> {
+        due_tables(&mut self.txn, settled).await
+    }
+
+    /// Merges some parts of a table, or all of them if many rows are deleted.
+    ///
+    /// # Errors
+    /// Like [`Session::execute`]. The table keeps its rows in any case.
+    pub async fn compact(&mut self, table: JobId) -> Result<(), Error> {
+        let (txn, runner, cx) = self.parts(Call::silent(&NO_SCRIPT, 0));
+        compact(txn, runner, cx, table).await
+    }
+
+    /// Pins the plain views that follow names, as those of release 0.2.0 do, to what these names mean now. `settled` keeps
+    /// the versions of the views that need no further look.
+    ///
+    /// # Errors
+    /// Like [`Requests::ask`](crate::Requests::ask).
+    pub async fn pin_views(&mut self, settled: &mut BTreeMap<JobId, u64>) -> Result<(), Error> {
+        pin_views(&mut self.txn, settled).await
+    }
+
+    /// The objects of one version of the catalog without their contents, and its streams and views. The parts of that
+    /// version stay until the next call.
+    ///
+    /// # Errors
+    /// If the catalog has not begun; otherwise like [`Requests::ask`](crate::Requests::ask).
+    pub async fn pin(&mut self) -> Result<(Vec<Object>, Vec<Name>), Error> {
+        pin_version(&mut self.txn).await
+    }
+
+    /// An object of that version with its content, in which all loads are parts.
+    ///
+    /// # Errors
+    /// With the code of a failed serialization if it has changed since.
+    pub async fn export(&mut self, object: &Object) -> Result<Object, Error> {
+        export_object(&mut self.txn, object).await
+    }
+
+    /// An id for a part or an object that [`Session::import`] is going to commit.
+    ///
+    /// # Errors
+    /// Like [`Requests::ask`](crate::Requests::ask).
+    pub async fn new_id(&mut self) -> Result<PartId, Error> {
+        self.txn.new_id().await
+    }
+
+    /// Creates objects whose parts are stored, in as few commits as they fit. Snapshots come last.
+    ///
+    /// # Errors
+    /// With the code of a failed serialization if a name is taken, or if the lease has ended.
+    pub async fn import(&mut self, objects: Vec<Object>) -> Result<(), Error> {
+        import_objects(&mut self.txn, objects).await
+    }
+}

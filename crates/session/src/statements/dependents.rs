@@ -1,0 +1,201 @@
+//! Keeps a change of a stream or a materialized view from breaking the plain views that read it, or from changing what
+//! they mean.
+
+use std::collections::BTreeMap;
+
+use cortado_engine::sql::{self, Catalog, HIDDEN, Query, SqlState, Unprepared, Work, quoted};
+use cortado_engine::view::View;
+use cortado_engine::{Field, Plan};
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::{NameId, ObjectKind, Stripes};
+use cortado_protocol::rights::Right;
+
+use super::plain_views::{check_views, may_see};
+use crate::Error;
+use crate::context::StatementContext;
+use crate::plain_view::{PlainView, have_one_origin};
+use crate::planner::Planner;
+use crate::planner::pins::{pin_views, pins_of};
+use crate::tables::definition_of;
+use crate::transaction::Transaction;
+use crate::views::named::NamedView;
+use crate::views::requests;
+use crate::work::{PLAN, work_of};
+
+/// A plain view that reads some streams or materialized views.
+struct Reader {
+    id: JobId,
+    name: String,
+    full_name: String,
+    text: String,
+    /// A query that reads all of it, and what that needs.
+    work: Work,
+    catalog: Catalog,
+    /// The names that those objects have in the catalog.
+    sources: Vec<String>,
+}
+
+/// The columns that a stream or a materialized view is to have.
+#[derive(Clone, Copy)]
+pub(super) enum NewColumns<'c> {
+    OfStream(&'c [Field]),
+    OfView(&'c View),
+}
+
+/// The plain views that read what `is_wanted` of some streams. It ends the transaction that there is.
+async fn find_readers(
+    txn: &mut Transaction,
+    planner: &mut Planner,
+    cx: StatementContext<'_>,
+    streams: &[JobId],
+    is_wanted: impl Fn(NameId) -> bool,
+) -> Result<Vec<Reader>, Error> {
+    if txn.all(ObjectKind::View).await?.is_empty() {
+        return Ok(Vec::new());
+    }
+    pin_views(txn, &mut BTreeMap::new()).await?;
+    let mut readers = Vec::new();
+    for (name, id) in txn.all(ObjectKind::View).await? {
+        let object = txn.object(id, Stripes::NONE).await?;
+        let Ok(PlainView { query, pins }) = definition_of(&object) else { continue };
+        let may_read = |pin: &NameId| streams.iter().any(|of| have_one_origin(*of, pin.stream));
+        if !pins.values().any(may_read) {
+            continue;
+        }
+        let full_name = object.full_name();
+        let work = work_of(&Query::generated(format!("FROM public.{}", quoted(&full_name))));
+        let prepare = |catalog: &Catalog| sql::prepare(PLAN, &work, catalog);
+        let found = match planner.plan(txn, cx.aside(), prepare).await {
+            // It can't be read as it is.
+            Err(Error::Mistake { .. }) => continue,
+            planned => planned?.1,
+        };
+        let read = pins_of(&found).into_iter();
+        let read = read.filter(|(_, id)| streams.contains(&id.stream) && is_wanted(*id));
+        let (sources, catalog) = (Vec::from_iter(read.map(|(name, _)| name)), found.catalog);
+        if !sources.is_empty() {
+            let text = query.text;
+            readers.push(Reader { id, name, full_name, text, work, catalog, sources });
+        }
+    }
+    Ok(readers)
+}
+
+/// Lets streams with their views be dropped, or only one `view`. With `cascade`, the plain views that read these go first.
+pub(super) async fn drop_readers(
+    txn: &mut Transaction,
+    planner: &mut Planner,
+    cx: StatementContext<'_>,
+    streams: &[JobId],
+    view: Option<NameId>,
+    cascade: bool,
+) -> Result<(), Error> {
+    let readers =
+        find_readers(txn, planner, cx, streams, |id| view.is_none_or(|view| view == id)).await?;
+    let Some(first) = readers.first() else { return Ok(()) };
+    if !cascade {
+        let message = format!(
+            "the view '{}' reads '{}'; replace or drop it first, or write DROP … CASCADE, which drops it, too",
+            first.name, first.sources[0]
+        );
+        return Err(Error::Conflict(SqlState::DEPENDENTS.tag(message)));
+    }
+    let (port, directory) = txn.streams().await?;
+    for stream in directory.with_data().iter().filter(|of| streams.contains(&of.job())) {
+        port.caller().may_with(Right::Change, &stream.listed.owner)?;
+    }
+    let mut gone = Vec::new();
+    for Reader { id, name, full_name, .. } in readers {
+        cx.note(&format!("the view '{name}' is dropped, too"));
+        txn.catalog().await?.remove(id);
+        gone.push(full_name);
+    }
+    check_views(txn, planner, cx, gone, true).await?;
+    txn.commit().await?;
+    txn.end();
+    Ok(())
+}
+
+/// Checks that the plain views will find a materialized view under another name.
+pub(super) async fn check_renaming(
+    txn: &mut Transaction,
+    planner: &mut Planner,
+    cx: StatementContext<'_>,
+    view: &NamedView,
+) -> Result<(), Error> {
+    let readers =
+        find_readers(txn, planner, cx, &[view.stream.job()], |id| id == view.name_id()).await?;
+    let Some(Reader { name, .. }) = readers.first() else { return Ok(()) };
+    if requests::has_protocol_25(&*txn.remote()?.port).await? {
+        return Ok(());
+    }
+    Err(Error::Conflict(SqlState::DEPENDENTS.tag(format!(
+        "the view '{name}' reads it, and can follow a new name only once all nodes are upgraded; see `cortado nodes`"
+    ))))
+}
+
+/// Checks that the plain views will read the same columns of a stream or a materialized view as they do now.
+pub(super) async fn check_readers(
+    txn: &mut Transaction,
+    planner: &mut Planner,
+    cx: StatementContext<'_>,
+    changed: NameId,
+    new: NewColumns<'_>,
+) -> Result<(), Error> {
+    for reader in find_readers(txn, planner, cx, &[changed.stream], |id| id == changed).await? {
+        if let Err(why) = reader.takes(new) {
+            let message = format!("the view '{}' {why}; replace or drop it first", reader.name);
+            return Err(Error::Conflict(SqlState::DEPENDENTS.tag(message)));
+        }
+    }
+    Ok(())
+}
+
+impl Reader {
+    /// Fails with the end of a sentence if it would not stay what it is.
+    fn takes(&self, new: NewColumns<'_>) -> Result<(), String> {
+        let mut changed = self.catalog.clone();
+        for name in &self.sources {
+            match new {
+                NewColumns::OfView(view) => {
+                    drop(changed.views.insert(name.clone(), view.table(name)))
+                }
+                NewColumns::OfStream(columns) => {
+                    changed
+                        .streams
+                        .entry(name.clone())
+                        .and_modify(|of| of.columns = columns.to_vec());
+                }
+            }
+        }
+        let (before, after) = (self.columns_read(&self.catalog)?, self.columns_read(&changed)?);
+        let mut different = before.iter().chain(&after);
+        match different.find(|name| before.contains(name) != after.contains(name)) {
+            Some(name) => Err(format!("would mean something else, because of the column '{name}'")),
+            None if before != after && may_see(&self.text, &HIDDEN.to_string()) => {
+                Err("may depend on the order of the columns".to_owned())
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// The names of the columns that it reads of its sources, in their order.
+    fn columns_read(&self, catalog: &Catalog) -> Result<Vec<String>, String> {
+        let prepared = sql::prepare(PLAN, &self.work, catalog).map_err(|error| {
+            let why = match error {
+                Unprepared::Wrong(error) => error.message,
+                other => other.to_string(),
+            };
+            format!("could not be read any more ({})", why.split(';').next().unwrap_or_default())
+        })?;
+        Ok(self.sources.iter().flat_map(|name| names_read(&prepared.plan, catalog, name)).collect())
+    }
+}
+
+fn names_read(plan: &Plan, catalog: &Catalog, source: &str) -> Vec<String> {
+    let of_stream = catalog.streams.get(source).map(|stream| &stream.columns);
+    let columns = of_stream.or_else(|| Some(&catalog.views.get(source)?.columns));
+    let read =
+        columns.into_iter().flatten().enumerate().filter(|(at, _)| plan.reads_column(source, *at));
+    read.map(|(_, column)| column.name.clone()).collect()
+}

@@ -1,0 +1,224 @@
+//! What the PostgreSQL port needs before a statement runs: its types, and a writer for the rows of `COPY`.
+
+use cortado_engine::Type;
+use cortado_engine::sql::{
+    self, Change, Constraints, Description, Insert, Parameter, Query, SqlState, Statement,
+    StoredColumn, Target, Work, quoted,
+};
+use cortado_engine::view::ValueReader;
+use cortado_protocol::catalog::Stripes;
+use cortado_protocol::client_key;
+use cortado_stream::Column;
+
+use super::execute;
+use crate::Error;
+use crate::answer::{Answer, Stage};
+use crate::context::StatementContext;
+use crate::input::{InputWriter, fields_for};
+use crate::kind::Kind;
+use crate::local::scratch::TemporaryFiles;
+use crate::names::target_table;
+use crate::planner::Planner;
+use crate::requests::Reply;
+use crate::rows::RowsWriter;
+use crate::runner::Runner;
+use crate::transaction::Transaction;
+use crate::work::work_of;
+
+/// For each column of a `COPY` into a stream, what reads its times by its format and its zone.
+async fn time_readers(
+    txn: &mut Transaction,
+    name: &str,
+    columns: &[(String, Type)],
+) -> Result<Vec<Vec<ValueReader>>, Error> {
+    if txn.kind_of(name).await? != Some(Kind::Stream) {
+        return Ok(Vec::new());
+    }
+    let (port, directory) = txn.streams().await?;
+    let Some(stream) = directory.readable_stream(&*port, name).await? else {
+        return Ok(Vec::new());
+    };
+    let (schema, _) = stream.complete_schema(&*port).await?;
+    let readers =
+        |name: &str| schema.columns.find(name).map(Column::time_readers).unwrap_or_default();
+    Ok(columns.iter().map(|(name, _)| readers(name)).collect())
+}
+
+pub(crate) async fn input_writer(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    columns: &[(String, Type)],
+) -> Result<InputWriter, Error> {
+    let Some(Statement::CopyIn(insert, _)) = cx.statement() else {
+        return Err(Error::BadInput("only COPY … FROM STDIN takes rows".to_owned()));
+    };
+    if txn.kind_of(&insert.name).await? == Some(Kind::Table) {
+        let fields =
+            fields_for(&target_table(txn, cx, &insert.name, Stripes::NONE).await?, &insert.columns);
+        let scratch = TemporaryFiles::new(cx.folder(), txn.port());
+        return Ok(InputWriter::of_blocks(
+            fields,
+            cx.env.variables.zone(),
+            client_key(&txn.me()),
+            scratch,
+        ));
+    }
+    let times = time_readers(txn, &insert.name, columns).await?;
+    Ok(InputWriter::of_events(RowsWriter::new(cx.folder(), columns.len(), txn.port())?, times))
+}
+
+pub(crate) async fn describe_statement(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+) -> Result<Description, Error> {
+    let (mut works, mut all) = (Vec::new(), Description::default());
+    let is_open = cx.env.options.parameters.contains(&Parameter::Open);
+    match cx.statement() {
+        Some(Statement::Query(query)) => {
+            return runner.planner().describe_work(txn, cx, &work_of(query)).await;
+        }
+        Some(Statement::Explain { query, .. }) => {
+            works.push(work_of(query));
+            all.columns = Stage::line_columns();
+        }
+        Some(Statement::CopyIn(insert, _)) => {
+            all.columns = copied_columns(txn, runner.planner(), cx, insert).await?
+        }
+        Some(Statement::Declare(_, query)) if is_open => works.push(work_of(query)),
+        Some(Statement::CreateTable(new)) if is_open => works.push(work_of(&new.query)),
+        Some(Statement::Insert(insert)) if is_open => {
+            works = works_of_insert(txn, runner.planner(), cx, insert).await?
+        }
+        Some(Statement::Change(change)) if is_open => works.push(work_of_change(
+            any_target(txn, runner.planner(), cx, &change.name).await?,
+            change,
+        )),
+        Some(shown) if shown.has_rows() && !shown.is_change() => {
+            if let Answer::Rows(rows) =
+                (Box::pin(execute(txn, runner, cx)) as Reply<'_, Answer>).await?
+            {
+                all.columns = rows.columns;
+            }
+        }
+        _ => {}
+    }
+    if let Some(
+        Statement::Insert(Insert { returning: Some(returning), name, alias, .. })
+        | Statement::Change(Change { returning: Some(returning), name, alias, .. }),
+    ) = cx.statement()
+    {
+        all = runner
+            .planner()
+            .describe_work(txn, cx, &work_of(&returning.query(&quoted(name), alias)))
+            .await?;
+    }
+    for work in works.iter().rev() {
+        all.parameters.extend(runner.planner().describe_work(txn, cx, work).await?.parameters);
+    }
+    Ok(all)
+}
+
+/// A table or a stream as a target of which any column may be left out.
+async fn any_target(
+    txn: &mut Transaction,
+    planner: &mut Planner,
+    cx: StatementContext<'_>,
+    name: &str,
+) -> Result<Target, Error> {
+    let all = planner
+        .describe_work(txn, cx, &work_of(&Query::generated(format!("FROM {}", quoted(name)))))
+        .await?;
+    let constraints = Constraints { default: Some("NULL".to_owned()), ..Constraints::default() };
+    let column = |(name, ty)| StoredColumn {
+        constraints: constraints.clone(),
+        declared: Some(sql::Declared::Type),
+        ..StoredColumn::new(name, ty)
+    };
+    Ok(Target {
+        name: name.to_owned(),
+        columns: all.columns.into_iter().map(column).collect(),
+        ..Target::default()
+    })
+}
+
+async fn copied_columns(
+    txn: &mut Transaction,
+    planner: &mut Planner,
+    cx: StatementContext<'_>,
+    insert: &Insert,
+) -> Result<Vec<(String, Type)>, Error> {
+    let all = Vec::from_iter(
+        any_target(txn, planner, cx, &insert.name)
+            .await?
+            .columns
+            .into_iter()
+            .map(|of| (of.name, of.ty)),
+    );
+    let find = |name: &String| {
+        let found = all
+            .iter()
+            .filter(|(of, _)| of.to_lowercase() == name.to_lowercase())
+            .max_by_key(|(of, _)| of == name);
+        found.cloned().ok_or_else(|| {
+            Error::coded(
+                SqlState::UNDEFINED_COLUMN,
+                format!("'{}' has no column '{name}'", insert.name),
+            )
+        })
+    };
+    if insert.columns.is_empty() { Ok(all) } else { insert.columns.iter().map(find).collect() }
+}
+
+async fn works_of_insert(
+    txn: &mut Transaction,
+    planner: &mut Planner,
+    cx: StatementContext<'_>,
+    insert: &Insert,
+) -> Result<Vec<Work>, Error> {
+    let target = Target {
+        given: insert.columns.clone(),
+        ..any_target(txn, planner, cx, &insert.name).await?
+    };
+    let work = |query: &Query| {
+        if insert.by_name { work_of(query) } else { Work::Load(target.clone(), query.clone()) }
+    };
+    let update = insert.on_conflict.clone().map(|conflict| Change {
+        name: insert.name.clone(),
+        alias: insert.alias.clone(),
+        assignments: conflict.assignments,
+        others: Some(format!("{} AS excluded", quoted(&insert.name))),
+        condition: conflict.condition,
+        returning: None,
+    });
+    Ok(insert
+        .queries()
+        .iter()
+        .map(work)
+        .chain(update.map(|change| work_of_change(target.clone(), &change)))
+        .collect())
+}
+
+/// A query with all expressions of an `UPDATE` or a `DELETE`.
+fn work_of_change(
+    target: Target,
+    Change { name, alias, assignments, others, condition, .. }: &Change,
+) -> Work {
+    let (given, values): (_, Vec<_>) = assignments
+        .iter()
+        .map(|of| (of.column.clone(), of.value.as_deref().unwrap_or("NULL")))
+        .unzip();
+    let others = others.as_ref().map(|others| format!(", {others}")).unwrap_or_default();
+    let (values, condition) = (
+        if values.is_empty() { "NULL".to_owned() } else { values.join(", ") },
+        condition.as_deref().unwrap_or("true"),
+    );
+    Work::Load(
+        Target { given, ..target },
+        Query::generated(format!(
+            "SELECT {values} FROM {} AS {}{others} WHERE {condition}",
+            quoted(name),
+            quoted(alias)
+        )),
+    )
+}

@@ -1,0 +1,217 @@
+//! `CREATE VIEW`, `DROP TABLE` and `DROP VIEW`. No statement may leave a plain view that can't be read.
+
+use std::collections::BTreeMap;
+
+use cortado_engine::sql::{
+    self, Catalog, HIDDEN, NamedQuery, Query, SqlError, SqlState, Unprepared, quoted,
+};
+use cortado_protocol::catalog::{Object, ObjectKind, Stripes};
+
+use crate::Error;
+use crate::answer::Answer;
+use crate::context::StatementContext;
+use crate::kind::Kind;
+use crate::names::{check_lasting, check_owner, drop_temporary, nothing_to_drop, take_name};
+use crate::plain_view::PlainView;
+use crate::planner::Planner;
+use crate::planner::pins::pins_of;
+use crate::remote::compat;
+use crate::transaction::Transaction;
+use crate::work::{PLAN, columns_of, work_of};
+
+pub(super) async fn create_plain_view(
+    txn: &mut Transaction,
+    planner: &mut Planner,
+    cx: StatementContext<'_>,
+    name: &str,
+    names: &[String],
+    query: &Query,
+) -> Result<Answer, Error> {
+    txn.require_catalog().await?;
+    let prepare = |catalog: &Catalog| match sql::prepare(
+        PLAN,
+        &work_of(query),
+        &Catalog { parameters: Vec::new(), ..catalog.clone() },
+    ) {
+        Err(Unprepared::NeedsFiles(pattern)) => {
+            let message = format!(
+                "a view can't read the files '{pattern}'; store them with CREATE TABLE first"
+            );
+            Err(SqlError::new(message, query.place).coded(SqlState::UNSUPPORTED).into())
+        }
+        prepared => prepared,
+    };
+    let (prepared, sources) = planner.plan(txn, cx, prepare).await?;
+    check_lasting(&sources)?;
+    cx.warn_all(prepared.plan.warnings());
+    let own = columns_of(&prepared).into_iter().map(|(name, _)| name).enumerate();
+    let columns =
+        Vec::from_iter(own.map(|(at, own)| (own.clone(), names.get(at).cloned().unwrap_or(own))));
+    if names.len() > columns.len() {
+        return Err(Error::coded(
+            SqlState::SYNTAX,
+            format!("the query has {} columns, but {} are named", columns.len(), names.len()),
+        ));
+    }
+    if let Some(twice) =
+        (0..columns.len()).find(|at| columns[..*at].iter().any(|of| of.1 == columns[*at].1))
+    {
+        return Err(Error::coded(
+            SqlState::DUPLICATE_COLUMN,
+            format!("two columns are named '{}'; rename one with AS", columns[twice].1),
+        ));
+    }
+    let pins = pins_of(&sources);
+    let query = NamedQuery {
+        text: query.text.clone(),
+        columns,
+        sources: sources.full_names,
+        settings: sources.catalog.settings,
+    };
+    let view = PlainView { query, pins };
+    let content = Some(view.content());
+    let (id, owner, kind) = (txn.new_id().await?.job(), txn.me(), ObjectKind::View);
+    let object =
+        Object { id, name: name.to_owned(), owner, kind, exists: true, changed: 0, content };
+    if view.query.sources.values().any(|source| *source == object.full_name()) {
+        return Err(Error::coded(
+            SqlState::INVALID_DEFINITION,
+            format!("the view '{name}' would read itself"),
+        ));
+    }
+    let replaced = take_name(txn, name).await?;
+    txn.catalog().await?.put(object);
+    check_readable(txn, planner, cx, name).await?;
+    check_views(txn, planner, cx, replaced, false).await?;
+    Ok(Answer::Defined { kind: Kind::PlainView, name: name.to_owned() })
+}
+
+pub(super) async fn drop_objects(
+    txn: &mut Transaction,
+    planner: &mut Planner,
+    cx: StatementContext<'_>,
+    kind: ObjectKind,
+    names: &[String],
+    if_exists: bool,
+    cascade: bool,
+) -> Result<Answer, Error> {
+    let (mut dropped, mut gone) = (Vec::new(), Vec::new());
+    // A repeated name must not reach the table that a temporary one has hidden.
+    let hiding = Vec::from_iter(names.iter().map(|name| txn.temporary().named(name).is_some()));
+    for (name, is_temporary) in names.iter().zip(hiding) {
+        if kind == ObjectKind::Table && is_temporary {
+            dropped.extend(drop_temporary(txn, name).await?.then_some(name.as_str()));
+            continue;
+        }
+        let found = txn.resolve(name).await?.filter(|of| of.kind == kind);
+        match &found {
+            Some(object) if object.exists || txn.unfinished(name).await?.is_some() => {
+                dropped.push(name.as_str())
+            }
+            _ => drop(nothing_to_drop(txn, cx, kind.into(), name, if_exists).await?),
+        }
+        let Some(object) = found else { continue };
+        check_owner(txn, cx, name, &object)?;
+        if txn.has_catalog().await? {
+            txn.catalog().await?.remove(object.id);
+            gone.push(object.full_name());
+        } else {
+            let table = txn.object(object.id, Stripes::NONE).await?;
+            compat::drop_table(&*txn.remote()?.port, &table, cx.listener).await?;
+        }
+    }
+    check_views(txn, planner, cx, gone, cascade).await?;
+    Ok(if dropped.is_empty() {
+        Answer::Unchanged
+    } else {
+        Answer::Dropped { kind: kind.into(), name: dropped.join(", ") }
+    })
+}
+
+async fn check_readable(
+    txn: &mut Transaction,
+    planner: &mut Planner,
+    cx: StatementContext<'_>,
+    view: &str,
+) -> Result<(), Error> {
+    planner
+        .plan_query(txn, cx.aside(), &Query::generated(format!("FROM public.{}", quoted(view))))
+        .await
+        .map(drop)
+}
+
+/// A view is bound whenever it is read. So a table gets no column that could change what one of its views means.
+pub(super) async fn check_meanings(
+    txn: &mut Transaction,
+    table: &str,
+    column: &str,
+) -> Result<(), Error> {
+    for (name, id) in txn.all(ObjectKind::View).await? {
+        let view = txn.query(id).await?;
+        if view.sources.values().any(|of| of == table) && may_see(&view.text, column) {
+            return Err(Error::Conflict(SqlState::DEPENDENTS.tag(format!("this could change what the view '{name}' means; drop the view, alter the table, and \
+                 create the view again, all in one transaction"))));
+        }
+    }
+    Ok(())
+}
+
+/// Checks the views that read the objects with these full names. With `cascade`, the broken ones are dropped.
+pub(super) async fn check_views(
+    txn: &mut Transaction,
+    planner: &mut Planner,
+    cx: StatementContext<'_>,
+    mut changed: Vec<String>,
+    cascade: bool,
+) -> Result<(), Error> {
+    if changed.is_empty() {
+        return Ok(());
+    }
+    txn.catalog().await?.read_names();
+    let mut views = BTreeMap::new();
+    for (name, id) in txn.all(ObjectKind::View).await? {
+        views.insert(id, (name, txn.query(id).await?.sources));
+    }
+    while let Some(source) = changed.pop() {
+        let readers = Vec::from_iter(
+            views.extract_if(.., |_, (_, sources)| sources.values().any(|of| *of == source)),
+        );
+        for (id, (name, _)) in readers {
+            let full_name = txn.object(id, Stripes::NONE).await?.full_name();
+            match check_readable(txn, planner, cx, &full_name).await {
+                Err(Error::Mistake { .. }) if cascade => {
+                    cx.note(&format!("the view '{name}' is dropped, too"));
+                    txn.catalog().await?.remove(id);
+                }
+                Err(Error::Mistake { error, .. }) => {
+                    let why = error.message.split(';').next().unwrap_or_default();
+                    let message = format!(
+                        "the view '{name}' could not be read any more ({why}); replace or drop it first"
+                    );
+                    return Err(Error::Conflict(SqlState::DEPENDENTS.tag(message)));
+                }
+                checked => checked?,
+            }
+            changed.push(full_name);
+        }
+    }
+    Ok(())
+}
+
+/// Whether a query may name a column, or may depend on all columns of a table. It errs toward yes.
+pub(super) fn may_see(query: &str, column: &str) -> bool {
+    let words = |text: &str| {
+        Vec::from_iter(
+            text.to_lowercase()
+                .split(|c: char| !c.is_alphanumeric() && c != '_')
+                .map(str::to_owned),
+        )
+    };
+    let all = words(query);
+    let count = |word: &str| all.iter().filter(|of| *of == word).count();
+    let has_wildcard = query.replace("(*)", "").contains('*') || count("from") > count("select");
+    let compares_rows =
+        ["distinct", "union", "intersect", "except", "all"].iter().any(|word| count(word) > 0);
+    let is_named = !column.starts_with(HIDDEN) && words(column).iter().all(|word| count(word) > 0);
+    is_named || count("natural") > 0 || has_wildcard && compares_rows
+}

@@ -1,0 +1,136 @@
+//! Queries, `DESCRIBE`, `EXPLAIN`, and scripts of reports.
+
+use std::path::PathBuf;
+
+use cortado_dataset::Depth;
+use cortado_engine::Type;
+use cortado_engine::sql::{Prepared, Query, SqlError, Statement, Work};
+use cortado_protocol::job::TableFiles;
+
+use crate::Error;
+use crate::answer::{Answer, Stage};
+use crate::context::StatementContext;
+use crate::job::{Job, Purpose};
+use crate::planner::Planner;
+use crate::rows::{Rows, type_name};
+use crate::runner::Runner;
+use crate::runner::jobs::detach_job;
+use crate::staging::Staging;
+use crate::transaction::Transaction;
+use crate::work::{PLAN, columns_of, work_of};
+
+pub(crate) const BEGINS_AGAIN: &str = "a value does not fit the type that was guessed, so the statement begins again, with the types of all rows";
+
+/// A job that is ready to be submitted.
+#[derive(Clone, Debug)]
+pub struct Planned {
+    /// Its plan.
+    pub prepared: Prepared,
+    /// Its files.
+    pub tables: Vec<TableFiles>,
+    /// The folder from which they are named.
+    pub root: PathBuf,
+    /// Keeps that folder, if it is a temporary one with the rows of views.
+    pub staging: Option<Staging>,
+}
+
+/// Plans one job with this name for a script of `COPY` statements, so that it reads each file once.
+pub(crate) async fn plan_reports(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    name: &str,
+) -> Result<Planned, Error> {
+    let script = cx.script;
+    let refused = |message: String, place| script.mistake(&SqlError::new(message, place));
+    let report = |(number, statement): (usize, &Statement)| match statement {
+        Statement::Copy { query, to } if to.ends_with(".csv") => Ok((to.clone(), query.clone())),
+        Statement::Copy { query, to } => Err(refused(
+            format!("the report '{to}' needs a name that ends with .csv; --format converts it"),
+            query.place,
+        )),
+        _ => Err(refused(
+            format!(
+                "statement {number} is no COPY (query) TO 'name.csv', and so makes no report; \
+                 `cortado sql -f FILE` runs any statements"
+            ),
+            None,
+        )),
+    };
+    let reports: Vec<_> = (1..).zip(script.statements()).map(report).collect::<Result<_, _>>()?;
+    if reports.is_empty() {
+        return Err(refused("expected COPY (query) TO 'name.csv'".to_owned(), None));
+    }
+    txn.begin_statement();
+    if cx.depth == Depth::AfterMisfit {
+        cx.note(BEGINS_AGAIN);
+    }
+    let ready = runner.ready(txn, cx, name, Work::Reports(reports)).await?;
+    ready.check_public()?;
+    if runner.planner().has_copies() {
+        return Err(refused(
+            "only `cortado sql` reads pipes and S3; write the input into a file".to_owned(),
+            None,
+        ));
+    }
+    let Job { prepared, root, staging, tables, .. } = runner.job_of(txn, cx, ready).await?;
+    Ok(Planned { prepared, tables, root, staging })
+}
+
+pub(super) async fn run_query(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    query: &Query,
+    answer: impl FnOnce(Rows) -> Answer,
+) -> Result<Answer, Error> {
+    let ready = runner.ready(txn, cx, PLAN, work_of(query)).await?;
+    if cx.env.options.detach {
+        ready.check_public()?;
+        let job = runner.job_of(txn, cx, ready).await?;
+        return detach_job(txn, cx, &job, Purpose::Query).await;
+    }
+    runner.rows(txn, cx, ready).await.map(answer)
+}
+
+pub(super) async fn describe_query(
+    txn: &mut Transaction,
+    planner: &mut Planner,
+    cx: StatementContext<'_>,
+    query: &Query,
+) -> Result<Answer, Error> {
+    let columns = columns_of(&planner.plan_query(txn, cx, query).await?).into_iter();
+    let rows = columns.map(|(name, ty)| vec![Some(name), Some(type_name(ty))]);
+    Rows::of(cx.folder(), &[("column_name", Type::Text), ("column_type", Type::Text)], rows)
+        .map(Answer::Rows)
+}
+
+pub(super) async fn explain(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    query: &Query,
+    analyze: bool,
+) -> Result<Answer, Error> {
+    if !analyze {
+        return Ok(Answer::Plan(stages_of(&runner.planner().plan_query(txn, cx, query).await?)));
+    }
+    let ready = runner.ready(txn, cx, PLAN, work_of(query)).await?;
+    let (prepared, mut done) = runner.compute(txn, cx, ready).await?;
+    if let (Some(remote), Some(job)) = (txn.cluster(), done.job.filter(|job| !job.is_query())) {
+        done.stages = remote.profile(job).await?;
+    }
+    if done.stages.is_empty() {
+        let warning = "the job's coordinator has changed, so its rows and times are not known";
+        cx.warn(warning);
+    }
+    let mut stages = stages_of(&prepared);
+    for (stage, (rows, millis)) in stages.iter_mut().zip(done.stages) {
+        (stage.rows, stage.millis) = (Some(rows), millis);
+    }
+    Ok(Answer::Plan(stages))
+}
+
+fn stages_of(prepared: &Prepared) -> Vec<Stage> {
+    prepared.plan.explain().into_iter().map(|text| Stage { text, ..Stage::default() }).collect()
+}

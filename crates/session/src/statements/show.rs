@@ -1,0 +1,67 @@
+//! `SHOW TABLES`, and `SHOW` of variables.
+
+pub(super) mod activity;
+pub(super) mod create;
+
+use std::collections::BTreeSet;
+
+use cortado_engine::Type;
+use cortado_engine::sql::TEMPORARY;
+use cortado_protocol::catalog::{ObjectKind, Stripes};
+
+use crate::Error;
+use crate::answer::Answer;
+use crate::context::StatementContext;
+use crate::rows::Rows;
+use crate::transaction::Transaction;
+
+pub(super) async fn show_tables(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+) -> Result<Answer, Error> {
+    let mut rows = Vec::new();
+    txn.catalog().await?.read_names();
+    let mut all = txn.all(ObjectKind::Table).await?;
+    let temporary = txn.temporary().objects();
+    all.extend(BTreeSet::from_iter(temporary.map(|of| (format!("{TEMPORARY}{}", of.name), of.id))));
+    for (name, id) in all {
+        let table = match txn.table(id, Stripes::ALL).await {
+            Err(Error::Incomplete(why)) => {
+                cx.warn(&why);
+                rows.push(vec![Some(name), None, None, None, None, None]);
+                continue;
+            }
+            table => table?,
+        };
+        let counts = [
+            table.stored().rows(),
+            table.names().count() as u64,
+            table.bytes(),
+            table.content.counters.loads,
+        ];
+        let name = if table.temporary.is_some() { name } else { table.name };
+        let row = [name, table.owner].into_iter().chain(counts.map(|of| of.to_string()));
+        rows.push(row.map(Some).collect());
+    }
+    let texts = ["name", "owner"].map(|name| (name, Type::Text));
+    let counts = ["rows", "columns", "bytes", "loads"].map(|name| (name, Type::Int));
+    Rows::of(cx.folder(), &[&texts[..], &counts].concat(), rows).map(Answer::Rows)
+}
+
+pub(super) fn show_variables(
+    cx: StatementContext<'_>,
+    name: Option<&'static str>,
+) -> Result<Answer, Error> {
+    let (folder, text) = (cx.folder(), |text: &str| Some(text.to_owned()));
+    let rows = match name {
+        Some(name) => {
+            Rows::of(folder, &[(name, Type::Text)], [vec![text(cx.env.variables.get(name))]])
+        }
+        None => Rows::of(
+            folder,
+            &[("name", Type::Text), ("setting", Type::Text)],
+            cx.env.variables.all().map(|(name, value)| vec![text(name), text(value)]),
+        ),
+    };
+    rows.map(Answer::Rows)
+}

@@ -1,0 +1,83 @@
+//! `SHOW QUERIES`: the statements that run in this process, and the jobs that run on the nodes.
+
+use std::time::Duration;
+
+use cortado_engine::Type;
+use cortado_engine::sql::{Target, Work, outline, work_in};
+use cortado_protocol::client::ClientRequest;
+use cortado_protocol::job::ListedJob;
+use cortado_protocol::rights::Right;
+
+use crate::answer::Answer;
+use crate::context::StatementContext;
+use crate::rows::Rows;
+use crate::transaction::Transaction;
+use crate::{Error, requests, terms};
+
+const COLUMNS: [(&str, Type); 5] = [
+    ("job", Type::Text),
+    ("owner", Type::Text),
+    ("state", Type::Text),
+    ("millis", Type::Int),
+    ("statement", Type::Text),
+];
+
+pub(crate) async fn show_queries(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+) -> Result<Answer, Error> {
+    let mut found = Vec::new();
+    if let Some(remote) = txn.cluster() {
+        let (port, mut own) = (&*remote.port, remote.shared.running.beside(remote.catalog.session));
+        if port.caller().name.is_empty() {
+            port.caller().may(Right::Submit)?;
+        }
+        own.retain(|statement| port.caller().sees(&statement.owner));
+        let jobs = requests::list(port, |after| ClientRequest::JobStates { after }).await?.jobs;
+        for ListedJob { job, owner, plan, state, .. } in
+            jobs.into_iter().filter(|of| !of.is_stream && !of.state.is_final())
+        {
+            let (age, text) =
+                match own.iter().position(|of| of.job == Some(job)).map(|at| own.swap_remove(at)) {
+                    Some(own) => (Some(own.began.elapsed()), own.script.outline(own.at)),
+                    None => {
+                        let work = match requests::spec(port, job).await {
+                            Err(Error::NotFound(_)) => continue,
+                            spec => work_in(&spec?.plan_toml),
+                        };
+                        let text = work.as_ref().and_then(text_of);
+                        let age = job
+                            .began_ms()
+                            .map(|ms| terms::now().saturating_sub(Duration::from_millis(ms)));
+                        (age, text.unwrap_or(plan))
+                    }
+                };
+            found.push((age, Some(job), owner, state.name(), text));
+        }
+        found.extend(own.into_iter().map(|of| {
+            (Some(of.began.elapsed()), None, of.owner, "running", of.script.outline(of.at))
+        }));
+    }
+    found.sort_by(|a, b| b.cmp(a));
+    let rows = found.into_iter().map(|(age, job, owner, state, text)| {
+        vec![
+            job.map(|job| job.to_string()),
+            Some(owner),
+            Some(state.to_owned()),
+            age.map(|age| age.as_millis().to_string()),
+            Some(text),
+        ]
+    });
+    Rows::of(cx.folder(), &COLUMNS, rows).map(Answer::Rows)
+}
+
+/// What a job does. The queries of a change are generated, and would mislead.
+fn text_of(work: &Work) -> Option<String> {
+    Some(match work {
+        Work::Load(Target { name, .. }, _) => format!("a load into {name}"),
+        Work::Write(write) => format!("a change of {}", write.target.name),
+        Work::Reports(_) | Work::Rows(..) => {
+            outline(&work.queries().first()?.1.text, 0).replace('\0', "")
+        }
+    })
+}

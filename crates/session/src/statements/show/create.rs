@@ -1,0 +1,183 @@
+//! `SHOW CREATE`: the statement that makes something again.
+
+use cortado_engine::Type;
+use cortado_engine::sql::{
+    Choice, NamedQuery, OnCommit, Query, Settings, Shown, SqlState, StoredColumn, quoted,
+};
+use cortado_protocol::catalog::{Object, ObjectKind, Stripes};
+use cortado_stream::{SchemaSet, statement_of, with_options};
+
+use crate::Error;
+use crate::answer::Answer;
+use crate::context::StatementContext;
+use crate::kind::Kind;
+use crate::names::missing_message;
+use crate::planner::Planner;
+use crate::planner::pins::resolve_plain_view;
+use crate::rows::Rows;
+use crate::tables::Table;
+use crate::transaction::Transaction;
+use crate::views::options;
+use crate::work::columns_of;
+
+pub(crate) async fn show_create(
+    txn: &mut Transaction,
+    planner: &mut Planner,
+    cx: StatementContext<'_>,
+    shown: Shown,
+    name: &str,
+) -> Result<Answer, Error> {
+    let object = txn.resolve(name).await?.filter(|of| of.exists);
+    let statement = match (shown, object) {
+        (Shown::Table, Some(of)) if of.kind == ObjectKind::Table => {
+            let table = txn.table(of.id, Stripes::NONE).await?;
+            let (settings, all) = (cx.env.variables.settings(), table.columns.iter());
+            for column in all.filter(|of| {
+                of.constraints.default.is_some() && of.constraints.settings != settings
+            }) {
+                let (name, needed) = (&column.name, statements_of(&column.constraints.settings));
+                cx.note(&format!("the default of the column '{name}' was made after {needed}"));
+            }
+            Some(table_text(&table, &settings))
+        }
+        (Shown::View, Some(of)) if of.kind == ObjectKind::View => {
+            Some(plain_view_text(txn, planner, cx, &of).await?)
+        }
+        _ if txn.port().is_none() => None,
+        (Shown::Table, _) => None,
+        (Shown::Stream, _) => stream_text(txn, cx, name).await?,
+        (Shown::View | Shown::MaterializedView, _) => view_text(txn, cx, name).await?,
+    };
+    if statement.is_none() {
+        let wanted = match shown {
+            Shown::Table => Kind::Table,
+            Shown::Stream => Kind::Stream,
+            Shown::View | Shown::MaterializedView => Kind::View,
+        };
+        return Err(match txn.kind_of(name).await?.filter(|kind| *kind != wanted) {
+            Some(kind) => Error::coded(
+                SqlState::WRONG_KIND,
+                format!("'{name}' is a {kind}; write SHOW CREATE {}", kind.keywords()),
+            ),
+            None => {
+                Error::coded(SqlState::UNDEFINED_TABLE, missing_message(txn, wanted, name).await?)
+            }
+        });
+    }
+    Rows::of(cx.folder(), &[("statement", Type::Text)], [vec![statement]]).map(Answer::Rows)
+}
+
+async fn plain_view_text(
+    txn: &mut Transaction,
+    planner: &mut Planner,
+    cx: StatementContext<'_>,
+    view: &Object,
+) -> Result<String, Error> {
+    let resolved = resolve_plain_view(txn, view.id).await?;
+    let NamedQuery { mut text, columns, settings, .. } = resolved.query;
+    cx.warn_all(&resolved.changes);
+    warn_of_settings(cx, &settings);
+    let cx = StatementContext { settings: Some(&settings), ..cx };
+    let (own, names): (Vec<_>, Vec<_>) =
+        columns.iter().map(|(own, name)| (&**own, &**name)).unzip();
+    // A `*` may stand for more columns by now. The text does not bind if it is another owner's.
+    let now = planner.plan_query(txn, cx.aside(), &Query::generated(text.clone())).await;
+    if now.is_ok_and(|now| !columns_of(&now).iter().map(|(name, _)| name).eq(&own)) {
+        text = format!("SELECT {} FROM ({text}) AS {}", list(own), quoted(&view.name));
+    }
+    Ok(format!("CREATE VIEW {} ({}) AS {text}", quoted(&view.name), list(names)))
+}
+
+async fn stream_text(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    name: &str,
+) -> Result<Option<String>, Error> {
+    let (port, directory) = txn.streams().await?;
+    let Some(stream) = directory.stream(name) else { return Ok(None) };
+    let (schema, _) = stream.typed_schema(&*port).await?;
+    if schema.files.iter().any(|file| file.name != SchemaSet::COLUMNS_FILE) {
+        cx.warn("the stream also has JSON Schemas, which no statement can give it");
+    }
+    let refused = || {
+        Error::coded(
+            SqlState::UNSUPPORTED,
+            format!("only its TOML plan can make the stream '{name}' again"),
+        )
+    };
+    statement_of(stream.listed.bare(), &schema.text, &schema.columns).map(Some).ok_or_else(refused)
+}
+
+async fn view_text(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    name: &str,
+) -> Result<Option<String>, Error> {
+    let (port, directory) = txn.streams().await?;
+    let Some(named) = directory.view(name) else { return Ok(None) };
+    txn.require_catalog().await?;
+    let Some(open) = named.open(&*port).await? else { return Ok(None) };
+    warn_of_settings(cx, open.view.settings());
+    let spec = named.options(&*port).await?;
+    if spec.webhook.is_some() {
+        let warning =
+            "the webhook's secret, its headers and the path of its URL are left out; add them";
+        cx.warn(warning);
+    }
+    if directory.stream(open.view.stream()).is_none_or(|of| of.job() != named.stream.job()) {
+        cx.warn(&format!(
+            "the query says {}; write {} there, which is the stream's name now",
+            open.view.stream(),
+            named.stream.name
+        ));
+    }
+    let options = with_options(&options::of_spec(&spec));
+    Ok(Some(format!(
+        "CREATE MATERIALIZED VIEW {}{options} AS {}",
+        quoted(&named.bare),
+        open.view.query()
+    )))
+}
+
+fn warn_of_settings(cx: StatementContext<'_>, of_view: &Settings) {
+    if *of_view != cx.env.variables.settings() {
+        cx.warn(&format!("the statement needs {}", statements_of(of_view)));
+    }
+}
+
+fn statements_of(Settings { dialect, zone }: &Settings) -> String {
+    let (dialect, zone) = (format!("{dialect:?}").to_lowercase(), zone.as_deref().unwrap_or("UTC"));
+    format!("SET dialect = '{dialect}'; SET TIME ZONE '{zone}'")
+}
+
+fn table_text(table: &Table, settings: &Settings) -> String {
+    let column = |of: &StoredColumn| {
+        let not_null = if of.constraints.not_null { " NOT NULL" } else { "" };
+        let default = of
+            .constraints
+            .default
+            .as_ref()
+            .map(|value| format!(" DEFAULT {value}"))
+            .unwrap_or_default();
+        let mut ty = of.type_name();
+        if of.ty.element().unwrap_or(of.ty) == Type::Timestamp
+            && settings.has(Choice::LocalTimestamp)
+        {
+            ty.insert_str("timestamp".len(), "tz");
+        }
+        format!("{} {ty}{not_null}{default}", quoted(&of.name))
+    };
+    let mut items = Vec::from_iter(table.stored().visible().map(column));
+    items.extend((!table.key().is_empty()).then(|| format!("PRIMARY KEY ({})", list(table.key()))));
+    let (kind, on_commit) = match table.temporary {
+        None => ("", ""),
+        Some(OnCommit::PreserveRows) => ("TEMPORARY ", ""),
+        Some(OnCommit::DeleteRows) => ("TEMPORARY ", " ON COMMIT DELETE ROWS"),
+        Some(OnCommit::Drop) => ("TEMPORARY ", " ON COMMIT DROP"),
+    };
+    format!("CREATE {kind}TABLE {} ({}){on_commit}", quoted(&table.name), items.join(", "))
+}
+
+fn list<'n>(names: impl IntoIterator<Item = &'n str>) -> String {
+    Vec::from_iter(names.into_iter().map(quoted)).join(", ")
+}

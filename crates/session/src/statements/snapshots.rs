@@ -1,0 +1,210 @@
+//! `CREATE SNAPSHOT`, `DROP SNAPSHOT` and `SHOW SNAPSHOTS`.
+
+pub(super) mod holders;
+mod months;
+mod streams;
+
+use std::collections::BTreeMap;
+
+use cortado_engine::Type;
+use cortado_engine::sql::{AtSnapshot, Settings, SqlState};
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::{ObjectKind, Stripes};
+use cortado_protocol::limits::NAME_BYTES;
+use cortado_protocol::rights::Right;
+
+use self::streams::copy_stream;
+use crate::Error;
+use crate::answer::Answer;
+use crate::context::StatementContext;
+use crate::kind::Kind;
+use crate::planner::lookup::no_such_snapshot;
+use crate::planner::pins::resolve_plain_view;
+use crate::rows::Rows;
+use crate::runner::Runner;
+use crate::snapshot::{Definition, Member, PREFIX, Snapshot, snapshot_name};
+use crate::tables::definition_of;
+use crate::transaction::Transaction;
+
+/// How often the tables are listed, while compactions replace their parts, before the streams are copied again.
+const LISTINGS: usize = 20;
+
+pub(super) async fn create_snapshot(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    name: &str,
+    if_not_exists: bool,
+) -> Result<Answer, Error> {
+    let port = txn.port().ok_or_else(|| {
+        Error::BadInput("snapshots need a cluster: name its profile with --cluster".to_owned())
+    })?;
+    port.caller().may(Right::Change)?;
+    txn.require_catalog().await?;
+    if PREFIX.len() + name.len() > NAME_BYTES {
+        return Err(Error::BadInput(format!(
+            "the name of a snapshot has at most {} bytes",
+            NAME_BYTES - PREFIX.len()
+        )));
+    }
+    let all = txn.snapshots().await?;
+    if all.iter().any(|of| of.name == name && of.owner == port.caller().name) {
+        if if_not_exists {
+            cx.note(&format!("the snapshot '{name}' exists, and stays as it is"));
+            return Ok(Answer::Unchanged);
+        }
+        let message = format!(
+            "the snapshot '{name}' exists; choose another name, or DROP SNAPSHOT {name} first"
+        );
+        return Err(Error::Conflict(SqlState::DUPLICATE_TABLE.tag(message)));
+    }
+    let previous = match all.iter().rfind(|of| of.owner == port.caller().name) {
+        Some(previous) => txn.open_snapshot(previous).await?,
+        None => Snapshot::default(),
+    };
+    let cx = StatementContext { settings: Some(&Settings::default()), ..cx };
+    let mut snapshot = Snapshot::default();
+    for stream in txn.streams().await?.1.with_data() {
+        copy_stream(txn, runner, cx, &stream, &previous, &mut snapshot).await?;
+    }
+    txn.send(snapshot.parts.iter().map(|part| part.id).collect()).await?;
+    for _ in 0..LISTINGS {
+        let committed = commit_snapshot(txn, name, snapshot.clone()).await;
+        txn.renew();
+        if !committed.as_ref().is_err_and(Error::is_stale) {
+            return committed
+                .map(|()| Answer::Defined { kind: Kind::Snapshot, name: name.to_owned() });
+        }
+    }
+    Err(Error::stale())
+}
+
+/// Adds the tables and the plain views, and commits.
+async fn commit_snapshot(
+    txn: &mut Transaction,
+    name: &str,
+    mut snapshot: Snapshot,
+) -> Result<(), Error> {
+    for (_, id) in [txn.all(ObjectKind::Table).await?, txn.all(ObjectKind::View).await?].concat() {
+        let of = txn.object(id, Stripes::NONE).await?;
+        let member = Member::new(of.kind.into(), id, &of.owner, &of.name, vec![of.full_name()]);
+        match of.kind {
+            ObjectKind::View => {
+                let query = Some(resolve_plain_view(txn, id).await?.query);
+                snapshot.members.push(Member { query, ..member });
+            }
+            _ => snapshot.add(member, &txn.table(id, Stripes::NONE).await?),
+        }
+    }
+    add_earlier_members(txn, &mut snapshot).await?;
+    txn.put_snapshot(name, snapshot).await?;
+    txn.commit().await.map(drop)
+}
+
+/// Adds what the plain views read of other snapshots, because these may be dropped.
+async fn add_earlier_members(txn: &mut Transaction, snapshot: &mut Snapshot) -> Result<(), Error> {
+    loop {
+        let sources = snapshot
+            .members
+            .iter_mut()
+            .flat_map(|of| &mut of.query)
+            .flat_map(|query| query.sources.values_mut());
+        let Some((name, earlier, source)) = sources
+            .filter_map(|source| {
+                AtSnapshot::of(source)
+                    .map(|at| (at.name.to_owned(), at.snapshot.to_owned()))
+                    .map(|(name, earlier)| (name, earlier, source))
+            })
+            .next()
+        else {
+            return Ok(());
+        };
+        let alias = format!("{name} of {earlier}");
+        source.clone_from(&alias);
+        if snapshot.members.iter().all(|of| of.name != alias)
+            && let Some(listed) = txn.snapshot_named(&earlier).await?
+        {
+            let other = txn.open_snapshot(&listed).await?;
+            if let Ok(member) =
+                other.find(&txn.me(), AtSnapshot { name: &name, snapshot: &earlier })
+            {
+                let (query, full_names) = (member.query_at(&earlier), vec![alias.clone()]);
+                snapshot.add(
+                    Member { name: alias, full_names, query, ..member.clone() },
+                    &other.table(member, &name),
+                );
+            }
+        }
+    }
+}
+
+pub(super) async fn drop_snapshot(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    name: &str,
+    if_exists: bool,
+) -> Result<Answer, Error> {
+    let Some(listed) = txn.snapshot_named(name).await? else {
+        if_exists.then_some(()).ok_or_else(|| no_such_snapshot(name))?;
+        txn.catalog().await?.read_names();
+        cx.note(&format!("there is no snapshot '{name}'"));
+        return Ok(Answer::Unchanged);
+    };
+    txn.remote()?.port.caller().may_with(Right::Change, &listed.owner)?;
+    for (view, id) in txn.all(ObjectKind::View).await? {
+        let sources = txn.query(id).await?.sources;
+        if sources
+            .values()
+            .filter_map(|key| AtSnapshot::of(key))
+            .any(|at| at.snapshot == listed.full_name())
+        {
+            return Err(Error::Conflict(SqlState::DEPENDENTS.tag(format!(
+                "the view '{view}' reads the snapshot; replace or drop the view first"
+            ))));
+        }
+    }
+    let transaction = txn.catalog().await?;
+    transaction.read_names();
+    transaction.remove(listed.id);
+    let name = if listed.owner == txn.me() { listed.name } else { listed.full_name() };
+    Ok(Answer::Dropped { kind: Kind::Snapshot, name })
+}
+
+pub(super) async fn show_snapshots(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+) -> Result<Answer, Error> {
+    let transaction = txn.catalog().await?;
+    transaction.read_names();
+    let (ids, mut objects) = (Vec::from_iter(transaction.objects().map(|of| of.id)), Vec::new());
+    for id in ids {
+        objects.push(txn.object(id, Stripes::NONE).await?);
+    }
+    let mut holders = BTreeMap::<JobId, usize>::new();
+    for content in objects.iter().flat_map(|of| &of.content) {
+        content
+            .parts
+            .iter()
+            .map(|part| &part.id)
+            .chain(&content.loads)
+            .for_each(|id| *holders.entry(*id).or_default() += 1);
+    }
+    let mut rows = Vec::new();
+    for (object, name) in objects.iter().filter_map(|of| Some((of, snapshot_name(of)?))) {
+        let Definition { created_ms, members } = definition_of(object)?;
+        let parts = object.content.iter().flat_map(|of| &of.parts);
+        let own = parts.clone().filter(|part| holders[&part.id] == 1);
+        let counts =
+            [members as u64, parts.map(|part| part.bytes).sum(), own.map(|part| part.bytes).sum()];
+        let texts = [name.to_owned(), object.owner.clone(), cortado_stream::time_text(created_ms)];
+        rows.push((
+            created_ms,
+            Vec::from_iter(texts.into_iter().chain(counts.map(|of| of.to_string())).map(Some)),
+        ));
+    }
+    rows.sort();
+    let texts = ["name", "owner", "created"].map(|name| (name, Type::Text));
+    let counts = ["objects", "bytes", "own_bytes"].map(|name| (name, Type::Int));
+    Rows::of(cx.folder(), &[texts, counts].concat(), rows.into_iter().map(|(_, row)| row))
+        .map(Answer::Rows)
+}

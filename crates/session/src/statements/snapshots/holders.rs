@@ -1,0 +1,126 @@
+//! Tells `VACUUM` which snapshots hold what was deleted.
+
+use std::collections::BTreeMap;
+
+use cortado_engine::sql::{Query, ROW_COLUMN, StoredTable, quoted};
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::{ObjectKind, Stripes};
+use cortado_protocol::rights::Role;
+
+use super::streams::removals_of;
+use crate::Error;
+use crate::context::StatementContext;
+use crate::kind::Kind;
+use crate::runner::Runner;
+use crate::snapshot::{Member, Snapshot};
+use crate::transaction::Transaction;
+
+/// Warns of the snapshots with deleted rows of a table or a stream, or of anything.
+pub(crate) async fn warn_of_snapshots(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    name: Option<&str>,
+) -> Result<(), Error> {
+    let Some(port) = txn.port() else { return Ok(()) };
+    if port.caller().role == Role::Client {
+        cx.note("an admin's snapshots keep deleted rows, and only an admin's VACUUM names them");
+    }
+    let named = match name {
+        Some(name) => Some(id_of(txn, name).await?),
+        None => None,
+    };
+    let mut removals = BTreeMap::new();
+    for listed in txn.snapshots().await? {
+        let (snapshot, mut names) = (txn.open_snapshot(&listed).await?, Vec::new());
+        for member in snapshot.members.iter().filter(|of| !of.parts.is_empty()) {
+            let now = successor_of(txn, member).await?;
+            // A restore changes ids, so a member without a successor may have got any name.
+            if now.is_some() && named.is_some_and(|named| named != now) {
+                continue;
+            }
+            let holds = match (member.kind, now) {
+                (_, None) => true,
+                (Kind::Table, Some(table)) => {
+                    has_deleted_rows(txn, runner, cx.aside(), &snapshot, member, table).await?
+                }
+                (_, Some(job)) => {
+                    if let Some(stream) = txn
+                        .streams()
+                        .await?
+                        .1
+                        .stream(&job.to_string())
+                        .filter(|_| !removals.contains_key(&job))
+                    {
+                        removals.insert(job, removals_of(txn, &stream).await?);
+                    }
+                    job != member.id || removals.get(&job) != Some(&member.removals)
+                }
+            };
+            names.extend(holds.then_some(&*member.name));
+        }
+        if !names.is_empty() {
+            let snapshot = if listed.owner == port.caller().name {
+                listed.name.clone()
+            } else {
+                quoted(&listed.full_name())
+            };
+            cx.warn(&format!("the snapshot '{}' may hold deleted rows of {}; DROP SNAPSHOT {snapshot} frees them", listed.name, names.join(", ")));
+        }
+    }
+    Ok(())
+}
+
+/// The id of the table with a name, or of the stream that has it or a view with it.
+async fn id_of(txn: &mut Transaction, name: &str) -> Result<Option<JobId>, Error> {
+    let table = txn.resolve(name).await?.filter(|of| of.exists && of.kind == ObjectKind::Table);
+    let (_, directory) = txn.streams().await?;
+    let stream = directory.stream(name).or_else(|| Some(directory.view(name)?.stream));
+    Ok(table.map(|of| of.id).or(stream.map(|of| of.job())))
+}
+
+/// The table or the stream of a member, or else that which has its name now.
+async fn successor_of(txn: &mut Transaction, member: &Member) -> Result<Option<JobId>, Error> {
+    let exists = txn.catalog().await?.object(member.id).is_some()
+        || txn.streams().await?.1.stream(&member.id.to_string()).is_some();
+    if exists { Ok(Some(member.id)) } else { id_of(txn, member.full_name()).await }
+}
+
+/// Whether the parts of a member may have a row or a column that a table lacks. An update gives a row another id.
+async fn has_deleted_rows(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    snapshot: &Snapshot,
+    member: &Member,
+    table: JobId,
+) -> Result<bool, Error> {
+    if table != member.id {
+        return Ok(true);
+    }
+    let (then, now) = (
+        snapshot.table(member, &member.name).stored(),
+        txn.table(table, Stripes::NONE).await?.stored(),
+    );
+    if !then.masks.is_empty()
+        || now.columns.iter().take(then.columns.len()).any(|of| of.is_dropped())
+    {
+        return Ok(true);
+    }
+    let sources = [("kept", then), ("present", now)]
+        .map(|(name, table)| (name.to_owned(), StoredTable { shows_ids: true, ..table }))
+        .into();
+    let query = format!(
+        "SELECT 1 AS found FROM kept ANTI JOIN present ON kept.{0} = present.{0} LIMIT 1",
+        quoted(ROW_COLUMN)
+    );
+    Ok(runner
+        .rows_aside(
+            txn,
+            StatementContext { sources: Some(&sources), ..cx },
+            Query::generated(query),
+        )
+        .await?
+        .count
+        > 0)
+}

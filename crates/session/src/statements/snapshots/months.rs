@@ -1,0 +1,104 @@
+//! Lets a snapshot share the unchanged months of a stream or a view with the snapshot before it. Equal rows give parts
+//! with equal hashes.
+
+use cortado_engine::Type;
+use cortado_engine::sql::{Query, StoredColumn, quoted};
+use cortado_protocol::part::{Part, PartId};
+
+use crate::Error;
+use crate::context::StatementContext;
+use crate::runner::Runner;
+use crate::snapshot::{Member, Snapshot};
+use crate::tables::{Step, Table};
+use crate::transaction::Transaction;
+
+/// A part for each month is worth its place in the catalog if it has about so many bytes.
+const MONTH_BYTES: u64 = 256 << 10;
+
+/// Adds a member with the rows of an unlisted table.
+pub(super) async fn add_shared(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    (member, mut rows): (Member, Table),
+    time: Option<&str>,
+    previous: &Snapshot,
+    to: &mut Snapshot,
+) -> Result<(), Error> {
+    let is_time = |of: &StoredColumn| {
+        Some(&*of.name) == time
+            && matches!(of.ty, Type::Timestamp | Type::LocalTimestamp | Type::Date)
+    };
+    if let Some(time) = time.filter(|_| rows.columns.iter().any(is_time))
+        && let Some(months) =
+            Box::pin(by_month(txn, runner, cx.aside(), &rows, &quoted(time))).await?
+    {
+        rows = months;
+    }
+    let is_same = |of: &&Member| {
+        (of.kind, &of.owner, &of.name) == (member.kind, &member.owner, &member.name)
+            && are_alike(&of.columns, &rows.columns)
+    };
+    let known = previous
+        .members
+        .iter()
+        .find(is_same)
+        .map_or(&[][..], |of| &previous.parts[of.parts.clone()]);
+    let content = |part: &Part| (part.hash, part.rows, part.blocks);
+    for part in &mut rows.content.parts {
+        *part = *known.iter().find(|of| content(of) == content(part)).unwrap_or(part);
+    }
+    to.add(member, &rows);
+    Ok(())
+}
+
+/// The same rows with a part for each month, unless these would be small, or have other types.
+async fn by_month(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    all: &Table,
+    time: &str,
+) -> Result<Option<Table>, Error> {
+    let most = all.content.parts.iter().map(|part| part.bytes).sum::<u64>() / MONTH_BYTES;
+    if most < 2 {
+        return Ok(None);
+    }
+    let sources = [("whole".to_owned(), all.stored())].into();
+    let query = format!(
+        "SELECT min({time}) AS first, max({time}) AS last FROM whole GROUP BY date_trunc('month', {time})"
+    );
+    let months = runner
+        .rows_aside(
+            txn,
+            StatementContext { sources: Some(&sources), ..cx },
+            Query::generated(query),
+        )
+        .await?;
+    if !(2..=most).contains(&months.count) {
+        return Ok(None);
+    }
+    let empty = Table { name: all.name.clone(), owner: all.owner.clone(), ..Table::default() };
+    let mut split = empty.clone();
+    for month in months.values(usize::MAX)? {
+        let within = match &month[..] {
+            [Some(first), Some(last)] => format!("BETWEEN '{first}' AND '{last}'"),
+            _ => "IS NULL".to_owned(),
+        };
+        let query =
+            Query::generated(format!("SELECT * FROM whole WHERE {time} {within} ORDER BY {time}"));
+        let step = Step {
+            sources: sources.clone(),
+            ..empty.new_rows(PartId::default(), Vec::new(), query)
+        };
+        let written = runner.write(txn, cx, &mut split, step).await?;
+        split.append(written.rows);
+    }
+    Ok(Some(split).filter(|of| {
+        of.stored().rows() == all.stored().rows() && are_alike(&of.columns, &all.columns)
+    }))
+}
+
+fn are_alike(a: &[StoredColumn], b: &[StoredColumn]) -> bool {
+    a.iter().map(|of| of.ty).eq(b.iter().map(|of| of.ty))
+}

@@ -1,0 +1,207 @@
+//! Copies the events of a stream and the rows of its views into parts, all as of one cut. So a snapshot has finished
+//! values, which no later definition or release computes again, and it holds up no retirement.
+
+use std::sync::Arc;
+
+use cortado_engine::blocks::Written;
+use cortado_engine::sql::{Query, Work, Write, quoted};
+use cortado_engine::view::Having;
+use cortado_protocol::part::PartId;
+use cortado_protocol::view::{ALL_TIMES, KeyRange, PageRequest};
+use cortado_protocol::{content_hash, frame};
+use futures_util::future::try_join;
+
+use super::months::add_shared;
+use crate::context::StatementContext;
+use crate::kind::Kind;
+use crate::listener::{Event, Warnings};
+use crate::planner::lookup::add_stream;
+use crate::runner::Runner;
+use crate::runner::copies::pack_view;
+use crate::runner::ready::Ready;
+use crate::runner::staleness::warn_of_views;
+use crate::snapshot::{Member, Snapshot};
+use crate::sources::{Sources, lacks_of_stream, lacks_of_view};
+use crate::tables::Table;
+use crate::transaction::Transaction;
+use crate::views::named::NamedStream;
+use crate::views::pages::Pages;
+use crate::views::snapshots;
+use crate::work::prepare_again;
+use crate::{Error, streams};
+
+/// The name of the jobs that write a snapshot's parts.
+const SNAPSHOT_PLAN: &str = "snapshot";
+
+/// Adds a stream and its views to a snapshot.
+pub(super) async fn copy_stream(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    stream: &NamedStream,
+    previous: &Snapshot,
+    to: &mut Snapshot,
+) -> Result<(), Error> {
+    let ((port, directory), job) = (txn.streams().await?, stream.job());
+    let (id, owner, mut sources) = (job.to_string(), &stream.listed.owner, Sources::default());
+    if stream.schema(&*port).await?.set.is_none() {
+        return Ok(());
+    }
+    add_stream(txn, &id, &id, &mut sources).await?;
+    let (mut views, time) =
+        (Vec::new(), sources.catalog.streams.get(&id).and_then(|of| of.time.clone()));
+    for named in directory.views_of(job) {
+        views.push((named.open(&*port).await?.ok_or_else(Error::stale)?, named));
+    }
+    let removals = match removals_of(txn, stream).await {
+        // SQL does not read a stream without columns that has ended under an earlier release.
+        Err(Error::BadInput(why)) if !stream.is_running() && views.is_empty() => {
+            cx.warn(&format!("the snapshot lacks the stream '{}': {why}", stream.name));
+            return Ok(());
+        }
+        removals => removals?,
+    };
+    let wanted = Vec::from_iter(views.iter().map(|(open, _)| open.id));
+    let cut =
+        snapshots::take((&*port, txn.shared()), stream, &wanted, &ALL_TIMES, cx.listener).await?;
+    let cut = cut.filter(|cut| sources.fits(job, cut)).ok_or_else(Error::stale)?;
+    sources.set_cut(job, &cut);
+    cx.listener.tell(Event::Cut { stream: &stream.name, cut: &cut.cut, batches: cut.batches });
+
+    // The nodes keep a cut only briefly, so the views do not wait for the events.
+    let (folder, mut pages) = (cx.folder(), Vec::new());
+    let fetched = async {
+        for view in wanted {
+            let first =
+                PageRequest { snapshot: cut.id, view, range: KeyRange::all(), from: Vec::new() };
+            pages.push(
+                Pages::fetch(&port, job, (Having::Applies, None), first, folder)
+                    .await
+                    .and_then(|of| of.ok_or_else(Error::stale)),
+            );
+        }
+        Ok(())
+    };
+    let ((events, misfits), ()) =
+        try_join(copy_events(txn, runner, cx.aside(), stream, time.as_deref(), sources), fetched)
+            .await?;
+
+    let member = |kind, by_id: String, names: Option<(&str, String)>, warnings| {
+        let (name, full) = names.unzip();
+        let full_names = full.into_iter().chain([by_id.clone()]).collect();
+        Member {
+            warnings,
+            removals,
+            ..Member::new(kind, job, owner, name.unwrap_or(&by_id), full_names)
+        }
+    };
+    let has_name =
+        directory.readable_stream(&*port, &stream.name).await?.is_some_and(|of| of.job() == job);
+    let names = has_name.then(|| (stream.listed.bare(), stream.listed.full.clone()));
+    let of_events = member(
+        Kind::Stream,
+        id,
+        names,
+        [lacks_of_stream(&stream.name, &cut, &ALL_TIMES), misfits].concat(),
+    );
+    add_shared(txn, runner, cx, (of_events, events), time.as_deref(), previous, to).await?;
+    for ((open, named), pages) in views.into_iter().zip(pages) {
+        let (name, view) = (named.name(), open.view.table(SNAPSHOT_PLAN));
+        let names = directory
+            .view(&name)
+            .filter(|of| of.stream.job() == job)
+            .map(|_| (&*named.bare, named.full_name()));
+        let (doubts, views) = (Warnings::new(&()), [(name.clone(), Arc::clone(&open))].into());
+        warn_of_views(
+            txn,
+            StatementContext { listener: &doubts, ..cx },
+            &Sources { views, ..Sources::default() },
+        )
+        .await?;
+        let of_view = member(
+            Kind::View,
+            format!("{job}:{}", named.bare),
+            names,
+            [lacks_of_view(&name, &open, &cut, &KeyRange::all()), doubts.told()].concat(),
+        );
+        let rows = match pages {
+            Err(error) if error.code().is_of_data() => {
+                cx.warn(&format!("the snapshot lacks the view '{name}': {error}"));
+                to.members.push(Member { failure: Some(error.to_string()), ..of_view });
+                continue;
+            }
+            pages => pack_view(txn, cx, &view, owner.clone(), pages?).await?,
+        };
+        add_shared(
+            txn,
+            runner,
+            cx,
+            (of_view, rows),
+            view.window.map(|at| &*view.columns[at].name),
+            previous,
+            to,
+        )
+        .await?;
+    }
+    Ok(())
+}
+
+/// The events at the cut that the sources have, ordered by time, and warnings of values that don't fit their columns.
+async fn copy_events(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    stream: &NamedStream,
+    time: Option<&str>,
+    sources: Sources,
+) -> Result<(Table, Vec<String>), Error> {
+    let mut table = Table {
+        name: SNAPSHOT_PLAN.to_owned(),
+        owner: stream.listed.owner.clone(),
+        ..Table::default()
+    };
+    let order = time.map(|time| format!(" ORDER BY {}", quoted(time))).unwrap_or_default();
+    let query = Query::generated(format!("SELECT * FROM \"{}\"{order}", stream.job()));
+    let (writer, (slots, _)) = (txn.new_id().await?, txn.terms().await?);
+    let work = Work::Write(Box::new(Write {
+        writer,
+        slots,
+        ..table.new_rows(PartId::default(), Vec::new(), query).write
+    }));
+    let prepared = prepare_again(cx, SNAPSHOT_PLAN, &work, &sources.catalog)?;
+    let misfits = Warnings::new(&());
+    runner
+        .warn_of_misfits(
+            txn,
+            StatementContext { listener: &misfits, ..cx },
+            &sources,
+            &prepared.plan,
+        )
+        .await?;
+    let misfits = Vec::from_iter(
+        misfits.told().iter().map(|of| of.replace(&stream.job().to_string(), &stream.name)),
+    );
+    let (_, done) = runner
+        .compute(txn, cx, Ready { prepared, work, sources, pages: Default::default() })
+        .await?;
+    let written: Written = done.loaded()?;
+    table.widen(&written.columns)?;
+    table.append(written.rows);
+    Ok((table, misfits))
+}
+
+/// See [`Member::removals`]. A view that forgets rows gets another id.
+pub(super) async fn removals_of(txn: &mut Transaction, stream: &NamedStream) -> Result<u64, Error> {
+    let port = Arc::clone(&txn.remote()?.port);
+    let cut = snapshots::take((&*port, txn.shared()), stream, &[], &(0..0), &())
+        .await?
+        .ok_or_else(Error::stale)?;
+    let status = streams::status(&*port, stream.job()).await?;
+    let views = Vec::from_iter(cut.views.iter().map(|of| (of.id, of.expired_ms)));
+    Ok(content_hash(&frame::to_postcard(&(
+        status.deleted(),
+        status.retired.map_or(0, |of| of.counted),
+        cut.schema_set,
+        views,
+    ))))
+}

@@ -1,0 +1,246 @@
+//! `CREATE STREAM`, `ALTER STREAM`, `DROP STREAM` and `SHOW STREAMS`.
+
+pub(super) mod events;
+mod retention;
+pub(super) mod warnings;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use cortado_engine::Type;
+use cortado_engine::sql::{self, SqlState, StreamChange};
+use cortado_protocol::catalog::NameState;
+use cortado_protocol::client::ClientRequest;
+use cortado_protocol::rights::Right;
+use cortado_protocol::stream::StreamRequest;
+
+use self::retention::keep_history;
+use super::dependents::{NewColumns, check_readers, drop_readers};
+use super::views::retype::widen_views;
+use crate::answer::Answer;
+use crate::context::StatementContext;
+use crate::kind::Kind;
+use crate::names::{
+    claim_name, free_name, may_create, missing_message, not_created, nothing_to_drop,
+    warn_if_hidden,
+};
+use crate::planner::Planner;
+use crate::planner::pins::pin_views;
+use crate::rows::Rows;
+use crate::runner::Runner;
+use crate::sources::EVENTS_OF;
+use crate::streams::{self, NewStream, Started};
+use crate::transaction::Transaction;
+use crate::views::named::NamedStream;
+use crate::{Error, requests};
+
+/// Nodes remember for so long which stream has a name.
+const NAMES_KEPT: Duration = Duration::from_millis(2_600);
+/// Running publishers learn of a new schema set within this time.
+const PUBLISHERS_LOOK: Duration = Duration::from_millis(1_100);
+/// A stream with an event that is younger gets more such events.
+const LIVE_MS: i64 = 60_000;
+
+pub(super) async fn create_stream(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    statement: &sql::NewStream,
+) -> Result<Answer, Error> {
+    let name = &statement.name;
+    let text = cortado_stream::plan_of(statement).map_err(Error::BadInput)?;
+    let (port, directory) = txn.streams().await?;
+    let is_interrupted = match directory.stream(name) {
+        Some(stream) => streams::status(&*port, stream.job()).await?.schema_set.is_none(),
+        None => false,
+    };
+    if !is_interrupted && !may_create(txn, cx, Kind::Stream, name, statement.if_not_exists).await? {
+        return Ok(Answer::Unchanged);
+    }
+    if statement.primary_key.is_empty()
+        && !statement.options.iter().any(|option| option.key == "id")
+    {
+        let warning = "the stream has no PRIMARY KEY, so an event that is sent twice counts twice; the option \
+                       id = false says that this is meant";
+        cx.warn(warning);
+    }
+    free_name(txn, name).await?;
+    let taken = || {
+        let advice = format!("choose another name, or DROP STREAM {name} first");
+        let message = format!("another statement has begun to create the stream '{name}'");
+        Error::Conflict(SqlState::DUPLICATE_TABLE.tag(format!("{message}; {advice}")))
+    };
+    let error = match streams::start(&*port, NewStream { name, text: &text, schemas: &[] }).await {
+        Ok(Started::Running(_)) if !is_interrupted => taken(),
+        Ok(Started::New(_) | Started::Running(_)) => {
+            return Ok(Answer::Defined { kind: Kind::Stream, name: name.clone() });
+        }
+        Ok(Started::OtherPlan) if is_interrupted => return Err(taken()),
+        Ok(Started::OtherPlan) => taken(),
+        Err(error) => error,
+    };
+    not_created(txn, cx, Kind::Stream, name, statement.if_not_exists, error).await
+}
+
+pub(super) async fn alter_stream(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    name: &str,
+    change: &StreamChange,
+) -> Result<Answer, Error> {
+    let (port, directory) = txn.streams().await?;
+    let Some(stream) = directory.stream(name) else {
+        return Err(Error::BadInput(missing_message(txn, Kind::Stream, name).await?));
+    };
+    stream.check_running()?;
+    if let StreamChange::Rename(new) = change {
+        port.caller().may_with(Right::Change, &stream.listed.owner)?;
+        txn.require_catalog().await?;
+        claim_name(txn, cx, Kind::Stream, &stream.name_of(new)).await?;
+        pin_views(txn, &mut BTreeMap::new()).await?;
+        requests::status_after(
+            &*port,
+            ClientRequest::Stream(stream.job(), StreamRequest::Rename(new.clone())),
+        )
+        .await?;
+        cx.note("publishers, and tokens that name the stream, have to use the new name");
+        tokio::time::sleep(NAMES_KEPT).await;
+        return Ok(Answer::Altered(stream.name_of(new)));
+    }
+    let (schema, set) = stream.typed_schema(&*port).await?;
+    let mut views = Vec::new();
+    for named in directory.views_of(stream.job()) {
+        views.extend(named.open(&*port).await?.map(|open| (named, open)));
+    }
+    if let StreamChange::Retype { column, .. } = change {
+        let files = cortado_stream::alter(&schema.plan, &schema.files, change, &[], i64::MIN);
+        let columns =
+            files.and_then(|files| schema.plan.columns_in(&files)).map_err(Error::BadInput)?;
+        let retyped = columns.typed().into_iter().find(|new| new.name.eq_ignore_ascii_case(column));
+        if let Some(wider) = retyped.filter(|new| new.ty.is_number()) {
+            widen_views(txn, cx, &mut views, &wider).await?;
+        }
+    }
+    let names = Vec::from_iter(views.iter().map(|(named, _)| named.name()));
+    let readers: Vec<_> =
+        names.iter().zip(&views).map(|(name, (_, open))| (&**name, open.view.inputs())).collect();
+    let has_horizon = matches!(change, StreamChange::Set(options) if options.iter().any(|of| of.key == "horizon"));
+    let from_ms = if has_horizon { time_after_all(txn, runner, cx, name).await? } else { i64::MIN };
+    let files = cortado_stream::alter(&schema.plan, &schema.files, change, &readers, from_ms)
+        .map_err(Error::BadInput)?;
+    let columns = schema.plan.columns_in(&files).map_err(Error::BadInput)?;
+    let typed = columns.typed();
+    if typed != schema.columns.typed() {
+        check_readers(txn, runner.planner(), cx, stream.listed.id, NewColumns::OfStream(&typed))
+            .await?;
+    }
+    let [old, new] = [&schema.columns, &columns]
+        .map(|columns| schema.plan.with_options(columns).map_err(Error::BadInput));
+    keep_history(txn, cx, &views, [old?.retention_ms(), new?.retention_ms()]).await?;
+    streams::put_schemas(&*port, stream.job(), set.saturating_add(1), files).await?;
+    if from_ms > i64::MIN {
+        cx.note(&format!(
+            "the new horizon applies to events from {} on",
+            cortado_stream::time_text(from_ms)
+        ));
+    }
+    if has_horizon {
+        tokio::time::sleep(PUBLISHERS_LOOK).await;
+    }
+    Ok(Answer::Altered(name.to_owned()))
+}
+
+/// A time after that of every event that a stream has, or that its live publishers send before they learn of a change.
+async fn time_after_all(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    name: &str,
+) -> Result<i64, Error> {
+    let [_, time, ..] = cortado_stream::hidden_columns();
+    let query = format!(
+        "SELECT max({}) FROM {}",
+        sql::quoted(&time.name),
+        sql::quoted(&format!("{EVENTS_OF}{name}"))
+    );
+    let rows = runner.rows_aside(txn, cx.aside(), sql::Query::generated(query)).await?.values(1)?;
+    let Some(newest_ms) =
+        rows.into_iter().flatten().flatten().find_map(|ms| ms.parse::<i64>().ok())
+    else {
+        return Ok(i64::MIN);
+    };
+    let now_ms = cortado_sdk::publisher::now_ms();
+    Ok(if now_ms - newest_ms < LIVE_MS { newest_ms.max(now_ms) + LIVE_MS } else { newest_ms + 1 })
+}
+
+/// Checks that a stream can be dropped without `CASCADE`.
+async fn check_no_views(txn: &mut Transaction, name: &str) -> Result<(), Error> {
+    let (_, directory) = txn.streams().await?;
+    let views = directory.views_under(name);
+    if views.is_empty() {
+        return Ok(());
+    }
+    Err(Error::Conflict(format!(
+        "the stream '{name}' has views: {}; drop them first, or add CASCADE to delete their rows, too",
+        views.join(", ")
+    )))
+}
+
+/// Also deletes the earlier streams of the name, which would otherwise get it back.
+pub(super) async fn drop_stream(
+    txn: &mut Transaction,
+    planner: &mut Planner,
+    cx: StatementContext<'_>,
+    name: &str,
+    if_exists: bool,
+    cascade: bool,
+) -> Result<Answer, Error> {
+    if !cascade {
+        check_no_views(txn, name).await?;
+    }
+    let (port, directory) = txn.streams().await?;
+    let jobs = directory.history(name);
+    if jobs.is_empty() {
+        return nothing_to_drop(txn, cx, Kind::Stream, name, if_exists).await;
+    }
+    let ids = Vec::from_iter(jobs.iter().map(|listed| listed.id.stream));
+    drop_readers(txn, planner, cx, &ids, None, cascade).await?;
+    // With views, the stream would first publish all their rows as final.
+    if let Some(stream) = directory.stream(name).filter(NamedStream::is_running) {
+        for view in directory.views_of(stream.job()) {
+            match view.delete(&*port).await {
+                Err(Error::Ended(_)) => break,
+                deleted => deleted?,
+            }
+        }
+    }
+    for listed in jobs {
+        requests::delete(&*port, listed.id.stream, listed.state != NameState::Live).await?;
+    }
+    Ok(Answer::Dropped { kind: Kind::Stream, name: name.to_owned() })
+}
+
+pub(super) async fn show_streams(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+) -> Result<Answer, Error> {
+    let (port, directory) = txn.streams().await?;
+    let mut rows = Vec::new();
+    for stream in directory.streams() {
+        let columns = match stream.schema(&*port).await {
+            Err(Error::NotFound(_) | Error::Ended(_)) => continue,
+            schema => schema?.columns.typed().len().to_string(),
+        };
+        warn_if_hidden(txn, cx, &stream.name, stream.listed.id).await?;
+        let views = directory.views_of(stream.job()).len().to_string();
+        let state = if stream.is_running() { "running" } else { "ended" }.to_owned();
+        let job = stream.job().to_string();
+        rows.push(
+            [stream.name, stream.listed.owner, state, columns, views, job].map(Some).to_vec(),
+        );
+    }
+    rows.sort();
+    let texts = ["name", "owner", "state"].map(|name| (name, Type::Text));
+    let rest = [("columns", Type::Int), ("views", Type::Int), ("job", Type::Text)];
+    Rows::of(cx.folder(), &[texts, rest].concat(), rows).map(Answer::Rows)
+}

@@ -1,0 +1,278 @@
+//! `INSERT`, `UPDATE` and `DELETE` on a stream. A query computes the rows, which become the lines of events.
+
+use std::sync::Arc;
+
+use cortado_engine::Field;
+use cortado_engine::sql::{
+    Assignment, Change, Declared, Insert, Query, SqlState, StoredColumn, StreamTarget, Target,
+    TargetColumn, Work, quoted,
+};
+use cortado_protocol::Rules;
+use cortado_protocol::rights::Right;
+use cortado_sdk::publisher::newest_rules;
+use cortado_stream::{Column, hidden_columns};
+
+use crate::answer::Answer;
+use crate::blocking::blocking;
+use crate::context::StatementContext;
+use crate::input::Input;
+use crate::kind::Kind;
+use crate::runner::Runner;
+use crate::sources::EVENTS_OF;
+use crate::statements::tables::returning::refuse_returning;
+use crate::streams::lines::{Form, Lines};
+use crate::streams::port::StreamPort;
+use crate::transaction::{NewEvents, Transaction};
+use crate::views::named::{NamedStream, StreamSchema};
+use crate::{Error, streams};
+
+/// A stream that a statement may change.
+pub(crate) struct ChangedStream {
+    stream: NamedStream,
+    port: StreamPort,
+    schema: StreamSchema,
+}
+
+/// The stream that has a name, unless that stands for something else.
+pub(crate) async fn changed_stream(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    name: &str,
+) -> Result<Option<ChangedStream>, Error> {
+    if txn.kind_of(name).await? != Some(Kind::Stream) {
+        return Ok(None);
+    }
+    let (port, directory) = txn.streams().await?;
+    let Some(stream) = directory.readable_stream(&*port, name).await? else { return Ok(None) };
+    cx.check_direct()?;
+    port.caller().may_with(Right::Change, &stream.listed.owner)?;
+    stream.check_running()?;
+    txn.require_catalog().await?;
+    let ((schema, set), port) =
+        (stream.typed_schema(&*port).await?, StreamPort(port, stream.job()));
+    // Only the newest rules compare the values of keys.
+    if newest_rules(&port).await? < Rules::V3 {
+        streams::put_schemas(&*port.0, stream.job(), set.saturating_add(1), schema.files).await?;
+        return Err(Error::stale());
+    }
+    Ok(Some(ChangedStream { stream, port, schema }))
+}
+
+pub(crate) async fn insert_events(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    changed: ChangedStream,
+    insert: &Insert,
+) -> Result<Answer, Error> {
+    refuse_returning(cx, "for a stream")?;
+    if insert.on_conflict.as_ref().is_some_and(|conflict| !conflict.assignments.is_empty()) {
+        return Err(Error::coded(
+            SqlState::UNSUPPORTED,
+            "a stream keeps the first event with a key; change that one with UPDATE",
+        ));
+    }
+    insert.on_conflict.iter().try_for_each(|conflict| check_key(&conflict.key, &changed.schema))?;
+    if insert.query.is_none() {
+        return Err(Error::coded(SqlState::UNSUPPORTED, "an event needs VALUES or a query"));
+    }
+    let copy = as_copy(txn, insert, &changed.schema).await?;
+    let mut results = Vec::from_iter(cx.env.input.clone().map(Input::into_events).transpose()?);
+    let queries = copy.as_ref().map_or(insert.queries(), std::slice::from_ref);
+    for query in if results.is_empty() { queries } else { &[] } {
+        let work = if query.is_list() && !insert.by_name {
+            Work::Rows(target_of(insert, &changed.schema), query.clone())
+        } else {
+            let stream = stream_target(insert, &changed.schema);
+            Work::Rows(Target { stream, ..Target::default() }, query.clone())
+        };
+        results.push(Arc::new(runner.work_aside(txn, cx, work).await?));
+    }
+    let given = results.first().map_or(&[][..], |rows| &rows.columns);
+    let form = match copy {
+        Some(_) => Form::Copies,
+        None => Form::Values(named(
+            insert,
+            Vec::from_iter(given.iter().map(|(name, _)| name.clone())),
+            &changed.schema,
+        )?),
+    };
+    let (ChangedStream { stream, schema, .. }, zone) = (changed, cx.env.variables.zone());
+    let (set, table, rows) =
+        (schema.set, stream.name.clone(), results.iter().map(|of| of.count).sum());
+    let lines = txn.pending_lines(&stream, set)?.map_or_else(|| Lines::new(cx.folder()), Ok)?;
+    let events = NewEvents {
+        stream,
+        set,
+        lines: blocking(move || lines.with(&results, &form, &schema, &zone)).await?,
+    };
+    match cx.is_in_block {
+        true => txn.hold_events(events),
+        false => txn.store_events(cx, events).await?,
+    }
+    Ok(Answer::Inserted { table, rows })
+}
+
+/// The query for the whole events, if an `INSERT` selects `*` from a stream with the same columns.
+async fn as_copy(
+    txn: &mut Transaction,
+    insert: &Insert,
+    to: &StreamSchema,
+) -> Result<Option<Query>, Error> {
+    let Some(rows) = insert.whole_rows.as_ref().filter(|_| insert.columns.is_empty()) else {
+        return Ok(None);
+    };
+    let name = &rows.name;
+    if txn.kind_of(name).await? != Some(Kind::Stream) {
+        return Ok(None);
+    }
+    let (port, directory) = txn.streams().await?;
+    let Some(from) = directory.stream(name) else { return Ok(None) };
+    let from = from.schema(&*port).await?;
+    let is_alike = from.columns.reads_like(&to.columns)
+        && from.plan.has_arrival_times() == to.plan.has_arrival_times();
+    Ok(is_alike.then(|| rows.of(&format!("{EVENTS_OF}{name}"))))
+}
+
+pub(crate) async fn correct_events(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    changed: ChangedStream,
+    change: &Change,
+) -> Result<Answer, Error> {
+    cx.check_outside_of_transactions()?;
+    let (ChangedStream { stream, port, schema }, deletes) =
+        (changed, change.assignments.is_empty());
+    let query = correction(change, &schema)?;
+    let form = Form::Corrections(change.assignments.iter().map(|of| of.column.clone()).collect());
+    let statement = if deletes { "DELETE" } else { "UPDATE" };
+    let rows = store_corrections(txn, runner, cx, (port, schema), (statement, query, form)).await?;
+    let table = stream.name;
+    Ok(if deletes { Answer::Deleted { table, rows } } else { Answer::Updated { table, rows } })
+}
+
+/// Sends the rows of a query as corrections, and returns their number. The query runs under the lock of corrections.
+async fn store_corrections(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    (port, schema): (StreamPort, StreamSchema),
+    (statement, query, form): (&str, Query, Form),
+) -> Result<u64, Error> {
+    let mut lane = txn.open_lane(port, 0..1, schema.set).await?;
+    let lines = lane.during(async {
+        let (rows, lines, zone) = (
+            runner.rows_aside(txn, cx, query).await?,
+            Lines::new(cx.folder())?,
+            cx.env.variables.zone(),
+        );
+        blocking(move || lines.with(&[Arc::new(rows)], &form, &schema, &zone)).await
+    });
+    let lines = lines.await;
+    txn.publish(lane, lines, statement).await
+}
+
+/// The columns by which a list of `VALUES` reads values of different types. None of them rounds a number.
+fn target_of(insert: &Insert, schema: &StreamSchema) -> Target {
+    let column = |of: Field| StoredColumn {
+        declared: (!of.ty.is_number()).then_some(Declared::Type),
+        ..StoredColumn::new(of.name, of.ty)
+    };
+    Target {
+        columns: schema.columns.typed().into_iter().map(column).collect(),
+        given: insert.columns.clone(),
+        ..Target::default()
+    }
+}
+
+/// The columns whose types, formats and zones decide how the files of an `INSERT` are read.
+fn stream_target(insert: &Insert, schema: &StreamSchema) -> StreamTarget {
+    let described = |column: &Column| TargetColumn {
+        name: column.name().to_owned(),
+        ty: column.ty(),
+        format: column.format().map(str::to_owned),
+        zone: column.zone().map(str::to_owned),
+    };
+    let columns = match &insert.columns[..] {
+        [] => schema.columns.iter().map(described).collect(),
+        // An unknown name refuses the statement later.
+        names => {
+            names.iter().map_while(|name| schema.columns.find(name).ok()).map(described).collect()
+        }
+    };
+    StreamTarget { columns, by_name: insert.by_name }
+}
+
+/// Checks that `ON CONFLICT` names no columns, or those by which the stream tells its events apart.
+fn check_key(names: &[String], schema: &StreamSchema) -> Result<(), Error> {
+    let key = Vec::from_iter(
+        schema.columns.iter().filter(|column| column.is_key(&schema.plan)).map(Column::name),
+    );
+    let is_named = |column: &&str| names.iter().any(|name| name.eq_ignore_ascii_case(column));
+    if names.is_empty() || names.len() == key.len() && key.iter().all(is_named) {
+        return Ok(());
+    }
+    let own = if key.is_empty() { "none".to_owned() } else { format!("({})", key.join(", ")) };
+    Err(Error::coded(
+        SqlState::NO_SUCH_KEY,
+        format!("ON CONFLICT takes the primary key, and the stream has {own}"),
+    ))
+}
+
+/// The columns that get the columns of an `INSERT`'s query.
+fn named(insert: &Insert, given: Vec<String>, schema: &StreamSchema) -> Result<Vec<String>, Error> {
+    let names = match &insert.columns[..] {
+        _ if insert.by_name => return Ok(given),
+        [] => {
+            schema.columns.iter().take(given.len()).map(|column| column.name().to_owned()).collect()
+        }
+        names => names.to_vec(),
+    };
+    if names.len() == given.len() {
+        return Ok(names);
+    }
+    Err(Error::coded(
+        SqlState::SYNTAX,
+        format!("INSERT gives {} values for the columns {}", given.len(), names.join(", ")),
+    ))
+}
+
+/// The query for the events that a statement corrects. See [`Form::Corrections`].
+fn correction(
+    Change { name, alias, assignments, others, condition, .. }: &Change,
+    schema: &StreamSchema,
+) -> Result<Query, Error> {
+    let mut values = Vec::new();
+    for Assignment { column, value } in assignments {
+        if schema
+            .columns
+            .find(column)
+            .map_err(|why| Error::coded(SqlState::UNDEFINED_COLUMN, why))?
+            .identifies(&schema.plan)
+        {
+            let message = format!(
+                "the column '{column}' belongs to the key or the time of an event; DELETE the event, and INSERT one with another key"
+            );
+            return Err(Error::coded(SqlState::UNSUPPORTED, message));
+        }
+        values.push(format!("({})", value.as_deref().unwrap_or("NULL")));
+    }
+    let [id, time, horizon, line] =
+        hidden_columns().map(|column| format!("{}.{}", quoted(alias), quoted(&column.name)));
+    let (joined, order) = others
+        .as_ref()
+        .map(|others| (format!(", {others}"), format!(" ORDER BY {id}, {time}")))
+        .unwrap_or_default();
+    values.extend([id, time, horizon, if assignments.is_empty() { "''".to_owned() } else { line }]);
+    let values = Vec::from_iter(
+        values.iter().enumerate().map(|(at, value)| format!("{value} AS \"#{at}\"")),
+    )
+    .join(", ");
+    let (events, condition) =
+        (quoted(&format!("{EVENTS_OF}{name}")), condition.as_deref().unwrap_or("true"));
+    Ok(Query::generated(format!(
+        "SELECT {values} FROM {events} AS {}{joined} WHERE {condition}{order}",
+        quoted(alias)
+    )))
+}

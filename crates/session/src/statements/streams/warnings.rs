@@ -1,0 +1,100 @@
+//! `ACKNOWLEDGE WARNINGS`, which ends the warnings of [gaps](cortado_protocol::gaps) that nothing can close any more.
+
+use std::sync::Arc;
+
+use cortado_engine::sql::SqlState;
+use cortado_protocol::gaps::ViewGaps;
+use cortado_protocol::rights::Right;
+use cortado_protocol::view::{ALL_TIMES, Acknowledgement, KeyRange, Snapshot, ViewRequest};
+
+use crate::answer::Answer;
+use crate::context::StatementContext;
+use crate::kind::Kind;
+use crate::names::missing_message;
+use crate::sources::lacks_of_view;
+use crate::statements::views::successors::changed_view;
+use crate::transaction::Transaction;
+use crate::views::named::{NamedStream, OpenView};
+use crate::views::{late, requests as views, snapshots};
+use crate::{Error, streams};
+
+/// Ends the warnings of the events that came too late, for a stream and all its views.
+pub(crate) async fn acknowledge_stream(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    name: &str,
+) -> Result<Answer, Error> {
+    let Some(stream) = txn.streams().await?.1.stream(name) else {
+        let message = missing_message(txn, Kind::Stream, name).await?;
+        return Err(Error::coded(SqlState::UNDEFINED_TABLE, message));
+    };
+    let warnings = |of: &Snapshot| Vec::from_iter(late::of_stream(name, &ALL_TIMES, &of.late));
+    acknowledge(txn, cx, &stream, None, warnings).await?;
+    Ok(Answer::Altered(name.to_owned()))
+}
+
+/// Ends the warnings of what a view alone lacks.
+pub(crate) async fn acknowledge_view(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    name: &str,
+) -> Result<Answer, Error> {
+    let Some((named, open)) = changed_view(txn, cx, name).await? else {
+        let message = missing_message(txn, Kind::View, name).await?;
+        return Err(Error::coded(SqlState::UNDEFINED_TABLE, message));
+    };
+    let warnings = |of: &Snapshot| lacks_of_view(name, &open, of, &KeyRange::all());
+    let left = acknowledge(txn, cx, &named.stream, Some(&open), warnings).await?;
+    if left.late.events() > 0 {
+        cx.note(&format!(
+            "ALTER STREAM {} ACKNOWLEDGE WARNINGS ends the warnings of events that came too late",
+            named.stream.name
+        ));
+    }
+    if left.views.iter().any(|of| of.id == open.id && of.failed > 0) {
+        cx.note(
+            "the events that the view still leaves out are kept; correct them, or replace the view",
+        );
+    }
+    Ok(Answer::AlteredView(named.name()))
+}
+
+/// Acknowledges the gaps of a stream, or of one of its views. Tells which `warnings` end and which stay, and returns
+/// what queries are told from now on.
+async fn acknowledge(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    stream: &NamedStream,
+    view: Option<&OpenView>,
+    warnings: impl Fn(&Snapshot) -> Vec<String>,
+) -> Result<Arc<Snapshot>, Error> {
+    let port = Arc::clone(&txn.remote()?.port);
+    port.caller().may_with(Right::Change, &stream.listed.owner)?;
+    stream.check_running()?;
+    if !views::has_protocol_25(&*port).await? {
+        let message = "this statement needs all nodes to run this release; see `cortado nodes`";
+        return Err(Error::coded(SqlState::UNSUPPORTED, message));
+    }
+    let (wanted, none) = (Vec::from_iter(view.map(|view| view.id)), 0..0);
+    let look = || snapshots::take((&*port, txn.shared()), stream, &wanted, &none, cx.listener);
+    // The gaps come first, so that the caller is told of all that is acknowledged.
+    let (late, mut of_views) = streams::gaps(&*port, stream.job()).await?;
+    let before = look().await?.ok_or_else(Error::stale)?;
+    let gaps = match view {
+        None => (late.all.events() > 0).then_some(Acknowledgement::Late(late.all)),
+        Some(view) => of_views
+            .remove(&view.id)
+            .filter(|gaps| *gaps != ViewGaps::default())
+            .map(|gaps| Acknowledgement::View(view.id, gaps)),
+    };
+    if let Some(gaps) = gaps {
+        views::record(&*port, stream.job(), ViewRequest::Acknowledge(gaps)).await?;
+    }
+    let after = look().await?.ok_or_else(Error::stale)?;
+    let staying = warnings(&after);
+    for ended in warnings(&before).iter().filter(|warning| !staying.contains(warning)) {
+        cx.note(&format!("acknowledged: {ended}"));
+    }
+    cx.warn_all(&staying);
+    Ok(after)
+}

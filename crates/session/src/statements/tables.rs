@@ -1,0 +1,10 @@
+//! The statements that create and change tables.
+
+pub(super) mod alter;
+pub(crate) mod compaction;
+mod compat;
+pub(super) mod insert;
+pub(crate) mod job_rows;
+pub(crate) mod resume;
+pub(crate) mod returning;
+pub(super) mod update;

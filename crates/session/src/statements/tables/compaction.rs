@@ -1,0 +1,163 @@
+//! Compaction. Each merge is a transaction of its own. It keeps the ids of rows, so it conflicts with no statement that
+//! changes rows.
+
+use std::collections::BTreeMap;
+
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::{ObjectKind, Stripes};
+use cortado_protocol::part::Part;
+
+use crate::Error;
+use crate::context::StatementContext;
+use crate::idempotency::kept_of;
+use crate::runner::Runner;
+use crate::tables::{Table, compaction};
+use crate::transaction::Transaction;
+use crate::transaction::attempts::Attempts;
+
+/// What a merge takes.
+#[derive(Clone, Copy)]
+enum Goal<'g> {
+    Tier,
+    Crowd,
+    /// All masks, and parts that none of these merges has made.
+    Purge(&'g [JobId]),
+}
+
+/// The tables that need a compaction. `settled` keeps the versions at which the others were looked at.
+pub(crate) async fn due_tables(
+    txn: &mut Transaction,
+    settled: &mut BTreeMap<JobId, u64>,
+) -> Result<Vec<JobId>, Error> {
+    txn.end();
+    let all: BTreeMap<_, _> = txn
+        .catalog()
+        .await?
+        .objects()
+        .filter(|of| of.kind == ObjectKind::Table)
+        .map(|of| (of.id, of.changed))
+        .collect();
+    let (before, mut due) = (std::mem::take(settled), Vec::new());
+    for (id, changed) in all {
+        let is_settled = before.get(&id) == Some(&changed)
+            || txn
+                .object(id, Stripes::NONE)
+                .await
+                .is_ok_and(|of| !of.content.iter().any(compaction::is_due));
+        match is_settled {
+            true => drop(settled.insert(id, changed)),
+            false => due.push(id),
+        }
+    }
+    txn.end();
+    Ok(due)
+}
+
+/// Merges some parts of a table, or all of them if many rows are deleted.
+pub(crate) async fn compact(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    table: JobId,
+) -> Result<(), Error> {
+    let listed = txn.object(table, Stripes::NONE).await.ok().and_then(|of| of.content);
+    match listed.is_some_and(|content| compaction::is_sparse(&content.parts)) {
+        true => purge(txn, runner, cx, table).await,
+        false => merge_for(txn, runner, cx, table, Goal::Tier).await.map(drop),
+    }
+}
+
+/// Merges the small parts of tables whose compaction is behind. That slows their writers down.
+pub(crate) async fn compact_crowded(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    tables: Vec<JobId>,
+) {
+    for table in tables {
+        if let Err(error) = merge_for(txn, runner, cx, table, Goal::Crowd).await {
+            cx.warn(&format!(
+                "the change is stored, but a compaction after it has failed: {error}"
+            ));
+        }
+    }
+}
+
+/// Writes all rows of a table again.
+pub(crate) async fn purge(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    table: JobId,
+) -> Result<(), Error> {
+    let mut made = Vec::new();
+    while let Some(part) = merge_for(txn, runner, cx, table, Goal::Purge(&made)).await? {
+        made.push(part);
+    }
+    Ok(())
+}
+
+/// Returns the new part, if older ones are left.
+async fn merge_for(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    table: JobId,
+    goal: Goal<'_>,
+) -> Result<Option<JobId>, Error> {
+    let mut attempts = Attempts::new(true);
+    loop {
+        let made = try_merge(txn, runner, cx, table, goal).await;
+        if !attempts.again(txn, made.as_ref().err()).await? {
+            return made;
+        }
+    }
+}
+
+async fn try_merge(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    id: JobId,
+    goal: Goal<'_>,
+) -> Result<Option<JobId>, Error> {
+    if txn.catalog().await?.object(id).is_none() {
+        return Ok(None);
+    }
+    // The rows of loads need their ids for good, before a merged part stores these.
+    if txn.object(id, Stripes::NONE).await?.content.is_some_and(|of| !of.loads.is_empty()) {
+        let table = txn.table(id, Stripes::NONE).await?;
+        txn.catalog().await?.write(&table, Stripes::ALL);
+        txn.commit().await?;
+        txn.end();
+    }
+    let listed = txn.object(id, Stripes::NONE).await?.content.unwrap_or_default().parts;
+    let parts = match goal {
+        Goal::Tier => compaction::tier(&listed),
+        Goal::Crowd => compaction::crowd(&listed),
+        Goal::Purge(made) => compaction::purge(&listed, |part| !made.contains(&part.id)),
+    };
+    if parts.is_empty() {
+        return Ok(None);
+    }
+    let mut table = txn.table(id, Stripes::NONE).await?;
+    let part = merge_parts(txn, runner, cx, &mut table, &parts).await?;
+    let edit = txn.catalog().await?.write(&table, Stripes::NONE);
+    edit.frees_loads = matches!(goal, Goal::Purge(_));
+    txn.commit().await?;
+    let is_left = |of: &Part| matches!(goal, Goal::Purge(made) if !made.contains(&of.id) && !parts.contains(of));
+    Ok(listed.iter().any(is_left).then_some(part))
+}
+
+/// Puts one part and one mask in the place of these. Returns the id of that part.
+pub(super) async fn merge_parts(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    table: &mut Table,
+    parts: &[Part],
+) -> Result<JobId, Error> {
+    let written = runner.write(txn, cx.aside(), table, table.merge(parts, &kept_of(table))).await?;
+    table.replace(parts, [written.rows, written.mask]);
+    Ok(written.rows.id)
+}

@@ -1,0 +1,197 @@
+//! Finds and removes the rows that a job has inserted.
+
+use cortado_engine::sql::{Change, LOAD_COLUMN, Query, StoredTable, quoted};
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::{Object, ObjectKind, Stripes};
+use cortado_protocol::client::ClientRequest;
+use cortado_protocol::rights::Right;
+
+use super::update::{replace_rows, store_table};
+use crate::context::StatementContext;
+use crate::planner::Planner;
+use crate::runner::Runner;
+use crate::statements::dependents::drop_readers;
+use crate::statements::plain_views::check_views;
+use crate::tables::Table;
+use crate::transaction::Transaction;
+use crate::transaction::attempts::Attempts;
+use crate::work::work_of;
+use crate::{Error, requests};
+
+/// What goes with a load.
+#[derive(Clone, Copy)]
+enum Removal {
+    /// The table that it has created.
+    Table,
+    Rows,
+}
+
+/// The table that a job has created, or that has rows which the job has inserted.
+pub(crate) async fn table_of_job(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    job: JobId,
+) -> Result<Option<String>, Error> {
+    let mut attempts = Attempts::new(false);
+    loop {
+        let found = find_table(txn, runner, cx.aside(), job).await;
+        if !attempts.again(txn, found.as_ref().err()).await? {
+            return found;
+        }
+    }
+}
+
+async fn find_table(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    load: JobId,
+) -> Result<Option<String>, Error> {
+    if let Some(created) = txn.catalog().await?.object(load).filter(|of| of.exists) {
+        return Ok(Some(created.name.clone()));
+    }
+    let query = Query::generated(format!("SELECT 1 FROM t WHERE {} LIMIT 1", is_of(load)));
+    for (name, id) in txn.all(ObjectKind::Table).await? {
+        let Some(some) = parts_since(txn, id, load).await? else { continue };
+        let sources = [("t".to_owned(), StoredTable { shows_ids: true, ..some.stored() })].into();
+        let cx = StatementContext { sources: Some(&sources), ..cx };
+        if runner.query(txn, cx, work_of(&query)).await?.count > 0 {
+            return Ok(Some(name));
+        }
+    }
+    Ok(None)
+}
+
+/// A table with only the parts that may have rows of a load. No part has rows that are newer than itself.
+async fn parts_since(
+    txn: &mut Transaction,
+    id: JobId,
+    load: JobId,
+) -> Result<Option<Table>, Error> {
+    let may_have =
+        |part: JobId| part == load || part.is_written() && part.version() >= load.version();
+    let content = txn.object(id, Stripes::NONE).await?.content.unwrap_or_default();
+    if !content.parts.iter().any(|part| may_have(part.id)) {
+        return Ok(None);
+    }
+    let mut table = txn.table(id, Stripes::NONE).await?;
+    table.content.parts.retain(|part| may_have(part.id));
+    Ok(Some(table))
+}
+
+/// Deletes a job that has ended. If it has inserted rows, these go, too; if it has created a table, that goes.
+pub(crate) async fn delete_job(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    job: JobId,
+) -> Result<(), Error> {
+    let port = txn.remote()?.port.clone();
+    port.caller().may(Right::Change)?;
+    let request = if job.is_writer() { ClientRequest::Discard } else { ClientRequest::Delete };
+    if job.writes_table()
+        && txn.has_catalog().await?
+        && remove_load(txn, runner, cx, job, Removal::Table).await?
+    {
+        return match port.ask(request(job)).await {
+            Ok(_) | Err(Error::NotFound(_)) => Ok(()),
+            Err(error) => Err(error),
+        };
+    }
+    if !job.writes_table() {
+        check_unread(txn, runner.planner(), cx, job).await?;
+    }
+    let deleted = port.ask(request(job)).await.map(drop);
+    let may_have_rows = job.writes_table()
+        && matches!(
+            deleted,
+            Ok(()) | Err(Error::NotFound(_) | Error::Conflict(_) | Error::BadInput(_))
+        );
+    if !may_have_rows || !txn.has_catalog().await? {
+        return deleted;
+    }
+    txn.end();
+    if remove_load(txn, runner, cx, job, Removal::Rows).await? { Ok(()) } else { deleted }
+}
+
+/// Refuses to delete a stream that a plain view reads. Without a catalog that answers, that view fails afterwards.
+async fn check_unread(
+    txn: &mut Transaction,
+    planner: &mut Planner,
+    cx: StatementContext<'_>,
+    job: JobId,
+) -> Result<(), Error> {
+    match requests::spec(&*txn.remote()?.port, job).await {
+        Ok(spec) if spec.tables.is_empty() => {}
+        Err(error @ Error::Unreachable(_)) => return Err(error),
+        _ => return Ok(()),
+    }
+    let checked = drop_readers(txn, planner, cx, &[job], None, false).await;
+    txn.end();
+    if matches!(checked, Err(Error::Unreachable(_))) { Ok(()) } else { checked }
+}
+
+/// Runs a step in a transaction of its own. Returns whether it has found anything of a load.
+async fn remove_load(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    load: JobId,
+    step: Removal,
+) -> Result<bool, Error> {
+    let mut attempts = Attempts::new(true);
+    let cx = cx.aside();
+    loop {
+        let found = match step {
+            Removal::Table => remove_table(txn, runner.planner(), cx, load).await,
+            Removal::Rows => remove_rows(txn, runner, cx, load).await,
+        };
+        if !attempts.again(txn, found.as_ref().err()).await? {
+            return found;
+        }
+    }
+}
+
+async fn remove_table(
+    txn: &mut Transaction,
+    planner: &mut Planner,
+    cx: StatementContext<'_>,
+    load: JobId,
+) -> Result<bool, Error> {
+    let transaction = txn.catalog().await?;
+    let Some(name) = transaction.object(load).filter(|of| of.exists).map(Object::full_name) else {
+        return Ok(false);
+    };
+    transaction.remove(load);
+    check_views(txn, planner, cx, vec![name], false).await?;
+    txn.commit().await.map(|_| true)
+}
+
+async fn remove_rows(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    load: JobId,
+) -> Result<bool, Error> {
+    let delete =
+        Change { alias: "t".to_owned(), condition: Some(is_of(load)), ..Change::default() };
+    for (_, id) in txn.all(ObjectKind::Table).await? {
+        let Some(some) = parts_since(txn, id, load).await? else { continue };
+        let mut table = txn.table(id, Stripes::NONE).await?;
+        if replace_rows(txn, runner, cx, &mut table, some.change(&delete)?, &[]).await?.mask.rows
+            > 0
+        {
+            table.content.counters.loads = table.content.counters.loads.saturating_sub(1);
+            txn.catalog().await?.read(id, Stripes::ALL);
+            store_table(txn, runner, cx, &mut table, Stripes::ALL).await?;
+            return txn.commit().await.map(|_| true);
+        }
+    }
+    Ok(false)
+}
+
+/// The condition for the rows of a load.
+fn is_of(load: JobId) -> String {
+    format!("{} = '{load}'", quoted(LOAD_COLUMN))
+}

@@ -1,0 +1,122 @@
+//! Lets another client finish a `CREATE TABLE` or an `INSERT` that uploads files and is no plain load.
+//!
+//! The plan of its job says what is left to do with the job's rows. The catalog keeps these rows, and takes one commit
+//! of them.
+
+use cortado_engine::Plan;
+use cortado_engine::blocks::Written;
+use cortado_engine::sql::{StoredColumn, Write};
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::{Fate, ObjectKind, Stripes};
+
+use super::insert::{add_rows, create_with};
+use crate::Error;
+use crate::answer::Answer;
+use crate::context::{Rest, StatementContext};
+use crate::job::loaded;
+use crate::names::make_room;
+use crate::rejects::check_accepted;
+use crate::runner::writes::{forgotten, warn_of_values};
+use crate::runner::{Intake, Runner};
+use crate::tables::Table;
+use crate::transaction::Transaction;
+use crate::transaction::attempts::Attempts;
+
+/// Commits the statement of a job that is done, and whose client was stopped.
+pub(crate) async fn resume(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    job: JobId,
+) -> Result<Answer, Error> {
+    let (plan, done) = txn.remote()?.result_of(job).await?;
+    check_accepted(&done.receipt)?;
+    let (write, new) = (resumable(job, &plan)?, done.loaded()?);
+    let mut attempts = Attempts::new(true);
+    loop {
+        let answer = finish_statement(txn, runner, cx, write, &new).await;
+        if !attempts.again(txn, answer.as_ref().err()).await? {
+            return answer?.ok_or_else(Error::stale);
+        }
+    }
+}
+
+/// What the plan of a job writes, if another client can finish its statement.
+pub(crate) fn resumable(job: JobId, plan: &Plan) -> Result<&Write, Error> {
+    plan.write().filter(|write| write.rest.is_some()).ok_or_else(|| {
+        Error::BadInput(format!(
+            "only the statement of job {job} can commit its rows; run that statement again"
+        ))
+    })
+}
+
+/// `None` if the rows do not fit the tables any more.
+async fn finish_statement(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    write: &Write,
+    new: &Written,
+) -> Result<Option<Answer>, Error> {
+    let job = write.writer.job();
+    txn.catalog().await?.close(job);
+    match txn.remote()?.catalog.fate(job).await? {
+        Fate::Open => {}
+        Fate::Committed => {
+            cx.note("the statement has stored these rows already");
+            return Ok(Some(Answer::Unchanged));
+        }
+        Fate::Unknown => return Err(forgotten(job)),
+        Fate::GivenUp | Fate::Overtaken => {
+            return Err(Error::Ended(format!(
+                "the statement of job {job} was given up, and has stored nothing; run it again"
+            )));
+        }
+    }
+    let (rest, reads): (Rest, Vec<JobId>) =
+        loaded(write.rest.as_deref().unwrap_or_default().as_bytes())?;
+    let transaction = txn.catalog().await?;
+    for id in reads {
+        if transaction.object(id).is_none_or(|of| of.changed > job.version()) {
+            return Ok(None);
+        }
+        transaction.read(id, Stripes::ALL);
+    }
+    runner.begin_statement(Intake { load: Some(write.writer), ..Intake::default() });
+    let answer = match rest {
+        Rest::Create { replaces, constraints } => {
+            let (name, owner) = (write.target.name.clone(), write.owner.clone());
+            if owner != txn.me() {
+                return Err(Error::Forbidden(format!(
+                    "only '{owner}' can resume the creation of its table"
+                )));
+            }
+            make_room(txn, cx, ObjectKind::Table, &name, false, replaces).await?;
+            let mut table = Table { id: job, name, owner, ..Table::default() };
+            table.widen(&new.columns)?;
+            create_with(txn, runner, cx, table, &constraints, new).await?
+        }
+        Rest::Insert { table, alias, conflict } => {
+            if txn.catalog().await?.object(table).is_none() {
+                return Ok(None);
+            }
+            let mut table = txn.table(table, Stripes::NONE).await?;
+            if !are_alike(&table.columns, &write.target.columns) {
+                return Ok(None);
+            }
+            table.widen(&new.columns)?;
+            warn_of_values(cx, &table, &new.misfits);
+            add_rows(txn, runner, cx, &mut table, new, &alias, conflict.as_ref()).await?
+        }
+    };
+    txn.commit().await.map(|_| Some(answer))
+}
+
+/// Whether rows that were checked against some columns fit these.
+fn are_alike(now: &[StoredColumn], then: &[StoredColumn]) -> bool {
+    let is_alike = |(a, b): (&StoredColumn, &StoredColumn)| {
+        (&a.name, a.declared, &a.constraints) == (&b.name, b.declared, &b.constraints)
+            && a.widest(b).is_some()
+    };
+    now.len() == then.len() && now.iter().zip(then).all(is_alike)
+}

@@ -1,0 +1,67 @@
+//! `RETURNING`: a query over the parts that a statement has written. It runs before the transaction takes them, so its
+//! subqueries see the tables as they were, and its failure stores nothing.
+
+use cortado_engine::sql::{Change, Insert, SqlError, SqlState, Statement};
+use cortado_protocol::part::Part;
+
+use crate::Error;
+use crate::answer::Answer;
+use crate::context::StatementContext;
+use crate::rows::Rows;
+use crate::runner::Runner;
+use crate::tables::Table;
+use crate::transaction::Transaction;
+use crate::work::{PLAN, work_of};
+
+/// The answer of a statement with `RETURNING` that has changed the rows in these parts.
+pub(super) async fn returned_rows(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    table: &Table,
+    parts: &[Part],
+) -> Result<Option<Answer>, Error> {
+    let Some(
+        Statement::Insert(Insert { returning: Some(returning), alias, .. })
+        | Statement::Change(Change { returning: Some(returning), alias, .. }),
+    ) = cx.statement()
+    else {
+        return Ok(None);
+    };
+    let (rows, sources) = table.rows_in(parts);
+    let cx = StatementContext { sources: Some(&sources), ..cx.aside() };
+    let reworded = |error| reworded(cx, error);
+    if let Some(probe) = returning.probe(&rows, alias) {
+        Box::pin(runner.planner().plan_query(txn, cx, &probe)).await.map_err(reworded)?;
+    }
+    let work = work_of(&returning.query(&rows, alias));
+    let ready = Box::pin(runner.ready(txn, cx, PLAN, work)).await.map_err(reworded)?;
+    Ok(Some(Answer::Rows(Rows {
+        job: None,
+        receipt: None,
+        ..Box::pin(runner.rows(txn, cx, ready)).await?
+    })))
+}
+
+/// Fails if the statement has `RETURNING`. `case` completes the message.
+pub(crate) fn refuse_returning(cx: StatementContext<'_>, case: &str) -> Result<(), Error> {
+    match cx.statement().and_then(Statement::returning) {
+        Some(_) => Err(Error::coded(
+            SqlState::UNSUPPORTED,
+            format!("RETURNING is not supported {case}; read the rows with SELECT"),
+        )),
+        None => Ok(()),
+    }
+}
+
+/// A mistake in a generated query, as one in `RETURNING`.
+fn reworded(cx: StatementContext<'_>, error: Error) -> Error {
+    let Error::Mistake { error, .. } = error else { return error };
+    let mut message = error.message.replace("in WHERE", "in RETURNING");
+    if matches!(cx.statement(), Some(Statement::Change(Change { others: Some(_), .. })))
+        && [SqlState::UNDEFINED_COLUMN, SqlState::UNDEFINED_TABLE].contains(&error.code)
+    {
+        message = format!("RETURNING shows no columns of FROM or USING: {message}");
+    }
+    cx.script.mistake(&SqlError { message, ..error })
+}

@@ -1,0 +1,104 @@
+//! `VACUUM` of tables and streams.
+
+use cortado_protocol::catalog::{CatalogRequest, ObjectKind, Stripes};
+use cortado_protocol::client::ClientRequest;
+use cortado_protocol::rights::Right;
+use cortado_protocol::stream::LetterFilter;
+
+use super::snapshots::holders::warn_of_snapshots;
+use super::tables::compaction::purge;
+use crate::answer::Answer;
+use crate::context::StatementContext;
+use crate::kind::Kind;
+use crate::names::target_table;
+use crate::runner::Runner;
+use crate::transaction::Transaction;
+use crate::views::snapshots;
+use crate::work::PLAN;
+use crate::{Error, requests, streams};
+
+pub(crate) async fn vacuum(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    name: Option<&str>,
+) -> Result<Answer, Error> {
+    txn.begin_statement();
+    txn.require_catalog().await?;
+    Box::pin(warn_of_snapshots(txn, runner, cx, name)).await?;
+    if vacuum_streams(txn, cx, name).await? && name.is_some() {
+        txn.end();
+        return Ok(Answer::Vacuumed);
+    }
+    let tables = match name {
+        Some(name) => vec![target_table(txn, cx, name, Stripes::NONE).await?.id],
+        None => txn.all(ObjectKind::Table).await?.into_iter().map(|(_, id)| id).collect(),
+    };
+    for table in tables {
+        purge(txn, runner, cx, table).await?;
+    }
+    txn.end();
+    if let Some(remote) =
+        txn.cluster().filter(|of| name.is_none() && of.port.caller().may(Right::Operate).is_ok())
+    {
+        remote.catalog.ask(CatalogRequest::FreeUnlisted).await?;
+    }
+    Ok(Answer::Vacuumed)
+}
+
+/// Vacuums the stream that a name stands for, or whose view it does, or else all that the caller owns. Returns
+/// whether there was any.
+async fn vacuum_streams(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    name: Option<&str>,
+) -> Result<bool, Error> {
+    let Some(port) = txn.port() else { return Ok(false) };
+    let (_, directory) = txn.streams().await?;
+    let mut all = Vec::new();
+    match name {
+        Some(name) => match txn.kind_of(name).await? {
+            Some(Kind::Stream) => all.extend(directory.stream(name)),
+            Some(Kind::View) => all.extend(directory.view(name).map(|view| view.stream)),
+            _ => {}
+        },
+        None => all.extend(
+            directory
+                .streams()
+                .into_iter()
+                .filter(|stream| stream.is_running() && stream.listed.owner == port.caller().name),
+        ),
+    }
+    for stream in &all {
+        port.caller().may_with(Right::Change, &stream.listed.owner)?;
+        stream.check_running()?;
+        let has_columns = stream.complete_schema(&*port).await?.0.plan.has_columns();
+        // The coordinator has read all acknowledged corrections before it answers.
+        snapshots::take((&*port, txn.shared()), stream, &[], &(0..0), cx.listener).await?;
+        let outcome = streams::vacuum(&*port, stream.job(), LetterFilter::default()).await?;
+        cx.warn_all(streams::left_by(&outcome));
+        // In a stream with windows, the events that came too late lie among the others.
+        let events = streams::status(&*port, stream.job()).await?.events;
+        let has_late = !has_columns && events.retired > 0;
+        if outcome.letters > 0 || has_late {
+            let late = if has_late { ", besides the events that came too late" } else { "" };
+            cx.warn(&format!(
+                "the stream keeps {} dead letters{late}; `cortado events dead delete --stream {} --containing TEXT` removes those with a text",
+                outcome.letters, stream.name));
+        }
+        if events.dead > outcome.letters {
+            cx.note(&format!("the rows of retired dead letters may quote values; `cortado events dead --stream {}` lists them", stream.name));
+        }
+    }
+    if !all.is_empty() {
+        let jobs = requests::list(&*port, |after| ClientRequest::JobStates { after }).await?.jobs;
+        let kept = jobs
+            .iter()
+            .filter(|of| !of.is_stream && of.plan == PLAN && !of.job.writes_table())
+            .count();
+        let results = if kept > 0 { format!("{kept} jobs and the") } else { "the".to_owned() };
+        cx.note(&format!(
+            "{results} kept results of earlier queries have what those have read, until they expire or `cortado delete JOB` removes them"));
+    }
+    Ok(!all.is_empty())
+}

@@ -1,0 +1,196 @@
+//! `CREATE MATERIALIZED VIEW`, `DROP MATERIALIZED VIEW` and `SHOW VIEWS`.
+
+pub(super) mod alter;
+mod definition;
+pub(super) mod retype;
+pub(super) mod successors;
+
+use cortado_engine::Type;
+use cortado_engine::sql::NewView;
+use cortado_engine::view::View;
+use cortado_protocol::catalog::{NameId, ObjectKind};
+use cortado_protocol::rights::Right;
+use cortado_protocol::view::{ViewRequest, ViewSpec, ViewStatus};
+use cortado_stream::time_text;
+
+use self::alter::replace_view;
+use self::definition::{define_view, draft_view};
+use self::successors::changed_view;
+use super::dependents::drop_readers;
+use crate::Error;
+use crate::answer::Answer;
+use crate::context::StatementContext;
+use crate::kind::Kind;
+use crate::names::{free_name, may_create, not_created, nothing_to_drop, warn_if_hidden};
+use crate::planner::Planner;
+use crate::planner::pins::resolve_plain_view;
+use crate::rows::Rows;
+use crate::runner::Runner;
+use crate::runner::staleness::outdated;
+use crate::sources::StreamSource;
+use crate::transaction::Transaction;
+use crate::views::named::NamedView;
+use crate::views::{options, requests};
+
+/// The columns of `SHOW VIEWS`.
+const COLUMNS: [(&str, Type); 12] = [
+    ("name", Type::Text),
+    ("stream", Type::Text),
+    ("window", Type::Text),
+    ("keys", Type::Text),
+    ("values", Type::Text),
+    ("sums", Type::Text),
+    ("state", Type::Text),
+    ("failed", Type::Int),
+    ("error", Type::Text),
+    ("complete_from", Type::Text),
+    ("query", Type::Text),
+    ("warning", Type::Text),
+];
+
+pub(super) async fn create_view(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    new: &NewView,
+) -> Result<Answer, Error> {
+    if new.replaces
+        && let Some(old) = changed_view(txn, cx, &new.name).await?
+    {
+        return replace_view(txn, runner, cx, old, new).await;
+    }
+    let spec = options::spec_of(new).map_err(|error| cx.script.mistake(&error))?;
+    let (port, _) = txn.streams().await?;
+    let (draft, StreamSource { stream, retention_ms, .. }) =
+        draft_view(txn, runner.planner(), cx, &new.query).await?;
+    port.caller().may_with(Right::Change, &stream.listed.owner)?;
+    let name = stream.name_of(&new.name);
+    if !may_create(txn, cx, Kind::View, &name, new.if_not_exists).await? {
+        return Ok(Answer::Unchanged);
+    }
+    stream.check_running()?;
+    if spec.retention_ms.is_some_and(|own| retention_ms.is_none_or(|of_stream| own < of_stream)) {
+        let warning = "the view's retention is shorter than its stream's; it keeps each window at least as long \
+                       as the stream keeps the window's events";
+        cx.warn(warning);
+    }
+    cx.warn_all(draft.warnings());
+
+    let definition = define_view(txn, runner, cx, draft).await?;
+    let joined = View::open(&definition).map_err(Error::BadInput)?.joined_tables();
+    let spec = ViewSpec { definition, ..spec };
+    free_name(txn, &name).await?;
+    if let Err(error) = requests::record(&*port, stream.job(), ViewRequest::Create(spec)).await {
+        return not_created(txn, cx, Kind::View, &name, new.if_not_exists, error).await;
+    }
+    for table in joined {
+        let note = format!(
+            "the view keeps the present rows of the table '{table}', and its queries warn of later changes"
+        );
+        cx.note(&note);
+    }
+    Ok(Answer::Defined { kind: Kind::View, name })
+}
+
+pub(super) async fn drop_view(
+    txn: &mut Transaction,
+    planner: &mut Planner,
+    cx: StatementContext<'_>,
+    name: &str,
+    if_exists: bool,
+    cascade: bool,
+) -> Result<Answer, Error> {
+    let (port, directory) = txn.streams().await?;
+    let Some(view) = directory.view(name) else {
+        return nothing_to_drop(txn, cx, Kind::View, name, if_exists).await;
+    };
+    view.stream.check_running()?;
+    drop_readers(txn, planner, cx, &[view.stream.job()], Some(view.name_id()), cascade).await?;
+    view.delete(&*port).await?;
+    Ok(Answer::Dropped { kind: Kind::View, name: name.to_owned() })
+}
+
+pub(super) async fn show_views(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    with_plain: bool,
+) -> Result<Answer, Error> {
+    let mut rows = if with_plain && txn.port().is_none() {
+        Vec::new()
+    } else {
+        materialized_views(txn, cx).await?
+    };
+    txn.catalog().await?.read_names();
+    for (name, id) in if with_plain { txn.all(ObjectKind::View).await? } else { Vec::new() } {
+        let view = resolve_plain_view(txn, id).await?;
+        let mut known =
+            vec![("name", name), ("state", "plain".to_owned()), ("query", view.query.text)];
+        known.extend((!view.changes.is_empty()).then(|| ("warning", view.changes.join("; "))));
+        rows.push(
+            COLUMNS
+                .map(|(column, _)| {
+                    known.iter().find(|(of, _)| *of == column).map(|(_, value)| value.clone())
+                })
+                .to_vec(),
+        );
+    }
+    rows.sort();
+    Rows::of(cx.folder(), &COLUMNS, rows).map(Answer::Rows)
+}
+
+async fn materialized_views(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+) -> Result<Vec<Vec<Option<String>>>, Error> {
+    let (port, directory) = txn.streams().await?;
+    let (mut rows, mut stream, mut statuses) = (Vec::new(), None, Vec::new());
+    for named in directory.views() {
+        let job = named.stream.job();
+        if stream.replace(job) != Some(job) {
+            statuses = requests::list(&*port, job).await?;
+        }
+        let Some(status) = statuses.iter().find(|of| of.id == named.id).cloned() else {
+            continue;
+        };
+        warn_if_hidden(txn, cx, &named.name(), NameId { stream: job, view: Some(named.id) })
+            .await?;
+        let cached = txn.shared().views.get(port.caller(), &named.name());
+        let open = match cached.filter(|of| of.id == named.id && of.stream.job() == job) {
+            None => named.open(&*port).await?,
+            cached => cached,
+        };
+        rows.extend(open.map(|open| row_of(named, status, &open.view)));
+    }
+    Ok(rows)
+}
+
+/// The values of [`COLUMNS`].
+fn row_of(named: NamedView, status: ViewStatus, view: &View) -> Vec<Option<String>> {
+    let (mut window, mut keys, mut values) = (None, Vec::new(), Vec::new());
+    let key_columns = view.key_columns();
+    for (at, column) in view.columns().iter().enumerate() {
+        match column.name.clone() {
+            name if view.window_column() == Some(at) => window = Some(name),
+            name if key_columns.contains(&at) => keys.push(name),
+            name => values.push(name),
+        }
+    }
+    let sums: Vec<_> =
+        view.sum_columns().into_iter().map(|at| view.columns()[at].name.clone()).collect();
+    let (name, stream) = (named.name(), named.stream);
+    let expired_ms = status.expired_ms.filter(|_| window.is_some());
+    vec![
+        Some(name.clone()),
+        Some(stream.name),
+        window,
+        Some(serde_json::Value::from(keys).to_string()),
+        Some(serde_json::Value::from(values).to_string()),
+        Some(serde_json::Value::from(sums).to_string()),
+        Some(if status.filling.is_some() { "filling" } else { "ready" }.to_owned()),
+        Some(status.failed.to_string()),
+        status.error,
+        status.from_ms.max(expired_ms).map(time_text),
+        Some(view.query().to_owned()),
+        outdated(&name, view),
+    ]
+}

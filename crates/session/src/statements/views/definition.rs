@@ -1,0 +1,50 @@
+//! Makes the definition of a materialized view from its query.
+
+use bytes::Bytes;
+use cortado_engine::sql::{Query, SqlState};
+use cortado_engine::view::Draft;
+
+use crate::Error;
+use crate::context::StatementContext;
+use crate::names::check_lasting;
+use crate::planner::Planner;
+use crate::runner::Runner;
+use crate::sources::StreamSource;
+use crate::transaction::Transaction;
+use crate::work::{not_planned, unrounded};
+
+/// Plans the query of a view. Returns its stream, too.
+pub(super) async fn draft_view(
+    txn: &mut Transaction,
+    planner: &mut Planner,
+    cx: StatementContext<'_>,
+    query: &Query,
+) -> Result<(Draft, StreamSource), Error> {
+    let (draft, mut sources) = planner.plan(txn, cx, |catalog| Draft::new(query, catalog)).await?;
+    check_lasting(&sources)?;
+    if sources.has_private {
+        let message =
+            "a materialized view can't read a system relation; copy it with CREATE TABLE … AS";
+        return Err(Error::coded(SqlState::UNSUPPORTED, message));
+    }
+    let source = sources.streams.remove(draft.stream()).ok_or_else(not_planned)?;
+    if sources.catalog.streams.values().any(|table| table.has_windows) {
+        return Err(source.stream.lacks_columns());
+    }
+    Ok((draft.with_fingerprints(&sources.catalog), source))
+}
+
+/// The definition of a view, with the present rows of the tables that it joins.
+pub(super) async fn define_view(
+    txn: &mut Transaction,
+    runner: &mut Runner,
+    cx: StatementContext<'_>,
+    draft: Draft,
+) -> Result<Bytes, Error> {
+    let mut results = Vec::new();
+    for query in draft.queries() {
+        results.push(runner.query(txn, cx, unrounded(query)).await?);
+    }
+    let results = results.iter().map(|rows| rows.report().open()).collect::<Result<Vec<_>, _>>()?;
+    draft.define(results).map_err(|error| cx.script.mistake(&error))
+}

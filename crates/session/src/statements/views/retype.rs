@@ -1,0 +1,60 @@
+//! Lets views follow a column of their stream to a wider type of number.
+//!
+//! The views go first, since a view can read a column as a wider type than the stream has. So a statement that is
+//! interrupted leaves no view that can't read an event.
+
+use std::sync::Arc;
+
+use cortado_engine::sql::SqlState;
+use cortado_engine::view::{EventColumn, Heir, View};
+use cortado_protocol::rights::Right;
+use cortado_protocol::view::ViewOptions;
+
+use super::successors::{ChangedView, has_retired, install_successor};
+use crate::Error;
+use crate::context::StatementContext;
+use crate::transaction::Transaction;
+use crate::views::requests;
+
+/// Replaces the views that read a column with another type, and removes them from `views`. It changes none unless all
+/// keep their history.
+pub(crate) async fn widen_views(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    views: &mut Vec<ChangedView>,
+    column: &EventColumn,
+) -> Result<(), Error> {
+    let port = Arc::clone(&txn.remote()?.port);
+    let is_narrow = |input: &EventColumn| input.name == column.name && input.ty != column.ty;
+    let mut widened = Vec::new();
+    for (named, old) in views.extract_if(.., |(_, old)| old.view.inputs().iter().any(is_narrow)) {
+        let refusal = |why: &str| {
+            let (view, column) = (named.name(), &column.name);
+            let message = format!("the view '{view}' reads the column '{column}', and {why}");
+            Error::coded(SqlState::DEPENDENTS, message)
+        };
+        cx.check_outside_of_transactions()?;
+        port.caller().may_with(Right::Change, &named.stream.listed.owner)?;
+        if !requests::has_protocol_25(&*port).await? {
+            return Err(refusal(
+                "can follow it once all nodes speak protocol 25; see `cortado nodes`",
+            ));
+        }
+        let unfit = |why: String| refusal(&format!("can't take the new type: {why}"));
+        let definition = old.view.with_input(column).map_err(unfit)?;
+        let new = View::open(&definition).map_err(unfit)?;
+        let keeps_history = Heir::new(&old.view, &new)
+            .is_some_and(|heir| heir.columns().iter().all(|(_, has_states)| *has_states));
+        if !keeps_history && has_retired(&*port, &named).await? {
+            return Err(refusal(
+                "the new type changes its keys or what it computes, so that its rows of retired events would not \
+                 fit; add another column with the same path, or replace the view first",
+            ));
+        }
+        widened.push(((named, old), definition));
+    }
+    for (old, definition) in widened {
+        install_successor(txn, cx, &old, ViewOptions::default(), definition, Vec::new()).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,138 @@
+//! Has a successor take the place of a view, and tells what that means for the rows of retired events.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cortado_engine::sql::SqlState;
+use cortado_engine::view::{Heir, View};
+use cortado_protocol::rights::Right;
+use cortado_protocol::view::{KeyRange, Succession, ViewOptions, ViewRequest};
+use cortado_stream::time_text;
+
+use crate::context::StatementContext;
+use crate::kind::Kind;
+use crate::port::Port;
+use crate::transaction::Transaction;
+use crate::views::named::{NamedView, OpenView};
+use crate::views::{gaps, requests, snapshots};
+use crate::{Error, streams, terms};
+
+/// A view that a statement may change.
+pub(super) type ChangedView = (NamedView, Arc<OpenView>);
+
+/// The materialized view that has a name, unless that stands for something else.
+pub(crate) async fn changed_view(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    name: &str,
+) -> Result<Option<ChangedView>, Error> {
+    if txn.kind_of(name).await? != Some(Kind::View) {
+        return Ok(None);
+    }
+    let (port, directory) = txn.streams().await?;
+    let Some(named) = directory.view(name) else { return Ok(None) };
+    cx.check_outside_of_transactions()?;
+    port.caller().may_with(Right::Change, &named.stream.listed.owner)?;
+    named.stream.check_running()?;
+    txn.require_catalog().await?;
+    txn.shared().views.forget(port.caller(), name);
+    let open = named.open(&*port).await?.ok_or_else(Error::stale)?;
+    Ok(Some((named, open)))
+}
+
+/// Replaces a view, and returns once the successor has its place. An empty definition is the view's own.
+pub(super) async fn install_successor(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    (named, old): &ChangedView,
+    options: ViewOptions,
+    definition: Bytes,
+    forgotten: Vec<u128>,
+) -> Result<(), Error> {
+    let (port, job) = (Arc::clone(&txn.remote()?.port), named.stream.job());
+    let new = (!definition.is_empty()).then(|| View::open(&definition));
+    let new = new.transpose().map_err(Error::BadInput)?;
+    let heir = Heir::new(&old.view, new.as_ref().unwrap_or(&old.view));
+    if let Some(heir) = heir.as_ref().filter(|_| new.is_some())
+        && (!heir.has_same_spelling_of_keys()
+            || !heir.has_same_spelling_of_states() && has_retired(&*port, named).await?)
+    {
+        require_protocol_25(&*port, named).await?;
+    }
+    let succession = Succession {
+        statement: terms::random(),
+        of: named.id,
+        has_same_keys: heir.is_some(),
+        columns: heir.as_ref().map(Heir::columns).unwrap_or_default(),
+        forgotten,
+    };
+    let request = ViewRequest::Replace(succession, options, definition);
+    requests::replace(&*port, (job, &named.name()), request, cx.listener).await?;
+    txn.shared().views.forget(port.caller(), &named.name());
+    txn.remote()?.forget_streams();
+    if let Some(heir) = heir.zip(new.as_ref()) {
+        tell_of_history(txn, cx, &*port, named, heir).await;
+    }
+    Ok(())
+}
+
+/// Says from when a new definition holds, and what it can't compute.
+async fn tell_of_history(
+    txn: &Transaction,
+    cx: StatementContext<'_>,
+    port: &dyn Port,
+    named: &NamedView,
+    (heir, new): (Heir<'_>, &View),
+) {
+    let (name, warn) = (named.name(), |text: &str| cx.warn(text));
+    let taken = snapshots::take((port, txn.shared()), &named.stream, &[], &(0..0), &()).await;
+    // The change has taken effect, so the statement must not fail.
+    let Ok(Some(snapshot)) = taken else {
+        return warn(&format!(
+            "the view '{name}' has changed, but its stream does not say which events are retired; \
+             queries of the view tell what it lacks"
+        ));
+    };
+    let Some(status) = snapshot.views.iter().find(|view| view.name == named.bare) else {
+        return;
+    };
+    let Some(from_ms) = snapshot.from_ms.filter(|from_ms| Some(*from_ms) != status.from_ms) else {
+        let note = format!("the change holds for all events of the view '{name}'");
+        return cx.note(&note);
+    };
+    cx.note(&format!(
+        "the change holds for the events from {} on; earlier ones are retired, and keep the values that they \
+         were counted with",
+        time_text(from_ms)
+    ));
+    let recomputed = heir.recomputed();
+    if !recomputed.is_empty() {
+        warn(&format!(
+            "the new expression of {} also applies to the rows of retired events; the earlier query gives the \
+             earlier values again",
+            recomputed.join(", ")
+        ));
+    }
+    for unknown in snapshot.unknown.get(&status.id).into_iter().flatten() {
+        gaps::of_columns(&name, new, unknown, &KeyRange::all()).inspect(|text| warn(text));
+    }
+}
+
+/// Whether the stream of a view has retired events.
+pub(super) async fn has_retired(port: &dyn Port, view: &NamedView) -> Result<bool, Error> {
+    Ok(streams::status(port, view.stream.job()).await?.retired_ms().is_some())
+}
+
+async fn require_protocol_25(port: &dyn Port, view: &NamedView) -> Result<(), Error> {
+    if requests::has_protocol_25(port).await? {
+        return Ok(());
+    }
+    Err(Error::coded(
+        SqlState::UNSUPPORTED,
+        format!(
+            "this change could lose what the view '{}' keeps of retired events, until all nodes speak protocol 25: \
+             finish the upgrade first; see `cortado nodes`",
+            view.name()
+        ),
+    ))
+}

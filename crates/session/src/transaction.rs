@@ -1,0 +1,267 @@
+//! The transaction of a session: one version of the catalog with what has changed in it, the blocks and the events that
+//! wait for the commit, and the way to the cluster. It begins when a statement first needs a name.
+
+pub(crate) mod attempts;
+mod commit;
+mod entries;
+mod events;
+mod lanes;
+mod names;
+mod private;
+mod snapshots;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cortado_engine::blocks::Blocks;
+use cortado_engine::sql::{NamedQuery, SqlState};
+use cortado_protocol::catalog::{Object, Objects, Stripes};
+use cortado_protocol::client::MemberState;
+use cortado_protocol::job::JobStatus;
+use cortado_protocol::part::{PartId, PartKind};
+use cortado_protocol::{JobId, Rules};
+use cortado_sdk::publisher::Withdrawal;
+
+use crate::error::Error;
+use crate::port::Port;
+use crate::remote::Remote;
+use crate::shared::Shared;
+use crate::streams::lines::Lines;
+use crate::streams::port::StreamPort;
+use crate::tables::{CatalogTransaction, Table, TemporaryTables, definition_of};
+use crate::views::directory::Directory;
+use crate::views::named::NamedStream;
+use crate::{local, terms};
+
+/// The time before a statement looks again whether the catalog has a leader.
+const LEADER_PAUSE: Duration = Duration::from_millis(100);
+
+/// The present transaction of a session, and what the earlier ones have left in this process.
+pub(crate) struct Transaction {
+    remote: Option<Remote>,
+    shared: Arc<Shared>,
+    /// The objects of a session without a cluster.
+    kept: Vec<Object>,
+    /// The blocks that no cluster has.
+    blocks: Blocks,
+    /// The temporary tables after the last commit.
+    temporary: TemporaryTables,
+    /// The blocks of temporary tables and of system relations. Only copies of them leave this process.
+    private: Blocks,
+    /// What it has read and changed of the catalog.
+    catalog: Option<CatalogTransaction>,
+    /// What it has inserted into a stream.
+    events: Option<NewEvents>,
+    /// Frees the lane of the present statement, if that is given up.
+    withdrawal: Option<Withdrawal<StreamPort>>,
+    /// The value of `now()`, since the Unix epoch.
+    now: Duration,
+}
+
+/// Checked events that are not sent yet.
+#[derive(Clone)]
+pub(crate) struct NewEvents {
+    pub(crate) stream: NamedStream,
+    /// The schema set that has checked them.
+    pub(crate) set: Option<u32>,
+    pub(crate) lines: Lines,
+}
+
+/// A transaction with its blocks and its events, as it was at a savepoint.
+#[derive(Clone)]
+pub(crate) struct Saved(CatalogTransaction, [Blocks; 2], Option<NewEvents>);
+
+impl Transaction {
+    pub(crate) fn new(remote: Option<Remote>, shared: Arc<Shared>) -> Self {
+        let (kept, blocks, temporary, private, catalog, events, withdrawal, now) =
+            Default::default();
+        Self { remote, shared, kept, blocks, temporary, private, catalog, events, withdrawal, now }
+    }
+
+    /// Forgets the transaction, and takes the time of the next one.
+    pub(crate) fn begin_next(&mut self) {
+        self.end();
+        self.now = terms::now();
+    }
+
+    pub(crate) const fn now(&self) -> Duration {
+        self.now
+    }
+
+    /// Forgets what an earlier statement has seen of the cluster.
+    pub(crate) fn begin_statement(&mut self) {
+        self.remote.iter_mut().for_each(Remote::begin_statement);
+    }
+
+    /// From now on, a cancellation meets no commit of the statement.
+    pub(crate) fn end_statement(&mut self) {
+        self.remote.iter_mut().for_each(|remote| remote.catalog.has_sent = false);
+    }
+
+    /// Frees the lane and cancels the job of a statement that was given up. Returns the state of that job.
+    pub(crate) async fn cancel(&mut self) -> Result<Option<JobStatus>, Error> {
+        if let Some(withdrawal) = self.withdrawal.take() {
+            withdrawal.send().await;
+        }
+        match self.cluster() {
+            None => Ok(None),
+            Some(remote) => remote.cancel().await,
+        }
+    }
+
+    /// The caches and the rounds of this process.
+    pub(crate) const fn shared(&self) -> &Arc<Shared> {
+        &self.shared
+    }
+
+    /// The cluster, if there is one.
+    pub(crate) const fn cluster(&mut self) -> Option<&mut Remote> {
+        self.remote.as_mut()
+    }
+
+    /// The way to the cluster, if there is one.
+    pub(crate) fn port(&self) -> Option<Arc<dyn Port>> {
+        self.remote.as_ref().map(|remote| Arc::clone(&remote.port))
+    }
+
+    /// The cluster, for a statement about streams.
+    pub(crate) fn remote(&mut self) -> Result<&mut Remote, Error> {
+        self.cluster().ok_or_else(|| Error::BadInput(
+            "streams and their views need a cluster: start one with `cortado local up --dir DIR`, and name it \
+             with --cluster DIR".to_owned()))
+    }
+
+    /// The way to the cluster, and its streams.
+    pub(crate) async fn streams(&mut self) -> Result<(Arc<dyn Port>, Arc<Directory>), Error> {
+        self.catalog().await?;
+        let remote = self.remote()?;
+        Ok((Arc::clone(&remote.port), remote.directory().await?))
+    }
+
+    /// The owner of what the session creates.
+    pub(crate) fn me(&self) -> String {
+        self.remote.as_ref().map_or(local::OWNER, |remote| &remote.port.caller().name).to_owned()
+    }
+
+    /// The slots and the rules of new work.
+    pub(crate) async fn terms(&mut self) -> Result<(u8, Rules), Error> {
+        match self.cluster() {
+            Some(remote) => remote.terms().await.map(|terms| (terms.slots, terms.rules)),
+            None => Ok((local::SLOTS, Rules::NEWEST)),
+        }
+    }
+
+    pub(crate) async fn rules(&mut self) -> Result<Rules, Error> {
+        Ok(self.terms().await?.1)
+    }
+
+    /// Its version of the catalog, which the first call lists.
+    pub(crate) async fn catalog(&mut self) -> Result<&mut CatalogTransaction, Error> {
+        let listed = match (self.catalog.take(), &mut self.remote) {
+            (Some(transaction), _) => return Ok(self.catalog.insert(transaction)),
+            (None, Some(remote)) => remote.begin().await?,
+            (None, None) => Objects { objects: self.kept.clone(), ..Objects::default() }.into(),
+        };
+        let mut transaction = CatalogTransaction::new(listed);
+        transaction.temporary = self.temporary.clone();
+        Ok(self.catalog.insert(transaction))
+    }
+
+    pub(crate) async fn save(&mut self) -> Result<Saved, Error> {
+        let catalog = self.catalog().await?.clone();
+        Ok(Saved(catalog, [self.blocks.clone(), self.private.clone()], self.events.clone()))
+    }
+
+    pub(crate) fn rewind(&mut self, Saved(earlier, blocks, events): Saved) {
+        self.events = events;
+        self.catalog = Some(self.catalog.take().unwrap_or_default().rewound(earlier));
+        [self.blocks, self.private] = blocks;
+    }
+
+    pub(crate) async fn has_catalog(&mut self) -> Result<bool, Error> {
+        self.catalog().await?;
+        Ok(self.remote.as_ref().is_none_or(|remote| remote.catalog.has_begun()))
+    }
+
+    /// Refuses what a cluster can't do before its catalog has begun.
+    pub(crate) async fn require_catalog(&mut self) -> Result<(), Error> {
+        let message = "this statement needs the catalog, which begins once all nodes run this release; see `cortado nodes`";
+        self.has_catalog()
+            .await?
+            .then_some(())
+            .ok_or_else(|| Error::coded(SqlState::UNSUPPORTED, message))
+    }
+
+    /// Whether W nodes are there to keep a result. The transaction's list often tells that without another request.
+    pub(crate) async fn can_keep(&mut self) -> Result<bool, Error> {
+        let is_alone = self.catalog.as_ref().map(CatalogTransaction::is_provisional);
+        let remote = self.remote()?;
+        Ok(match (remote.terms().await?.durability.min_copies, is_alone) {
+            (1, _) | (2, Some(false)) => true,
+            (_, Some(true)) => false,
+            (needed, _) => {
+                let members = remote.port.terms().await?.0.members;
+                members.iter().filter(|of| of.state != MemberState::Down).count() >= needed.into()
+            }
+        })
+    }
+
+    /// The version of the transaction, for a job that commits without it. The catalog takes that version for the state
+    /// that the job has seen, so the statement begins again if its list had no leader.
+    pub(crate) async fn confirmed_version(&mut self) -> Result<u64, Error> {
+        let transaction = self.catalog().await?;
+        if !transaction.is_provisional() {
+            return Ok(transaction.version());
+        }
+        tokio::time::sleep(LEADER_PAUSE).await;
+        let message = "the catalog has no leader, so nothing was stored; see `cortado nodes`. It is safe to try again";
+        Err(Error::Unreachable(SqlState::SERIALIZATION.tag(message)))
+    }
+
+    /// An id for a new object, or for new parts.
+    pub(crate) async fn new_id(&mut self) -> Result<PartId, Error> {
+        let version = self.catalog().await?.version();
+        Ok(PartId { version, kind: PartKind::Writer, creates: false, random: terms::random() })
+    }
+
+    /// An object with its content. The transaction depends on these of its rows.
+    pub(crate) async fn object(&mut self, id: JobId, rows: Stripes) -> Result<Object, Error> {
+        let is_brief = self.catalog().await?.object(id).is_some_and(|of| of.content.is_none());
+        if let Some(remote) = self.cluster().filter(|_| is_brief) {
+            let later = remote.catalog.list_with(id).await?;
+            self.catalog().await?.complete(&later);
+        }
+        let transaction = self.catalog().await?;
+        transaction.read(id, rows);
+        transaction.object(id).filter(|of| of.content.is_some()).cloned().ok_or_else(Error::stale)
+    }
+
+    /// The same as a table.
+    pub(crate) async fn table(&mut self, id: JobId, rows: Stripes) -> Result<Table, Error> {
+        let object = self.object(id, rows).await?;
+        self.table_of(&object).await
+    }
+
+    /// Reads an object that has its content.
+    pub(crate) async fn table_of(&mut self, object: &Object) -> Result<Table, Error> {
+        let loads = match self.cluster() {
+            Some(remote) => remote.describe(object).await?,
+            None => Vec::new(),
+        };
+        let temporary = self.temporary().get(object.id).map(|(_, on_commit)| on_commit);
+        Ok(Table { temporary, ..Table::of(object, &loads)? })
+    }
+
+    /// The plain view with an id.
+    pub(crate) async fn query(&mut self, id: JobId) -> Result<NamedQuery, Error> {
+        definition_of(&self.object(id, Stripes::NONE).await?)
+    }
+
+    /// See [`Port::lengthen`].
+    pub(crate) async fn lengthen(&self) -> Result<(), Error> {
+        match &self.remote {
+            Some(remote) => remote.port.lengthen().await,
+            None => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,120 @@
+//! Ends a transaction. Its small parts stay in this process until then, or until a job reads them.
+
+use std::collections::BTreeSet;
+
+use cortado_engine::blocks::Blocks;
+use cortado_engine::{Block, Plan};
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::{Object, ObjectKind};
+use cortado_protocol::client::ClientRequest;
+use cortado_protocol::kept::KeptResult;
+use futures_util::future::{try_join, try_join_all};
+
+use super::Transaction;
+use crate::error::Error;
+use crate::remote::blocks;
+use crate::tables::{CatalogTransaction, compaction};
+
+/// Most bytes of the blocks that wait for the commit.
+const UNSENT_BYTES: usize = 16 << 20;
+
+impl Transaction {
+    /// The blocks that a plan reads, and that no cluster has.
+    pub(crate) fn own_blocks(&self, plan: &Plan) -> Blocks {
+        if self.blocks.is_empty() && self.private.is_empty() {
+            return Blocks::new();
+        }
+        let own = |part| Some((part, self.blocks.get(&part).or(self.private.get(&part))?.clone()));
+        plan.wanted_blocks().iter().filter_map(|(wanted, _)| own(wanted.part)).collect()
+    }
+
+    /// Takes the blocks that a job in this process has made.
+    pub(crate) async fn keep(&mut self, blocks: Blocks) -> Result<(), Error> {
+        self.blocks.extend(blocks);
+        let bytes: usize =
+            self.blocks.values().flat_map(|part| part.values()).map(Block::len).sum();
+        if bytes > UNSENT_BYTES {
+            self.send(self.blocks.keys().copied().collect()).await
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Puts these parts on W disks, unless they are there.
+    pub(crate) async fn send(&mut self, parts: BTreeSet<JobId>) -> Result<(), Error> {
+        let Some(remote) = &mut self.remote else { return Ok(()) };
+        let slots = remote.terms().await?.slots;
+        blocks::put(
+            &*remote.port,
+            slots,
+            self.blocks.extract_if(.., |part, _| parts.contains(part)).collect(),
+        )
+        .await
+    }
+
+    /// Drops the blocks that no table has.
+    pub(crate) fn drop_unlisted(&mut self) {
+        self.drop_unlisted_private();
+        if !self.blocks.is_empty() {
+            let objects =
+                self.kept.iter().chain(self.catalog.iter().flat_map(CatalogTransaction::objects));
+            let listed = BTreeSet::from_iter(
+                objects.flat_map(|of| &of.content).flat_map(|of| &of.parts).map(|part| part.id),
+            );
+            self.blocks.retain(|part, _| listed.contains(part));
+        }
+    }
+
+    /// Makes the changes of the transaction durable. Returns those of its tables whose compaction is behind.
+    pub(crate) async fn commit(&mut self) -> Result<Vec<JobId>, Error> {
+        self.commit_with(None).await
+    }
+
+    /// The same. A result goes to its disks beside the blocks.
+    pub(crate) async fn commit_with(
+        &mut self,
+        result: Option<KeptResult>,
+    ) -> Result<Vec<JobId>, Error> {
+        let crowded = self.commit_to_catalog(result).await?;
+        self.temporary = self.temporary().clone().committed();
+        Ok(crowded)
+    }
+
+    async fn commit_to_catalog(&mut self, result: Option<KeptResult>) -> Result<Vec<JobId>, Error> {
+        let Some((transaction, commit)) =
+            self.catalog.as_ref().and_then(|of| Some((of, of.commit()?)))
+        else {
+            return Ok(Vec::new());
+        };
+        let is_crowded = |of: &&Object| {
+            of.kind == ObjectKind::Table
+                && of.content.iter().any(|content| !compaction::crowd(&content.parts).is_empty())
+        };
+        let edited = commit.edits.iter().filter_map(|edit| transaction.object(edit.object));
+        let crowded = edited.filter(is_crowded).map(|of| of.id).collect();
+        if self.remote.is_none() {
+            self.kept = transaction.objects().cloned().collect();
+            return Ok(crowded);
+        }
+        self.require_catalog().await?;
+        let port = self.remote()?.port.clone();
+        let kept = try_join_all(result.map(|result| port.ask(ClientRequest::Keep(result.into()))));
+        let added = commit.edits.iter().flat_map(|edit| &edit.added).map(|part| part.id).collect();
+        try_join(self.send(added), kept).await?;
+        self.remote()?.catalog.commit(commit).await.map(|()| crowded)
+    }
+
+    /// Goes on with a new transaction. The lease of this one stays, so that one can commit its parts.
+    pub(crate) fn renew(&mut self) {
+        self.catalog = None;
+    }
+
+    /// Forgets the transaction, committed or not. Returns the objects that it has touched.
+    pub(crate) fn end(&mut self) -> Vec<JobId> {
+        let ended = self.catalog.take();
+        self.events = None;
+        self.drop_unlisted();
+        self.remote.iter_mut().for_each(|remote| remote.catalog.end_lease());
+        ended.iter().flat_map(CatalogTransaction::touched).collect()
+    }
+}

@@ -1,0 +1,226 @@
+//! Lists the tables, streams and views with their definitions, for the system relations.
+//!
+//! As in PostgreSQL, a transaction does not depend on what it reads there. Otherwise any `CREATE` would be in conflict with all
+//! transactions in which a driver has looked for a table.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use cortado_engine::sql::{Constraints, Declared, HIDDEN, NamedQuery, StoredColumn};
+use cortado_engine::{Field, Type};
+use cortado_protocol::catalog::{NameId, Object, ObjectKind};
+use cortado_stream::{Column, implied_columns};
+use futures_util::{StreamExt, stream};
+
+use super::Transaction;
+use crate::error::Error;
+use crate::kind::Kind;
+use crate::port::Port;
+use crate::shared::Listed;
+use crate::system::{Entry, Layout, Schema, Shape, Shapes};
+use crate::tables::definition_of;
+use crate::views::named::{NamedStream, NamedView};
+
+/// Definitions of streams or views that are fetched at the same time.
+const AT_ONCE: usize = 16;
+
+/// What a session sees.
+#[derive(Default)]
+pub(crate) struct Entries {
+    pub(crate) by_id: BTreeMap<NameId, Entry>,
+    /// The definitions that the next list need not read again.
+    pub(crate) shapes: Shapes,
+    /// Why some have no columns.
+    pub(crate) warnings: Vec<String>,
+}
+
+impl Entries {
+    /// `None` if it was dropped since it was listed. One that is damaged hides no others.
+    fn checked(
+        &mut self,
+        key: Option<(NameId, u64)>,
+        shape: Result<Option<Arc<Shape>>, Error>,
+    ) -> Result<Option<Arc<Shape>>, Error> {
+        match shape {
+            Ok(shape) => {
+                self.shapes.extend(key.zip(shape.clone()));
+                Ok(shape)
+            }
+            Err(Error::NotFound(_)) => Ok(None),
+            Err(Error::Incomplete(why)) => {
+                self.warnings.push(why);
+                Ok(Some(Arc::default()))
+            }
+            Err(error) => Err(error),
+        }
+    }
+}
+
+impl Transaction {
+    /// Lists all. Of the definitions it reads only those of streams, and those that are not `known`.
+    pub(crate) async fn entries(&mut self, known: &Shapes) -> Result<Entries, Error> {
+        let (transaction, me, mut all) =
+            (self.catalog().await?.clone(), self.me(), Entries::default());
+        let mut objects = Vec::from_iter(
+            transaction.objects().filter(|of| of.exists && !of.name.starts_with(HIDDEN)),
+        );
+        // A list has the contents of objects that follow each other by name.
+        objects.sort_by_key(|of| &of.name);
+        if self.remote.is_some() {
+            let own =
+                objects.iter().filter(|of| of.owner == me).map(|of| of.name.clone()).collect();
+            self.add_streams(known, own, &mut all).await?;
+        }
+        let (mut namesakes, mut later) = (BTreeMap::<String, usize>::new(), None);
+        for name in objects.iter().map(|of| &of.name).chain(all.by_id.values().map(|of| &of.name)) {
+            *namesakes.entry(name.clone()).or_default() += 1;
+        }
+        let temporary = Vec::from_iter(transaction.temporary.objects());
+        for (schema, objects) in [(Schema::Public, objects), (Schema::Temporary, temporary)] {
+            for object in objects {
+                // What the transaction has changed has no version yet.
+                let id = NameId::of(object.id);
+                let key = (object.changed > 0 && !transaction.is_provisional())
+                    .then_some((id, object.changed));
+                let (key, shape) = match key.and_then(|key| known.get(&key)) {
+                    Some(shape) => (key, Ok(Some(Arc::clone(shape)))),
+                    None => match self.with_content(object, &mut later).await? {
+                        Some(now) => (
+                            key.filter(|_| now.changed == object.changed),
+                            self.shape_of(&now).await.map(Some),
+                        ),
+                        None => continue,
+                    },
+                };
+                let Some(shape) = all.checked(key, shape)? else { continue };
+                let is_short = object.owner == me
+                    || namesakes.get(&object.name) == Some(&1)
+                        && Layout::named(&object.name).is_none();
+                let name = if is_short { object.name.clone() } else { object.full_name() };
+                all.by_id.insert(
+                    id,
+                    Entry {
+                        kind: object.kind.into(),
+                        schema,
+                        name,
+                        owner: object.owner.clone(),
+                        shape,
+                    },
+                );
+            }
+        }
+        Ok(all)
+    }
+
+    /// An object with its content, which a `later` list has if the transaction's lacks it. `None` if it is dropped by then.
+    async fn with_content(
+        &mut self,
+        object: &Object,
+        later: &mut Option<Listed>,
+    ) -> Result<Option<Object>, Error> {
+        if object.content.is_some() {
+            return Ok(Some(object.clone()));
+        }
+        let lacks =
+            |list: &Listed| list.objects.get(&object.id).is_some_and(|of| of.content.is_none());
+        if later.as_ref().is_none_or(lacks) {
+            self.lengthen().await?;
+            *later = Some(self.remote()?.catalog.list_with(object.id).await?);
+        }
+        Ok(later.as_ref().and_then(|list| list.objects.get(&object.id)).cloned())
+    }
+
+    async fn shape_of(&mut self, object: &Object) -> Result<Arc<Shape>, Error> {
+        if object.kind == ObjectKind::Table {
+            let table = self.table_of(object).await?;
+            return Ok(Arc::new(Shape {
+                bytes: Some(table.bytes()),
+                columns: table.columns,
+                query: None,
+            }));
+        }
+        let NamedQuery { text, columns, .. } = definition_of(object)?;
+        let columns = columns.into_iter().map(|(_, name)| StoredColumn::new(name, Type::Text));
+        Ok(Arc::new(Shape { columns: columns.collect(), query: Some(text), bytes: None }))
+    }
+
+    /// Adds the streams and their views. Those whose names are `taken` are named by their ids.
+    async fn add_streams(
+        &mut self,
+        known: &Shapes,
+        mut taken: BTreeSet<String>,
+        all: &mut Entries,
+    ) -> Result<(), Error> {
+        let (port, directory) = self.streams().await?;
+        let (port, schema) = (&*port, Schema::Public);
+        let mut streams = stream::iter(directory.streams())
+            .map(|of| async move { (of_stream(port, &of).await, of) })
+            .buffered(AT_ONCE);
+        while let Some((shape, NamedStream { name, listed, is_replaced })) = streams.next().await {
+            let Some(shape) = all.checked(None, shape)? else { continue };
+            let name = if !is_replaced && taken.insert(name.clone()) {
+                name
+            } else {
+                listed.id.stream.to_string()
+            };
+            all.by_id.insert(
+                listed.id,
+                Entry { kind: Kind::Stream, schema, name, owner: listed.owner, shape },
+            );
+        }
+        let mut views = stream::iter(directory.views())
+            .map(|of| async move { (of_view(port, &of, known).await, of) })
+            .buffered(AT_ONCE);
+        while let Some((shape, view)) = views.next().await {
+            let (key, name) = (key_of(&view), view.name());
+            let Some(shape) = all.checked(Some(key), shape)? else { continue };
+            let has_name = !taken.contains(&name)
+                && directory.view(&name).is_some_and(|of| key_of(&of) == key);
+            let name = if has_name { name } else { format!("{}:{}", view.stream.job(), view.bare) };
+            all.by_id.insert(
+                key.0,
+                Entry { kind: Kind::View, schema, name, owner: view.stream.listed.owner, shape },
+            );
+        }
+        Ok(())
+    }
+}
+
+/// The definition of a materialized view never changes.
+fn key_of(view: &NamedView) -> (NameId, u64) {
+    (NameId { stream: view.stream.job(), view: Some(view.id) }, 0)
+}
+
+async fn of_view(
+    port: &dyn Port,
+    view: &NamedView,
+    known: &Shapes,
+) -> Result<Option<Arc<Shape>>, Error> {
+    if let Some(shape) = known.get(&key_of(view)) {
+        return Ok(Some(Arc::clone(shape)));
+    }
+    let Some(open) = view.open(port).await? else { return Ok(None) };
+    Ok(Some(Arc::new(Shape {
+        bytes: None,
+        columns: plain(open.view.columns()),
+        query: Some(open.view.query().to_owned()),
+    })))
+}
+
+async fn of_stream(port: &dyn Port, stream: &NamedStream) -> Result<Option<Arc<Shape>>, Error> {
+    let schema = stream.schema(port).await?;
+    let column = |of: &Column| StoredColumn {
+        declared: of.digits().map(|(whole, scale)| Declared::Digits(whole + scale)),
+        constraints: Constraints { not_null: of.is_required(), ..Constraints::default() },
+        ..StoredColumn::new(of.name(), of.ty())
+    };
+    let columns = match schema.plan.has_columns() {
+        true => schema.columns.iter().map(column).collect(),
+        false => plain(&implied_columns()),
+    };
+    Ok(Some(Arc::new(Shape { columns, ..Shape::default() })))
+}
+
+fn plain(fields: &[Field]) -> Vec<StoredColumn> {
+    fields.iter().map(|of| StoredColumn::new(&of.name, of.ty)).collect()
+}

@@ -1,0 +1,132 @@
+//! What a name stands for. Each owner has names of its own, and `OWNER:NAME` reaches those of another one.
+
+use cortado_engine::sql::{HIDDEN, PUBLIC};
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::{Object, ObjectKind};
+
+use super::Transaction;
+use crate::error::Error;
+use crate::kind::Kind;
+use crate::requests;
+use crate::views::named::NamedView;
+
+impl Transaction {
+    /// The objects that statements can name.
+    async fn listed(&mut self) -> Result<impl Iterator<Item = &Object>, Error> {
+        Ok(self.catalog().await?.objects().filter(|of| !of.name.starts_with(HIDDEN)))
+    }
+
+    /// The object of the catalog with a name, or the beginning of one, without its content. The caller's own comes first.
+    pub(crate) async fn named(&mut self, name: &str) -> Result<Option<Object>, Error> {
+        let name = name.strip_prefix(PUBLIC).unwrap_or(name);
+        let (me, is_qualified) =
+            (self.me(), |of: &Object| name.split_once(':') == Some((&of.owner, &of.name)));
+        let named = self.listed().await?.filter(|of| of.name == name || is_qualified(of));
+        let best =
+            named.max_by_key(|of| (of.owner == me && of.name == name, is_qualified(of), of.exists));
+        Ok(best.map(|of| Object {
+            name: of.name.clone(),
+            owner: of.owner.clone(),
+            content: None,
+            ..*of
+        }))
+    }
+
+    /// What a statement means by a name: a temporary table, or else like [`Transaction::resolve_public`].
+    pub(crate) async fn resolve(&mut self, name: &str) -> Result<Option<Object>, Error> {
+        match self.temporary().named(name) {
+            Some(table) => Ok(Some(table.clone())),
+            None => self.resolve_public(name).await,
+        }
+    }
+
+    /// Like [`Transaction::named`], unless a stream or a materialized view hides it.
+    ///
+    /// # Errors
+    /// If several owners have given that name, and the caller is none of them.
+    pub(crate) async fn resolve_public(&mut self, name: &str) -> Result<Option<Object>, Error> {
+        let name = name.strip_prefix(PUBLIC).unwrap_or(name);
+        let found = self.named(name).await?;
+        if found.as_ref().is_none_or(|of| of.owner == self.me()) {
+            return Ok(found);
+        }
+        if matches!(self.public_kind_of(name).await?, Some(Kind::Stream | Kind::View)) {
+            return Ok(None);
+        }
+        let named = self.listed().await?.filter(|of| of.name == name && of.exists);
+        let mut owners = Vec::from_iter(named.map(|of| format!("\"{}:{name}\"", of.owner)));
+        owners.sort();
+        match owners.len() {
+            0 | 1 => Ok(found),
+            _ => Err(Error::BadInput(format!(
+                "several owners have a table '{name}'; write {}",
+                owners.join(" or ")
+            ))),
+        }
+    }
+
+    /// What kind of thing a statement means by a name.
+    pub(crate) async fn kind_of(&mut self, name: &str) -> Result<Option<Kind>, Error> {
+        match self.temporary().named(name) {
+            Some(_) => Ok(Some(Kind::Table)),
+            None => self.public_kind_of(name).await,
+        }
+    }
+
+    /// A client can give its table the name of a stream or a view that it does not see. So a table comes first only for
+    /// its owner, and last for all others.
+    pub(crate) async fn public_kind_of(&mut self, name: &str) -> Result<Option<Kind>, Error> {
+        let found = self.named(name).await?.filter(|of| of.exists);
+        let kind = found.as_ref().map(|of| of.kind.into());
+        if self.remote.is_none() || found.is_some_and(|of| of.owner == self.me()) {
+            return Ok(kind);
+        }
+        let (_, directory) = self.streams().await?;
+        if directory.stream(name).is_some() {
+            return Ok(Some(Kind::Stream));
+        }
+        Ok(directory.view(name).map(|_| Kind::View).or(kind))
+    }
+
+    /// The objects of a kind, ordered by name, each with its shortest name.
+    pub(crate) async fn all(&mut self, kind: ObjectKind) -> Result<Vec<(String, JobId)>, Error> {
+        let (me, mut names) = (self.me(), Vec::new());
+        let mut listed = Vec::from_iter(self.listed().await?);
+        listed.sort_by_key(|of| (&of.name, &of.owner));
+        for alike in listed.chunk_by(|a, b| a.name == b.name) {
+            for of in alike.iter().filter(|of| of.exists && of.kind == kind) {
+                names.push((
+                    if alike.len() == 1 || of.owner == me {
+                        of.name.clone()
+                    } else {
+                        of.full_name()
+                    },
+                    of.id,
+                ));
+            }
+        }
+        Ok(names)
+    }
+
+    /// The names of all tables, streams and views.
+    pub(crate) async fn names(&mut self) -> Result<Vec<String>, Error> {
+        let all = [self.all(ObjectKind::Table).await?, self.all(ObjectKind::View).await?];
+        let mut names = Vec::from_iter(all.into_iter().flatten().map(|(name, _)| name));
+        names.extend(self.temporary().objects().map(|of| of.name.clone()));
+        if self.remote.is_some() {
+            let (_, directory) = self.streams().await?;
+            names.extend(directory.streams().into_iter().map(|stream| stream.name));
+            names.extend(directory.views().iter().map(NamedView::name));
+        }
+        Ok(names)
+    }
+
+    /// The load that has begun to create a table, and has not ended.
+    pub(crate) async fn unfinished(&mut self, name: &str) -> Result<Option<JobId>, Error> {
+        let Some(table) = self.named(name).await?.filter(|of| !of.exists) else { return Ok(None) };
+        Ok(requests::state(&*self.remote()?.port, table.id)
+            .await?
+            .filter(|state| !state.is_final())
+            .map(|_| table.id))
+    }
+}

@@ -1,0 +1,120 @@
+//! Finds snapshots, and reads and writes their manifests.
+
+use cortado_engine::blocks::{pack_text, unpack_text};
+use cortado_engine::sql::SqlState;
+use cortado_protocol::catalog::{Content, Object, ObjectKind, Stripes};
+use cortado_protocol::part::{Part, PartKind};
+use cortado_protocol::{JobId, client_key};
+use serde_json::json;
+
+use super::Transaction;
+use crate::error::Error;
+use crate::remote::blocks;
+use crate::snapshot::{Definition, PREFIX, Snapshot, snapshot_name};
+
+/// A snapshot as it is listed.
+pub(crate) struct NamedSnapshot {
+    pub(crate) id: JobId,
+    pub(crate) name: String,
+    pub(crate) owner: String,
+}
+
+impl NamedSnapshot {
+    pub(crate) fn full_name(&self) -> String {
+        format!("{}:{}", self.owner, self.name)
+    }
+}
+
+impl Transaction {
+    /// The snapshots that the caller may see.
+    pub(crate) async fn snapshots(&mut self) -> Result<Vec<NamedSnapshot>, Error> {
+        let listed = |of: &Object| {
+            Some(NamedSnapshot {
+                id: of.id,
+                name: snapshot_name(of)?.to_owned(),
+                owner: of.owner.clone(),
+            })
+        };
+        Ok(self.catalog().await?.objects().filter_map(listed).collect())
+    }
+
+    /// The caller's snapshot with a name, or else the only one.
+    pub(crate) async fn snapshot_named(
+        &mut self,
+        name: &str,
+    ) -> Result<Option<NamedSnapshot>, Error> {
+        let (mut named, me) = (self.snapshots().await?, self.me());
+        named.retain(|of| of.name == name || of.full_name() == name);
+        named.sort_by_key(|of| of.owner == me);
+        if named.len() > 1 && named.iter().all(|of| of.owner != me) {
+            let names = Vec::from_iter(named.iter().map(NamedSnapshot::full_name)).join(" or ");
+            return Err(Error::BadInput(format!(
+                "several owners have a snapshot '{name}'; write {names}, in quotes"
+            )));
+        }
+        Ok(named.pop())
+    }
+
+    pub(crate) async fn open_snapshot(
+        &mut self,
+        listed: &NamedSnapshot,
+    ) -> Result<Snapshot, Error> {
+        let parts = self.object(listed.id, Stripes::NONE).await?.content.unwrap_or_default().parts;
+        let unreadable = || {
+            Error::Incomplete(format!(
+                "the snapshot '{}' can't be read; is it of a newer version?",
+                listed.name
+            ))
+        };
+        let (manifest, parts) = parts.split_last().ok_or_else(unreadable)?;
+        let manifest = unpack_text(&blocks::first_of(&*self.remote()?.port, manifest).await?);
+        manifest.and_then(|manifest| Snapshot::of(&manifest, parts)).ok_or_else(unreadable)
+    }
+
+    /// Adds a snapshot of the caller to the transaction.
+    pub(crate) async fn put_snapshot(
+        &mut self,
+        name: &str,
+        Snapshot { members, mut parts }: Snapshot,
+    ) -> Result<(), Error> {
+        let (owner, id, (slots, _)) = (self.me(), self.new_id().await?, self.terms().await?);
+        let packed = pack_text(json!(members).to_string(), client_key(&owner))
+            .filter(|(_, block)| block.len() <= blocks::PUT_BYTES);
+        let (tally, block) = packed.ok_or_else(|| {
+            Error::coded(
+                SqlState::LIMIT,
+                "the definitions are too long for one snapshot; let each owner create one",
+            )
+        })?;
+        let (manifest, bytes, hash) =
+            (id.with(PartKind::Rows), block.len() as u64, tally.hash.cast_signed());
+        parts.push(Part {
+            id: manifest,
+            slots,
+            blocks: 1,
+            rows: 1,
+            bytes,
+            hash,
+            width: 1,
+            first_row: 0,
+        });
+        self.keep([(manifest, [(0, block.into())].into())].into()).await?;
+        let definition = json!(Definition {
+            created_ms: cortado_sdk::publisher::now_ms(),
+            members: members.len()
+        })
+        .to_string();
+        let (name, content) =
+            (format!("{PREFIX}{name}"), Some(Content { definition, parts, ..Content::default() }));
+        self.catalog().await?.put(Object {
+            id: id.job(),
+            name,
+            owner,
+            kind: ObjectKind::Snapshot,
+            exists: true,
+            changed: 0,
+            content,
+        });
+        Ok(())
+    }
+}
