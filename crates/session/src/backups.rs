@@ -13,7 +13,6 @@ const COMMIT_BYTES: usize = 1 << 20;
 pub(crate) async fn pin_version(txn: &mut Transaction) -> Result<(Vec<Object>, Vec<Name>), Error> {
     txn.end();
     txn.begin_statement();
-    txn.require_catalog().await?;
     let objects =
         txn.catalog().await?.objects().map(|of| Object { content: None, ..of.clone() }).collect();
     Ok((objects, txn.streams().await?.1.names.to_vec()))

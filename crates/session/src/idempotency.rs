@@ -77,7 +77,6 @@ async fn keyed_request(
         format!("{:032x}", wide_hash(key.as_bytes())),
         format!("{:x}", content_hash(script.as_bytes())),
     ];
-    txn.require_catalog().await?;
     let owner = txn.me();
     let listed = txn
         .catalog()

@@ -29,7 +29,7 @@ pub(crate) async fn may_create(
         txn.catalog().await?.read(object.id, Stripes::NONE);
         if object.name == name && object.owner != txn.me() {
             cx.warn(&format!("the {found} '{name}' belongs to '{}'", object.owner));
-            if kind != found || !if_not_exists && txn.has_catalog().await? {
+            if kind != found || !if_not_exists {
                 return Ok(true);
             }
         }
@@ -132,7 +132,7 @@ pub(crate) async fn take_name(txn: &mut Transaction, name: &str) -> Result<Vec<S
 
 /// The same for a stream or a materialized view, which no transaction creates.
 pub(crate) async fn free_name(txn: &mut Transaction, name: &str) -> Result<(), Error> {
-    if txn.has_catalog().await? && txn.named(name).await?.is_some_and(|of| !of.exists) {
+    if txn.named(name).await?.is_some_and(|of| !of.exists) {
         take_name(txn, name).await?;
         txn.commit().await?;
         txn.end();

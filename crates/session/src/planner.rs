@@ -9,8 +9,7 @@ use std::sync::Arc;
 
 use cortado_dataset::{Depth, Survey};
 use cortado_engine::sql::{
-    self, Catalog, Description, Language, Prepared, Query, SqlError, SqlState, Statement,
-    Unprepared, Work,
+    self, Catalog, Description, Prepared, Query, SqlError, Statement, Unprepared, Work,
 };
 
 use self::pins::why_gone;
@@ -109,24 +108,15 @@ impl Planner {
         let mut sources = Sources { catalog, ..Sources::default() };
         let mut files = Files::new(options, &*finder);
         let is_query = !options.detach && matches!(cx.statement(), Some(Statement::Query(_)));
-        if !sources.catalog.settings.is_default() && Language::of(txn.rules().await?) < Language::V2
-        {
-            return Err(Error::coded(
-                SqlState::UNSUPPORTED,
-                "a dialect or a time zone needs all nodes to run this release; see `cortado nodes`",
-            ));
-        }
         for name in expected {
             self.look_up(txn, cx, name, lookup, &mut sources).await?;
         }
         let planned = loop {
             match prepare(&sources.catalog) {
-                // This process computes it, so the nodes need not know its language.
+                // Such a look-up needs no request beside that for its cut.
                 Ok(planned) if is_query && sources.has_only_views() => break Ok(planned),
-                Ok(planned) => match Language::of(txn.rules().await?) {
-                    language if language == sources.catalog.language => break Ok(planned),
-                    older => sources.catalog.language = older,
-                },
+                // A cluster that has not finished its upgrade refuses all else.
+                Ok(planned) => break Ok(txn.terms().await.map(|_| planned)?),
                 Err(Unprepared::NeedsContext) => self.add_context(txn, cx, &mut sources).await?,
                 Err(Unprepared::Indirect) => return Ok(None),
                 // Another view may have the name by now.
@@ -135,12 +125,7 @@ impl Planner {
                     sources.catalog.views.clear();
                     (sources.is_cached, lookup) = (false, Lookup::Fresh);
                 }
-                Err(Unprepared::Wrong(error)) => match txn.rules().await.map(Language::of) {
-                    Ok(older) if older != sources.catalog.language => {
-                        sources.catalog.language = older
-                    }
-                    _ => break Err(cx.script.mistake(&error)),
-                },
+                Err(Unprepared::Wrong(error)) => break Err(cx.script.mistake(&error)),
                 Err(Unprepared::NeedsFiles(pattern) | Unprepared::NeedsAllRows(pattern)) => {
                     txn.lengthen().await?;
                     let is_sampled = sources.catalog.sampled.contains(&pattern);

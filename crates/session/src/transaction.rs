@@ -178,20 +178,6 @@ impl Transaction {
         [self.blocks, self.private] = blocks;
     }
 
-    pub(crate) async fn has_catalog(&mut self) -> Result<bool, Error> {
-        self.catalog().await?;
-        Ok(self.remote.as_ref().is_none_or(|remote| remote.catalog.has_begun()))
-    }
-
-    /// Refuses what a cluster can't do before its catalog has begun.
-    pub(crate) async fn require_catalog(&mut self) -> Result<(), Error> {
-        let message = "this statement needs the catalog, which begins once all nodes run this release; see `cortado nodes`";
-        self.has_catalog()
-            .await?
-            .then_some(())
-            .ok_or_else(|| Error::coded(SqlState::UNSUPPORTED, message))
-    }
-
     /// Whether W nodes are there to keep a result. The transaction's list often tells that without another request.
     pub(crate) async fn can_keep(&mut self) -> Result<bool, Error> {
         let is_alone = self.catalog.as_ref().map(CatalogTransaction::is_provisional);

@@ -179,7 +179,6 @@ pub(crate) async fn add_stream(
     let (schema, schema_set) = stream.complete_schema(&*port).await?;
     let has_windows = !schema.plan.has_columns();
     let (columns, time) = if has_windows {
-        txn.require_catalog().await?;
         let [_, time, _] = implied_columns();
         (implied_columns().into(), Some(time.name))
     } else {

@@ -25,7 +25,7 @@ impl Planner {
         (name, layout): (&str, &'static Layout),
         sources: &mut Sources,
     ) -> Result<(), Error> {
-        txn.require_catalog().await?;
+        txn.catalog().await?;
         let Packed { table, blocks } = self.packed(txn, cx, layout, sources).await?;
         txn.keep_private(blocks);
         sources.catalog.stored.insert(name.to_owned(), table);

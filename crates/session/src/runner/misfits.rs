@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use cortado_engine::Plan;
-use cortado_engine::sql::{Catalog, Language, Query, StreamTable};
+use cortado_engine::sql::{Catalog, Query, StreamTable};
 use cortado_engine::view::EventColumn;
 use cortado_protocol::Edge;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
@@ -86,15 +86,11 @@ impl Runner {
         let time = table.columns.iter().filter(|column| Some(&column.name) == table.time.as_ref());
         let table =
             StreamTable { columns: time.cloned().chain(markers).collect(), ..table.clone() };
-        let language = Language::of(txn.rules().await?);
-        let catalog = Catalog {
-            streams: [(table.name.clone(), table)].into(),
-            language,
-            ..Catalog::default()
-        };
+        let catalog =
+            Catalog { streams: [(table.name.clone(), table)].into(), ..Catalog::default() };
         let prepared = prepare_again(cx, PLAN, &work, &catalog)?;
         let (result, purpose) =
-            (columns_of(&prepared), purpose_of(txn, &prepared.plan, false, false).await?);
+            (columns_of(&prepared), purpose_of(txn, &prepared.plan, false, false));
         let job = Job::new(prepared, cx.env.options.data.clone(), self.planner.finder()).await?;
         let rows = run_job(txn, cx.aside(), job, purpose).await?.into_rows(result);
         let counts = rows.values(1)?.into_iter().flatten().map(|count| count?.parse().ok());

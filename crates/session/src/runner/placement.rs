@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use cortado_engine::Plan;
 use cortado_engine::sql::{Prepared, Statement};
-use cortado_protocol::Rules;
 use cortado_protocol::rights::Role;
 
 use super::Runner;
@@ -52,7 +51,7 @@ impl Runner {
             ready.prepared =
                 prepare_again(cx, ready.prepared.plan.name(), &ready.work, &ready.sources.catalog)?;
         }
-        let purpose = purpose_of(txn, &ready.prepared.plan, keeps, is_explain(cx)).await?;
+        let purpose = purpose_of(txn, &ready.prepared.plan, keeps, is_explain(cx));
         let plan = &ready.prepared.plan;
         if !self.keeps && !cx.is_aside && !plan.tables().is_empty() && plan.write().is_none() {
             cx.warn("a query over files is a job, so its result is kept; `cortado delete JOB` removes it");
@@ -82,23 +81,14 @@ impl Runner {
 }
 
 /// How the nodes run a plan whose rows are its result.
-pub(super) async fn purpose_of(
-    txn: &mut Transaction,
+pub(super) fn purpose_of(
+    txn: &Transaction,
     plan: &Plan,
     keeps: bool,
     is_profiled: bool,
-) -> Result<Purpose, Error> {
-    let is_transient = plan.tables().is_empty()
-        && plan.write().is_none()
-        && has_transient_queries(txn, plan).await?;
-    Ok(if is_transient { Purpose::Transient { keeps, is_profiled } } else { Purpose::Query })
-}
-
-async fn has_transient_queries(txn: &mut Transaction, plan: &Plan) -> Result<bool, Error> {
-    let reads_parts = !plan.stored().is_empty() || !plan.views().is_empty();
-    Ok(txn.port().is_some()
-        && txn.rules().await? >= Rules::V3
-        && (!reads_parts || txn.has_catalog().await?))
+) -> Purpose {
+    let is_transient = plan.tables().is_empty() && plan.write().is_none() && txn.port().is_some();
+    if is_transient { Purpose::Transient { keeps, is_profiled } } else { Purpose::Query }
 }
 
 /// Computes a plan in this process, unless the nodes are to.
@@ -111,13 +101,11 @@ async fn in_place(
     let (Ready { prepared, sources, pages, .. }, Some(port)) = (ready, txn.port()) else {
         return Ok(None);
     };
-    let (writes, has_only_views) = (prepared.plan.write().is_some(), sources.has_only_views());
+    let writes = prepared.plan.write().is_some();
     if sources.needs_job() || writes && cx.env.options.detach && !cx.is_aside {
         return Ok(None);
     }
-    if !has_only_views
-        && (port.caller().name.is_empty() || !has_transient_queries(txn, &prepared.plan).await?)
-    {
+    if !sources.has_only_views() && port.caller().name.is_empty() {
         return Ok(None);
     }
     let of_views: u64 = pages.values().map(|of| of.bytes).sum();
@@ -137,10 +125,9 @@ async fn in_place(
     }
     // A plan with all objects of a large catalog is more than the nodes take.
     let is_too_long = sources.known.is_some() && prepared.text.len() > PLAN_BYTES;
-    // A reader can't send rows to the nodes, and nodes of an earlier release know another language.
+    // A reader can't send rows to the nodes.
     let must = (!pages.is_empty() || sources.has_private) && port.caller().role == Role::Reader
-        || is_too_long
-        || has_only_views && txn.rules().await? < Rules::NEWEST;
+        || is_too_long;
     if !must && of_views + txn.private_bytes(&prepared.plan) > VIEW_BYTES.1 {
         return Ok(None);
     }

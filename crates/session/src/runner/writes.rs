@@ -34,7 +34,6 @@ impl Runner {
         table: &mut Table,
         Step { mut write, sources }: Step,
     ) -> Result<Written, Error> {
-        txn.require_catalog().await?;
         let first = match write.origin {
             Origin::New(load) if !cx.is_aside && self.intake.load.is_none() => {
                 Some(*self.intake.load.insert(load))

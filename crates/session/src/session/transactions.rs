@@ -147,7 +147,7 @@ impl Session {
     async fn begin(&mut self, call: Call<'_>, is_read_only: bool) -> Result<Answer, Error> {
         let (txn, runner, cx) = self.parts(call);
         txn.begin_statement();
-        txn.require_catalog().await?;
+        txn.catalog().await?;
         self.block = Some(Block::new(cx, is_read_only, recall(txn, runner, cx, cx.at).await?));
         Ok(Answer::Began)
     }

@@ -15,7 +15,6 @@ use crate::names::{check_lasting, check_owner, drop_temporary, nothing_to_drop, 
 use crate::plain_view::PlainView;
 use crate::planner::Planner;
 use crate::planner::pins::pins_of;
-use crate::remote::compat;
 use crate::transaction::Transaction;
 use crate::work::{PLAN, columns_of, work_of};
 
@@ -27,7 +26,6 @@ pub(super) async fn create_plain_view(
     names: &[String],
     query: &Query,
 ) -> Result<Answer, Error> {
-    txn.require_catalog().await?;
     let prepare = |catalog: &Catalog| match sql::prepare(
         PLAN,
         &work_of(query),
@@ -112,13 +110,8 @@ pub(super) async fn drop_objects(
         }
         let Some(object) = found else { continue };
         check_owner(txn, cx, name, &object)?;
-        if txn.has_catalog().await? {
-            txn.catalog().await?.remove(object.id);
-            gone.push(object.full_name());
-        } else {
-            let table = txn.object(object.id, Stripes::NONE).await?;
-            compat::drop_table(&*txn.remote()?.port, &table, cx.listener).await?;
-        }
+        txn.catalog().await?.remove(object.id);
+        gone.push(object.full_name());
     }
     check_views(txn, planner, cx, gone, cascade).await?;
     Ok(if dropped.is_empty() {

@@ -40,7 +40,6 @@ pub(super) async fn create_snapshot(
         Error::BadInput("snapshots need a cluster: name its profile with --cluster".to_owned())
     })?;
     port.caller().may(Right::Change)?;
-    txn.require_catalog().await?;
     if PREFIX.len() + name.len() > NAME_BYTES {
         return Err(Error::BadInput(format!(
             "the name of a snapshot has at most {} bytes",

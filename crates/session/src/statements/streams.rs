@@ -95,7 +95,6 @@ pub(super) async fn alter_stream(
     stream.check_running()?;
     if let StreamChange::Rename(new) = change {
         port.caller().may_with(Right::Change, &stream.listed.owner)?;
-        txn.require_catalog().await?;
         claim_name(txn, cx, Kind::Stream, &stream.name_of(new)).await?;
         pin_views(txn, &mut BTreeMap::new()).await?;
         requests::status_after(

@@ -2,7 +2,6 @@
 
 pub(super) mod alter;
 pub(crate) mod compaction;
-mod compat;
 pub(super) mod insert;
 pub(crate) mod job_rows;
 pub(crate) mod resume;

@@ -24,7 +24,6 @@ pub(crate) async fn vacuum(
     name: Option<&str>,
 ) -> Result<Answer, Error> {
     txn.begin_statement();
-    txn.require_catalog().await?;
     Box::pin(warn_of_snapshots(txn, runner, cx, name)).await?;
     if vacuum_streams(txn, cx, name).await? && name.is_some() {
         txn.end();

@@ -96,7 +96,6 @@ impl Transaction {
             self.kept = transaction.objects().cloned().collect();
             return Ok(crowded);
         }
-        self.require_catalog().await?;
         let port = self.remote()?.port.clone();
         let kept = try_join_all(result.map(|result| port.ask(ClientRequest::Keep(result.into()))));
         let added = commit.edits.iter().flat_map(|edit| &edit.added).map(|part| part.id).collect();

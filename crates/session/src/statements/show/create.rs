@@ -115,7 +115,6 @@ async fn view_text(
 ) -> Result<Option<String>, Error> {
     let (port, directory) = txn.streams().await?;
     let Some(named) = directory.view(name) else { return Ok(None) };
-    txn.require_catalog().await?;
     let Some(open) = named.open(&*port).await? else { return Ok(None) };
     warn_of_settings(cx, open.view.settings());
     let spec = named.options(&*port).await?;

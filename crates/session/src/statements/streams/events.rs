@@ -47,7 +47,6 @@ pub(crate) async fn changed_stream(
     cx.check_direct()?;
     port.caller().may_with(Right::Change, &stream.listed.owner)?;
     stream.check_running()?;
-    txn.require_catalog().await?;
     let ((schema, set), port) =
         (stream.typed_schema(&*port).await?, StreamPort(port, stream.job()));
     // Only the newest rules compare the values of keys.

@@ -12,7 +12,6 @@ use cortado_protocol::catalog::{Content, ObjectKind, Stripes};
 use cortado_protocol::part::Part;
 
 use super::alter::{check_defaults, with_settings};
-use super::compat::{check_room, load_through_file};
 use super::returning::returned_rows;
 use super::update::{check_keys, replace_rows, store_table};
 use crate::Error;
@@ -118,7 +117,7 @@ pub(crate) async fn insert_rows(
         Some(query) => (insert.columns.clone(), query),
     };
     if insert.returning.is_none()
-        && !(query.is_list() && txn.has_catalog().await?)
+        && !query.is_list()
         && let Some(answer) = try_load(txn, runner, cx, &mut table, &given, query).await?
     {
         return Ok(answer);
@@ -236,19 +235,12 @@ async fn try_load(
     {
         return Ok(None);
     }
-    let (target, has_catalog) = (table.target(given.to_vec()), txn.has_catalog().await?);
-    if !has_catalog {
-        check_room(table)?;
-    }
+    let target = table.target(given.to_vec());
     let work = Work::Load(target.clone(), query.clone());
     let prepare = |catalog: &Catalog| sql::prepare(&target.name, &work, catalog);
-    let mut job = match runner.planner().try_plan(txn, cx, Lookup::Fresh, &[], prepare).await? {
-        Some((prepared, sources)) => {
-            Job::new(prepared, sources.root, runner.planner().finder()).await?
-        }
-        None if has_catalog => return Ok(None),
-        None => load_through_file(txn, runner, cx, &target, query).await?,
-    };
+    let planned = runner.planner().try_plan(txn, cx, Lookup::Fresh, &[], prepare).await?;
+    let Some((prepared, sources)) = planned else { return Ok(None) };
+    let mut job = Job::new(prepared, sources.root, runner.planner().finder()).await?;
     let mut purpose = Purpose::Create;
     if !table.columns.is_empty() {
         job.owner.clone_from(&table.owner);

@@ -90,10 +90,7 @@ pub(crate) async fn delete_job(
     let port = txn.remote()?.port.clone();
     port.caller().may(Right::Change)?;
     let request = if job.is_writer() { ClientRequest::Discard } else { ClientRequest::Delete };
-    if job.writes_table()
-        && txn.has_catalog().await?
-        && remove_load(txn, runner, cx, job, Removal::Table).await?
-    {
+    if job.writes_table() && remove_load(txn, runner, cx, job, Removal::Table).await? {
         return match port.ask(request(job)).await {
             Ok(_) | Err(Error::NotFound(_)) => Ok(()),
             Err(error) => Err(error),
@@ -108,7 +105,7 @@ pub(crate) async fn delete_job(
             deleted,
             Ok(()) | Err(Error::NotFound(_) | Error::Conflict(_) | Error::BadInput(_))
         );
-    if !may_have_rows || !txn.has_catalog().await? {
+    if !may_have_rows {
         return deleted;
     }
     txn.end();

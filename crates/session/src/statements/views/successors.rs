@@ -34,7 +34,6 @@ pub(crate) async fn changed_view(
     cx.check_outside_of_transactions()?;
     port.caller().may_with(Right::Change, &named.stream.listed.owner)?;
     named.stream.check_running()?;
-    txn.require_catalog().await?;
     txn.shared().views.forget(port.caller(), name);
     let open = named.open(&*port).await?.ok_or_else(Error::stale)?;
     Ok(Some((named, open)))
