@@ -13,8 +13,12 @@ const COMMIT_BYTES: usize = 1 << 20;
 pub(crate) async fn pin_version(txn: &mut Transaction) -> Result<(Vec<Object>, Vec<Name>), Error> {
     txn.end();
     txn.begin_statement();
-    let objects =
-        txn.catalog().await?.objects().map(|of| Object { content: None, ..of.clone() }).collect();
+    let objects = txn
+        .catalog()
+        .await?
+        .objects()
+        .map(|object| Object { content: None, ..object.clone() })
+        .collect();
     Ok((objects, txn.streams().await?.1.names.to_vec()))
 }
 
@@ -31,7 +35,7 @@ pub(crate) async fn import_objects(
     txn: &mut Transaction,
     mut objects: Vec<Object>,
 ) -> Result<(), Error> {
-    objects.sort_by_key(|of| of.kind == ObjectKind::Snapshot);
+    objects.sort_by_key(|object| object.kind == ObjectKind::Snapshot);
     let mut bytes = 0;
     for object in objects {
         bytes += 256 + object.content.as_ref().map_or(0, |content| content.bytes());

@@ -70,7 +70,8 @@ impl Seen {
             near.map_or(String::new(), |name| format!("; did you mean {name}?"))
         };
         let mut names = options.types.iter().map(|(name, _)| name);
-        let is_met = |name: &&String| self.columns.iter().any(|of| folded(of).eq(folded(name)));
+        let is_met =
+            |name: &&String| self.columns.iter().any(|column| folded(column).eq(folded(name)));
         if let Some(name) = names.find(|name| !is_met(name)) {
             let hint = hint(name, &self.columns);
             return Some(format!("--types {name}: no file that is read has this column{hint}"));
@@ -125,17 +126,18 @@ impl<'o> Files<'o> {
             Some(pipe) => pipes.copy(pipe, &self.options.temporary).await?,
             None => pattern.clone(),
         };
-        self.found.retain(|of| of.written != pattern);
+        self.found.retain(|earlier| earlier.written != pattern);
         self.found.push(Pattern { written: pattern, path, survey, found: Discovered::default() });
-        let patterns: Vec<_> = self.found.iter().map(|of| of.path.as_str()).collect();
+        let patterns: Vec<_> = self.found.iter().map(|file| file.path.as_str()).collect();
         let (root, below) = self.finder.locate(&self.options.data, &patterns)?;
         for (Pattern { written, survey, found, .. }, pattern) in self.found.iter_mut().zip(below) {
             if root == self.root && found.table.pattern == pattern {
                 continue;
             }
-            let applies = |of: &&Reading| of.pattern.as_ref().is_none_or(|of| of == written);
+            let applies =
+                |reading: &&Reading| reading.pattern.as_ref().is_none_or(|only| only == written);
             let keys = self.options.read.iter().filter(applies);
-            let keys = keys.map(|of| (of.key.clone(), of.value.clone())).collect();
+            let keys = keys.map(|reading| (reading.key.clone(), reading.value.clone())).collect();
             *found = self
                 .finder
                 .discover(root.clone(), pattern, keys, self.options.types.clone(), *survey)

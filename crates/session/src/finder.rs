@@ -59,7 +59,7 @@ impl Finder for OwnFiles {
             return Some(STANDARD_INPUT.into());
         }
         Some(data.join(pattern))
-            .filter(|path| path.metadata().is_ok_and(|of| of.file_type().is_fifo()))
+            .filter(|path| path.metadata().is_ok_and(|metadata| metadata.file_type().is_fifo()))
     }
 
     fn locate(&self, data: &Path, patterns: &[&str]) -> Result<(PathBuf, Vec<String>), Error> {

@@ -44,8 +44,11 @@ pub(crate) fn check_repeatable(cx: StatementContext<'_>) -> Result<(), Error> {
     if !(1..=KEY_BYTES).contains(&key.len()) {
         return Err(Error::BadInput(format!("an idempotency key has 1 to {KEY_BYTES} bytes")));
     }
-    let mut from_copy =
-        cx.script.statements().iter().skip_while(|of| !matches!(of, Statement::Copy { .. }));
+    let mut from_copy = cx
+        .script
+        .statements()
+        .iter()
+        .skip_while(|statement| !matches!(statement, Statement::Copy { .. }));
     if from_copy.any(Statement::is_change) {
         let message = "a repeated COPY would overwrite its file with the rows after the change; run it without the key";
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
@@ -54,9 +57,9 @@ pub(crate) fn check_repeatable(cx: StatementContext<'_>) -> Result<(), Error> {
         let message = "an idempotency key covers tables and plain views; send statements about streams without one";
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
     }
-    let is_forgotten = |of: &Statement| {
-        of.returning().is_some()
-            || matches!(of, Statement::CreateTable(new) if new.temporary.is_some())
+    let is_forgotten = |statement: &Statement| {
+        statement.returning().is_some()
+            || matches!(statement, Statement::CreateTable(new) if new.temporary.is_some())
     };
     if cx.script.statements().iter().any(is_forgotten) {
         let message = "an idempotency key keeps no rows of RETURNING and no temporary table; send these statements without one";
@@ -82,8 +85,8 @@ async fn keyed_request(
         .catalog()
         .await?
         .objects()
-        .find(|of| of.name == TABLE && of.owner == owner)
-        .map(|of| of.id);
+        .find(|object| object.name == TABLE && object.owner == owner)
+        .map(|object| object.id);
     if let Some(id) = listed {
         return Ok(Some((hashes, txn.table(id, Stripes::NONE).await?)));
     }

@@ -47,17 +47,17 @@ fn changed() -> Error {
 
 /// The types in which values travel to some columns, or to all. A column that would widen gets texts.
 pub(crate) fn fields_for(table: &Table, given: &[String]) -> Vec<Field> {
-    let all = || table.columns.iter().filter(|of| !of.is_dropped());
+    let all = || table.columns.iter().filter(|column| !column.is_dropped());
     let find = |name: &String| {
         all()
-            .filter(|of| of.name.to_lowercase() == name.to_lowercase())
-            .max_by_key(|of| of.name == *name)
+            .filter(|column| column.name.to_lowercase() == name.to_lowercase())
+            .max_by_key(|column| column.name == *name)
     };
-    let field = |of: &StoredColumn| {
-        let is_declared = matches!(of.declared, Some(Declared::Type | Declared::Digits(_)));
+    let field = |column: &StoredColumn| {
+        let is_declared = matches!(column.declared, Some(Declared::Type | Declared::Digits(_)));
         Field {
-            name: of.name.clone(),
-            ty: if is_declared && !of.ty.is_bytes() { of.ty } else { Type::Text },
+            name: column.name.clone(),
+            ty: if is_declared && !column.ty.is_bytes() { column.ty } else { Type::Text },
         }
     };
     if given.is_empty() {
@@ -124,7 +124,7 @@ impl InputWriter {
             .clone()
             .zip(&packer.done.fields)
             .enumerate()
-            .filter(|(_, (_, of))| matches!(of.ty, Type::Text | Type::Float));
+            .filter(|(_, (_, field))| matches!(field.ty, Type::Text | Type::Float));
         if row.len() != packer.done.fields.len()
             || !unread.all(|(at, (text, _))| text.is_none_or(|text| is_plain(at, text)))
         {

@@ -130,9 +130,9 @@ pub(crate) async fn in_place(
 ) -> Result<Done, Error> {
     let of_blocks = blocks.values().flat_map(BTreeMap::values).map(|block| block.len() as u64);
     let allowance =
-        port.allowance(pages.values().map(|of| of.bytes).chain(of_blocks).sum()).await?;
-    let memory = allowance.as_ref().map_or(options.memory, |of| of.memory);
-    let time = allowance.as_ref().map(|of| of.time);
+        port.allowance(pages.values().map(|view| view.bytes).chain(of_blocks).sum()).await?;
+    let memory = allowance.as_ref().map_or(options.memory, |allowance| allowance.memory);
+    let time = allowance.as_ref().map(|allowance| allowance.time);
     let scratch = TemporaryFiles::new(&options.temporary, Some(port));
     let _give_up = GiveUp(scratch.clone());
     let computing = blocking(move || {

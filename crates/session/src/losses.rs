@@ -64,7 +64,8 @@ pub(crate) async fn of_statement(
 async fn of_dropping(cluster: &dyn Requests, view: &NamedView) -> Result<Option<String>, Error> {
     let Some(status) = view.status(cluster).await? else { return Ok(None) };
     let retired = streams::status(cluster, view.stream.job()).await?.retired;
-    let retired = retired.filter(|of| of.counted > 0 && status.from_ms < Some(of.before_ms));
+    let retired =
+        retired.filter(|retired| retired.counted > 0 && status.from_ms < Some(retired.before_ms));
     Ok(retired.map(|retired| {
         format!(
             "This deletes the view '{}'. The events before {} are retired, so no new view can count them again.",

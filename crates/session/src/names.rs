@@ -25,7 +25,7 @@ pub(crate) async fn may_create(
     if_not_exists: bool,
 ) -> Result<bool, Error> {
     let Some(found) = txn.public_kind_of(name).await? else { return Ok(true) };
-    if let Some(object) = txn.named(name).await?.filter(|of| found == of.kind.into()) {
+    if let Some(object) = txn.named(name).await?.filter(|object| found == object.kind.into()) {
         txn.catalog().await?.read(object.id, Stripes::NONE);
         if object.name == name && object.owner != txn.me() {
             cx.warn(&format!("the {found} '{name}' belongs to '{}'", object.owner));
@@ -35,7 +35,7 @@ pub(crate) async fn may_create(
         }
     }
     let has_ended = found == Kind::Stream
-        && txn.streams().await?.1.stream(name).is_some_and(|of| !of.is_running());
+        && txn.streams().await?.1.stream(name).is_some_and(|stream| !stream.is_running());
     let exists =
         format!("the {found} '{name}' exists{}", if has_ended { " and has ended" } else { "" });
     let advice = match found {
@@ -86,10 +86,10 @@ pub(crate) async fn warn_if_hidden(
 ) -> Result<(), Error> {
     let (_, directory) = txn.streams().await?;
     let found = match txn.public_kind_of(name).await? {
-        Some(Kind::Stream) => directory.stream(name).map(|of| of.listed.id),
-        Some(Kind::View) => {
-            directory.view(name).map(|of| NameId { stream: of.stream.job(), view: Some(of.id) })
-        }
+        Some(Kind::Stream) => directory.stream(name).map(|stream| stream.listed.id),
+        Some(Kind::View) => directory
+            .view(name)
+            .map(|view| NameId { stream: view.stream.job(), view: Some(view.id) }),
         _ => None,
     };
     // Statements turn names into lower case.
@@ -112,13 +112,17 @@ pub(crate) async fn make_room(
     if_not_exists: bool,
     replaces: bool,
 ) -> Result<bool, Error> {
-    let is_own = txn.named(name).await?.is_some_and(|of| of.kind == kind && of.owner == txn.me());
+    let is_own = txn
+        .named(name)
+        .await?
+        .is_some_and(|object| object.kind == kind && object.owner == txn.me());
     Ok(replaces && is_own || may_create(txn, cx, kind.into(), name, if_not_exists).await?)
 }
 
 /// Drops what has a name: an object that is replaced, or a load that has failed to create one. Returns its full name.
 pub(crate) async fn take_name(txn: &mut Transaction, name: &str) -> Result<Vec<String>, Error> {
-    let Some(old) = txn.named(name).await?.filter(|of| of.name != name || of.owner == txn.me())
+    let Some(old) =
+        txn.named(name).await?.filter(|object| object.name != name || object.owner == txn.me())
     else {
         return Ok(Vec::new());
     };
@@ -132,7 +136,7 @@ pub(crate) async fn take_name(txn: &mut Transaction, name: &str) -> Result<Vec<S
 
 /// The same for a stream or a materialized view, which no transaction creates.
 pub(crate) async fn free_name(txn: &mut Transaction, name: &str) -> Result<(), Error> {
-    if txn.named(name).await?.is_some_and(|of| !of.exists) {
+    if txn.named(name).await?.is_some_and(|object| !object.exists) {
         take_name(txn, name).await?;
         txn.commit().await?;
         txn.end();
@@ -212,7 +216,7 @@ pub(crate) async fn missing_message(
     }
     let names = txn.names().await?;
     let of_client =
-        names.iter().find(|of| of.split_once(':').is_some_and(|(_, bare)| bare == name));
+        names.iter().find(|full| full.split_once(':').is_some_and(|(_, bare)| bare == name));
     let near = nearest(name, names.iter().map(String::as_str)).filter(|near| *near != name);
     let advice = match (of_client, near, kind) {
         (Some(whole), ..) => format!("did you mean \"{whole}\"?"),
@@ -278,7 +282,7 @@ pub(crate) fn check_free_temporary(txn: &Transaction, name: &str) -> Result<(), 
 
 /// Drops the temporary table with a name. Returns whether there was one.
 pub(crate) async fn drop_temporary(txn: &mut Transaction, name: &str) -> Result<bool, Error> {
-    let Some(id) = txn.temporary().named(name).map(|of| of.id) else {
+    let Some(id) = txn.temporary().named(name).map(|table| table.id) else {
         return Ok(false);
     };
     txn.catalog().await?.remove(id);
@@ -293,7 +297,7 @@ pub(crate) async fn target_table(
     rows: Stripes,
 ) -> Result<Table, Error> {
     if let Some(found) =
-        txn.resolve(name).await?.filter(|of| of.exists && of.kind == ObjectKind::Table)
+        txn.resolve(name).await?.filter(|object| object.exists && object.kind == ObjectKind::Table)
     {
         check_owner(txn, cx, name, &found)?;
         return txn.table(found.id, rows).await;

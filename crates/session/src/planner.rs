@@ -165,12 +165,15 @@ impl Planner {
     }
 
     fn learn_columns(&mut self, Catalog { stored, streams, views, .. }: &Catalog) {
-        let of_tables = stored.values().flat_map(|table| table.visible()).map(|of| &of.name);
-        let typed =
-            streams.values().map(|of| &of.columns).chain(views.values().map(|of| &of.columns));
+        let of_tables =
+            stored.values().flat_map(|table| table.visible()).map(|column| &column.name);
+        let typed = streams
+            .values()
+            .map(|stream| &stream.columns)
+            .chain(views.values().map(|view| &view.columns));
         self.stored_columns.extend(
             of_tables
-                .chain(typed.flatten().map(|of| &of.name))
+                .chain(typed.flatten().map(|column| &column.name))
                 .filter(|name| !name.starts_with('#'))
                 .cloned(),
         );
@@ -206,5 +209,9 @@ fn hiding_names(txn: &Transaction, cx: StatementContext<'_>) -> BTreeSet<String>
             || cx.sources.is_some_and(|all| all.contains_key(name))
             || cx.alias.is_some_and(|(alias, _)| alias == name)
     };
-    txn.temporary().objects().map(|of| of.name.clone()).filter(|name| !is_given(name)).collect()
+    txn.temporary()
+        .objects()
+        .map(|table| table.name.clone())
+        .filter(|name| !is_given(name))
+        .collect()
 }

@@ -10,13 +10,13 @@ use crate::listener::{Event, Listener};
 pub(crate) fn tell(receipt: &Receipt, listener: &dyn Listener) {
     for table in &receipt.tables {
         let name = &table.name;
-        for of in &table.left_out {
-            let (rows, reason) = (grouped(of.rows), &of.reason);
+        for group in &table.left_out {
+            let (rows, reason) = (grouped(group.rows), &group.reason);
             listener
                 .tell(Event::Note(&format!("left out of {name} as no data: {rows} × {reason}")));
         }
-        for of in &table.rejected {
-            let (rows, reason) = (grouped(of.rows), &of.reason);
+        for group in &table.rejected {
+            let (rows, reason) = (grouped(group.rows), &group.reason);
             listener.tell(Event::Warning(&format!("rejected rows of {name}: {rows} × {reason}")));
         }
     }

@@ -255,7 +255,8 @@ mod tests {
 
     #[test]
     fn nulls_and_empty_texts_stay_apart_in_every_reading() {
-        let values = [None, Some(""), Some("a,\"b\"\n")].map(|of| vec![of.map(str::to_owned)]);
+        let values =
+            [None, Some(""), Some("a,\"b\"\n")].map(|value| vec![value.map(str::to_owned)]);
         let rows = Rows::of(&std::env::temp_dir(), &[("t", Type::Text)], values.clone()).unwrap();
         assert_eq!((rows.count, rows.values(9).unwrap()), (3, values.to_vec()));
         assert_eq!(rows.values(1).unwrap(), [[None]]);

@@ -66,8 +66,8 @@ impl Script {
     /// # Errors
     /// [`Error::BadInput`] if it does not.
     pub fn check_closed(&self) -> Result<(), Error> {
-        let is_limit = |of: &&Statement| {
-            matches!(of, Statement::Begin { .. } | Statement::Commit | Statement::Rollback)
+        let is_limit = |statement: &&Statement| {
+            matches!(statement, Statement::Begin { .. } | Statement::Commit | Statement::Rollback)
         };
         match self.statements.iter().rfind(is_limit) {
             Some(Statement::Begin { .. }) => Err(Error::coded(

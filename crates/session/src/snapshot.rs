@@ -104,7 +104,7 @@ impl Snapshot {
         let members: Vec<Member> = serde_json::from_slice(manifest).ok()?;
         members
             .iter()
-            .all(|of| parts.get(of.parts.clone()).is_some())
+            .all(|member| parts.get(member.parts.clone()).is_some())
             .then(|| Self { members, parts: parts.to_vec() })
     }
 
@@ -138,20 +138,21 @@ impl Snapshot {
         me: &str,
         AtSnapshot { name, snapshot }: AtSnapshot<'_>,
     ) -> Result<&Member, Error> {
-        let named = Vec::from_iter(self.members.iter().filter(|of| of.name == name));
+        let named = Vec::from_iter(self.members.iter().filter(|member| member.name == name));
         let own = named
             .iter()
             .copied()
-            .filter(|of| of.owner == me)
-            .min_by_key(|of| matches!(of.kind, Kind::Stream | Kind::View));
-        let exact = || self.members.iter().find(|of| of.full_names.iter().any(|full| full == name));
+            .filter(|member| member.owner == me)
+            .min_by_key(|member| matches!(member.kind, Kind::Stream | Kind::View));
+        let exact =
+            || self.members.iter().find(|member| member.full_names.iter().any(|full| full == name));
         let advice = match (own.or_else(exact), &named[..]) {
             (Some(member), _) | (None, &[member]) => return Ok(member),
-            (None, []) => nearest(name, self.members.iter().map(|of| &*of.name))
+            (None, []) => nearest(name, self.members.iter().map(|member| &*member.name))
                 .map(|near| format!("; did you mean {near}?")),
             (None, _) => Some(format!(
                 " of yours; write {}",
-                Vec::from_iter(named.iter().map(|of| format!("\"{}\"", of.full_name())))
+                Vec::from_iter(named.iter().map(|member| format!("\"{}\"", member.full_name())))
                     .join(" or ")
             )),
         };

@@ -76,8 +76,8 @@ impl Sources {
 
     /// The streams that are named, or whose views are.
     pub(crate) fn all_streams(&self) -> BTreeMap<JobId, NamedStream> {
-        let named = self.streams.values().map(|of| &of.stream);
-        let all = named.chain(self.views.values().map(|of| &of.stream));
+        let named = self.streams.values().map(|source| &source.stream);
+        let all = named.chain(self.views.values().map(|view| &view.stream));
         all.map(|stream| (stream.job(), stream.clone())).collect()
     }
 
@@ -101,7 +101,9 @@ impl Sources {
                 listener,
             )
             .await?;
-            let Some(snapshot) = snapshot.filter(|of| self.fits(job, of)) else { return Ok(None) };
+            let Some(snapshot) = snapshot.filter(|snapshot| self.fits(job, snapshot)) else {
+                return Ok(None);
+            };
             for (name, view) in self.views_of(job) {
                 let Some(range) = plan.key_range(name) else {
                     pages.insert(name.clone(), Pages::default());
@@ -132,19 +134,20 @@ impl Sources {
     }
 
     fn events_of(&self, job: JobId) -> Option<&StreamSource> {
-        self.streams.values().find(|of| of.stream.job() == job)
+        self.streams.values().find(|source| source.stream.job() == job)
     }
 
     /// The times of the events that a plan reads of a stream, under any of its names.
     fn times_of(&self, job: JobId, plan: &Plan) -> Range<i64> {
-        let names = self.streams.iter().filter(|(_, of)| of.stream.job() == job);
+        let names = self.streams.iter().filter(|(_, source)| source.stream.job() == job);
         let times = names.map(|(name, _)| plan.time_range(name));
         times.reduce(|a, b| a.start.min(b.start)..a.end.max(b.end)).unwrap_or_default()
     }
 
     /// Whether the names still mean what the catalog says. A newer stream may have the name of an ended one.
     pub(crate) fn fits(&self, job: JobId, snapshot: &Snapshot) -> bool {
-        let is_altered = self.events_of(job).is_some_and(|of| of.schema_set != snapshot.schema_set);
+        let is_altered =
+            self.events_of(job).is_some_and(|source| source.schema_set != snapshot.schema_set);
         !(is_altered || self.is_cached && snapshot.ended)
     }
 
@@ -209,7 +212,7 @@ pub(crate) fn lacks_of_view(
         .get(id)
         .into_iter()
         .flatten()
-        .filter_map(|of| gaps::of_columns(name, view, of, range));
+        .filter_map(|columns| gaps::of_columns(name, view, columns, range));
     gaps.chain(unknown).chain(late::of_view(name, view, range, &snapshot.late)).collect()
 }
 

@@ -90,7 +90,7 @@ fn measure(rows: &Rows) -> Result<u64, Error> {
     let (mut longest, mut all) = (0, 0);
     rows.visit(usize::MAX, |row| {
         // Each value has a few more bytes than its text.
-        let bytes: usize = row.fields().map(|of| of.map_or(0, <[u8]>::len) + 16).sum();
+        let bytes: usize = row.fields().map(|field| field.map_or(0, <[u8]>::len) + 16).sum();
         (longest, all) = (longest.max(bytes), all + bytes as u64);
     })?;
     if longest > RECORD_BYTES {

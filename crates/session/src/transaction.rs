@@ -187,7 +187,8 @@ impl Transaction {
             (_, Some(true)) => false,
             (needed, _) => {
                 let members = remote.port.terms().await?.0.members;
-                members.iter().filter(|of| of.state != MemberState::Down).count() >= needed.into()
+                members.iter().filter(|member| member.state != MemberState::Down).count()
+                    >= needed.into()
             }
         })
     }
@@ -212,14 +213,19 @@ impl Transaction {
 
     /// An object with its content. The transaction depends on these of its rows.
     pub(crate) async fn object(&mut self, id: JobId, rows: Stripes) -> Result<Object, Error> {
-        let is_brief = self.catalog().await?.object(id).is_some_and(|of| of.content.is_none());
+        let is_brief =
+            self.catalog().await?.object(id).is_some_and(|object| object.content.is_none());
         if let Some(remote) = self.cluster().filter(|_| is_brief) {
             let later = remote.catalog.list_with(id).await?;
             self.catalog().await?.complete(&later);
         }
         let transaction = self.catalog().await?;
         transaction.read(id, rows);
-        transaction.object(id).filter(|of| of.content.is_some()).cloned().ok_or_else(Error::stale)
+        transaction
+            .object(id)
+            .filter(|object| object.content.is_some())
+            .cloned()
+            .ok_or_else(Error::stale)
     }
 
     /// The same as a table.

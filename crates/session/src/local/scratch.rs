@@ -102,20 +102,20 @@ impl Scratch for TemporaryFiles {
         }
         Ok(Arc::new(TemporaryFile {
             file: self.attempt(|| tempfile::tempfile_in(&self.folder))?,
-            of: self.clone(),
+            files: self.clone(),
         }))
     }
 }
 
 struct TemporaryFile {
     file: File,
-    of: TemporaryFiles,
+    files: TemporaryFiles,
 }
 
 impl ScratchFile for TemporaryFile {
     fn write(&self, at: u64, bytes: &[u8]) -> Result<(), ScratchError> {
-        self.of.attempt(|| {
-            self.of.check_room(bytes.len())?;
+        self.files.attempt(|| {
+            self.files.check_room(bytes.len())?;
             self.file.write_all_at(bytes, at)
         })
     }

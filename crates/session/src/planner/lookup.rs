@@ -87,7 +87,7 @@ impl Planner {
         if add_cached(txn, name, lookup, None, sources) {
             return Ok(true);
         }
-        if let Some(object) = txn.resolve_public(name).await?.filter(|of| of.exists) {
+        if let Some(object) = txn.resolve_public(name).await?.filter(|object| object.exists) {
             match object.kind {
                 ObjectKind::Table => {
                     let table = txn.table(object.id, Stripes::ALL).await?.stored();
@@ -215,7 +215,8 @@ async fn input_table(txn: &mut Transaction, name: &str, copied: &Copied) -> Resu
     txn.keep_private([(id, blocks)].into());
     // The list of the columns may have a name twice.
     let columns = copied.fields.iter().zip(1..);
-    let columns = columns.map(|(of, at)| StoredColumn::new(format!("#{at}"), of.ty)).collect();
+    let columns =
+        columns.map(|(field, at)| StoredColumn::new(format!("#{at}"), field.ty)).collect();
     let mut table = Table { name: name.to_owned(), owner: txn.me(), columns, ..Table::default() };
     table.append(part);
     Ok(table)

@@ -85,7 +85,7 @@ async fn name_now(
     for name in [had, &full] {
         let directory = txn.streams().await?.1;
         if directory.readable(&*port, name).await? == Some(id)
-            && !txn.resolve_public(name).await?.is_some_and(|of| of.exists)
+            && !txn.resolve_public(name).await?.is_some_and(|object| object.exists)
         {
             return Ok(Some((name.to_owned(), id)));
         }
@@ -109,7 +109,7 @@ pub(super) async fn follow_view(
         }
         if !views::has_protocol_25(&*port).await? {
             // Until then, a view that a plain view reads keeps its name.
-            return Ok(directory.views_of(stream).into_iter().find(|of| of.is_called(had)));
+            return Ok(directory.views_of(stream).into_iter().find(|view| view.is_called(had)));
         }
         let last = match views::ask(&*port, stream, ViewRequest::Current(first)).await? {
             Some((ViewResponse::Current(Some(last)), _)) => last,
@@ -147,10 +147,11 @@ async fn try_pinning(
     settled: &mut BTreeMap<JobId, u64>,
 ) -> Result<(), Error> {
     let port = Arc::clone(&txn.remote()?.port);
-    let objects = txn.catalog().await?.objects().filter(|of| {
-        of.kind == ObjectKind::View && port.caller().may_with(Right::Change, &of.owner).is_ok()
+    let objects = txn.catalog().await?.objects().filter(|object| {
+        object.kind == ObjectKind::View
+            && port.caller().may_with(Right::Change, &object.owner).is_ok()
     });
-    let views = BTreeMap::from_iter(objects.map(|of| (of.id, of.changed)));
+    let views = BTreeMap::from_iter(objects.map(|object| (object.id, object.changed)));
     settled.retain(|id, changed| views.get(id) == Some(changed));
     let mut has_pinned = false;
     for (id, changed) in views {
@@ -185,7 +186,7 @@ async fn add_pins(txn: &mut Transaction, view: &mut PlainView, owner: &str) -> R
         let is_other = view.pins.contains_key(written)
             || AtSnapshot::of(full).is_some()
             || Layout::named(full).is_some()
-            || txn.catalog().await?.objects().any(|of| of.full_name() == *full);
+            || txn.catalog().await?.objects().any(|object| object.full_name() == *full);
         if !is_other {
             let found = directory.readable(&*port, full).await?;
             view.pins.extend(found.map(|id| (written.clone(), id)));
@@ -207,10 +208,10 @@ pub(super) fn why_gone(name: &str) -> Option<String> {
 
 /// The ids of the streams and the materialized views among some sources.
 pub(crate) fn pins_of(sources: &Sources) -> BTreeMap<String, NameId> {
-    let streams = sources.streams.iter().map(|(name, of)| (name.clone(), of.stream.listed.id));
-    let views = sources
-        .views
-        .iter()
-        .map(|(name, of)| (name.clone(), NameId { stream: of.stream.job(), view: Some(of.id) }));
+    let streams =
+        sources.streams.iter().map(|(name, source)| (name.clone(), source.stream.listed.id));
+    let views = sources.views.iter().map(|(name, view)| {
+        (name.clone(), NameId { stream: view.stream.job(), view: Some(view.id) })
+    });
     streams.chain(views).collect()
 }

@@ -110,7 +110,8 @@ pub(crate) async fn pack_view(
     });
     let (part, blocks) = packed.await?;
     txn.keep([(id, blocks)].into()).await?;
-    let columns = view.columns.iter().map(|of| StoredColumn::new(&of.name, of.ty)).collect();
+    let columns =
+        view.columns.iter().map(|field| StoredColumn::new(&field.name, field.ty)).collect();
     let mut table = Table { name: view.name.clone(), owner, columns, ..Table::default() };
     table.append(part);
     Ok(table)

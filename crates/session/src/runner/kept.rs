@@ -64,7 +64,7 @@ impl Runner {
         let (job, terms) = (spec.job, txn.remote()?.terms().await?);
         receipt.durability = terms.durability;
         receipt.summary = receipt.sentence();
-        let rows = receipt.results.first().map_or(0, |of| of.rows);
+        let rows = receipt.results.first().map_or(0, |file| file.rows);
         let kept = kept_result(
             spec,
             terms.rules,
@@ -101,10 +101,10 @@ fn kept_result(
     total: TableTotal,
 ) -> KeptResult {
     let ReportFile { name, bytes, rows } = receipt.to_file();
-    let results = receipt.results.iter().map(|of| ResultFile {
-        name: of.name.clone(),
-        bytes: of.bytes,
-        rows: of.rows,
+    let results = receipt.results.iter().map(|file| ResultFile {
+        name: file.name.clone(),
+        bytes: file.bytes,
+        rows: file.rows,
     });
     let files = results.chain([ResultFile { name, bytes: bytes.len() as u64, rows }]).collect();
     let bytes = [result, &bytes].concat();

@@ -36,7 +36,8 @@ impl Runner {
     ) -> Result<(), Error> {
         let Some(port) = txn.port() else { return Ok(()) };
         for (name, source) in &sources.streams {
-            let Some(table) = sources.catalog.streams.get(name).filter(|of| !of.has_windows) else {
+            let Some(table) = sources.catalog.streams.get(name).filter(|table| !table.has_windows)
+            else {
                 continue;
             };
             let added = unchecked_columns(&*port, &source.stream, table, plan).await?;
@@ -132,7 +133,7 @@ async fn unchecked_columns(
     }
     let publishers = streams::status(cluster, table.job).await?.publishers.into_iter();
     let sets: BTreeMap<Edge, _> =
-        publishers.map(|of| (of.publisher.edge(), of.publisher.schema_set)).collect();
+        publishers.map(|status| (status.publisher.edge(), status.publisher.schema_set)).collect();
     let oldest = table.cut.batches().map(|(edge, _)| sets.get(edge).copied().unwrap_or(0)).min();
     let read =
         table.columns.iter().enumerate().filter(|(at, _)| plan.reads_column(&table.name, *at));
@@ -151,7 +152,7 @@ async fn unchecked_columns(
         // A column that stays can only get wider.
         let then = schema.plan.columns_in(&files).map_err(Error::Incomplete)?;
         unchecked.extend(
-            checked.extract_if(.., |column| then.iter().all(|of| of.name() != column.name)),
+            checked.extract_if(.., |column| then.iter().all(|old| old.name() != column.name)),
         );
     }
     Ok(unchecked)

@@ -108,7 +108,7 @@ async fn in_place(
     if !sources.has_only_views() && port.caller().name.is_empty() {
         return Ok(None);
     }
-    let of_views: u64 = pages.values().map(|of| of.bytes).sum();
+    let of_views: u64 = pages.values().map(|view| view.bytes).sum();
     if of_views <= VIEW_BYTES.0
         && !is_explain(cx)
         && let Some(done) = at_once(txn, cx, &*port, ready, keeps).await?

@@ -23,9 +23,9 @@ pub(crate) struct Ready {
 impl Ready {
     /// Gives a receipt the cuts of the views.
     pub(crate) fn name_cuts(&self, receipt: &mut Receipt) {
-        for (of, view) in receipt.cuts.iter_mut().zip(self.prepared.plan.views()) {
+        for (named, view) in receipt.cuts.iter_mut().zip(self.prepared.plan.views()) {
             let read = self.sources.catalog.views.get(&view.name).unwrap_or(view);
-            of.cut.clone_from(&read.cut.hash);
+            named.cut.clone_from(&read.cut.hash);
         }
         if !receipt.cuts.is_empty() {
             receipt.summary = receipt.sentence();

@@ -54,7 +54,8 @@ async fn warn_of_stale_joins(
 }
 
 async fn joined_table(txn: &mut Transaction, name: &str) -> Result<Option<StoredTable>, Error> {
-    match txn.named(name).await?.filter(|of| of.exists && of.kind == ObjectKind::Table) {
+    match txn.named(name).await?.filter(|object| object.exists && object.kind == ObjectKind::Table)
+    {
         Some(object) => Ok(Some(txn.table(object.id, Stripes::NONE).await?.stored())),
         None => Ok(None),
     }

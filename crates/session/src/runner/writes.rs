@@ -65,7 +65,7 @@ impl Runner {
         if let Some(column) = written
             .misfits
             .iter()
-            .find(|(_, of)| *of == Misfit::TooLong)
+            .find(|(_, misfit)| *misfit == Misfit::TooLong)
             .and_then(|(at, _)| table.columns.get(*at))
             && cx.env.variables.settings().has(Choice::StrictLength)
         {
@@ -117,8 +117,10 @@ impl Runner {
             return Ok(false);
         };
         txn.confirmed_version().await?;
-        let reads_own =
-            plan.stored().iter().any(|of| (&of.name, &of.owner) == (&table.name, &table.owner));
+        let reads_own = plan
+            .stored()
+            .iter()
+            .any(|read| (&read.name, &read.owner) == (&table.name, &table.owner));
         let touched = txn.catalog().await?.touched();
         let reads = Vec::from_iter(touched.filter(|id| reads_own || *id != table.id));
         ready.note_rest(cx, serde_json::json!((rest, reads)).to_string())?;
@@ -181,12 +183,11 @@ fn warning(table: &str, column: &StoredColumn, misfit: Misfit) -> String {
 
 /// Adds the declared digits of a table to the error for a number that is too large.
 fn with_digits(error: Error, table: &Table) -> Error {
-    let limited = table
-        .columns
-        .iter()
-        .filter(|of| !of.is_dropped() && matches!(of.declared, Some(Declared::Digits(_))));
+    let limited = table.columns.iter().filter(|column| {
+        !column.is_dropped() && matches!(column.declared, Some(Declared::Digits(_)))
+    });
     let limits = Vec::from_iter(
-        limited.map(|of| format!("{} for the column '{}'", of.type_name(), of.name)),
+        limited.map(|column| format!("{} for the column '{}'", column.type_name(), column.name)),
     );
     match error
         .to_string()

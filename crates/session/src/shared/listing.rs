@@ -29,7 +29,7 @@ pub struct Listed {
 
 impl From<Objects> for Listed {
     fn from(Objects { version, objects, names, is_provisional }: Objects) -> Self {
-        let objects = Arc::new(objects.into_iter().map(|of| (of.id, of)).collect());
+        let objects = Arc::new(objects.into_iter().map(|object| (object.id, object)).collect());
         Self { version, objects, names: names.into(), is_provisional }
     }
 }
@@ -37,9 +37,11 @@ impl From<Objects> for Listed {
 impl Listed {
     /// About how much memory it takes.
     pub(crate) fn bytes(&self) -> usize {
-        let contents = self.objects.values().flat_map(|of| &of.content);
-        let of_contents = contents.map(|of| {
-            of.definition.len() + size_of_val(&of.parts[..]) + size_of_val(&of.loads[..])
+        let contents = self.objects.values().flat_map(|object| &object.content);
+        let of_contents = contents.map(|content| {
+            content.definition.len()
+                + size_of_val(&content.parts[..])
+                + size_of_val(&content.loads[..])
         });
         256 * (self.objects.len() + self.names.len()) + of_contents.sum::<usize>()
     }

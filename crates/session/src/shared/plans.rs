@@ -60,8 +60,10 @@ impl Plans {
         let text = text_of(work).filter(|_| catalog.files.is_empty() && catalog.streams.is_empty());
         let Some(text) = text else { return sql::prepare(name, work, catalog) };
         let key = (text.to_owned(), catalog.parameters.clone());
-        let is_same = |of: &Arc<Planned>| {
-            of.prepared.plan.name() == name && of.work == *work && of.catalog == *catalog
+        let is_same = |cached: &Arc<Planned>| {
+            cached.prepared.plan.name() == name
+                && cached.work == *work
+                && cached.catalog == *catalog
         };
         if let Some(known) = self.plans.get(&key).filter(is_same) {
             return Ok(known.prepared.clone());

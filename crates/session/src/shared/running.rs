@@ -41,7 +41,7 @@ impl Running {
     pub(crate) fn beside(&self, session: u64) -> Vec<Statement> {
         lock(&self.0)
             .iter()
-            .filter(|(of, _)| **of != session)
+            .filter(|(other, _)| **other != session)
             .map(|(_, statement)| statement.clone())
             .collect()
     }

@@ -58,7 +58,8 @@ async fn find_readers(
     for (name, id) in txn.all(ObjectKind::View).await? {
         let object = txn.object(id, Stripes::NONE).await?;
         let Ok(PlainView { query, pins }) = definition_of(&object) else { continue };
-        let may_read = |pin: &NameId| streams.iter().any(|of| have_one_origin(*of, pin.stream));
+        let may_read =
+            |pin: &NameId| streams.iter().any(|stream| have_one_origin(*stream, pin.stream));
         if !pins.values().any(may_read) {
             continue;
         }
@@ -101,7 +102,7 @@ pub(super) async fn drop_readers(
         return Err(Error::Conflict(SqlState::DEPENDENTS.tag(message)));
     }
     let (port, directory) = txn.streams().await?;
-    for stream in directory.with_data().iter().filter(|of| streams.contains(&of.job())) {
+    for stream in directory.with_data().iter().filter(|stream| streams.contains(&stream.job())) {
         port.caller().may_with(Right::Change, &stream.listed.owner)?;
     }
     let mut gone = Vec::new();
@@ -164,7 +165,7 @@ impl Reader {
                     changed
                         .streams
                         .entry(name.clone())
-                        .and_modify(|of| of.columns = columns.to_vec());
+                        .and_modify(|stream| stream.columns = columns.to_vec());
                 }
             }
         }

@@ -153,13 +153,13 @@ async fn copied_columns(
             .await?
             .columns
             .into_iter()
-            .map(|of| (of.name, of.ty)),
+            .map(|column| (column.name, column.ty)),
     );
     let find = |name: &String| {
         let found = all
             .iter()
-            .filter(|(of, _)| of.to_lowercase() == name.to_lowercase())
-            .max_by_key(|(of, _)| of == name);
+            .filter(|(column, _)| column.to_lowercase() == name.to_lowercase())
+            .max_by_key(|(column, _)| column == name);
         found.cloned().ok_or_else(|| {
             Error::coded(
                 SqlState::UNDEFINED_COLUMN,
@@ -206,7 +206,7 @@ fn work_of_change(
 ) -> Work {
     let (given, values): (_, Vec<_>) = assignments
         .iter()
-        .map(|of| (of.column.clone(), of.value.as_deref().unwrap_or("NULL")))
+        .map(|set| (set.column.clone(), set.value.as_deref().unwrap_or("NULL")))
         .unzip();
     let others = others.as_ref().map(|others| format!(", {others}")).unwrap_or_default();
     let (values, condition) = (

@@ -51,8 +51,8 @@ pub(super) async fn create_plain_view(
             format!("the query has {} columns, but {} are named", columns.len(), names.len()),
         ));
     }
-    if let Some(twice) =
-        (0..columns.len()).find(|at| columns[..*at].iter().any(|of| of.1 == columns[*at].1))
+    if let Some(twice) = (0..columns.len())
+        .find(|at| columns[..*at].iter().any(|earlier| earlier.1 == columns[*at].1))
     {
         return Err(Error::coded(
             SqlState::DUPLICATE_COLUMN,
@@ -101,7 +101,7 @@ pub(super) async fn drop_objects(
             dropped.extend(drop_temporary(txn, name).await?.then_some(name.as_str()));
             continue;
         }
-        let found = txn.resolve(name).await?.filter(|of| of.kind == kind);
+        let found = txn.resolve(name).await?.filter(|object| object.kind == kind);
         match &found {
             Some(object) if object.exists || txn.unfinished(name).await?.is_some() => {
                 dropped.push(name.as_str())
@@ -141,7 +141,7 @@ pub(super) async fn check_meanings(
 ) -> Result<(), Error> {
     for (name, id) in txn.all(ObjectKind::View).await? {
         let view = txn.query(id).await?;
-        if view.sources.values().any(|of| of == table) && may_see(&view.text, column) {
+        if view.sources.values().any(|source| source == table) && may_see(&view.text, column) {
             return Err(Error::Conflict(SqlState::DEPENDENTS.tag(format!("this could change what the view '{name}' means; drop the view, alter the table, and \
                  create the view again, all in one transaction"))));
         }
@@ -167,7 +167,7 @@ pub(super) async fn check_views(
     }
     while let Some(source) = changed.pop() {
         let readers = Vec::from_iter(
-            views.extract_if(.., |_, (_, sources)| sources.values().any(|of| *of == source)),
+            views.extract_if(.., |_, (_, sources)| sources.values().any(|read| *read == source)),
         );
         for (id, (name, _)) in readers {
             let full_name = txn.object(id, Stripes::NONE).await?.full_name();
@@ -201,7 +201,7 @@ pub(super) fn may_see(query: &str, column: &str) -> bool {
         )
     };
     let all = words(query);
-    let count = |word: &str| all.iter().filter(|of| *of == word).count();
+    let count = |word: &str| all.iter().filter(|other| *other == word).count();
     let has_wildcard = query.replace("(*)", "").contains('*') || count("from") > count("select");
     let compares_rows =
         ["distinct", "union", "intersect", "except", "all"].iter().any(|word| count(word) > 0);

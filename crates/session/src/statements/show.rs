@@ -23,7 +23,9 @@ pub(super) async fn show_tables(
     txn.catalog().await?.read_names();
     let mut all = txn.all(ObjectKind::Table).await?;
     let temporary = txn.temporary().objects();
-    all.extend(BTreeSet::from_iter(temporary.map(|of| (format!("{TEMPORARY}{}", of.name), of.id))));
+    all.extend(BTreeSet::from_iter(
+        temporary.map(|table| (format!("{TEMPORARY}{}", table.name), table.id)),
+    ));
     for (name, id) in all {
         let table = match txn.table(id, Stripes::ALL).await {
             Err(Error::Incomplete(why)) => {
@@ -40,7 +42,7 @@ pub(super) async fn show_tables(
             table.content.counters.loads,
         ];
         let name = if table.temporary.is_some() { name } else { table.name };
-        let row = [name, table.owner].into_iter().chain(counts.map(|of| of.to_string()));
+        let row = [name, table.owner].into_iter().chain(counts.map(|count| count.to_string()));
         rows.push(row.map(Some).collect());
     }
     let texts = ["name", "owner"].map(|name| (name, Type::Text));

@@ -47,7 +47,7 @@ pub(super) async fn create_snapshot(
         )));
     }
     let all = txn.snapshots().await?;
-    if all.iter().any(|of| of.name == name && of.owner == port.caller().name) {
+    if all.iter().any(|listed| listed.name == name && listed.owner == port.caller().name) {
         if if_not_exists {
             cx.note(&format!("the snapshot '{name}' exists, and stays as it is"));
             return Ok(Answer::Unchanged);
@@ -57,7 +57,7 @@ pub(super) async fn create_snapshot(
         );
         return Err(Error::Conflict(SqlState::DUPLICATE_TABLE.tag(message)));
     }
-    let previous = match all.iter().rfind(|of| of.owner == port.caller().name) {
+    let previous = match all.iter().rfind(|listed| listed.owner == port.caller().name) {
         Some(previous) => txn.open_snapshot(previous).await?,
         None => Snapshot::default(),
     };
@@ -85,9 +85,15 @@ async fn commit_snapshot(
     mut snapshot: Snapshot,
 ) -> Result<(), Error> {
     for (_, id) in [txn.all(ObjectKind::Table).await?, txn.all(ObjectKind::View).await?].concat() {
-        let of = txn.object(id, Stripes::NONE).await?;
-        let member = Member::new(of.kind.into(), id, &of.owner, &of.name, vec![of.full_name()]);
-        match of.kind {
+        let object = txn.object(id, Stripes::NONE).await?;
+        let member = Member::new(
+            object.kind.into(),
+            id,
+            &object.owner,
+            &object.name,
+            vec![object.full_name()],
+        );
+        match object.kind {
             ObjectKind::View => {
                 let query = Some(resolve_plain_view(txn, id).await?.query);
                 snapshot.members.push(Member { query, ..member });
@@ -106,7 +112,7 @@ async fn add_earlier_members(txn: &mut Transaction, snapshot: &mut Snapshot) -> 
         let sources = snapshot
             .members
             .iter_mut()
-            .flat_map(|of| &mut of.query)
+            .flat_map(|member| &mut member.query)
             .flat_map(|query| query.sources.values_mut());
         let Some((name, earlier, source)) = sources
             .filter_map(|source| {
@@ -120,7 +126,7 @@ async fn add_earlier_members(txn: &mut Transaction, snapshot: &mut Snapshot) -> 
         };
         let alias = format!("{name} of {earlier}");
         source.clone_from(&alias);
-        if snapshot.members.iter().all(|of| of.name != alias)
+        if snapshot.members.iter().all(|member| member.name != alias)
             && let Some(listed) = txn.snapshot_named(&earlier).await?
         {
             let other = txn.open_snapshot(&listed).await?;
@@ -175,12 +181,13 @@ pub(super) async fn show_snapshots(
 ) -> Result<Answer, Error> {
     let transaction = txn.catalog().await?;
     transaction.read_names();
-    let (ids, mut objects) = (Vec::from_iter(transaction.objects().map(|of| of.id)), Vec::new());
+    let (ids, mut objects) =
+        (Vec::from_iter(transaction.objects().map(|object| object.id)), Vec::new());
     for id in ids {
         objects.push(txn.object(id, Stripes::NONE).await?);
     }
     let mut holders = BTreeMap::<JobId, usize>::new();
-    for content in objects.iter().flat_map(|of| &of.content) {
+    for content in objects.iter().flat_map(|object| &object.content) {
         content
             .parts
             .iter()
@@ -189,16 +196,19 @@ pub(super) async fn show_snapshots(
             .for_each(|id| *holders.entry(*id).or_default() += 1);
     }
     let mut rows = Vec::new();
-    for (object, name) in objects.iter().filter_map(|of| Some((of, snapshot_name(of)?))) {
+    for (object, name) in objects.iter().filter_map(|object| Some((object, snapshot_name(object)?)))
+    {
         let Definition { created_ms, members } = definition_of(object)?;
-        let parts = object.content.iter().flat_map(|of| &of.parts);
+        let parts = object.content.iter().flat_map(|content| &content.parts);
         let own = parts.clone().filter(|part| holders[&part.id] == 1);
         let counts =
             [members as u64, parts.map(|part| part.bytes).sum(), own.map(|part| part.bytes).sum()];
         let texts = [name.to_owned(), object.owner.clone(), cortado_stream::time_text(created_ms)];
         rows.push((
             created_ms,
-            Vec::from_iter(texts.into_iter().chain(counts.map(|of| of.to_string())).map(Some)),
+            Vec::from_iter(
+                texts.into_iter().chain(counts.map(|count| count.to_string())).map(Some),
+            ),
         ));
     }
     rows.sort();

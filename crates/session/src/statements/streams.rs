@@ -123,7 +123,7 @@ pub(super) async fn alter_stream(
     let names = Vec::from_iter(views.iter().map(|(named, _)| named.name()));
     let readers: Vec<_> =
         names.iter().zip(&views).map(|(name, (_, open))| (&**name, open.view.inputs())).collect();
-    let has_horizon = matches!(change, StreamChange::Set(options) if options.iter().any(|of| of.key == "horizon"));
+    let has_horizon = matches!(change, StreamChange::Set(options) if options.iter().any(|option| option.key == "horizon"));
     let from_ms = if has_horizon { time_after_all(txn, runner, cx, name).await? } else { i64::MIN };
     let files = cortado_stream::alter(&schema.plan, &schema.files, change, &readers, from_ms)
         .map_err(Error::BadInput)?;

@@ -37,8 +37,9 @@ pub(crate) async fn vacuum(
         purge(txn, runner, cx, table).await?;
     }
     txn.end();
-    if let Some(remote) =
-        txn.cluster().filter(|of| name.is_none() && of.port.caller().may(Right::Operate).is_ok())
+    if let Some(remote) = txn
+        .cluster()
+        .filter(|remote| name.is_none() && remote.port.caller().may(Right::Operate).is_ok())
     {
         remote.catalog.ask(CatalogRequest::FreeUnlisted).await?;
     }
@@ -93,7 +94,7 @@ async fn vacuum_streams(
         let jobs = requests::list(&*port, |after| ClientRequest::JobStates { after }).await?.jobs;
         let kept = jobs
             .iter()
-            .filter(|of| !of.is_stream && of.plan == PLAN && !of.job.writes_table())
+            .filter(|listed| !listed.is_stream && listed.plan == PLAN && !listed.job.writes_table())
             .count();
         let results = if kept > 0 { format!("{kept} jobs and the") } else { "the".to_owned() };
         cx.note(&format!(

@@ -129,7 +129,7 @@ pub(super) async fn show_views(
         rows.push(
             COLUMNS
                 .map(|(column, _)| {
-                    known.iter().find(|(of, _)| *of == column).map(|(_, value)| value.clone())
+                    known.iter().find(|(key, _)| *key == column).map(|(_, value)| value.clone())
                 })
                 .to_vec(),
         );
@@ -149,13 +149,13 @@ async fn materialized_views(
         if stream.replace(job) != Some(job) {
             statuses = requests::list(&*port, job).await?;
         }
-        let Some(status) = statuses.iter().find(|of| of.id == named.id).cloned() else {
+        let Some(status) = statuses.iter().find(|status| status.id == named.id).cloned() else {
             continue;
         };
         warn_if_hidden(txn, cx, &named.name(), NameId { stream: job, view: Some(named.id) })
             .await?;
         let cached = txn.shared().views.get(port.caller(), &named.name());
-        let open = match cached.filter(|of| of.id == named.id && of.stream.job() == job) {
+        let open = match cached.filter(|open| open.id == named.id && open.stream.job() == job) {
             None => named.open(&*port).await?,
             cached => cached,
         };

@@ -41,10 +41,12 @@ impl Known {
     /// About how much memory it takes once all its relations are read.
     pub(crate) fn bytes(&self) -> usize {
         let text = |text: &Option<String>| 3 * text.as_ref().map_or(0, String::len);
-        let column = |of: &StoredColumn| {
-            size_of_val(of) + 64 + 3 * of.name.len() + text(&of.constraints.default)
+        let column = |column: &StoredColumn| {
+            size_of_val(column) + 64 + 3 * column.name.len() + text(&column.constraints.default)
         };
-        let shapes = self.inventory.relations.iter().map(|of| &of.entry.shape);
-        shapes.map(|of| 768 + text(&of.query) + of.columns.iter().map(column).sum::<usize>()).sum()
+        let shapes = self.inventory.relations.iter().map(|relation| &relation.entry.shape);
+        shapes
+            .map(|shape| 768 + text(&shape.query) + shape.columns.iter().map(column).sum::<usize>())
+            .sum()
     }
 }

@@ -94,7 +94,9 @@ pub(super) fn pg_attrdef(all: &Inventory, sheet: &mut Sheet) {
 
 pub(super) fn columns(all: &Inventory, sheet: &mut Sheet) {
     for Relation { entry, .. } in &all.relations {
-        for (number, column) in (1..).zip(&entry.shape.columns).filter(|(_, of)| !of.is_dropped()) {
+        for (number, column) in
+            (1..).zip(&entry.shape.columns).filter(|(_, column)| !column.is_dropped())
+        {
             table_row(entry, sheet)
                 .set("column_name", &column.name)
                 .set_all(&["ordinal_position", "dtd_identifier"], number)

@@ -66,7 +66,7 @@ impl Inventory {
         let (mut oids, mut relations) =
             (Oids::default(), Vec::from_iter(LAYOUTS.iter().map(Relation::of_system)));
         let mut names =
-            BTreeSet::from_iter(entries.values().map(|of| (of.schema, of.name.clone())));
+            BTreeSet::from_iter(entries.values().map(|entry| (entry.schema, entry.name.clone())));
         for (NameId { stream, view }, entry) in entries {
             let (oid, places) = (
                 oids.of(&format!("{stream} {}", serde_json::json!(view))),
@@ -84,7 +84,7 @@ impl Inventory {
             });
             relations.push(Relation { oid, entry: entry.clone(), key });
         }
-        let owners = BTreeSet::from_iter(entries.values().map(|of| &of.owner).chain([&me]));
+        let owners = BTreeSet::from_iter(entries.values().map(|entry| &entry.owner).chain([&me]));
         let roles = owners.into_iter().map(|name| (name.clone(), oids.of(&format!("role {name}"))));
         Self {
             roles: roles.chain([(SYSTEM.1.to_owned(), SYSTEM.0)]).collect(),
@@ -96,16 +96,20 @@ impl Inventory {
 
     /// That of temporary tables exists only with them.
     pub(super) fn schemas(&self) -> BTreeSet<Schema> {
-        self.relations.iter().map(|of| of.entry.schema).chain([Schema::Public]).collect()
+        self.relations
+            .iter()
+            .map(|relation| relation.entry.schema)
+            .chain([Schema::Public])
+            .collect()
     }
 
     pub(super) fn of_kinds(&self, kinds: &[Kind]) -> impl Iterator<Item = &Relation> {
-        self.relations.iter().filter(|of| kinds.contains(&of.entry.kind))
+        self.relations.iter().filter(|relation| kinds.contains(&relation.entry.kind))
     }
 
     /// The tables that have a primary key.
     pub(super) fn keys(&self) -> impl Iterator<Item = (&Relation, &Key)> {
-        self.relations.iter().filter_map(|of| Some((of, of.key.as_ref()?)))
+        self.relations.iter().filter_map(|relation| Some((relation, relation.key.as_ref()?)))
     }
 
     /// What functions know about each oid.
@@ -155,8 +159,8 @@ impl Inventory {
                 );
             }
         }
-        for of in &self.relations {
-            all.entry(of.oid).and_modify(|object| object.bytes = of.entry.shape.bytes);
+        for relation in &self.relations {
+            all.entry(relation.oid).and_modify(|object| object.bytes = relation.entry.shape.bytes);
         }
         all
     }
@@ -197,6 +201,6 @@ impl Key {
     }
 
     fn list(&self, table: &Entry) -> String {
-        Vec::from_iter(self.columns(table).map(|of| identifier(&of.name))).join(", ")
+        Vec::from_iter(self.columns(table).map(|column| identifier(&column.name))).join(", ")
     }
 }

@@ -19,7 +19,7 @@ fn numbers(key: &Key) -> String {
 pub(super) fn pg_index(all: &Inventory, sheet: &mut Sheet) {
     for (table, key) in all.keys() {
         let collations =
-            key.columns(&table.entry).map(|of| Storage::of(row_of(of.ty), false).collation);
+            key.columns(&table.entry).map(|column| Storage::of(row_of(column.ty), false).collation);
         sheet
             .row()
             .set("indexrelid", key.index)

@@ -33,7 +33,7 @@ impl Layout {
     /// The relation with a name. Those of `pg_catalog` need no schema.
     pub(crate) fn named(name: &str) -> Option<&'static Self> {
         let (schema, name) = name.split_once('.').unwrap_or((Schema::Catalog.name(), name));
-        LAYOUTS.iter().find(|of| of.name == name && of.schema.name() == schema)
+        LAYOUTS.iter().find(|layout| layout.name == name && layout.schema.name() == schema)
     }
 
     /// Its name behind that of its schema.

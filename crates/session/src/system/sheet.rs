@@ -34,7 +34,7 @@ pub(crate) struct Packed {
 
 impl Sheet {
     pub(crate) fn new(layout: &'static Layout) -> Self {
-        let last = layout.columns.iter().map(|of| Some(of.name.clone())).collect();
+        let last = layout.columns.iter().map(|column| Some(column.name.clone())).collect();
         Self { layout, csv: Vec::new(), last, blank: layout.columns.iter().map(blank).collect() }
     }
 
@@ -57,7 +57,7 @@ impl Sheet {
 
     /// The same for a value that may be null.
     pub(super) fn set_some(&mut self, column: &str, value: Option<impl Display>) -> &mut Self {
-        let at = self.layout.columns.iter().position(|of| of.name == column);
+        let at = self.layout.columns.iter().position(|field| field.name == column);
         debug_assert!(at.is_some(), "{} has no column {column}", self.layout.name);
         if let Some(at) = at {
             self.last[at] = value.map(|value| value.to_string());
@@ -69,13 +69,14 @@ impl Sheet {
     pub(crate) fn pack(mut self, owner: &str) -> Result<Packed, Error> {
         self.row();
         let columns = self.layout.columns.clone();
-        let fields =
-            Vec::from_iter(columns.iter().map(|of| Field { name: of.name.clone(), ty: of.ty }));
+        let fields = Vec::from_iter(
+            columns.iter().map(|column| Field { name: column.name.clone(), ty: column.ty }),
+        );
         let unread = |error: std::io::Error| FinalError::Query(error.to_string());
         let mut part = Part { slots: local::SLOTS, width: fields.len() as u16, ..Part::default() };
         let mut blocks = BTreeMap::new();
         let chunks =
-            ResultChunks::new(&self.csv[..], fields.iter().map(|of| of.ty)).map_err(unread);
+            ResultChunks::new(&self.csv[..], fields.iter().map(|field| field.ty)).map_err(unread);
         let packed = pack_chunks(
             |take| chunks?.try_for_each(|chunk| take(chunk.map_err(unread)?)),
             &fields,

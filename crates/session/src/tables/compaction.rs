@@ -62,8 +62,8 @@ pub(crate) fn is_sparse(parts: &[Part]) -> bool {
     let rows = |masks| {
         parts
             .iter()
-            .filter(|of| of.is_mask() == masks)
-            .map(|of| of.rows)
+            .filter(|part| part.is_mask() == masks)
+            .map(|part| part.rows)
             .fold(0, u64::saturating_add)
     };
     rows(true) >= LEAST_DELETED.max(rows(false) / DELETED_SHARE)

@@ -231,7 +231,7 @@ impl Table {
             .step(Origin::Merged, Vec::new(), Some(Query::generated(rows)))
             .with(Duplicates::Keep);
         if !merged.masks.is_empty()
-            && merged.loads.len() < self.content.parts.iter().filter(|of| !of.is_mask()).count()
+            && merged.loads.len() < self.content.parts.iter().filter(|part| !part.is_mask()).count()
         {
             let mask = format!(
                 "SELECT m.id FROM {} AS m ANTI JOIN {} AS r ON m.id = r.{id}",

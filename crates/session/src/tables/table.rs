@@ -152,8 +152,9 @@ impl Table {
             .iter_mut()
             .zip(&self.content.ranges)
             .for_each(|(column, range)| column.range = *range);
-        let [loads, masks] = [false, true]
-            .map(|masks| parts.iter().filter(|of| of.is_mask() == masks).map(Load::from).collect());
+        let [loads, masks] = [false, true].map(|masks| {
+            parts.iter().filter(|part| part.is_mask() == masks).map(Load::from).collect()
+        });
         let (name, owner, fingerprint) =
             (self.name.clone(), self.owner.clone(), self.content.counters.fingerprint);
         StoredTable { name, owner, columns, loads, masks, fingerprint, ..StoredTable::default() }
@@ -187,15 +188,16 @@ impl Table {
     pub fn is_key_among(&self, assignments: &[Assignment]) -> bool {
         assignments
             .iter()
-            .flat_map(|of| self.place(&of.column))
+            .flat_map(|set| self.place(&set.column))
             .any(|at| self.columns[at].constraints.key.is_some())
     }
 
     /// Whether equal keys have equal stripes. A column that can widen has its values in two forms.
     #[must_use]
     pub fn has_stripes(&self) -> bool {
-        let can_widen = |of: &StoredColumn| {
-            of.declared.is_none_or(|of| of == Declared::Nothing) && of.ty.shown_scale().is_some()
+        let can_widen = |column: &StoredColumn| {
+            column.declared.is_none_or(|declared| declared == Declared::Nothing)
+                && column.ty.shown_scale().is_some()
         };
         let key = key_of(&self.columns);
         !key.is_empty() && key.into_iter().all(|at| !can_widen(&self.columns[at]))

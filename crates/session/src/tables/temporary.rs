@@ -23,7 +23,7 @@ impl TemporaryTables {
     /// The table with a name, which may begin with its schema.
     pub(crate) fn named(&self, name: &str) -> Option<&Object> {
         let name = name.strip_prefix(TEMPORARY).unwrap_or(name);
-        self.objects().find(|of| of.name == name)
+        self.objects().find(|table| table.name == name)
     }
 
     pub(super) fn put(&mut self, object: Object, on_commit: OnCommit) {
@@ -38,7 +38,8 @@ impl TemporaryTables {
     /// What a commit leaves of them.
     pub(crate) fn committed(mut self) -> Self {
         self.0.retain(|_, (_, on_commit)| *on_commit != OnCommit::Drop);
-        let emptied = self.0.values_mut().filter(|(_, of)| *of == OnCommit::DeleteRows);
+        let emptied =
+            self.0.values_mut().filter(|(_, on_commit)| *on_commit == OnCommit::DeleteRows);
         for content in emptied.flat_map(|(object, _)| &mut Arc::make_mut(object).content) {
             *content = Content {
                 definition: std::mem::take(&mut content.definition),

@@ -65,8 +65,8 @@ impl CatalogTransaction {
             own.content = later
                 .objects
                 .get(&own.id)
-                .filter(|of| of.changed == own.changed)
-                .and_then(|of| of.content.clone());
+                .filter(|object| object.changed == own.changed)
+                .and_then(|object| object.content.clone());
         }
     }
 
@@ -172,8 +172,8 @@ impl CatalogTransaction {
         let (old, new) = (content_of(listed), content_of(Some(now)));
         let (old_ids, new_ids) = (ids(&old), ids(&new));
         let edit = self.edits.get(&now.id).cloned().unwrap_or_default();
-        let is_same =
-            listed.is_some_and(|of| of.name == now.name) && old.definition == new.definition;
+        let is_same = listed.is_some_and(|object| object.name == now.name)
+            && old.definition == new.definition;
         let heading = Heading {
             name: now.name.clone(),
             owner: now.owner.clone(),
@@ -197,7 +197,7 @@ impl CatalogTransaction {
 }
 
 fn content_of(object: Option<&Object>) -> Content {
-    object.and_then(|of| of.content.clone()).unwrap_or_default()
+    object.and_then(|object| object.content.clone()).unwrap_or_default()
 }
 
 fn ids(content: &Content) -> BTreeSet<JobId> {

@@ -59,7 +59,10 @@ impl Transaction {
             let objects =
                 self.kept.iter().chain(self.catalog.iter().flat_map(CatalogTransaction::objects));
             let listed = BTreeSet::from_iter(
-                objects.flat_map(|of| &of.content).flat_map(|of| &of.parts).map(|part| part.id),
+                objects
+                    .flat_map(|object| &object.content)
+                    .flat_map(|content| &content.parts)
+                    .map(|part| part.id),
             );
             self.blocks.retain(|part, _| listed.contains(part));
         }
@@ -82,16 +85,19 @@ impl Transaction {
 
     async fn commit_to_catalog(&mut self, result: Option<KeptResult>) -> Result<Vec<JobId>, Error> {
         let Some((transaction, commit)) =
-            self.catalog.as_ref().and_then(|of| Some((of, of.commit()?)))
+            self.catalog.as_ref().and_then(|catalog| Some((catalog, catalog.commit()?)))
         else {
             return Ok(Vec::new());
         };
-        let is_crowded = |of: &&Object| {
-            of.kind == ObjectKind::Table
-                && of.content.iter().any(|content| !compaction::crowd(&content.parts).is_empty())
+        let is_crowded = |object: &&Object| {
+            object.kind == ObjectKind::Table
+                && object
+                    .content
+                    .iter()
+                    .any(|content| !compaction::crowd(&content.parts).is_empty())
         };
         let edited = commit.edits.iter().filter_map(|edit| transaction.object(edit.object));
-        let crowded = edited.filter(is_crowded).map(|of| of.id).collect();
+        let crowded = edited.filter(is_crowded).map(|object| object.id).collect();
         if self.remote.is_none() {
             self.kept = transaction.objects().cloned().collect();
             return Ok(crowded);

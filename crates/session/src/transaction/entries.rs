@@ -62,17 +62,26 @@ impl Transaction {
         let (transaction, me, mut all) =
             (self.catalog().await?.clone(), self.me(), Entries::default());
         let mut objects = Vec::from_iter(
-            transaction.objects().filter(|of| of.exists && !of.name.starts_with(HIDDEN)),
+            transaction
+                .objects()
+                .filter(|object| object.exists && !object.name.starts_with(HIDDEN)),
         );
         // A list has the contents of objects that follow each other by name.
-        objects.sort_by_key(|of| &of.name);
+        objects.sort_by_key(|object| &object.name);
         if self.remote.is_some() {
-            let own =
-                objects.iter().filter(|of| of.owner == me).map(|of| of.name.clone()).collect();
+            let own = objects
+                .iter()
+                .filter(|object| object.owner == me)
+                .map(|object| object.name.clone())
+                .collect();
             self.add_streams(known, own, &mut all).await?;
         }
         let (mut namesakes, mut later) = (BTreeMap::<String, usize>::new(), None);
-        for name in objects.iter().map(|of| &of.name).chain(all.by_id.values().map(|of| &of.name)) {
+        for name in objects
+            .iter()
+            .map(|object| &object.name)
+            .chain(all.by_id.values().map(|entry| &entry.name))
+        {
             *namesakes.entry(name.clone()).or_default() += 1;
         }
         let temporary = Vec::from_iter(transaction.temporary.objects());
@@ -121,8 +130,9 @@ impl Transaction {
         if object.content.is_some() {
             return Ok(Some(object.clone()));
         }
-        let lacks =
-            |list: &Listed| list.objects.get(&object.id).is_some_and(|of| of.content.is_none());
+        let lacks = |list: &Listed| {
+            list.objects.get(&object.id).is_some_and(|listed| listed.content.is_none())
+        };
         if later.as_ref().is_none_or(lacks) {
             self.lengthen().await?;
             *later = Some(self.remote()?.catalog.list_with(object.id).await?);
@@ -154,7 +164,7 @@ impl Transaction {
         let (port, directory) = self.streams().await?;
         let (port, schema) = (&*port, Schema::Public);
         let mut streams = stream::iter(directory.streams())
-            .map(|of| async move { (of_stream(port, &of).await, of) })
+            .map(|stream| async move { (of_stream(port, &stream).await, stream) })
             .buffered(AT_ONCE);
         while let Some((shape, NamedStream { name, listed, is_replaced })) = streams.next().await {
             let Some(shape) = all.checked(None, shape)? else { continue };
@@ -169,13 +179,13 @@ impl Transaction {
             );
         }
         let mut views = stream::iter(directory.views())
-            .map(|of| async move { (of_view(port, &of, known).await, of) })
+            .map(|view| async move { (of_view(port, &view, known).await, view) })
             .buffered(AT_ONCE);
         while let Some((shape, view)) = views.next().await {
             let (key, name) = (key_of(&view), view.name());
             let Some(shape) = all.checked(Some(key), shape)? else { continue };
             let has_name = !taken.contains(&name)
-                && directory.view(&name).is_some_and(|of| key_of(&of) == key);
+                && directory.view(&name).is_some_and(|named| key_of(&named) == key);
             let name = if has_name { name } else { format!("{}:{}", view.stream.job(), view.bare) };
             all.by_id.insert(
                 key.0,
@@ -209,10 +219,10 @@ async fn of_view(
 
 async fn of_stream(port: &dyn Port, stream: &NamedStream) -> Result<Option<Arc<Shape>>, Error> {
     let schema = stream.schema(port).await?;
-    let column = |of: &Column| StoredColumn {
-        declared: of.digits().map(|(whole, scale)| Declared::Digits(whole + scale)),
-        constraints: Constraints { not_null: of.is_required(), ..Constraints::default() },
-        ..StoredColumn::new(of.name(), of.ty())
+    let column = |column: &Column| StoredColumn {
+        declared: column.digits().map(|(whole, scale)| Declared::Digits(whole + scale)),
+        constraints: Constraints { not_null: column.is_required(), ..Constraints::default() },
+        ..StoredColumn::new(column.name(), column.ty())
     };
     let columns = match schema.plan.has_columns() {
         true => schema.columns.iter().map(column).collect(),
@@ -222,5 +232,5 @@ async fn of_stream(port: &dyn Port, stream: &NamedStream) -> Result<Option<Arc<S
 }
 
 fn plain(fields: &[Field]) -> Vec<StoredColumn> {
-    fields.iter().map(|of| StoredColumn::new(&of.name, of.ty)).collect()
+    fields.iter().map(|field| StoredColumn::new(&field.name, field.ty)).collect()
 }

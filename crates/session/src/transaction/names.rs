@@ -13,22 +13,25 @@ use crate::views::named::NamedView;
 impl Transaction {
     /// The objects that statements can name.
     async fn listed(&mut self) -> Result<impl Iterator<Item = &Object>, Error> {
-        Ok(self.catalog().await?.objects().filter(|of| !of.name.starts_with(HIDDEN)))
+        Ok(self.catalog().await?.objects().filter(|object| !object.name.starts_with(HIDDEN)))
     }
 
     /// The object of the catalog with a name, or the beginning of one, without its content. The caller's own comes first.
     pub(crate) async fn named(&mut self, name: &str) -> Result<Option<Object>, Error> {
         let name = name.strip_prefix(PUBLIC).unwrap_or(name);
-        let (me, is_qualified) =
-            (self.me(), |of: &Object| name.split_once(':') == Some((&of.owner, &of.name)));
-        let named = self.listed().await?.filter(|of| of.name == name || is_qualified(of));
-        let best =
-            named.max_by_key(|of| (of.owner == me && of.name == name, is_qualified(of), of.exists));
-        Ok(best.map(|of| Object {
-            name: of.name.clone(),
-            owner: of.owner.clone(),
+        let (me, is_qualified) = (self.me(), |object: &Object| {
+            name.split_once(':') == Some((&object.owner, &object.name))
+        });
+        let named =
+            self.listed().await?.filter(|object| object.name == name || is_qualified(object));
+        let best = named.max_by_key(|object| {
+            (object.owner == me && object.name == name, is_qualified(object), object.exists)
+        });
+        Ok(best.map(|object| Object {
+            name: object.name.clone(),
+            owner: object.owner.clone(),
             content: None,
-            ..*of
+            ..*object
         }))
     }
 
@@ -47,14 +50,14 @@ impl Transaction {
     pub(crate) async fn resolve_public(&mut self, name: &str) -> Result<Option<Object>, Error> {
         let name = name.strip_prefix(PUBLIC).unwrap_or(name);
         let found = self.named(name).await?;
-        if found.as_ref().is_none_or(|of| of.owner == self.me()) {
+        if found.as_ref().is_none_or(|object| object.owner == self.me()) {
             return Ok(found);
         }
         if matches!(self.public_kind_of(name).await?, Some(Kind::Stream | Kind::View)) {
             return Ok(None);
         }
-        let named = self.listed().await?.filter(|of| of.name == name && of.exists);
-        let mut owners = Vec::from_iter(named.map(|of| format!("\"{}:{name}\"", of.owner)));
+        let named = self.listed().await?.filter(|object| object.name == name && object.exists);
+        let mut owners = Vec::from_iter(named.map(|object| format!("\"{}:{name}\"", object.owner)));
         owners.sort();
         match owners.len() {
             0 | 1 => Ok(found),
@@ -76,9 +79,9 @@ impl Transaction {
     /// A client can give its table the name of a stream or a view that it does not see. So a table comes first only for
     /// its owner, and last for all others.
     pub(crate) async fn public_kind_of(&mut self, name: &str) -> Result<Option<Kind>, Error> {
-        let found = self.named(name).await?.filter(|of| of.exists);
-        let kind = found.as_ref().map(|of| of.kind.into());
-        if self.remote.is_none() || found.is_some_and(|of| of.owner == self.me()) {
+        let found = self.named(name).await?.filter(|object| object.exists);
+        let kind = found.as_ref().map(|object| object.kind.into());
+        if self.remote.is_none() || found.is_some_and(|object| object.owner == self.me()) {
             return Ok(kind);
         }
         let (_, directory) = self.streams().await?;
@@ -92,16 +95,16 @@ impl Transaction {
     pub(crate) async fn all(&mut self, kind: ObjectKind) -> Result<Vec<(String, JobId)>, Error> {
         let (me, mut names) = (self.me(), Vec::new());
         let mut listed = Vec::from_iter(self.listed().await?);
-        listed.sort_by_key(|of| (&of.name, &of.owner));
+        listed.sort_by_key(|object| (&object.name, &object.owner));
         for alike in listed.chunk_by(|a, b| a.name == b.name) {
-            for of in alike.iter().filter(|of| of.exists && of.kind == kind) {
+            for object in alike.iter().filter(|object| object.exists && object.kind == kind) {
                 names.push((
-                    if alike.len() == 1 || of.owner == me {
-                        of.name.clone()
+                    if alike.len() == 1 || object.owner == me {
+                        object.name.clone()
                     } else {
-                        of.full_name()
+                        object.full_name()
                     },
-                    of.id,
+                    object.id,
                 ));
             }
         }
@@ -112,7 +115,7 @@ impl Transaction {
     pub(crate) async fn names(&mut self) -> Result<Vec<String>, Error> {
         let all = [self.all(ObjectKind::Table).await?, self.all(ObjectKind::View).await?];
         let mut names = Vec::from_iter(all.into_iter().flatten().map(|(name, _)| name));
-        names.extend(self.temporary().objects().map(|of| of.name.clone()));
+        names.extend(self.temporary().objects().map(|table| table.name.clone()));
         if self.remote.is_some() {
             let (_, directory) = self.streams().await?;
             names.extend(directory.streams().into_iter().map(|stream| stream.name));
@@ -123,7 +126,9 @@ impl Transaction {
 
     /// The load that has begun to create a table, and has not ended.
     pub(crate) async fn unfinished(&mut self, name: &str) -> Result<Option<JobId>, Error> {
-        let Some(table) = self.named(name).await?.filter(|of| !of.exists) else { return Ok(None) };
+        let Some(table) = self.named(name).await?.filter(|object| !object.exists) else {
+            return Ok(None);
+        };
         Ok(requests::state(&*self.remote()?.port, table.id)
             .await?
             .filter(|state| !state.is_final())

@@ -23,12 +23,12 @@ const MEMORY_BYTES: usize = 4 << 20;
 impl Transaction {
     /// The temporary tables, as the transaction has changed them.
     pub(crate) fn temporary(&self) -> &TemporaryTables {
-        self.catalog.as_ref().map_or(&self.temporary, |of| &of.temporary)
+        self.catalog.as_ref().map_or(&self.temporary, |catalog| &catalog.temporary)
     }
 
     /// Drops all temporary tables. A transaction that has begun can take that back.
     pub(crate) fn discard_temporary(&mut self) {
-        *self.catalog.as_mut().map_or(&mut self.temporary, |of| &mut of.temporary) =
+        *self.catalog.as_mut().map_or(&mut self.temporary, |catalog| &mut catalog.temporary) =
             TemporaryTables::default();
     }
 
@@ -48,12 +48,12 @@ impl Transaction {
         if let Some(port) = self.port() {
             let parts = [written.rows, written.mask].into_iter();
             let missing = Vec::from_iter(
-                parts.filter(|of| of.blocks > 0 && !self.private.contains_key(&of.id)),
+                parts.filter(|part| part.blocks > 0 && !self.private.contains_key(&part.id)),
             );
             self.keep_private(blocks::fetch_parts(&port, &missing, folder).await?);
         }
         let mut resident =
-            self.private.values().flat_map(BTreeMap::values).filter(|of| of.is_resident());
+            self.private.values().flat_map(BTreeMap::values).filter(|block| block.is_resident());
         if resident.clone().map(|block| block.len()).sum::<usize>() > MEMORY_BYTES {
             let (scratch, spool) = (TemporaryFiles::new(folder, self.port()), Spool::default());
             resident.try_for_each(|block| scratch.evict(&spool, block))?;
@@ -64,14 +64,18 @@ impl Transaction {
     /// The bytes of the private parts that a plan reads.
     pub(crate) fn private_bytes(&self, plan: &Plan) -> u64 {
         let read = plan.wanted_blocks().into_iter();
-        read.filter(|(of, _)| self.private.contains_key(&of.part)).map(|(_, bytes)| bytes).sum()
+        read.filter(|(wanted, _)| self.private.contains_key(&wanted.part))
+            .map(|(_, bytes)| bytes)
+            .sum()
     }
 
     /// Lets a catalog name copies of its private parts, which a job can read. Returns whether it has any.
     pub(crate) async fn copy_private(&mut self, catalog: &mut Catalog) -> Result<bool, Error> {
         let mut copies = BTreeMap::new();
-        let parts =
-            catalog.stored.values_mut().flat_map(|of| of.loads.iter_mut().chain(&mut of.masks));
+        let parts = catalog
+            .stored
+            .values_mut()
+            .flat_map(|table| table.loads.iter_mut().chain(&mut table.masks));
         for part in Vec::from_iter(parts) {
             let Some(blocks) = self.private.get(&part.job).cloned() else { continue };
             let id = self.new_id().await?.with(part.job.part_kind().unwrap_or(PartKind::Rows));
@@ -84,7 +88,10 @@ impl Transaction {
     pub(super) fn drop_unlisted_private(&mut self) {
         let tables = self.temporary.objects().chain(self.temporary().objects());
         let listed = BTreeSet::from_iter(
-            tables.flat_map(|of| &of.content).flat_map(|of| &of.parts).map(|part| part.id),
+            tables
+                .flat_map(|table| &table.content)
+                .flat_map(|content| &content.parts)
+                .map(|part| part.id),
         );
         self.private.retain(|part, _| listed.contains(part));
     }

@@ -28,11 +28,11 @@ impl NamedSnapshot {
 impl Transaction {
     /// The snapshots that the caller may see.
     pub(crate) async fn snapshots(&mut self) -> Result<Vec<NamedSnapshot>, Error> {
-        let listed = |of: &Object| {
+        let listed = |object: &Object| {
             Some(NamedSnapshot {
-                id: of.id,
-                name: snapshot_name(of)?.to_owned(),
-                owner: of.owner.clone(),
+                id: object.id,
+                name: snapshot_name(object)?.to_owned(),
+                owner: object.owner.clone(),
             })
         };
         Ok(self.catalog().await?.objects().filter_map(listed).collect())
@@ -44,9 +44,9 @@ impl Transaction {
         name: &str,
     ) -> Result<Option<NamedSnapshot>, Error> {
         let (mut named, me) = (self.snapshots().await?, self.me());
-        named.retain(|of| of.name == name || of.full_name() == name);
-        named.sort_by_key(|of| of.owner == me);
-        if named.len() > 1 && named.iter().all(|of| of.owner != me) {
+        named.retain(|snapshot| snapshot.name == name || snapshot.full_name() == name);
+        named.sort_by_key(|snapshot| snapshot.owner == me);
+        if named.len() > 1 && named.iter().all(|snapshot| snapshot.owner != me) {
             let names = Vec::from_iter(named.iter().map(NamedSnapshot::full_name)).join(" or ");
             return Err(Error::BadInput(format!(
                 "several owners have a snapshot '{name}'; write {names}, in quotes"

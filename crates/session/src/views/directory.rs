@@ -31,25 +31,32 @@ impl Directory {
     }
 
     fn all_streams(&self) -> impl Iterator<Item = &Name> {
-        self.names.iter().filter(|of| of.id.view.is_none())
+        self.names.iter().filter(|listed| listed.id.view.is_none())
     }
 
     fn of_job(&self, job: JobId) -> Option<&Name> {
-        self.names.binary_search_by_key(&NameId::of(job), |of| of.id).ok().map(|at| &self.names[at])
+        self.names
+            .binary_search_by_key(&NameId::of(job), |listed| listed.id)
+            .ok()
+            .map(|at| &self.names[at])
     }
 
     /// The stream that a name stands for: the caller's own, or else an admin's, or else a client's.
     fn current(&self, name: &str) -> Option<&Name> {
         let own = self.me.stream_name(name);
-        Name::current(self.all_streams().filter(|of| of.owner == self.me.name && of.full == own))
-            .or_else(|| {
-                Name::current(self.all_streams().filter(|of| of.full == name && of.is_admins()))
-            })
-            .or_else(|| Name::current(self.all_streams().filter(|of| of.full == name)))
+        Name::current(
+            self.all_streams().filter(|listed| listed.owner == self.me.name && listed.full == own),
+        )
+        .or_else(|| {
+            Name::current(
+                self.all_streams().filter(|listed| listed.full == name && listed.is_admins()),
+            )
+        })
+        .or_else(|| Name::current(self.all_streams().filter(|listed| listed.full == name)))
     }
 
     fn is_current(&self, stream: &Name) -> bool {
-        Name::current(self.all_streams().filter(|of| of.is_namesake(stream))) == Some(stream)
+        Name::current(self.all_streams().filter(|other| other.is_namesake(stream))) == Some(stream)
     }
 
     pub(crate) fn stream(&self, name: &str) -> Option<NamedStream> {
@@ -89,18 +96,19 @@ impl Directory {
         self.of_job(job).and_then(|listed| self.named(listed)).or_else(|| {
             let mut copies = self
                 .all_streams()
-                .filter(|of| of.state.has_data() && have_one_origin(of.id.stream, job));
+                .filter(|listed| listed.state.has_data() && have_one_origin(listed.id.stream, job));
             self.named(copies.next().filter(|_| copies.next().is_none())?)
         })
     }
 
     pub(crate) fn view_by_id(&self, stream: JobId, view: ViewId) -> Option<NamedView> {
-        self.views_where(|of| of.id == NameId { stream, view: Some(view) }).pop()
+        self.views_where(|listed| listed.id == NameId { stream, view: Some(view) }).pop()
     }
 
     /// A stream with its shortest name, if it has data.
     fn named(&self, listed: &Name) -> Option<NamedStream> {
-        let is_short = self.current(listed.bare()).is_some_and(|of| of.is_namesake(listed));
+        let is_short =
+            self.current(listed.bare()).is_some_and(|current| current.is_namesake(listed));
         let name = if is_short { listed.bare() } else { &listed.full };
         listed.state.has_data().then(|| NamedStream {
             name: name.to_owned(),
@@ -111,14 +119,15 @@ impl Directory {
 
     /// The streams that have their names or run, the oldest first.
     pub(crate) fn streams(&self) -> Vec<NamedStream> {
-        let shown =
-            self.all_streams().filter(|of| of.state == NameState::Live || self.is_current(of));
-        shown.filter_map(|of| self.named(of)).collect()
+        let shown = self
+            .all_streams()
+            .filter(|listed| listed.state == NameState::Live || self.is_current(listed));
+        shown.filter_map(|listed| self.named(listed)).collect()
     }
 
     /// The streams that queries can read, also by their ids.
     pub(crate) fn with_data(&self) -> Vec<NamedStream> {
-        self.all_streams().filter_map(|of| self.named(of)).collect()
+        self.all_streams().filter_map(|listed| self.named(listed)).collect()
     }
 
     /// All streams that have had a name. The one that has it now is the last.
@@ -126,7 +135,10 @@ impl Directory {
         let Some(last) = self.current(name) else {
             return Vec::from_iter(name.parse().ok().and_then(|job| self.of_job(job)));
         };
-        self.all_streams().filter(|of| of.is_namesake(last) && *of != last).chain([last]).collect()
+        self.all_streams()
+            .filter(|other| other.is_namesake(last) && *other != last)
+            .chain([last])
+            .collect()
     }
 
     /// The view with a name. Of several, the caller's own has it, or else that of the oldest stream with its name.
@@ -134,14 +146,14 @@ impl Directory {
         let name = name.strip_prefix(PUBLIC).unwrap_or(name);
         let (prefix, bare) = name.split_at(Name::prefix(name).len());
         let job = prefix.trim_end_matches(':').parse().ok();
-        let views = self.views_where(|of| of.bare() == bare).into_iter();
+        let views = self.views_where(|listed| listed.bare() == bare).into_iter();
         views
-            .filter(|of| {
-                of.name() == name || of.full_name() == name || Some(of.stream.job()) == job
+            .filter(|view| {
+                view.name() == name || view.full_name() == name || Some(view.stream.job()) == job
             })
-            .min_by_key(|of| {
-                let stream = &of.stream.listed;
-                let replaced = of.stream.is_replaced.then_some(std::cmp::Reverse(stream.id));
+            .min_by_key(|view| {
+                let stream = &view.stream.listed;
+                let replaced = view.stream.is_replaced.then_some(std::cmp::Reverse(stream.id));
                 (stream.owner != self.me.name, !stream.is_admins(), replaced)
             })
     }
@@ -152,26 +164,26 @@ impl Directory {
     }
 
     pub(crate) fn views_of(&self, stream: JobId) -> Vec<NamedView> {
-        self.views_where(|of| of.id.stream == stream)
+        self.views_where(|listed| listed.id.stream == stream)
     }
 
     /// The names of the views of all streams that have had a name.
     pub(crate) fn views_under(&self, name: &str) -> Vec<String> {
         self.history(name)
             .iter()
-            .flat_map(|of| self.views_of(of.id.stream))
+            .flat_map(|listed| self.views_of(listed.id.stream))
             .map(|view| view.name())
             .collect()
     }
 
     fn views_where(&self, is_wanted: impl Fn(&Name) -> bool) -> Vec<NamedView> {
-        let named = |of: &Name| {
+        let named = |listed: &Name| {
             Some(NamedView {
-                id: of.id.view?,
-                stream: self.named(self.of_job(of.id.stream)?)?,
-                bare: of.bare().to_owned(),
+                id: listed.id.view?,
+                stream: self.named(self.of_job(listed.id.stream)?)?,
+                bare: listed.bare().to_owned(),
             })
         };
-        self.names.iter().filter(|of| is_wanted(of)).filter_map(named).collect()
+        self.names.iter().filter(|listed| is_wanted(listed)).filter_map(named).collect()
     }
 }

@@ -153,7 +153,10 @@ impl NamedView {
 
     /// Its state; `None` if it was dropped since it was listed.
     pub(crate) async fn status(&self, cluster: &dyn Requests) -> Result<Option<ViewStatus>, Error> {
-        Ok(views::list(cluster, self.stream.job()).await?.into_iter().find(|of| of.id == self.id))
+        Ok(views::list(cluster, self.stream.job())
+            .await?
+            .into_iter()
+            .find(|view| view.id == self.id))
     }
 
     /// Its options without secrets.

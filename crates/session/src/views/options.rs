@@ -28,7 +28,7 @@ pub(crate) fn spec_of(new: &NewView) -> Result<ViewSpec, SqlError> {
             .options
             .iter()
             .find(is_of_webhook)
-            .filter(|_| new.options.iter().all(|of| of.key != "webhook"))
+            .filter(|_| new.options.iter().all(|option| option.key != "webhook"))
         {
             return Err(mistake(first, "it belongs to a webhook; add webhook = 'URL'"));
         }

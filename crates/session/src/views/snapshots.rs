@@ -92,7 +92,8 @@ async fn await_filled(
         }
         tokio::time::sleep(views::LOOK_EVERY).await;
         let views = views::list(cluster, stream.job()).await?;
-        filling = views.iter().find(|of| of.id == view.id).and_then(|of| of.filling);
+        filling =
+            views.iter().find(|status| status.id == view.id).and_then(|status| status.filling);
         if filling != Some(left) {
             changed_at = Instant::now();
         }

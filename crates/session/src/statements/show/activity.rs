@@ -35,27 +35,36 @@ pub(crate) async fn show_queries(
         own.retain(|statement| port.caller().sees(&statement.owner));
         let jobs = requests::list(port, |after| ClientRequest::JobStates { after }).await?.jobs;
         for ListedJob { job, owner, plan, state, .. } in
-            jobs.into_iter().filter(|of| !of.is_stream && !of.state.is_final())
+            jobs.into_iter().filter(|listed| !listed.is_stream && !listed.state.is_final())
         {
-            let (age, text) =
-                match own.iter().position(|of| of.job == Some(job)).map(|at| own.swap_remove(at)) {
-                    Some(own) => (Some(own.began.elapsed()), own.script.outline(own.at)),
-                    None => {
-                        let work = match requests::spec(port, job).await {
-                            Err(Error::NotFound(_)) => continue,
-                            spec => work_in(&spec?.plan_toml),
-                        };
-                        let text = work.as_ref().and_then(text_of);
-                        let age = job
-                            .began_ms()
-                            .map(|ms| terms::now().saturating_sub(Duration::from_millis(ms)));
-                        (age, text.unwrap_or(plan))
-                    }
-                };
+            let (age, text) = match own
+                .iter()
+                .position(|running| running.job == Some(job))
+                .map(|at| own.swap_remove(at))
+            {
+                Some(own) => (Some(own.began.elapsed()), own.script.outline(own.at)),
+                None => {
+                    let work = match requests::spec(port, job).await {
+                        Err(Error::NotFound(_)) => continue,
+                        spec => work_in(&spec?.plan_toml),
+                    };
+                    let text = work.as_ref().and_then(text_of);
+                    let age = job
+                        .began_ms()
+                        .map(|ms| terms::now().saturating_sub(Duration::from_millis(ms)));
+                    (age, text.unwrap_or(plan))
+                }
+            };
             found.push((age, Some(job), owner, state.name(), text));
         }
-        found.extend(own.into_iter().map(|of| {
-            (Some(of.began.elapsed()), None, of.owner, "running", of.script.outline(of.at))
+        found.extend(own.into_iter().map(|running| {
+            (
+                Some(running.began.elapsed()),
+                None,
+                running.owner,
+                "running",
+                running.script.outline(running.at),
+            )
         }));
     }
     found.sort_by(|a, b| b.cmp(a));

@@ -27,21 +27,21 @@ pub(crate) async fn show_create(
     shown: Shown,
     name: &str,
 ) -> Result<Answer, Error> {
-    let object = txn.resolve(name).await?.filter(|of| of.exists);
+    let object = txn.resolve(name).await?.filter(|object| object.exists);
     let statement = match (shown, object) {
-        (Shown::Table, Some(of)) if of.kind == ObjectKind::Table => {
-            let table = txn.table(of.id, Stripes::NONE).await?;
+        (Shown::Table, Some(object)) if object.kind == ObjectKind::Table => {
+            let table = txn.table(object.id, Stripes::NONE).await?;
             let (settings, all) = (cx.env.variables.settings(), table.columns.iter());
-            for column in all.filter(|of| {
-                of.constraints.default.is_some() && of.constraints.settings != settings
+            for column in all.filter(|column| {
+                column.constraints.default.is_some() && column.constraints.settings != settings
             }) {
                 let (name, needed) = (&column.name, statements_of(&column.constraints.settings));
                 cx.note(&format!("the default of the column '{name}' was made after {needed}"));
             }
             Some(table_text(&table, &settings))
         }
-        (Shown::View, Some(of)) if of.kind == ObjectKind::View => {
-            Some(plain_view_text(txn, planner, cx, &of).await?)
+        (Shown::View, Some(object)) if object.kind == ObjectKind::View => {
+            Some(plain_view_text(txn, planner, cx, &object).await?)
         }
         _ if txn.port().is_none() => None,
         (Shown::Table, _) => None,
@@ -123,7 +123,8 @@ async fn view_text(
             "the webhook's secret, its headers and the path of its URL are left out; add them";
         cx.warn(warning);
     }
-    if directory.stream(open.view.stream()).is_none_or(|of| of.job() != named.stream.job()) {
+    if directory.stream(open.view.stream()).is_none_or(|stream| stream.job() != named.stream.job())
+    {
         cx.warn(&format!(
             "the query says {}; write {} there, which is the stream's name now",
             open.view.stream(),
@@ -150,21 +151,21 @@ fn statements_of(Settings { dialect, zone }: &Settings) -> String {
 }
 
 fn table_text(table: &Table, settings: &Settings) -> String {
-    let column = |of: &StoredColumn| {
-        let not_null = if of.constraints.not_null { " NOT NULL" } else { "" };
-        let default = of
+    let column = |column: &StoredColumn| {
+        let not_null = if column.constraints.not_null { " NOT NULL" } else { "" };
+        let default = column
             .constraints
             .default
             .as_ref()
             .map(|value| format!(" DEFAULT {value}"))
             .unwrap_or_default();
-        let mut ty = of.type_name();
-        if of.ty.element().unwrap_or(of.ty) == Type::Timestamp
+        let mut ty = column.type_name();
+        if column.ty.element().unwrap_or(column.ty) == Type::Timestamp
             && settings.has(Choice::LocalTimestamp)
         {
             ty.insert_str("timestamp".len(), "tz");
         }
-        format!("{} {ty}{not_null}{default}", quoted(&of.name))
+        format!("{} {ty}{not_null}{default}", quoted(&column.name))
     };
     let mut items = Vec::from_iter(table.stored().visible().map(column));
     items.extend((!table.key().is_empty()).then(|| format!("PRIMARY KEY ({})", list(table.key()))));

@@ -33,7 +33,7 @@ pub(crate) async fn warn_of_snapshots(
     let mut removals = BTreeMap::new();
     for listed in txn.snapshots().await? {
         let (snapshot, mut names) = (txn.open_snapshot(&listed).await?, Vec::new());
-        for member in snapshot.members.iter().filter(|of| !of.parts.is_empty()) {
+        for member in snapshot.members.iter().filter(|member| !member.parts.is_empty()) {
             let now = successor_of(txn, member).await?;
             // A restore changes ids, so a member without a successor may have got any name.
             if now.is_some() && named.is_some_and(|named| named != now) {
@@ -73,10 +73,11 @@ pub(crate) async fn warn_of_snapshots(
 
 /// The id of the table with a name, or of the stream that has it or a view with it.
 async fn id_of(txn: &mut Transaction, name: &str) -> Result<Option<JobId>, Error> {
-    let table = txn.resolve(name).await?.filter(|of| of.exists && of.kind == ObjectKind::Table);
+    let table =
+        txn.resolve(name).await?.filter(|object| object.exists && object.kind == ObjectKind::Table);
     let (_, directory) = txn.streams().await?;
     let stream = directory.stream(name).or_else(|| Some(directory.view(name)?.stream));
-    Ok(table.map(|of| of.id).or(stream.map(|of| of.job())))
+    Ok(table.map(|table| table.id).or(stream.map(|stream| stream.job())))
 }
 
 /// The table or the stream of a member, or else that which has its name now.
@@ -103,7 +104,7 @@ async fn has_deleted_rows(
         txn.table(table, Stripes::NONE).await?.stored(),
     );
     if !then.masks.is_empty()
-        || now.columns.iter().take(then.columns.len()).any(|of| of.is_dropped())
+        || now.columns.iter().take(then.columns.len()).any(|column| column.is_dropped())
     {
         return Ok(true);
     }

@@ -25,9 +25,9 @@ pub(super) async fn add_shared(
     previous: &Snapshot,
     to: &mut Snapshot,
 ) -> Result<(), Error> {
-    let is_time = |of: &StoredColumn| {
-        Some(&*of.name) == time
-            && matches!(of.ty, Type::Timestamp | Type::LocalTimestamp | Type::Date)
+    let is_time = |column: &StoredColumn| {
+        Some(&*column.name) == time
+            && matches!(column.ty, Type::Timestamp | Type::LocalTimestamp | Type::Date)
     };
     if let Some(time) = time.filter(|_| rows.columns.iter().any(is_time))
         && let Some(months) =
@@ -35,18 +35,18 @@ pub(super) async fn add_shared(
     {
         rows = months;
     }
-    let is_same = |of: &&Member| {
-        (of.kind, &of.owner, &of.name) == (member.kind, &member.owner, &member.name)
-            && are_alike(&of.columns, &rows.columns)
+    let is_same = |old: &&Member| {
+        (old.kind, &old.owner, &old.name) == (member.kind, &member.owner, &member.name)
+            && are_alike(&old.columns, &rows.columns)
     };
     let known = previous
         .members
         .iter()
         .find(is_same)
-        .map_or(&[][..], |of| &previous.parts[of.parts.clone()]);
+        .map_or(&[][..], |old| &previous.parts[old.parts.clone()]);
     let content = |part: &Part| (part.hash, part.rows, part.blocks);
     for part in &mut rows.content.parts {
-        *part = *known.iter().find(|of| content(of) == content(part)).unwrap_or(part);
+        *part = *known.iter().find(|old| content(old) == content(part)).unwrap_or(part);
     }
     to.add(member, &rows);
     Ok(())
@@ -94,11 +94,11 @@ async fn by_month(
         let written = runner.write(txn, cx, &mut split, step).await?;
         split.append(written.rows);
     }
-    Ok(Some(split).filter(|of| {
-        of.stored().rows() == all.stored().rows() && are_alike(&of.columns, &all.columns)
+    Ok(Some(split).filter(|split| {
+        split.stored().rows() == all.stored().rows() && are_alike(&split.columns, &all.columns)
     }))
 }
 
 fn are_alike(a: &[StoredColumn], b: &[StoredColumn]) -> bool {
-    a.iter().map(|of| of.ty).eq(b.iter().map(|of| of.ty))
+    a.iter().map(|column| column.ty).eq(b.iter().map(|column| column.ty))
 }

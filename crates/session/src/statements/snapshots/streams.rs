@@ -49,7 +49,7 @@ pub(super) async fn copy_stream(
     }
     add_stream(txn, &id, &id, &mut sources).await?;
     let (mut views, time) =
-        (Vec::new(), sources.catalog.streams.get(&id).and_then(|of| of.time.clone()));
+        (Vec::new(), sources.catalog.streams.get(&id).and_then(|table| table.time.clone()));
     for named in directory.views_of(job) {
         views.push((named.open(&*port).await?.ok_or_else(Error::stale)?, named));
     }
@@ -77,7 +77,7 @@ pub(super) async fn copy_stream(
             pages.push(
                 Pages::fetch(&port, job, (Having::Applies, None), first, folder)
                     .await
-                    .and_then(|of| of.ok_or_else(Error::stale)),
+                    .and_then(|fetched| fetched.ok_or_else(Error::stale)),
             );
         }
         Ok(())
@@ -95,8 +95,10 @@ pub(super) async fn copy_stream(
             ..Member::new(kind, job, owner, name.unwrap_or(&by_id), full_names)
         }
     };
-    let has_name =
-        directory.readable_stream(&*port, &stream.name).await?.is_some_and(|of| of.job() == job);
+    let has_name = directory
+        .readable_stream(&*port, &stream.name)
+        .await?
+        .is_some_and(|stream| stream.job() == job);
     let names = has_name.then(|| (stream.listed.bare(), stream.listed.full.clone()));
     let of_events = member(
         Kind::Stream,
@@ -109,7 +111,7 @@ pub(super) async fn copy_stream(
         let (name, view) = (named.name(), open.view.table(SNAPSHOT_PLAN));
         let names = directory
             .view(&name)
-            .filter(|of| of.stream.job() == job)
+            .filter(|view| view.stream.job() == job)
             .map(|_| (&*named.bare, named.full_name()));
         let (doubts, views) = (Warnings::new(&()), [(name.clone(), Arc::clone(&open))].into());
         warn_of_views(
@@ -179,7 +181,10 @@ async fn copy_events(
         )
         .await?;
     let misfits = Vec::from_iter(
-        misfits.told().iter().map(|of| of.replace(&stream.job().to_string(), &stream.name)),
+        misfits
+            .told()
+            .iter()
+            .map(|warning| warning.replace(&stream.job().to_string(), &stream.name)),
     );
     let (_, done) = runner
         .compute(txn, cx, Ready { prepared, work, sources, pages: Default::default() })
@@ -197,10 +202,10 @@ pub(super) async fn removals_of(txn: &mut Transaction, stream: &NamedStream) -> 
         .await?
         .ok_or_else(Error::stale)?;
     let status = streams::status(&*port, stream.job()).await?;
-    let views = Vec::from_iter(cut.views.iter().map(|of| (of.id, of.expired_ms)));
+    let views = Vec::from_iter(cut.views.iter().map(|view| (view.id, view.expired_ms)));
     Ok(content_hash(&frame::to_postcard(&(
         status.deleted(),
-        status.retired.map_or(0, |of| of.counted),
+        status.retired.map_or(0, |retired| retired.counted),
         cut.schema_set,
         views,
     ))))

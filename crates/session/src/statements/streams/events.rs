@@ -98,7 +98,7 @@ pub(crate) async fn insert_events(
     };
     let (ChangedStream { stream, schema, .. }, zone) = (changed, cx.env.variables.zone());
     let (set, table, rows) =
-        (schema.set, stream.name.clone(), results.iter().map(|of| of.count).sum());
+        (schema.set, stream.name.clone(), results.iter().map(|rows| rows.count).sum());
     let lines = txn.pending_lines(&stream, set)?.map_or_else(|| Lines::new(cx.folder()), Ok)?;
     let events = NewEvents {
         stream,
@@ -144,7 +144,7 @@ pub(crate) async fn correct_events(
     let (ChangedStream { stream, port, schema }, deletes) =
         (changed, change.assignments.is_empty());
     let query = correction(change, &schema)?;
-    let form = Form::Corrections(change.assignments.iter().map(|of| of.column.clone()).collect());
+    let form = Form::Corrections(change.assignments.iter().map(|set| set.column.clone()).collect());
     let statement = if deletes { "DELETE" } else { "UPDATE" };
     let rows = store_corrections(txn, runner, cx, (port, schema), (statement, query, form)).await?;
     let table = stream.name;
@@ -174,9 +174,9 @@ async fn store_corrections(
 
 /// The columns by which a list of `VALUES` reads values of different types. None of them rounds a number.
 fn target_of(insert: &Insert, schema: &StreamSchema) -> Target {
-    let column = |of: Field| StoredColumn {
-        declared: (!of.ty.is_number()).then_some(Declared::Type),
-        ..StoredColumn::new(of.name, of.ty)
+    let column = |field: Field| StoredColumn {
+        declared: (!field.ty.is_number()).then_some(Declared::Type),
+        ..StoredColumn::new(field.name, field.ty)
     };
     Target {
         columns: schema.columns.typed().into_iter().map(column).collect(),

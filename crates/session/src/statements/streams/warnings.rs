@@ -28,7 +28,7 @@ pub(crate) async fn acknowledge_stream(
         let message = missing_message(txn, Kind::Stream, name).await?;
         return Err(Error::coded(SqlState::UNDEFINED_TABLE, message));
     };
-    let warnings = |of: &Snapshot| Vec::from_iter(late::of_stream(name, &ALL_TIMES, &of.late));
+    let warnings = |cut: &Snapshot| Vec::from_iter(late::of_stream(name, &ALL_TIMES, &cut.late));
     acknowledge(txn, cx, &stream, None, warnings).await?;
     Ok(Answer::Altered(name.to_owned()))
 }
@@ -43,7 +43,7 @@ pub(crate) async fn acknowledge_view(
         let message = missing_message(txn, Kind::View, name).await?;
         return Err(Error::coded(SqlState::UNDEFINED_TABLE, message));
     };
-    let warnings = |of: &Snapshot| lacks_of_view(name, &open, of, &KeyRange::all());
+    let warnings = |cut: &Snapshot| lacks_of_view(name, &open, cut, &KeyRange::all());
     let left = acknowledge(txn, cx, &named.stream, Some(&open), warnings).await?;
     if left.late.events() > 0 {
         cx.note(&format!(
@@ -51,7 +51,7 @@ pub(crate) async fn acknowledge_view(
             named.stream.name
         ));
     }
-    if left.views.iter().any(|of| of.id == open.id && of.failed > 0) {
+    if left.views.iter().any(|view| view.id == open.id && view.failed > 0) {
         cx.note(
             "the events that the view still leaves out are kept; correct them, or replace the view",
         );

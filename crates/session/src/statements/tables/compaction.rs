@@ -34,8 +34,8 @@ pub(crate) async fn due_tables(
         .catalog()
         .await?
         .objects()
-        .filter(|of| of.kind == ObjectKind::Table)
-        .map(|of| (of.id, of.changed))
+        .filter(|object| object.kind == ObjectKind::Table)
+        .map(|object| (object.id, object.changed))
         .collect();
     let (before, mut due) = (std::mem::take(settled), Vec::new());
     for (id, changed) in all {
@@ -43,7 +43,7 @@ pub(crate) async fn due_tables(
             || txn
                 .object(id, Stripes::NONE)
                 .await
-                .is_ok_and(|of| !of.content.iter().any(compaction::is_due));
+                .is_ok_and(|object| !object.content.iter().any(compaction::is_due));
         match is_settled {
             true => drop(settled.insert(id, changed)),
             false => due.push(id),
@@ -60,7 +60,7 @@ pub(crate) async fn compact(
     cx: StatementContext<'_>,
     table: JobId,
 ) -> Result<(), Error> {
-    let listed = txn.object(table, Stripes::NONE).await.ok().and_then(|of| of.content);
+    let listed = txn.object(table, Stripes::NONE).await.ok().and_then(|object| object.content);
     match listed.is_some_and(|content| compaction::is_sparse(&content.parts)) {
         true => purge(txn, runner, cx, table).await,
         false => merge_for(txn, runner, cx, table, Goal::Tier).await.map(drop),
@@ -125,7 +125,8 @@ async fn try_merge(
         return Ok(None);
     }
     // The rows of loads need their ids for good, before a merged part stores these.
-    if txn.object(id, Stripes::NONE).await?.content.is_some_and(|of| !of.loads.is_empty()) {
+    if txn.object(id, Stripes::NONE).await?.content.is_some_and(|content| !content.loads.is_empty())
+    {
         let table = txn.table(id, Stripes::NONE).await?;
         txn.catalog().await?.write(&table, Stripes::ALL);
         txn.commit().await?;
@@ -145,7 +146,7 @@ async fn try_merge(
     let edit = txn.catalog().await?.write(&table, Stripes::NONE);
     edit.frees_loads = matches!(goal, Goal::Purge(_));
     txn.commit().await?;
-    let is_left = |of: &Part| matches!(goal, Goal::Purge(made) if !made.contains(&of.id) && !parts.contains(of));
+    let is_left = |part: &Part| matches!(goal, Goal::Purge(made) if !made.contains(&part.id) && !parts.contains(part));
     Ok(listed.iter().any(is_left).then_some(part))
 }
 

@@ -57,7 +57,7 @@ pub(crate) async fn create_table(
         ..Table::default()
     };
     if !replaces
-        && constraints.iter().all(|of| of.are_none())
+        && constraints.iter().all(|own| own.are_none())
         && let Some(answer) = try_load(txn, runner, cx, &mut table, &[], query).await?
     {
         return Ok(answer);
@@ -225,8 +225,9 @@ async fn try_load(
 ) -> Result<Option<Answer>, Error> {
     let is_alone = cx.is_alone();
     let is_strict = cx.env.variables.settings().has(Choice::StrictLength);
-    let is_checked = |of: &StoredColumn| {
-        of.constraints.not_null || is_strict && matches!(of.declared, Some(Declared::Length(_)))
+    let is_checked = |column: &StoredColumn| {
+        column.constraints.not_null
+            || is_strict && matches!(column.declared, Some(Declared::Length(_)))
     };
     if !is_alone
         || table.temporary.is_some()

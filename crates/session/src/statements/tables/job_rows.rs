@@ -48,7 +48,7 @@ async fn find_table(
     cx: StatementContext<'_>,
     load: JobId,
 ) -> Result<Option<String>, Error> {
-    if let Some(created) = txn.catalog().await?.object(load).filter(|of| of.exists) {
+    if let Some(created) = txn.catalog().await?.object(load).filter(|object| object.exists) {
         return Ok(Some(created.name.clone()));
     }
     let query = Query::generated(format!("SELECT 1 FROM t WHERE {} LIMIT 1", is_of(load)));
@@ -157,7 +157,8 @@ async fn remove_table(
     load: JobId,
 ) -> Result<bool, Error> {
     let transaction = txn.catalog().await?;
-    let Some(name) = transaction.object(load).filter(|of| of.exists).map(Object::full_name) else {
+    let Some(name) = transaction.object(load).filter(|object| object.exists).map(Object::full_name)
+    else {
         return Ok(false);
     };
     transaction.remove(load);

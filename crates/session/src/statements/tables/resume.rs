@@ -77,7 +77,7 @@ async fn finish_statement(
         loaded(write.rest.as_deref().unwrap_or_default().as_bytes())?;
     let transaction = txn.catalog().await?;
     for id in reads {
-        if transaction.object(id).is_none_or(|of| of.changed > job.version()) {
+        if transaction.object(id).is_none_or(|object| object.changed > job.version()) {
             return Ok(None);
         }
         transaction.read(id, Stripes::ALL);
