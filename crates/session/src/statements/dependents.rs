@@ -35,6 +35,17 @@ struct Reader {
     sources: Vec<String>,
 }
 
+/// What a change of its sources would do to a plain view. Each text follows the view's name.
+#[derive(Debug, thiserror::Error)]
+enum Breakage {
+    #[error("could not be read any more ({0})")]
+    Unreadable(String),
+    #[error("would mean something else, because of the column '{0}'")]
+    OtherColumn(String),
+    #[error("may depend on the order of the columns")]
+    OtherOrder,
+}
+
 /// The columns that a stream or a materialized view is to have.
 #[derive(Clone, Copy)]
 pub(super) enum NewColumns<'c> {
@@ -153,8 +164,8 @@ pub(super) async fn check_readers(
 }
 
 impl Reader {
-    /// Fails with the end of a sentence if it would not stay what it is.
-    fn takes(&self, new: NewColumns<'_>) -> Result<(), String> {
+    /// Fails if it would not stay what it is.
+    fn takes(&self, new: NewColumns<'_>) -> Result<(), Breakage> {
         let mut changed = self.catalog.clone();
         for name in &self.sources {
             match new {
@@ -172,22 +183,22 @@ impl Reader {
         let (before, after) = (self.columns_read(&self.catalog)?, self.columns_read(&changed)?);
         let mut different = before.iter().chain(&after);
         match different.find(|name| before.contains(name) != after.contains(name)) {
-            Some(name) => Err(format!("would mean something else, because of the column '{name}'")),
+            Some(name) => Err(Breakage::OtherColumn(name.clone())),
             None if before != after && may_see(&self.text, &HIDDEN.to_string()) => {
-                Err("may depend on the order of the columns".to_owned())
+                Err(Breakage::OtherOrder)
             }
             None => Ok(()),
         }
     }
 
     /// The names of the columns that it reads of its sources, in their order.
-    fn columns_read(&self, catalog: &Catalog) -> Result<Vec<String>, String> {
+    fn columns_read(&self, catalog: &Catalog) -> Result<Vec<String>, Breakage> {
         let prepared = sql::prepare(PLAN, &self.work, catalog).map_err(|error| {
             let why = match error {
                 Unprepared::Wrong(error) => error.message,
                 other => other.to_string(),
             };
-            format!("could not be read any more ({})", why.split(';').next().unwrap_or_default())
+            Breakage::Unreadable(why.split(';').next().unwrap_or_default().to_owned())
         })?;
         Ok(self.sources.iter().flat_map(|name| names_read(&prepared.plan, catalog, name)).collect())
     }

@@ -47,6 +47,23 @@ pub(crate) struct Lines {
     pub(crate) times: RangeInclusive<i64>,
 }
 
+/// Why a row gives no event.
+#[derive(Debug, thiserror::Error)]
+enum BadRow {
+    #[error("'{0:.80}' is no time")]
+    NoTime(String),
+    #[error("the event would have more than {EVENT_BYTES} bytes")]
+    TooLong,
+    #[error("the query has not named its event")]
+    NoTarget,
+    /// A value does not fit its column.
+    #[error("{0}")]
+    Misfit(String),
+    /// A post of the event would be a dead letter.
+    #[error("{reason}{}", if path.is_empty() { String::new() } else { format!(" (at {path})") })]
+    Invalid { reason: String, path: String },
+}
+
 type Values<'r> = [Option<&'r [u8]>];
 
 impl Lines {
@@ -65,7 +82,7 @@ impl Lines {
         })
     }
 
-    /// The same with more rows, whose local times are those of the zone.
+    /// Adds the lines of more rows, whose local times are those of the zone.
     ///
     /// # Errors
     /// If a row gives no valid event.
@@ -186,7 +203,7 @@ impl<'s> Writer<'s> {
         Ok(Self { schema, schemas, form, assigner, arrival, zone, local })
     }
 
-    fn line_in_zone(&self, values: &Values<'_>) -> Result<(Target, Vec<u8>), String> {
+    fn line_in_zone(&self, values: &Values<'_>) -> Result<(Target, Vec<u8>), BadRow> {
         if self.local.is_empty() {
             return self.line(values);
         }
@@ -208,7 +225,7 @@ impl<'s> Writer<'s> {
     }
 
     /// The line of a row, and the event that it is about.
-    fn line(&self, values: &Values<'_>) -> Result<(Target, Vec<u8>), String> {
+    fn line(&self, values: &Values<'_>) -> Result<(Target, Vec<u8>), BadRow> {
         let mut line = Vec::new();
         let (mut target, event) = match self.form {
             Form::Values(_) => {
@@ -221,9 +238,12 @@ impl<'s> Writer<'s> {
                 let at_ms = arrived.map_or(Ok(now_ms()), |text| {
                     parse_time(&text)
                         .or_else(|| parse_time(&(text.replacen(' ', "T", 1) + "Z")))
-                        .ok_or(format!("'{text:.80}' is no time"))
+                        .ok_or_else(|| BadRow::NoTime(text.to_string()))
                 })?;
-                (Target { at_ms, ..Target::default() }, self.assigner.event(b"{}", own)?)
+                (
+                    Target { at_ms, ..Target::default() },
+                    self.assigner.event(b"{}", own).map_err(BadRow::Misfit)?,
+                )
             }
             Form::Copies => hidden(values).map(|(target, old)| {
                 (Target { at_ms: target.at_ms, ..Target::default() }, old.to_vec())
@@ -231,13 +251,14 @@ impl<'s> Writer<'s> {
             Form::Corrections(names) if names.is_empty() => (hidden(values)?.0, Vec::new()),
             Form::Corrections(_) => {
                 let (target, old) = hidden(values)?;
-                let new = self.assigner.event(old, values.iter().copied())?;
+                let new =
+                    self.assigner.event(old, values.iter().copied()).map_err(BadRow::Misfit)?;
                 self.check_update(&target, old, &new)?;
                 (target, new)
             }
         };
         if event.len() > EVENT_BYTES {
-            return Err(format!("the event would have more than {EVENT_BYTES} bytes"));
+            return Err(BadRow::TooLong);
         }
         let is_correction = matches!(self.form, Form::Corrections(_));
         if is_correction || self.schema.plan.has_arrival_times() {
@@ -252,19 +273,14 @@ impl<'s> Writer<'s> {
     }
 
     /// Checks the line of a new event, and returns its time.
-    fn check(&self, line: &[u8]) -> Result<i64, String> {
-        check_inserted(&self.schema.plan, self.schemas, now_ms(), line).map_err(|letter| {
-            if letter.path.is_empty() {
-                letter.reason
-            } else {
-                format!("{} (at {})", letter.reason, letter.path)
-            }
-        })
+    fn check(&self, line: &[u8]) -> Result<i64, BadRow> {
+        check_inserted(&self.schema.plan, self.schemas, now_ms(), line)
+            .map_err(|letter| BadRow::Invalid { reason: letter.reason, path: letter.path })
     }
 
     /// Checks an updated event like a new one. One that is older than a column or a schema may keep what does not fit
     /// these, so that it can still be corrected.
-    fn check_update(&self, target: &Target, old: &[u8], new: &[u8]) -> Result<(), String> {
+    fn check_update(&self, target: &Target, old: &[u8], new: &[u8]) -> Result<(), BadRow> {
         let check = |event: &[u8]| {
             let mut line = Vec::new();
             target.write(&mut line);
@@ -272,13 +288,13 @@ impl<'s> Writer<'s> {
             self.check(&line)
         };
         let Err(why) = check(new) else { return Ok(()) };
-        self.schema.columns.check_update(old, new)?;
+        self.schema.columns.check_update(old, new).map_err(BadRow::Misfit)?;
         if check(old).is_ok() { Err(why) } else { Ok(()) }
     }
 }
 
 /// The event whose hidden columns end a row, and its line.
-fn hidden<'r>(values: &Values<'r>) -> Result<(Target, &'r [u8]), String> {
+fn hidden<'r>(values: &Values<'r>) -> Result<(Target, &'r [u8]), BadRow> {
     let number = |text: &[u8]| std::str::from_utf8(text).ok()?.parse().ok();
     let read = || {
         let &[id, at_ms, horizon_ms, line] =
@@ -292,5 +308,5 @@ fn hidden<'r>(values: &Values<'r>) -> Result<(Target, &'r [u8]), String> {
             line.unwrap_or_default(),
         ))
     };
-    read().ok_or_else(|| "the query has not named its event".to_owned())
+    read().ok_or(BadRow::NoTarget)
 }
