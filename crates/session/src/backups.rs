@@ -2,8 +2,7 @@
 
 use cortado_protocol::catalog::{Name, Object, ObjectKind, Stripes};
 
-use crate::Error;
-use crate::transaction::Transaction;
+use crate::{Error, Transaction};
 
 /// About the most bytes of one commit.
 const COMMIT_BYTES: usize = 1 << 20;

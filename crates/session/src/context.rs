@@ -10,11 +10,10 @@ use cortado_engine::sql::{
 use cortado_protocol::JobId;
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
 use crate::files::Options;
 use crate::input::Input;
 use crate::listener::{Event, Listener};
-use crate::script::Script;
+use crate::{Error, Script};
 
 /// What the caller has given a session. Statements only read it.
 #[derive(Default)]

@@ -100,7 +100,7 @@ pub(crate) struct Files<'o> {
 struct Pattern {
     /// As the queries write it.
     written: String,
-    /// The same, or the path of a pipe's copy.
+    /// Where its files are: the pattern itself, or the path of a pipe's copy.
     path: String,
     survey: Survey,
     found: Discovered,

@@ -10,15 +10,10 @@ use cortado_protocol::catalog::Stripes;
 use cortado_protocol::{content_hash, wide_hash};
 use serde_json::{Value, json};
 
-use crate::Error;
-use crate::answer::Answer;
-use crate::context::StatementContext;
-use crate::listener::Event;
-use crate::runner::Runner;
 use crate::tables::Table;
 use crate::terms::now;
-use crate::transaction::Transaction;
 use crate::work::work_of;
+use crate::{Answer, Error, Event, Runner, StatementContext, Transaction};
 
 const TABLE: &str = "\0requests";
 /// Hashes of the key and of the script, the first statement of the transaction, Unix seconds, JSON, and the id of a load.

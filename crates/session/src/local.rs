@@ -52,7 +52,7 @@ pub(crate) async fn run(
         let plan = &job.prepared.plan;
         let computed = Recompute::new(plan, &spec).map_err(failed)?;
         let mut computed = computed.within(memory, Arc::new(scratch.clone())).reading(blocks);
-        compute::add_files(&mut computed, (&job.root, &spec, plan), |bytes| {
+        compute::add_files(&mut computed, &job.root, &spec, plan, |bytes| {
             read.send_modify(|all| *all += bytes);
             scratch.check_wanted()
         })?;
@@ -68,9 +68,11 @@ pub(crate) async fn run(
 
 /// Computes a plan on this thread, without a file. Returns `None` if it is not brief.
 pub(crate) fn at_once(
-    (plan, spec): (&Plan, &JobSpec),
+    plan: &Plan,
+    spec: &JobSpec,
     pages: &BTreeMap<String, Pages>,
-    (own, cached): (Blocks, CachedBlocks),
+    own: Blocks,
+    cached: CachedBlocks,
     durability: Durability,
 ) -> Result<Option<Done>, Error> {
     let scratch = TemporaryFiles::new("".as_ref(), None).brief();

@@ -4,14 +4,10 @@ use cortado_engine::sql::{SqlState, TEMPORARY, nearest};
 use cortado_protocol::catalog::{Name, NameId, Object, ObjectKind, Stripes};
 use cortado_protocol::rights::Right;
 
-use crate::Error;
-use crate::answer::Answer;
-use crate::context::StatementContext;
-use crate::kind::Kind;
 use crate::sources::Sources;
 use crate::system::Layout;
 use crate::tables::Table;
-use crate::transaction::Transaction;
+use crate::{Answer, Error, Kind, StatementContext, Transaction};
 
 /// Most temporary tables of a session.
 const TABLES: usize = 256;
@@ -134,7 +130,7 @@ pub(crate) async fn take_name(txn: &mut Transaction, name: &str) -> Result<Vec<S
     Ok(vec![old.full_name()])
 }
 
-/// The same for a stream or a materialized view, which no transaction creates.
+/// Frees a name for a stream or a materialized view. No transaction creates these, so this commits.
 pub(crate) async fn free_name(txn: &mut Transaction, name: &str) -> Result<(), Error> {
     if txn.named(name).await?.is_some_and(|object| !object.exists) {
         take_name(txn, name).await?;
@@ -190,13 +186,20 @@ pub(crate) async fn nothing_to_drop(
         return Err(Error::coded(SqlState::WRONG_KIND, message));
     }
     if !if_exists {
-        return Err(Error::BadInput(
-            SqlState::UNDEFINED_TABLE.tag(missing_message(txn, kind, name).await?),
-        ));
+        return undefined(txn, kind, name).await;
     }
     txn.catalog().await?.read_names();
     cx.note(&format!("there is no {kind} '{name}'"));
     Ok(Answer::Unchanged)
+}
+
+/// Fails because nothing of this kind has a name.
+pub(crate) async fn undefined<T>(
+    txn: &mut Transaction,
+    kind: Kind,
+    name: &str,
+) -> Result<T, Error> {
+    Err(Error::coded(SqlState::UNDEFINED_TABLE, missing_message(txn, kind, name).await?))
 }
 
 /// The message for a name that nothing of this kind has.
@@ -249,10 +252,8 @@ pub(crate) fn make_temporary_room(
 ) -> Result<bool, Error> {
     txn.port().map_or(Ok(()), |port| port.caller().may(Right::Change))?;
     if cx.env.options.detach {
-        return Err(Error::coded(
-            SqlState::UNSUPPORTED,
-            "a temporary table ends with its session, so it takes no --detach",
-        ));
+        let message = "a temporary table ends with its session, so it takes no --detach";
+        return Err(Error::coded(SqlState::UNSUPPORTED, message));
     }
     let all = txn.temporary();
     match all.named(name) {
@@ -313,12 +314,7 @@ pub(crate) async fn target_table(
         None if Layout::named(name).is_some() => {
             format!("'{name}' is a system relation, which can only be read")
         }
-        _ => {
-            return Err(Error::coded(
-                SqlState::UNDEFINED_TABLE,
-                missing_message(txn, Kind::Table, name).await?,
-            ));
-        }
+        _ => return undefined(txn, Kind::Table, name).await,
     };
     Err(Error::coded(SqlState::WRONG_KIND, message))
 }

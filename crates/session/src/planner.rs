@@ -13,16 +13,13 @@ use cortado_engine::sql::{
 };
 
 use self::pins::why_gone;
-use crate::Error;
-use crate::context::StatementContext;
 use crate::files::{Files, Seen};
 use crate::finder::Finder;
-use crate::kind::Kind;
 use crate::names::missing_message;
 use crate::pipes::Pipes;
 use crate::sources::Sources;
-use crate::transaction::Transaction;
 use crate::work::{PLAN, not_planned, work_of};
+use crate::{Error, Kind, StatementContext, Transaction};
 
 /// The planner of a session. It remembers the files that statements have named.
 pub(crate) struct Planner {

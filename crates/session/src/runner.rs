@@ -20,14 +20,11 @@ use cortado_protocol::rights::Right;
 
 use self::ready::Ready;
 use self::staleness::warn_of_views;
-use crate::Error;
-use crate::context::StatementContext;
 use crate::planner::{Lookup, Planner};
-use crate::rows::Rows;
 use crate::shared::Plans;
-use crate::transaction::Transaction;
 use crate::views::named::NamedStream;
 use crate::work::{PLAN, columns_of, not_planned, prepare_again, unrounded};
+use crate::{Error, Rows, StatementContext, Transaction};
 
 /// How often a query begins, while snapshots expire or definitions change under it.
 const ATTEMPTS: usize = 6;
@@ -113,13 +110,8 @@ impl Runner {
         };
         for attempt in 0..ATTEMPTS {
             let lookup = if attempt == 0 { Lookup::Cached } else { Lookup::Fresh };
-            let planned = self.planner.try_plan(
-                txn,
-                cx,
-                lookup,
-                expected.as_deref().unwrap_or_default(),
-                prepare,
-            );
+            let names = expected.as_deref().unwrap_or_default();
+            let planned = self.planner.try_plan(txn, cx, lookup, names, prepare);
             let (prepared, mut sources) = planned.await?.ok_or_else(not_planned)?;
             if let Some(outline) = outline.take().filter(|_| expected.is_none()) {
                 shared.plans.note_names(outline, &sources.catalog);
@@ -132,13 +124,11 @@ impl Runner {
             };
             let is_read = |stream: &&NamedStream| sources.all_streams().contains_key(&stream.job());
             if let Some(pending) = txn.pending_stream().filter(is_read) {
-                return Err(Error::coded(
-                    SqlState::UNSUPPORTED,
-                    format!(
-                        "a query would lack the events that this transaction has inserted into '{}'; COMMIT first",
-                        pending.name
-                    ),
-                ));
+                let message = format!(
+                    "a query would lack the events that this transaction has inserted into '{}'; COMMIT first",
+                    pending.name
+                );
+                return Err(Error::coded(SqlState::UNSUPPORTED, message));
             }
             if sources.needs_job() {
                 port.caller().may(Right::Submit).map_err(|refusal| {
@@ -146,7 +136,7 @@ impl Runner {
                 })?;
                 port.lengthen().await?;
             }
-            let read = sources.read((&port, &shared), &prepared.plan, cx.folder(), cx.listener);
+            let read = sources.read(&port, &shared, &prepared.plan, cx.folder(), cx.listener);
             if let Some(pages) = read.await? {
                 let prepared = match work {
                     Work::Reports(_) if !sources.needs_job() => prepared,

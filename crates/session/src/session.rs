@@ -15,22 +15,16 @@ use cortado_engine::sql::{
 use cortado_protocol::job::JobStatus;
 
 use self::block::Block;
-use crate::Error;
-use crate::answer::Answer;
 use crate::context::{Environment, StatementContext};
 use crate::files::Options;
 use crate::finder::{Finder, OwnFiles};
 use crate::listener::{Event, Listener};
-use crate::planner::Planner;
-use crate::port::Port;
 use crate::remote::Remote;
 use crate::requests::Reply;
-use crate::runner::Runner;
-use crate::script::Script;
 use crate::shared::{Shared, running};
 use crate::statements::execute;
 use crate::statements::queries::BEGINS_AGAIN;
-use crate::transaction::Transaction;
+use crate::{Answer, Error, Planner, Port, Runner, Script, Transaction};
 
 /// Runs statements, each in a transaction of its own unless it follows `BEGIN`.
 pub struct Session {

@@ -85,7 +85,8 @@ impl Sources {
     /// of each view. Returns `None` if the statement has to begin again.
     pub(crate) async fn read(
         &mut self,
-        (port, shared): (&Arc<dyn Port>, &Shared),
+        port: &Arc<dyn Port>,
+        shared: &Shared,
         plan: &Plan,
         folder: &Path,
         listener: &dyn Listener,
@@ -93,14 +94,9 @@ impl Sources {
         let (mut pages, mut taken) = (BTreeMap::new(), Vec::new());
         for (job, stream) in self.all_streams() {
             let wanted: Vec<_> = self.views_of(job).map(|(_, view)| view.id).collect();
-            let snapshot = snapshots::take(
-                (&**port, shared),
-                &stream,
-                &wanted,
-                &self.times_of(job, plan),
-                listener,
-            )
-            .await?;
+            let times = self.times_of(job, plan);
+            let snapshot =
+                snapshots::take(&**port, shared, &stream, &wanted, &times, listener).await?;
             let Some(snapshot) = snapshot.filter(|snapshot| self.fits(job, snapshot)) else {
                 return Ok(None);
             };
@@ -114,8 +110,8 @@ impl Sources {
                 let having =
                     if name.starts_with(KEYS_OF) { Having::Ignored } else { Having::Applies };
                 let read = (0..view.view.columns().len()).filter(|at| plan.reads_column(name, *at));
-                let wanted = (having, Some(read.collect()));
-                let Some(fetched) = Pages::fetch(port, job, wanted, first, folder).await? else {
+                let fetched = Pages::fetch(port, job, having, Some(read.collect()), first, folder);
+                let Some(fetched) = fetched.await? else {
                     return Ok(None);
                 };
                 pages.insert(name.clone(), fetched);
@@ -216,7 +212,7 @@ pub(crate) fn lacks_of_view(
     gaps.chain(unknown).chain(late::of_view(name, view, range, &snapshot.late)).collect()
 }
 
-/// The same for the events of some times.
+/// Sentences about what the events of some times lack.
 pub(crate) fn lacks_of_stream(name: &str, snapshot: &Snapshot, times: &Range<i64>) -> Vec<String> {
     gaps::of_stream(name, snapshot, times)
         .into_iter()

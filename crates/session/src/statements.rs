@@ -33,12 +33,8 @@ use self::tables::update::{change_rows, truncate};
 use self::views::alter::{alter_view, forget_rows};
 use self::views::successors::changed_view;
 use self::views::{create_view, drop_view, show_views};
-use crate::Error;
-use crate::answer::Answer;
-use crate::context::StatementContext;
 use crate::names::make_room;
-use crate::runner::Runner;
-use crate::transaction::Transaction;
+use crate::{Answer, Error, Runner, StatementContext, Transaction};
 
 /// Runs a statement in the present transaction.
 pub(crate) async fn execute(

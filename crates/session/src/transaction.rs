@@ -19,19 +19,17 @@ use cortado_protocol::catalog::{Object, Objects, Stripes};
 use cortado_protocol::client::MemberState;
 use cortado_protocol::job::JobStatus;
 use cortado_protocol::part::{PartId, PartKind};
+use cortado_protocol::view::Snapshot;
 use cortado_protocol::{JobId, Rules};
 use cortado_sdk::publisher::Withdrawal;
 
-use crate::error::Error;
-use crate::port::Port;
 use crate::remote::Remote;
-use crate::shared::Shared;
 use crate::streams::lines::Lines;
 use crate::streams::port::StreamPort;
 use crate::tables::{CatalogTransaction, Table, TemporaryTables, definition_of};
 use crate::views::directory::Directory;
 use crate::views::named::NamedStream;
-use crate::{local, terms};
+use crate::{Error, Listener, Port, Shared, local, terms};
 
 /// The time before a statement looks again whether the catalog has a leader.
 const LEADER_PAUSE: Duration = Duration::from_millis(100);
@@ -138,6 +136,16 @@ impl Transaction {
         Ok((Arc::clone(&remote.port), remote.directory().await?))
     }
 
+    /// Waits at a stream's read barrier. Returns its state without any rows; `None` if it was dropped.
+    pub(crate) async fn barrier(
+        &mut self,
+        stream: &NamedStream,
+        listener: &dyn Listener,
+    ) -> Result<Option<Arc<Snapshot>>, Error> {
+        let Remote { port, shared, .. } = self.remote()?;
+        crate::views::snapshots::take(&**port, shared, stream, &[], &(0..0), listener).await
+    }
+
     /// The owner of what the session creates.
     pub(crate) fn me(&self) -> String {
         self.remote.as_ref().map_or(local::OWNER, |remote| &remote.port.caller().name).to_owned()
@@ -228,7 +236,7 @@ impl Transaction {
             .ok_or_else(Error::stale)
     }
 
-    /// The same as a table.
+    /// The table with an id. The transaction depends on these of its rows.
     pub(crate) async fn table(&mut self, id: JobId, rows: Stripes) -> Result<Table, Error> {
         let object = self.object(id, rows).await?;
         self.table_of(&object).await

@@ -3,8 +3,7 @@
 use cortado_engine::Type;
 use cortado_engine::sql::{self, Catalog, Prepared, Query, RESULT_FILE, Target, Unprepared, Work};
 
-use crate::Error;
-use crate::context::StatementContext;
+use crate::{Error, StatementContext};
 
 /// The name of a query's plan in lists of jobs.
 pub(crate) const PLAN: &str = "sql";

@@ -19,7 +19,9 @@ type Made = (BatchHeader, Result<Mapped, FinalError>, u64);
 /// If the files can't be read or computed, or the first error of `added`.
 pub(super) fn add_files(
     computed: &mut Recompute,
-    (root, spec, plan): (&Path, &JobSpec, &Plan),
+    root: &Path,
+    spec: &JobSpec,
+    plan: &Plan,
     mut added: impl FnMut(u64) -> Result<(), Error>,
 ) -> Result<(), Error> {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);

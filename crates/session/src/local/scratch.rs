@@ -41,7 +41,7 @@ impl TemporaryFiles {
         Self { folder: folder.to_owned(), port, is_given_up: Arc::default(), brief: None }
     }
 
-    /// The same for a job that is given up if it needs a file, or takes long.
+    /// Gives the job up if it needs a file, or takes long.
     pub(super) fn brief(self) -> Self {
         Self { brief: Some(Arc::new((Instant::now(), AtomicU32::new(0)))), ..self }
     }

@@ -13,14 +13,12 @@ use cortado_stream::{hidden_columns, implied_columns};
 
 use super::pins::{REPLACEMENTS, follow_view, resolve_plain_view};
 use super::{Lookup, Planner};
-use crate::context::StatementContext;
 use crate::input::{Copied, Input};
 use crate::sources::{EVENTS_OF, Sources, StreamSource, view_name};
 use crate::system::Layout;
 use crate::tables::Table;
-use crate::transaction::Transaction;
 use crate::views::named::OpenView;
-use crate::{Error, local};
+use crate::{Error, StatementContext, Transaction, local};
 
 impl Planner {
     /// Adds what has a name to the sources. Returns whether there is such a thing.
@@ -46,14 +44,12 @@ impl Planner {
         if let Some(layout) = Layout::named(name)
             && (name.contains('.') || txn.kind_of(&format!("{}:{name}", txn.me())).await?.is_none())
         {
-            return Box::pin(self.add_system(txn, cx, (name, layout), sources))
-                .await
-                .map(|()| true);
+            return Box::pin(self.add_system(txn, cx, name, layout, sources)).await.map(|()| true);
         }
         self.add_made(txn, cx, name, lookup, sources).await
     }
 
-    /// The same for what users have made.
+    /// Adds what a user has made under a name. Returns whether there is such a thing.
     async fn add_made(
         &mut self,
         txn: &mut Transaction,

@@ -9,16 +9,15 @@ use cortado_protocol::catalog::{NameId, Object, ObjectKind, Stripes};
 use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_protocol::view::{ViewId, ViewRequest, ViewResponse};
 
-use crate::Error;
 use crate::plain_view::PlainView;
 use crate::sources::Sources;
 use crate::system::Layout;
 use crate::tables::definition_of;
-use crate::transaction::Transaction;
 use crate::transaction::attempts::Attempts;
 use crate::views::directory::Directory;
 use crate::views::named::NamedView;
 use crate::views::requests as views;
+use crate::{Error, Transaction};
 
 /// Before the name that a pinned object had, this says that the object is gone. Nothing has such a name.
 const GONE: &str = "#gone ";

@@ -6,15 +6,12 @@ use cortado_engine::sql::{Context, Description, Query, StoredColumn, quoted};
 use cortado_protocol::rights::Role;
 
 use super::Planner;
-use crate::Error;
 use crate::blocking::blocking;
-use crate::context::StatementContext;
-use crate::kind::Kind;
 use crate::requests::Reply;
 use crate::sources::Sources;
 use crate::system::{Contents, Inventory, Known, Layout, Packed, Schema, Sheet, contents_of};
-use crate::transaction::Transaction;
 use crate::work::work_of;
+use crate::{Error, Kind, StatementContext, Transaction};
 
 impl Planner {
     /// Adds a system relation to the sources, under a name.
@@ -22,7 +19,8 @@ impl Planner {
         &mut self,
         txn: &mut Transaction,
         cx: StatementContext<'_>,
-        (name, layout): (&str, &'static Layout),
+        name: &str,
+        layout: &'static Layout,
         sources: &mut Sources,
     ) -> Result<(), Error> {
         txn.catalog().await?;

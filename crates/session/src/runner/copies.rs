@@ -14,16 +14,14 @@ use cortado_protocol::part::{Part, PartKind};
 use super::Runner;
 use super::ready::Ready;
 use crate::blocking::blocking;
-use crate::context::StatementContext;
 use crate::job::Job;
 use crate::local::scratch::TemporaryFiles;
 use crate::sources::Sources;
 use crate::staging::{self, Staging};
 use crate::tables::Table;
-use crate::transaction::Transaction;
 use crate::views::pages::Pages;
 use crate::work::{PLAN, columns_of, prepare_again, unrounded};
-use crate::{Error, local};
+use crate::{Error, StatementContext, Transaction, local};
 
 /// The name under which the user's files appear beside the rows of views.
 const FILES: &str = "files";

@@ -1,11 +1,7 @@
 //! Runs a job in the cluster, or in this process if there is none.
 
-use crate::answer::Answer;
-use crate::context::StatementContext;
 use crate::job::{Done, Job, Purpose};
-use crate::listener::Event;
-use crate::transaction::Transaction;
-use crate::{Error, local};
+use crate::{Answer, Error, Event, StatementContext, Transaction, local};
 
 /// Runs a job to its end.
 pub(crate) async fn run_job(

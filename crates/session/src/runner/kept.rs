@@ -10,12 +10,9 @@ use cortado_protocol::kept::KeptResult;
 use cortado_protocol::{JobId, Rules, content_hash};
 
 use super::{OwnLoad, Runner};
-use crate::context::StatementContext;
 use crate::job::Done;
-use crate::listener::Event;
 use crate::tables::Table;
-use crate::transaction::Transaction;
-use crate::{Error, terms};
+use crate::{Error, Event, StatementContext, Transaction, terms};
 
 impl Runner {
     /// Lets the result and the receipt describe all rows that the statement has offered to its table.
@@ -65,12 +62,8 @@ impl Runner {
         receipt.durability = terms.durability;
         receipt.summary = receipt.sentence();
         let rows = receipt.results.first().map_or(0, |file| file.rows);
-        let kept = kept_result(
-            spec,
-            terms.rules,
-            (&result, &receipt),
-            TableTotal { rows, ..TableTotal::default() },
-        );
+        let total = TableTotal { rows, ..TableTotal::default() };
+        let kept = kept_result(spec, terms.rules, &result, &receipt, total);
         let crowded = txn.commit_with(Some(kept)).await?;
         cx.listener.tell(Event::Submitted(job));
         cx.listener.tell(Event::Done { job: Some(job), receipt: &receipt });
@@ -86,7 +79,7 @@ pub(super) async fn keep_result(
     done: &mut Done,
 ) -> Result<(), Error> {
     let (job, rules) = (spec.job, txn.rules().await?);
-    let kept = kept_result(spec, rules, (&done.file.read()?, &done.receipt), TableTotal::default());
+    let kept = kept_result(spec, rules, &done.file.read()?, &done.receipt, TableTotal::default());
     txn.remote()?.port.ask(ClientRequest::Keep(kept.into())).await?;
     done.job = Some(job);
     cx.listener.tell(Event::Submitted(job));
@@ -97,7 +90,8 @@ pub(super) async fn keep_result(
 fn kept_result(
     spec: JobSpec,
     rules: Rules,
-    (result, receipt): (&[u8], &Receipt),
+    result: &[u8],
+    receipt: &Receipt,
     total: TableTotal,
 ) -> KeptResult {
     let ReportFile { name, bytes, rows } = receipt.to_file();

@@ -16,15 +16,13 @@ use cortado_stream::{hidden_columns, misfit_marker, parse_time, time_text};
 use super::Runner;
 use super::jobs::run_job;
 use super::placement::purpose_of;
-use crate::context::StatementContext;
 use crate::job::Job;
 use crate::requests::Requests;
 use crate::rows::type_name;
 use crate::sources::Sources;
-use crate::transaction::Transaction;
 use crate::views::named::NamedStream;
 use crate::work::{PLAN, columns_of, prepare_again, work_of};
-use crate::{Error, streams};
+use crate::{Error, StatementContext, Transaction, streams};
 
 impl Runner {
     pub(crate) async fn warn_of_misfits(

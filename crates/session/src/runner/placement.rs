@@ -17,17 +17,15 @@ use super::copies::copy_views;
 use super::jobs::run_job;
 use super::kept::keep_result;
 use super::ready::Ready;
-use crate::context::StatementContext;
 use crate::job::{Done, Job, Purpose};
-use crate::port::Port;
 use crate::remote::blocks;
-use crate::transaction::Transaction;
 use crate::work::prepare_again;
-use crate::{Error, local, terms};
+use crate::{Error, Port, StatementContext, Transaction, local, terms};
 
 /// Most bytes of tables that a plan reads in this process, unless no node can take it.
 const TABLE_BYTES: u64 = 4 << 20;
-/// The same of views and temporary tables: on this thread, and on another one. Sending rows to the nodes costs more than most queries.
+/// Most bytes of views and temporary tables that it reads on this thread, and on another one. Sending rows to the nodes
+/// costs more than most queries.
 const VIEW_BYTES: (u64, u64) = (256 << 10, 512 << 20);
 /// Most bytes of a plan over system relations that the nodes get.
 const PLAN_BYTES: usize = 512 << 10;
@@ -144,14 +142,14 @@ async fn at_once(
     let plan = &ready.prepared.plan;
     let own = txn.own_blocks(plan);
     let fetched = blocks::fetch_cached(port, plan, &own, TABLE_BYTES, &txn.shared().blocks);
-    let Some(blocks) = fetched.await? else { return Ok(None) };
+    let Some((own, cached)) = fetched.await? else { return Ok(None) };
     let (slots, durability) = match keeps {
         true => txn.remote()?.terms().await.map(|terms| (terms.slots, terms.durability))?,
         false => (local::SLOTS, local::DURABILITY),
     };
     let job = Job { owner: txn.me(), ..Job::without_files(ready.prepared.clone()) };
     let spec = job.spec(terms::new_query_id(keeps), slots);
-    match local::at_once((plan, &spec), &ready.pages, blocks, durability) {
+    match local::at_once(plan, &spec, &ready.pages, own, cached, durability) {
         Ok(Some(mut done)) if keeps => {
             keep_result(txn, cx, spec, &mut done).await.map(|()| Some(done))
         }

@@ -5,11 +5,10 @@ use std::collections::BTreeMap;
 use cortado_engine::Receipt;
 use cortado_engine::sql::{Prepared, SqlState, Work};
 
-use crate::Error;
-use crate::context::StatementContext;
 use crate::sources::Sources;
 use crate::views::pages::Pages;
 use crate::work::prepare_again;
+use crate::{Error, StatementContext};
 
 /// Queries that are planned, with the cuts of their streams and the rows of their views.
 pub(crate) struct Ready {

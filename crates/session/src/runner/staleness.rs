@@ -5,10 +5,8 @@ use cortado_engine::view::{Freshness, View};
 use cortado_protocol::catalog::{ObjectKind, Stripes};
 use cortado_protocol::table::LoadId;
 
-use crate::Error;
-use crate::context::StatementContext;
 use crate::sources::Sources;
-use crate::transaction::Transaction;
+use crate::{Error, StatementContext, Transaction};
 
 /// Warns of the views whose definitions may not mean what they say.
 pub(crate) async fn warn_of_views(

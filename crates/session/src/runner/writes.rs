@@ -8,14 +8,12 @@ use cortado_protocol::{JobId, content_hash};
 
 use super::ready::Ready;
 use super::{OwnLoad, Runner};
-use crate::Error;
-use crate::context::StatementContext;
 use crate::job::Job;
 use crate::listener::Unresumable;
 use crate::rejects::check_accepted;
 use crate::tables::{Step, Table};
-use crate::transaction::Transaction;
 use crate::work::PLAN;
+use crate::{Error, StatementContext, Transaction};
 
 impl Runner {
     /// The id of the statement's new rows.
@@ -69,14 +67,12 @@ impl Runner {
             .and_then(|(at, _)| table.columns.get(*at))
             && cx.env.variables.settings().has(Choice::StrictLength)
         {
-            return Err(Error::coded(
-                SqlState::TOO_LONG,
-                format!(
-                    "a text is too long for the column '{}', which is {}",
-                    column.name,
-                    column.type_name()
-                ),
-            ));
+            let message = format!(
+                "a text is too long for the column '{}', which is {}",
+                column.name,
+                column.type_name()
+            );
+            return Err(Error::coded(SqlState::TOO_LONG, message));
         }
         if let Some(load) = first.filter(|_| {
             self.keeps

@@ -8,13 +8,10 @@ use cortado_engine::sql::{Parameter, SqlState, Statement, Variables};
 use cortado_protocol::ContentHasher;
 use serde_json::{Value, json};
 
-use crate::Error;
-use crate::answer::Answer;
-use crate::context::StatementContext;
 use crate::input::Input;
 use crate::runner::Intake;
-use crate::script::Script;
 use crate::transaction::{Saved, Transaction};
+use crate::{Answer, Error, Script, StatementContext};
 
 /// Most savepoints of a transaction that are not released.
 const SAVEPOINTS: usize = 1_000;

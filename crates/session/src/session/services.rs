@@ -11,19 +11,16 @@ use cortado_protocol::catalog::{Name, Object};
 use cortado_protocol::part::PartId;
 
 use super::{Call, Session};
-use crate::answer::Answer;
 use crate::backups::{export_object, import_objects, pin_version};
 use crate::input::InputWriter;
-use crate::listener::Listener;
 use crate::planner::pins::pin_views;
 use crate::rows::RowsWriter;
-use crate::script::Script;
 use crate::statements::description::{describe_statement, input_writer};
 use crate::statements::queries::{Planned, plan_reports};
 use crate::statements::tables::compaction::{compact, due_tables};
 use crate::statements::tables::job_rows::{delete_job, table_of_job};
 use crate::statements::tables::resume::{resumable, resume};
-use crate::{Error, losses};
+use crate::{Answer, Error, Listener, Script, losses};
 
 /// The script of work that no statement has asked for.
 static NO_SCRIPT: LazyLock<Script> = LazyLock::new(Script::default);

@@ -10,17 +10,14 @@ use futures_util::future::OptionFuture;
 
 use super::block::{Block, fingerprint};
 use super::{Call, Session};
-use crate::Error;
-use crate::answer::Answer;
-use crate::context::StatementContext;
 use crate::idempotency::{check_repeatable, recall, remember};
-use crate::listener::Event;
 use crate::remote::catalog::unknown_outcome;
 use crate::runner::Intake;
 use crate::statements::tables::compaction::compact_crowded;
 use crate::statements::tables::returning::refuse_returning;
 use crate::statements::vacuum::vacuum;
 use crate::transaction::attempts::Attempts;
+use crate::{Answer, Error, Event, StatementContext};
 
 const LATE: &str = "the statement has taken longer than its statement_timeout";
 

@@ -10,7 +10,7 @@ use cortado_protocol::part::Wanted;
 
 use super::weighed::Weighed;
 
-/// See the module's description.
+/// Blocks by their parts and numbers. They are immutable, so no entry can be out of date.
 pub struct BlockCache(Weighed<(JobId, u64), Arc<CachedBlock>>);
 
 impl BlockCache {

@@ -47,7 +47,7 @@ impl Listed {
     }
 }
 
-/// See the module's description.
+/// The latest list of the catalog, and the rounds in which statements confirm it.
 #[derive(Default)]
 pub struct Listing {
     rounds: Rounds<Option<Listed>>,
@@ -82,7 +82,7 @@ impl Listing {
         self.rounds.join(patience, read).await
     }
 
-    /// The same with the content of an object. The next lists have that, too.
+    /// A list with the content of an object. The next lists have that, too.
     pub(crate) async fn list_with<F: Future<Output = Result<ClientResponse, Error>>>(
         &self,
         object: JobId,

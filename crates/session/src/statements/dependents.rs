@@ -11,16 +11,13 @@ use cortado_protocol::catalog::{NameId, ObjectKind, Stripes};
 use cortado_protocol::rights::Right;
 
 use super::plain_views::{check_views, may_see};
-use crate::Error;
-use crate::context::StatementContext;
 use crate::plain_view::{PlainView, have_one_origin};
-use crate::planner::Planner;
 use crate::planner::pins::{pin_views, pins_of};
 use crate::tables::definition_of;
-use crate::transaction::Transaction;
 use crate::views::named::NamedView;
 use crate::views::requests;
 use crate::work::{PLAN, work_of};
+use crate::{Error, Planner, StatementContext, Transaction};
 
 /// A plain view that reads some streams or materialized views.
 struct Reader {

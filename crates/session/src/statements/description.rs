@@ -11,19 +11,14 @@ use cortado_protocol::client_key;
 use cortado_stream::Column;
 
 use super::execute;
-use crate::Error;
 use crate::answer::{Answer, Stage};
-use crate::context::StatementContext;
 use crate::input::{InputWriter, fields_for};
-use crate::kind::Kind;
 use crate::local::scratch::TemporaryFiles;
 use crate::names::target_table;
-use crate::planner::Planner;
 use crate::requests::Reply;
 use crate::rows::RowsWriter;
-use crate::runner::Runner;
-use crate::transaction::Transaction;
 use crate::work::work_of;
+use crate::{Error, Kind, Planner, Runner, StatementContext, Transaction};
 
 /// For each column of a `COPY` into a stream, what reads its times by its format and its zone.
 async fn time_readers(

@@ -2,12 +2,8 @@
 
 use cortado_engine::sql::{Query, SqlState};
 
-use crate::Error;
-use crate::answer::Answer;
-use crate::context::StatementContext;
-use crate::planner::Planner;
-use crate::transaction::Transaction;
 use crate::work::work_of;
+use crate::{Answer, Error, Planner, StatementContext, Transaction};
 
 const NO_INDEXES: &str = "tables have no indexes beside their primary keys";
 
@@ -37,10 +33,8 @@ pub(super) async fn analyze(
 
 pub(super) fn drop_index(cx: StatementContext<'_>, if_exists: bool) -> Result<Answer, Error> {
     if !if_exists {
-        return Err(Error::coded(
-            SqlState::UNDEFINED_OBJECT,
-            format!("{NO_INDEXES}; write DROP INDEX IF EXISTS"),
-        ));
+        let message = format!("{NO_INDEXES}; write DROP INDEX IF EXISTS");
+        return Err(Error::coded(SqlState::UNDEFINED_OBJECT, message));
     }
     cx.note(&format!("{NO_INDEXES}, so nothing was dropped"));
     Ok(Answer::Unchanged)

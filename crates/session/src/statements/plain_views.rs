@@ -7,16 +7,11 @@ use cortado_engine::sql::{
 };
 use cortado_protocol::catalog::{Object, ObjectKind, Stripes};
 
-use crate::Error;
-use crate::answer::Answer;
-use crate::context::StatementContext;
-use crate::kind::Kind;
 use crate::names::{check_lasting, check_owner, drop_temporary, nothing_to_drop, take_name};
 use crate::plain_view::PlainView;
-use crate::planner::Planner;
 use crate::planner::pins::pins_of;
-use crate::transaction::Transaction;
 use crate::work::{PLAN, columns_of, work_of};
+use crate::{Answer, Error, Kind, Planner, StatementContext, Transaction};
 
 pub(super) async fn create_plain_view(
     txn: &mut Transaction,
@@ -46,18 +41,15 @@ pub(super) async fn create_plain_view(
     let columns =
         Vec::from_iter(own.map(|(at, own)| (own.clone(), names.get(at).cloned().unwrap_or(own))));
     if names.len() > columns.len() {
-        return Err(Error::coded(
-            SqlState::SYNTAX,
-            format!("the query has {} columns, but {} are named", columns.len(), names.len()),
-        ));
+        let message =
+            format!("the query has {} columns, but {} are named", columns.len(), names.len());
+        return Err(Error::coded(SqlState::SYNTAX, message));
     }
     if let Some(twice) = (0..columns.len())
         .find(|at| columns[..*at].iter().any(|earlier| earlier.1 == columns[*at].1))
     {
-        return Err(Error::coded(
-            SqlState::DUPLICATE_COLUMN,
-            format!("two columns are named '{}'; rename one with AS", columns[twice].1),
-        ));
+        let message = format!("two columns are named '{}'; rename one with AS", columns[twice].1);
+        return Err(Error::coded(SqlState::DUPLICATE_COLUMN, message));
     }
     let pins = pins_of(&sources);
     let query = NamedQuery {
@@ -72,10 +64,8 @@ pub(super) async fn create_plain_view(
     let object =
         Object { id, name: name.to_owned(), owner, kind, exists: true, changed: 0, content };
     if view.query.sources.values().any(|source| *source == object.full_name()) {
-        return Err(Error::coded(
-            SqlState::INVALID_DEFINITION,
-            format!("the view '{name}' would read itself"),
-        ));
+        let message = format!("the view '{name}' would read itself");
+        return Err(Error::coded(SqlState::INVALID_DEFINITION, message));
     }
     let replaced = take_name(txn, name).await?;
     txn.catalog().await?.put(object);

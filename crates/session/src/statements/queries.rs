@@ -7,17 +7,13 @@ use cortado_engine::Type;
 use cortado_engine::sql::{Prepared, Query, SqlError, Statement, Work};
 use cortado_protocol::job::TableFiles;
 
-use crate::Error;
 use crate::answer::{Answer, Stage};
-use crate::context::StatementContext;
 use crate::job::{Job, Purpose};
-use crate::planner::Planner;
 use crate::rows::{Rows, type_name};
-use crate::runner::Runner;
 use crate::runner::jobs::detach_job;
 use crate::staging::Staging;
-use crate::transaction::Transaction;
 use crate::work::{PLAN, columns_of, work_of};
+use crate::{Error, Planner, Runner, StatementContext, Transaction};
 
 pub(crate) const BEGINS_AGAIN: &str = "a value does not fit the type that was guessed, so the statement begins again, with the types of all rows";
 

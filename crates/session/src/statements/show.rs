@@ -9,11 +9,7 @@ use cortado_engine::Type;
 use cortado_engine::sql::TEMPORARY;
 use cortado_protocol::catalog::{ObjectKind, Stripes};
 
-use crate::Error;
-use crate::answer::Answer;
-use crate::context::StatementContext;
-use crate::rows::Rows;
-use crate::transaction::Transaction;
+use crate::{Answer, Error, Rows, StatementContext, Transaction};
 
 pub(super) async fn show_tables(
     txn: &mut Transaction,

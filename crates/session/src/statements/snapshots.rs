@@ -14,17 +14,11 @@ use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::rights::Right;
 
 use self::streams::copy_stream;
-use crate::Error;
-use crate::answer::Answer;
-use crate::context::StatementContext;
-use crate::kind::Kind;
 use crate::planner::lookup::no_such_snapshot;
 use crate::planner::pins::resolve_plain_view;
-use crate::rows::Rows;
-use crate::runner::Runner;
 use crate::snapshot::{Definition, Member, PREFIX, Snapshot, snapshot_name};
 use crate::tables::definition_of;
-use crate::transaction::Transaction;
+use crate::{Answer, Error, Kind, Rows, Runner, StatementContext, Transaction};
 
 /// How often the tables are listed, while compactions replace their parts, before the streams are copied again.
 const LISTINGS: usize = 20;

@@ -17,22 +17,16 @@ use cortado_protocol::stream::StreamRequest;
 use self::retention::keep_history;
 use super::dependents::{NewColumns, check_readers, drop_readers};
 use super::views::retype::widen_views;
-use crate::answer::Answer;
-use crate::context::StatementContext;
-use crate::kind::Kind;
+use super::views::successors::ChangedView;
 use crate::names::{
     claim_name, free_name, may_create, missing_message, not_created, nothing_to_drop,
     warn_if_hidden,
 };
-use crate::planner::Planner;
 use crate::planner::pins::pin_views;
-use crate::rows::Rows;
-use crate::runner::Runner;
 use crate::sources::EVENTS_OF;
 use crate::streams::{self, NewStream, Started};
-use crate::transaction::Transaction;
 use crate::views::named::NamedStream;
-use crate::{Error, requests};
+use crate::{Answer, Error, Kind, Planner, Rows, Runner, StatementContext, Transaction, requests};
 
 /// Nodes remember for so long which stream has a name.
 const NAMES_KEPT: Duration = Duration::from_millis(2_600);
@@ -109,7 +103,7 @@ pub(super) async fn alter_stream(
     let (schema, set) = stream.typed_schema(&*port).await?;
     let mut views = Vec::new();
     for named in directory.views_of(stream.job()) {
-        views.extend(named.open(&*port).await?.map(|open| (named, open)));
+        views.extend(named.open(&*port).await?.map(|open| ChangedView { named, open }));
     }
     if let StreamChange::Retype { column, .. } = change {
         let files = cortado_stream::alter(&schema.plan, &schema.files, change, &[], i64::MIN);
@@ -120,9 +114,12 @@ pub(super) async fn alter_stream(
             widen_views(txn, cx, &mut views, &wider).await?;
         }
     }
-    let names = Vec::from_iter(views.iter().map(|(named, _)| named.name()));
-    let readers: Vec<_> =
-        names.iter().zip(&views).map(|(name, (_, open))| (&**name, open.view.inputs())).collect();
+    let names = Vec::from_iter(views.iter().map(|view| view.named.name()));
+    let readers: Vec<_> = names
+        .iter()
+        .zip(&views)
+        .map(|(name, changed)| (&**name, changed.open.view.inputs()))
+        .collect();
     let has_horizon = matches!(change, StreamChange::Set(options) if options.iter().any(|option| option.key == "horizon"));
     let from_ms = if has_horizon { time_after_all(txn, runner, cx, name).await? } else { i64::MIN };
     let files = cortado_stream::alter(&schema.plan, &schema.files, change, &readers, from_ms)

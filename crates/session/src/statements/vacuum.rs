@@ -7,15 +7,9 @@ use cortado_protocol::stream::LetterFilter;
 
 use super::snapshots::holders::warn_of_snapshots;
 use super::tables::compaction::purge;
-use crate::answer::Answer;
-use crate::context::StatementContext;
-use crate::kind::Kind;
 use crate::names::target_table;
-use crate::runner::Runner;
-use crate::transaction::Transaction;
-use crate::views::snapshots;
 use crate::work::PLAN;
-use crate::{Error, requests, streams};
+use crate::{Answer, Error, Kind, Runner, StatementContext, Transaction, requests, streams};
 
 pub(crate) async fn vacuum(
     txn: &mut Transaction,
@@ -74,7 +68,7 @@ async fn vacuum_streams(
         stream.check_running()?;
         let has_columns = stream.complete_schema(&*port).await?.0.plan.has_columns();
         // The coordinator has read all acknowledged corrections before it answers.
-        snapshots::take((&*port, txn.shared()), stream, &[], &(0..0), cx.listener).await?;
+        txn.barrier(stream, cx.listener).await?;
         let outcome = streams::vacuum(&*port, stream.job(), LetterFilter::default()).await?;
         cx.warn_all(streams::left_by(&outcome));
         // In a stream with windows, the events that came too late lie among the others.

@@ -17,20 +17,13 @@ use self::alter::replace_view;
 use self::definition::{define_view, draft_view};
 use self::successors::changed_view;
 use super::dependents::drop_readers;
-use crate::Error;
-use crate::answer::Answer;
-use crate::context::StatementContext;
-use crate::kind::Kind;
 use crate::names::{free_name, may_create, not_created, nothing_to_drop, warn_if_hidden};
-use crate::planner::Planner;
 use crate::planner::pins::resolve_plain_view;
-use crate::rows::Rows;
-use crate::runner::Runner;
 use crate::runner::staleness::outdated;
 use crate::sources::StreamSource;
-use crate::transaction::Transaction;
 use crate::views::named::NamedView;
 use crate::views::{options, requests};
+use crate::{Answer, Error, Kind, Planner, Rows, Runner, StatementContext, Transaction};
 
 /// The columns of `SHOW VIEWS`.
 const COLUMNS: [(&str, Type); 12] = [

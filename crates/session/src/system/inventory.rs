@@ -50,7 +50,7 @@ pub(super) struct Key {
     pub(super) places: Vec<usize>,
 }
 
-/// See the module's description.
+/// The relations and the owners that one caller sees, each with its oid.
 #[derive(Clone)]
 pub(crate) struct Inventory {
     pub(super) me: String,

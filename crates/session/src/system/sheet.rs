@@ -50,12 +50,12 @@ impl Sheet {
         self.set_some(column, Some(value))
     }
 
-    /// The same for several columns.
+    /// Gives several columns of the row one value.
     pub(super) fn set_all(&mut self, columns: &[&str], value: impl Display) -> &mut Self {
         columns.iter().fold(self, |sheet, column| sheet.set(column, &value))
     }
 
-    /// The same for a value that may be null.
+    /// Sets a value that may be null.
     pub(super) fn set_some(&mut self, column: &str, value: Option<impl Display>) -> &mut Self {
         let at = self.layout.columns.iter().position(|field| field.name == column);
         debug_assert!(at.is_some(), "{} has no column {column}", self.layout.name);

@@ -46,7 +46,7 @@ pub fn tier(parts: &[Part]) -> Vec<Part> {
     parts
 }
 
-/// The same, if they are so many that compaction is behind.
+/// The parts to merge, if they are so many that compaction is behind.
 pub(crate) fn crowd(parts: &[Part]) -> Vec<Part> {
     let small = Vec::from_iter(parts.iter().copied().filter(|part| part.bytes <= SMALL_BYTES));
     Some(tier(&small)).filter(|tier| tier.len() >= CROWD).unwrap_or_default()

@@ -33,7 +33,7 @@ impl Step {
         self
     }
 
-    /// The same with another rule for equal keys.
+    /// Sets the rule for equal keys.
     #[must_use]
     pub const fn with(mut self, duplicates: Duplicates) -> Self {
         self.write.duplicates = duplicates;

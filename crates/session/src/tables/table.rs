@@ -145,7 +145,7 @@ impl Table {
         self.stored_in(&self.content.parts)
     }
 
-    /// The same with other parts.
+    /// What queries would know of it if it had these parts.
     pub(super) fn stored_in(&self, parts: &[Part]) -> StoredTable {
         let mut columns = self.columns.clone();
         columns

@@ -11,7 +11,7 @@ use cortado_protocol::kept::KeptResult;
 use futures_util::future::{try_join, try_join_all};
 
 use super::Transaction;
-use crate::error::Error;
+use crate::Error;
 use crate::remote::blocks;
 use crate::tables::{CatalogTransaction, compaction};
 
@@ -73,7 +73,7 @@ impl Transaction {
         self.commit_with(None).await
     }
 
-    /// The same. A result goes to its disks beside the blocks.
+    /// Commits, and puts a kept result on its disks beside the blocks.
     pub(crate) async fn commit_with(
         &mut self,
         result: Option<KeptResult>,

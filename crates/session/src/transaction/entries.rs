@@ -13,13 +13,11 @@ use cortado_stream::{Column, implied_columns};
 use futures_util::{StreamExt, stream};
 
 use super::Transaction;
-use crate::error::Error;
-use crate::kind::Kind;
-use crate::port::Port;
 use crate::shared::Listed;
 use crate::system::{Entry, Layout, Schema, Shape, Shapes};
 use crate::tables::definition_of;
 use crate::views::named::{NamedStream, NamedView};
+use crate::{Error, Kind, Port};
 
 /// Definitions of streams or views that are fetched at the same time.
 const AT_ONCE: usize = 16;

@@ -11,12 +11,10 @@ use cortado_stream::statement::Record;
 use cortado_stream::time_text;
 
 use super::{NewEvents, Transaction};
-use crate::context::StatementContext;
 use crate::streams::lines::Lines;
 use crate::streams::port::StreamPort;
 use crate::views::named::NamedStream;
-use crate::views::snapshots;
-use crate::{Error, streams, terms};
+use crate::{Error, StatementContext, streams, terms};
 
 impl Transaction {
     /// Sends the events of an `INSERT`, or of all in a transaction.
@@ -67,7 +65,7 @@ impl Transaction {
         stream: &NamedStream,
     ) -> Result<(Option<i64>, StreamStatus), Error> {
         let port = Arc::clone(&self.remote()?.port);
-        let snapshot = snapshots::take((&*port, self.shared()), stream, &[], &(0..0), &()).await?;
+        let snapshot = self.barrier(stream, &()).await?;
         let from_ms = snapshot.and_then(|snapshot| snapshot.from_ms);
         Ok((from_ms, streams::status(&*port, stream.job()).await?))
     }

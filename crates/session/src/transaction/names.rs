@@ -5,10 +5,8 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Object, ObjectKind};
 
 use super::Transaction;
-use crate::error::Error;
-use crate::kind::Kind;
-use crate::requests;
 use crate::views::named::NamedView;
+use crate::{Error, Kind, requests};
 
 impl Transaction {
     /// The objects that statements can name.

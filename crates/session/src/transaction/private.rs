@@ -12,7 +12,7 @@ use cortado_engine::{Plan, Spool};
 use cortado_protocol::part::PartKind;
 
 use super::Transaction;
-use crate::error::Error;
+use crate::Error;
 use crate::local::scratch::TemporaryFiles;
 use crate::remote::blocks;
 use crate::tables::TemporaryTables;

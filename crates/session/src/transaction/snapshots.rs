@@ -8,7 +8,7 @@ use cortado_protocol::{JobId, client_key};
 use serde_json::json;
 
 use super::Transaction;
-use crate::error::Error;
+use crate::Error;
 use crate::remote::blocks;
 use crate::snapshot::{Definition, PREFIX, Snapshot, snapshot_name};
 

@@ -64,7 +64,7 @@ impl Directory {
         self.named(self.current(name).or_else(|| self.of_job(name.parse().ok()?))?)
     }
 
-    /// The same for a statement that needs columns. A stream without any hides no view.
+    /// The stream with a name, for a statement that needs columns. A stream without any hides no view.
     pub(crate) async fn readable_stream(
         &self,
         cluster: &dyn Requests,

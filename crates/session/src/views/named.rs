@@ -93,7 +93,7 @@ impl NamedStream {
         Ok(StreamSchema { plan, text: spec.plan_toml, slots: spec.slots, set, files, columns })
     }
 
-    /// The same for a statement that needs declared columns, and the number of its set.
+    /// Its schema, which must declare columns, and the number of its set.
     pub(crate) async fn typed_schema(
         &self,
         cluster: &dyn Requests,

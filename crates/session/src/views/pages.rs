@@ -31,7 +31,8 @@ impl Pages {
     pub(crate) async fn fetch(
         port: &Arc<dyn Port>,
         stream: JobId,
-        (having, read): (Having, Option<BTreeSet<usize>>),
+        having: Having,
+        read: Option<BTreeSet<usize>>,
         first: PageRequest,
         folder: &Path,
     ) -> Result<Option<Self>, Error> {

@@ -18,7 +18,8 @@ pub(super) const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// Repeats a [`ViewRequest::Replace`] until the successor has taken the view's place.
 pub(crate) async fn replace(
     cluster: &dyn Requests,
-    (stream, view): (JobId, &str),
+    stream: JobId,
+    view: &str,
     request: ViewRequest,
     listener: &dyn Listener,
 ) -> Result<(), Error> {

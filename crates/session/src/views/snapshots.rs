@@ -20,7 +20,8 @@ use crate::terms;
 
 /// A snapshot with the events of these times, in which these views are complete; `None` if the stream or one of them was dropped.
 pub(crate) async fn take(
-    (cluster, shared): (&dyn Port, &Shared),
+    cluster: &dyn Port,
+    shared: &Shared,
     stream: &NamedStream,
     wanted: &[ViewId],
     times: &Range<i64>,

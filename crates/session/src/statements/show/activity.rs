@@ -8,11 +8,7 @@ use cortado_protocol::client::ClientRequest;
 use cortado_protocol::job::ListedJob;
 use cortado_protocol::rights::Right;
 
-use crate::answer::Answer;
-use crate::context::StatementContext;
-use crate::rows::Rows;
-use crate::transaction::Transaction;
-use crate::{Error, requests, terms};
+use crate::{Answer, Error, Rows, StatementContext, Transaction, requests, terms};
 
 const COLUMNS: [(&str, Type); 5] = [
     ("job", Type::Text),

@@ -7,18 +7,12 @@ use cortado_engine::sql::{
 use cortado_protocol::catalog::{Object, ObjectKind, Stripes};
 use cortado_stream::{SchemaSet, statement_of, with_options};
 
-use crate::Error;
-use crate::answer::Answer;
-use crate::context::StatementContext;
-use crate::kind::Kind;
-use crate::names::missing_message;
-use crate::planner::Planner;
+use crate::names::undefined;
 use crate::planner::pins::resolve_plain_view;
-use crate::rows::Rows;
 use crate::tables::Table;
-use crate::transaction::Transaction;
 use crate::views::options;
 use crate::work::columns_of;
+use crate::{Answer, Error, Kind, Planner, Rows, StatementContext, Transaction};
 
 pub(crate) async fn show_create(
     txn: &mut Transaction,
@@ -54,15 +48,11 @@ pub(crate) async fn show_create(
             Shown::Stream => Kind::Stream,
             Shown::View | Shown::MaterializedView => Kind::View,
         };
-        return Err(match txn.kind_of(name).await?.filter(|kind| *kind != wanted) {
-            Some(kind) => Error::coded(
-                SqlState::WRONG_KIND,
-                format!("'{name}' is a {kind}; write SHOW CREATE {}", kind.keywords()),
-            ),
-            None => {
-                Error::coded(SqlState::UNDEFINED_TABLE, missing_message(txn, wanted, name).await?)
-            }
-        });
+        let Some(kind) = txn.kind_of(name).await?.filter(|kind| *kind != wanted) else {
+            return undefined(txn, wanted, name).await;
+        };
+        let message = format!("'{name}' is a {kind}; write SHOW CREATE {}", kind.keywords());
+        return Err(Error::coded(SqlState::WRONG_KIND, message));
     }
     Rows::of(cx.folder(), &[("statement", Type::Text)], [vec![statement]]).map(Answer::Rows)
 }

@@ -8,12 +8,8 @@ use cortado_protocol::catalog::{ObjectKind, Stripes};
 use cortado_protocol::rights::Role;
 
 use super::streams::removals_of;
-use crate::Error;
-use crate::context::StatementContext;
-use crate::kind::Kind;
-use crate::runner::Runner;
 use crate::snapshot::{Member, Snapshot};
-use crate::transaction::Transaction;
+use crate::{Error, Kind, Runner, StatementContext, Transaction};
 
 /// Warns of the snapshots with deleted rows of a table or a stream, or of anything.
 pub(crate) async fn warn_of_snapshots(

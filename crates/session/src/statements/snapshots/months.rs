@@ -5,36 +5,32 @@ use cortado_engine::Type;
 use cortado_engine::sql::{Query, StoredColumn, quoted};
 use cortado_protocol::part::{Part, PartId};
 
-use crate::Error;
-use crate::context::StatementContext;
-use crate::runner::Runner;
 use crate::snapshot::{Member, Snapshot};
 use crate::tables::{Step, Table};
-use crate::transaction::Transaction;
+use crate::{Error, Runner, StatementContext, Transaction};
 
 /// A part for each month is worth its place in the catalog if it has about so many bytes.
 const MONTH_BYTES: u64 = 256 << 10;
 
-/// Adds a member with the rows of an unlisted table.
-pub(super) async fn add_shared(
+/// Gives the rows of an unlisted table a part for each month of their time, if that pays.
+pub(super) async fn by_months(
     txn: &mut Transaction,
     runner: &mut Runner,
     cx: StatementContext<'_>,
-    (member, mut rows): (Member, Table),
+    rows: Table,
     time: Option<&str>,
-    previous: &Snapshot,
-    to: &mut Snapshot,
-) -> Result<(), Error> {
+) -> Result<Table, Error> {
     let is_time = |column: &StoredColumn| {
         Some(&*column.name) == time
             && matches!(column.ty, Type::Timestamp | Type::LocalTimestamp | Type::Date)
     };
-    if let Some(time) = time.filter(|_| rows.columns.iter().any(is_time))
-        && let Some(months) =
-            Box::pin(by_month(txn, runner, cx.aside(), &rows, &quoted(time))).await?
-    {
-        rows = months;
-    }
+    let Some(time) = time.filter(|_| rows.columns.iter().any(is_time)) else { return Ok(rows) };
+    let months = Box::pin(split(txn, runner, cx.aside(), &rows, &quoted(time))).await?;
+    Ok(months.unwrap_or(rows))
+}
+
+/// Adds a member with the rows of an unlisted table. It takes the equal parts of the previous snapshot instead of its own.
+pub(super) fn add_shared(member: Member, mut rows: Table, previous: &Snapshot, to: &mut Snapshot) {
     let is_same = |old: &&Member| {
         (old.kind, &old.owner, &old.name) == (member.kind, &member.owner, &member.name)
             && are_alike(&old.columns, &rows.columns)
@@ -49,11 +45,10 @@ pub(super) async fn add_shared(
         *part = *known.iter().find(|old| content(old) == content(part)).unwrap_or(part);
     }
     to.add(member, &rows);
-    Ok(())
 }
 
-/// The same rows with a part for each month, unless these would be small, or have other types.
-async fn by_month(
+/// A copy with a part for each month, unless these would be small, or have other types.
+async fn split(
     txn: &mut Transaction,
     runner: &mut Runner,
     cx: StatementContext<'_>,

@@ -11,24 +11,20 @@ use cortado_protocol::view::{ALL_TIMES, KeyRange, PageRequest};
 use cortado_protocol::{content_hash, frame};
 use futures_util::future::try_join;
 
-use super::months::add_shared;
-use crate::context::StatementContext;
-use crate::kind::Kind;
+use super::months::{add_shared, by_months};
 use crate::listener::{Event, Warnings};
 use crate::planner::lookup::add_stream;
-use crate::runner::Runner;
 use crate::runner::copies::pack_view;
 use crate::runner::ready::Ready;
 use crate::runner::staleness::warn_of_views;
 use crate::snapshot::{Member, Snapshot};
 use crate::sources::{Sources, lacks_of_stream, lacks_of_view};
 use crate::tables::Table;
-use crate::transaction::Transaction;
 use crate::views::named::NamedStream;
 use crate::views::pages::Pages;
 use crate::views::snapshots;
 use crate::work::prepare_again;
-use crate::{Error, streams};
+use crate::{Error, Kind, Runner, StatementContext, Transaction, streams};
 
 /// The name of the jobs that write a snapshot's parts.
 const SNAPSHOT_PLAN: &str = "snapshot";
@@ -63,7 +59,7 @@ pub(super) async fn copy_stream(
     };
     let wanted = Vec::from_iter(views.iter().map(|(open, _)| open.id));
     let cut =
-        snapshots::take((&*port, txn.shared()), stream, &wanted, &ALL_TIMES, cx.listener).await?;
+        snapshots::take(&*port, txn.shared(), stream, &wanted, &ALL_TIMES, cx.listener).await?;
     let cut = cut.filter(|cut| sources.fits(job, cut)).ok_or_else(Error::stale)?;
     sources.set_cut(job, &cut);
     cx.listener.tell(Event::Cut { stream: &stream.name, cut: &cut.cut, batches: cut.batches });
@@ -74,11 +70,8 @@ pub(super) async fn copy_stream(
         for view in wanted {
             let first =
                 PageRequest { snapshot: cut.id, view, range: KeyRange::all(), from: Vec::new() };
-            pages.push(
-                Pages::fetch(&port, job, (Having::Applies, None), first, folder)
-                    .await
-                    .and_then(|fetched| fetched.ok_or_else(Error::stale)),
-            );
+            let fetched = Pages::fetch(&port, job, Having::Applies, None, first, folder).await;
+            pages.push(fetched.and_then(|pages| pages.ok_or_else(Error::stale)));
         }
         Ok(())
     };
@@ -106,7 +99,8 @@ pub(super) async fn copy_stream(
         names,
         [lacks_of_stream(&stream.name, &cut, &ALL_TIMES), misfits].concat(),
     );
-    add_shared(txn, runner, cx, (of_events, events), time.as_deref(), previous, to).await?;
+    let events = by_months(txn, runner, cx, events, time.as_deref()).await?;
+    add_shared(of_events, events, previous, to);
     for ((open, named), pages) in views.into_iter().zip(pages) {
         let (name, view) = (named.name(), open.view.table(SNAPSHOT_PLAN));
         let names = directory
@@ -134,16 +128,8 @@ pub(super) async fn copy_stream(
             }
             pages => pack_view(txn, cx, &view, owner.clone(), pages?).await?,
         };
-        add_shared(
-            txn,
-            runner,
-            cx,
-            (of_view, rows),
-            view.window.map(|at| &*view.columns[at].name),
-            previous,
-            to,
-        )
-        .await?;
+        let time = view.window.map(|at| &*view.columns[at].name);
+        add_shared(of_view, by_months(txn, runner, cx, rows, time).await?, previous, to);
     }
     Ok(())
 }
@@ -198,9 +184,7 @@ async fn copy_events(
 /// See [`Member::removals`]. A view that forgets rows gets another id.
 pub(super) async fn removals_of(txn: &mut Transaction, stream: &NamedStream) -> Result<u64, Error> {
     let port = Arc::clone(&txn.remote()?.port);
-    let cut = snapshots::take((&*port, txn.shared()), stream, &[], &(0..0), &())
-        .await?
-        .ok_or_else(Error::stale)?;
+    let cut = txn.barrier(stream, &()).await?.ok_or_else(Error::stale)?;
     let status = streams::status(&*port, stream.job()).await?;
     let views = Vec::from_iter(cut.views.iter().map(|view| (view.id, view.expired_ms)));
     Ok(content_hash(&frame::to_postcard(&(

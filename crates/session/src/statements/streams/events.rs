@@ -12,19 +12,15 @@ use cortado_protocol::rights::Right;
 use cortado_sdk::publisher::newest_rules;
 use cortado_stream::{Column, hidden_columns};
 
-use crate::answer::Answer;
 use crate::blocking::blocking;
-use crate::context::StatementContext;
 use crate::input::Input;
-use crate::kind::Kind;
-use crate::runner::Runner;
 use crate::sources::EVENTS_OF;
 use crate::statements::tables::returning::refuse_returning;
 use crate::streams::lines::{Form, Lines};
 use crate::streams::port::StreamPort;
 use crate::transaction::{NewEvents, Transaction};
 use crate::views::named::{NamedStream, StreamSchema};
-use crate::{Error, streams};
+use crate::{Answer, Error, Kind, Runner, StatementContext, streams};
 
 /// A stream that a statement may change.
 pub(crate) struct ChangedStream {
@@ -66,10 +62,8 @@ pub(crate) async fn insert_events(
 ) -> Result<Answer, Error> {
     refuse_returning(cx, "for a stream")?;
     if insert.on_conflict.as_ref().is_some_and(|conflict| !conflict.assignments.is_empty()) {
-        return Err(Error::coded(
-            SqlState::UNSUPPORTED,
-            "a stream keeps the first event with a key; change that one with UPDATE",
-        ));
+        let message = "a stream keeps the first event with a key; change that one with UPDATE";
+        return Err(Error::coded(SqlState::UNSUPPORTED, message));
     }
     insert.on_conflict.iter().try_for_each(|conflict| check_key(&conflict.key, &changed.schema))?;
     if insert.query.is_none() {
@@ -146,30 +140,17 @@ pub(crate) async fn correct_events(
     let query = correction(change, &schema)?;
     let form = Form::Corrections(change.assignments.iter().map(|set| set.column.clone()).collect());
     let statement = if deletes { "DELETE" } else { "UPDATE" };
-    let rows = store_corrections(txn, runner, cx, (port, schema), (statement, query, form)).await?;
-    let table = stream.name;
-    Ok(if deletes { Answer::Deleted { table, rows } } else { Answer::Updated { table, rows } })
-}
-
-/// Sends the rows of a query as corrections, and returns their number. The query runs under the lock of corrections.
-async fn store_corrections(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    (port, schema): (StreamPort, StreamSchema),
-    (statement, query, form): (&str, Query, Form),
-) -> Result<u64, Error> {
+    // The query runs under the lock of corrections.
     let mut lane = txn.open_lane(port, 0..1, schema.set).await?;
     let lines = lane.during(async {
-        let (rows, lines, zone) = (
-            runner.rows_aside(txn, cx, query).await?,
-            Lines::new(cx.folder())?,
-            cx.env.variables.zone(),
-        );
-        blocking(move || lines.with(&[Arc::new(rows)], &form, &schema, &zone)).await
+        let rows = Arc::new(runner.rows_aside(txn, cx, query).await?);
+        let (lines, zone) = (Lines::new(cx.folder())?, cx.env.variables.zone());
+        blocking(move || lines.with(&[rows], &form, &schema, &zone)).await
     });
     let lines = lines.await;
-    txn.publish(lane, lines, statement).await
+    let rows = txn.publish(lane, lines, statement).await?;
+    let table = stream.name;
+    Ok(if deletes { Answer::Deleted { table, rows } } else { Answer::Updated { table, rows } })
 }
 
 /// The columns by which a list of `VALUES` reads values of different types. None of them rounds a number.
@@ -213,10 +194,8 @@ fn check_key(names: &[String], schema: &StreamSchema) -> Result<(), Error> {
         return Ok(());
     }
     let own = if key.is_empty() { "none".to_owned() } else { format!("({})", key.join(", ")) };
-    Err(Error::coded(
-        SqlState::NO_SUCH_KEY,
-        format!("ON CONFLICT takes the primary key, and the stream has {own}"),
-    ))
+    let message = format!("ON CONFLICT takes the primary key, and the stream has {own}");
+    Err(Error::coded(SqlState::NO_SUCH_KEY, message))
 }
 
 /// The columns that get the columns of an `INSERT`'s query.
@@ -231,10 +210,9 @@ fn named(insert: &Insert, given: Vec<String>, schema: &StreamSchema) -> Result<V
     if names.len() == given.len() {
         return Ok(names);
     }
-    Err(Error::coded(
-        SqlState::SYNTAX,
-        format!("INSERT gives {} values for the columns {}", given.len(), names.join(", ")),
-    ))
+    let message =
+        format!("INSERT gives {} values for the columns {}", given.len(), names.join(", "));
+    Err(Error::coded(SqlState::SYNTAX, message))
 }
 
 /// The query for the events that a statement corrects. See [`Form::Corrections`].

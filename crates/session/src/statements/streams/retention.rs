@@ -4,22 +4,20 @@ use std::sync::Arc;
 
 use cortado_protocol::view::{FOREVER_MS, ViewOptions, ViewRequest};
 
-use crate::Error;
-use crate::context::StatementContext;
-use crate::transaction::Transaction;
-use crate::views::named::{NamedView, OpenView};
+use crate::statements::views::successors::ChangedView;
 use crate::views::{options, requests};
+use crate::{Error, StatementContext, Transaction};
 
 /// A stream's retention is about to change. A view without a retention of its own gets the old one, if that is longer.
 pub(super) async fn keep_history(
     txn: &mut Transaction,
     cx: StatementContext<'_>,
-    views: &[(NamedView, Arc<OpenView>)],
+    views: &[ChangedView],
     retentions_ms: [Option<i64>; 2],
 ) -> Result<(), Error> {
     let [old_ms, new_ms] = retentions_ms.map(|ms| ms.unwrap_or(FOREVER_MS).min(FOREVER_MS));
     let port = Arc::clone(&txn.remote()?.port);
-    for (view, open) in views {
+    for ChangedView { named: view, open } in views {
         // A view without a window drops nothing.
         if new_ms >= old_ms || open.view.window_column().is_none() {
             continue;

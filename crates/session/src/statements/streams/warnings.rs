@@ -7,16 +7,12 @@ use cortado_protocol::gaps::ViewGaps;
 use cortado_protocol::rights::Right;
 use cortado_protocol::view::{ALL_TIMES, Acknowledgement, KeyRange, Snapshot, ViewRequest};
 
-use crate::answer::Answer;
-use crate::context::StatementContext;
-use crate::kind::Kind;
-use crate::names::missing_message;
+use crate::names::undefined;
 use crate::sources::lacks_of_view;
-use crate::statements::views::successors::changed_view;
-use crate::transaction::Transaction;
+use crate::statements::views::successors::{ChangedView, changed_view};
 use crate::views::named::{NamedStream, OpenView};
 use crate::views::{late, requests as views, snapshots};
-use crate::{Error, streams};
+use crate::{Answer, Error, Kind, StatementContext, Transaction, streams};
 
 /// Ends the warnings of the events that came too late, for a stream and all its views.
 pub(crate) async fn acknowledge_stream(
@@ -25,8 +21,7 @@ pub(crate) async fn acknowledge_stream(
     name: &str,
 ) -> Result<Answer, Error> {
     let Some(stream) = txn.streams().await?.1.stream(name) else {
-        let message = missing_message(txn, Kind::Stream, name).await?;
-        return Err(Error::coded(SqlState::UNDEFINED_TABLE, message));
+        return undefined(txn, Kind::Stream, name).await;
     };
     let warnings = |cut: &Snapshot| Vec::from_iter(late::of_stream(name, &ALL_TIMES, &cut.late));
     acknowledge(txn, cx, &stream, None, warnings).await?;
@@ -39,9 +34,8 @@ pub(crate) async fn acknowledge_view(
     cx: StatementContext<'_>,
     name: &str,
 ) -> Result<Answer, Error> {
-    let Some((named, open)) = changed_view(txn, cx, name).await? else {
-        let message = missing_message(txn, Kind::View, name).await?;
-        return Err(Error::coded(SqlState::UNDEFINED_TABLE, message));
+    let Some(ChangedView { named, open }) = changed_view(txn, cx, name).await? else {
+        return undefined(txn, Kind::View, name).await;
     };
     let warnings = |cut: &Snapshot| lacks_of_view(name, &open, cut, &KeyRange::all());
     let left = acknowledge(txn, cx, &named.stream, Some(&open), warnings).await?;
@@ -76,7 +70,7 @@ async fn acknowledge(
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
     }
     let (wanted, none) = (Vec::from_iter(view.map(|view| view.id)), 0..0);
-    let look = || snapshots::take((&*port, txn.shared()), stream, &wanted, &none, cx.listener);
+    let look = || snapshots::take(&*port, txn.shared(), stream, &wanted, &none, cx.listener);
     // The gaps come first, so that the caller is told of all that is acknowledged.
     let (late, mut of_views) = streams::gaps(&*port, stream.job()).await?;
     let before = look().await?.ok_or_else(Error::stale)?;

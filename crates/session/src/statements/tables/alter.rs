@@ -5,17 +5,12 @@ use cortado_engine::sql::{
 };
 use cortado_protocol::catalog::{ObjectKind, Stripes};
 
-use crate::Error;
-use crate::answer::Answer;
-use crate::context::StatementContext;
-use crate::kind::Kind;
 use crate::names::{check_free_temporary, make_room, nothing_to_drop, take_name, target_table};
-use crate::runner::Runner;
 use crate::runner::writes::warn_of_values;
 use crate::statements::plain_views::{check_meanings, check_views};
 use crate::tables::Table;
-use crate::transaction::Transaction;
 use crate::work::{PLAN, unrounded};
+use crate::{Answer, Error, Kind, Runner, StatementContext, Transaction};
 
 /// Most columns, with the dropped ones.
 const COLUMNS: usize = 1_024;

@@ -7,13 +7,10 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{ObjectKind, Stripes};
 use cortado_protocol::part::Part;
 
-use crate::Error;
-use crate::context::StatementContext;
 use crate::idempotency::kept_of;
-use crate::runner::Runner;
 use crate::tables::{Table, compaction};
-use crate::transaction::Transaction;
 use crate::transaction::attempts::Attempts;
+use crate::{Error, Runner, StatementContext, Transaction};
 
 /// What a merge takes.
 #[derive(Clone, Copy)]

@@ -14,20 +14,17 @@ use cortado_protocol::part::Part;
 use super::alter::{check_defaults, with_settings};
 use super::returning::returned_rows;
 use super::update::{check_keys, replace_rows, store_table};
-use crate::Error;
-use crate::answer::Answer;
 use crate::context::{Rest, StatementContext};
 use crate::job::{Job, Purpose};
 use crate::listener::Warnings;
 use crate::names::{drop_temporary, make_room, make_temporary_room, take_name, target_table};
 use crate::planner::Lookup;
-use crate::runner::Runner;
 use crate::runner::jobs::{detach_job, run_job};
 use crate::runner::writes::warn_of_values;
 use crate::statements::plain_views::check_views;
 use crate::tables::Table;
-use crate::transaction::Transaction;
 use crate::work::columns_of;
+use crate::{Answer, Error, Runner, Transaction};
 
 pub(crate) async fn create_table(
     txn: &mut Transaction,
@@ -301,8 +298,7 @@ fn conflict_of<'i>(table: &Table, insert: &'i Insert) -> Result<Option<&'i OnCon
         }
         false => format!("has ({})", key.join(", ")),
     };
-    Err(Error::coded(
-        SqlState::NO_SUCH_KEY,
-        format!("ON CONFLICT takes the primary key, and the table '{}' {advice}", table.name),
-    ))
+    let message =
+        format!("ON CONFLICT takes the primary key, and the table '{}' {advice}", table.name);
+    Err(Error::coded(SqlState::NO_SUCH_KEY, message))
 }

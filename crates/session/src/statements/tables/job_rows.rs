@@ -7,16 +7,12 @@ use cortado_protocol::client::ClientRequest;
 use cortado_protocol::rights::Right;
 
 use super::update::{replace_rows, store_table};
-use crate::context::StatementContext;
-use crate::planner::Planner;
-use crate::runner::Runner;
 use crate::statements::dependents::drop_readers;
 use crate::statements::plain_views::check_views;
 use crate::tables::Table;
-use crate::transaction::Transaction;
 use crate::transaction::attempts::Attempts;
 use crate::work::work_of;
-use crate::{Error, requests};
+use crate::{Error, Planner, Runner, StatementContext, Transaction, requests};
 
 /// What goes with a load.
 #[derive(Clone, Copy)]

@@ -10,8 +10,6 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Fate, ObjectKind, Stripes};
 
 use super::insert::{add_rows, create_with};
-use crate::Error;
-use crate::answer::Answer;
 use crate::context::{Rest, StatementContext};
 use crate::job::loaded;
 use crate::names::make_room;
@@ -19,8 +17,8 @@ use crate::rejects::check_accepted;
 use crate::runner::writes::{forgotten, warn_of_values};
 use crate::runner::{Intake, Runner};
 use crate::tables::Table;
-use crate::transaction::Transaction;
 use crate::transaction::attempts::Attempts;
+use crate::{Answer, Error, Transaction};
 
 /// Commits the statement of a job that is done, and whose client was stopped.
 pub(crate) async fn resume(

@@ -4,14 +4,9 @@
 use cortado_engine::sql::{Change, Insert, SqlError, SqlState, Statement};
 use cortado_protocol::part::Part;
 
-use crate::Error;
-use crate::answer::Answer;
-use crate::context::StatementContext;
-use crate::rows::Rows;
-use crate::runner::Runner;
 use crate::tables::Table;
-use crate::transaction::Transaction;
 use crate::work::{PLAN, work_of};
+use crate::{Answer, Error, Rows, Runner, StatementContext, Transaction};
 
 /// The answer of a statement with `RETURNING` that has changed the rows in these parts.
 pub(super) async fn returned_rows(

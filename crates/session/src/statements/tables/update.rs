@@ -6,14 +6,10 @@ use cortado_protocol::catalog::Stripes;
 
 use super::compaction::merge_parts;
 use super::returning::returned_rows;
-use crate::Error;
-use crate::answer::Answer;
-use crate::context::StatementContext;
 use crate::names::target_table;
-use crate::runner::Runner;
 use crate::runner::writes::warn_of_values;
 use crate::tables::{Step, Table, compaction};
-use crate::transaction::Transaction;
+use crate::{Answer, Error, Runner, StatementContext, Transaction};
 
 pub(crate) async fn change_rows(
     txn: &mut Transaction,

@@ -4,14 +4,10 @@ use bytes::Bytes;
 use cortado_engine::sql::{Query, SqlState};
 use cortado_engine::view::Draft;
 
-use crate::Error;
-use crate::context::StatementContext;
 use crate::names::check_lasting;
-use crate::planner::Planner;
-use crate::runner::Runner;
 use crate::sources::StreamSource;
-use crate::transaction::Transaction;
 use crate::work::{not_planned, unrounded};
+use crate::{Error, Planner, Runner, StatementContext, Transaction};
 
 /// Plans the query of a view. Returns its stream, too.
 pub(super) async fn draft_view(

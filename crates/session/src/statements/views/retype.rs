@@ -8,13 +8,10 @@ use std::sync::Arc;
 use cortado_engine::sql::SqlState;
 use cortado_engine::view::{EventColumn, Heir, View};
 use cortado_protocol::rights::Right;
-use cortado_protocol::view::ViewOptions;
 
-use super::successors::{ChangedView, has_retired, install_successor};
-use crate::Error;
-use crate::context::StatementContext;
-use crate::transaction::Transaction;
+use super::successors::{ChangedView, Successor, has_retired, install_successor};
 use crate::views::requests;
+use crate::{Error, StatementContext, Transaction};
 
 /// Replaces the views that read a column with another type, and removes them from `views`. It changes none unless all
 /// keep their history.
@@ -27,7 +24,8 @@ pub(crate) async fn widen_views(
     let port = Arc::clone(&txn.remote()?.port);
     let is_narrow = |input: &EventColumn| input.name == column.name && input.ty != column.ty;
     let mut widened = Vec::new();
-    for (named, old) in views.extract_if(.., |(_, old)| old.view.inputs().iter().any(is_narrow)) {
+    for changed in views.extract_if(.., |old| old.open.view.inputs().iter().any(is_narrow)) {
+        let ChangedView { named, open: old } = &changed;
         let refusal = |why: &str| {
             let (view, column) = (named.name(), &column.name);
             let message = format!("the view '{view}' reads the column '{column}', and {why}");
@@ -45,16 +43,16 @@ pub(crate) async fn widen_views(
         let new = View::open(&definition).map_err(unfit)?;
         let keeps_history = Heir::new(&old.view, &new)
             .is_some_and(|heir| heir.columns().iter().all(|(_, has_states)| *has_states));
-        if !keeps_history && has_retired(&*port, &named).await? {
+        if !keeps_history && has_retired(&*port, named).await? {
             return Err(refusal(
                 "the new type changes its keys or what it computes, so that its rows of retired events would not \
                  fit; add another column with the same path, or replace the view first",
             ));
         }
-        widened.push(((named, old), definition));
+        widened.push((changed, Successor { definition, ..Successor::default() }));
     }
-    for (old, definition) in widened {
-        install_successor(txn, cx, &old, ViewOptions::default(), definition, Vec::new()).await?;
+    for (old, successor) in widened {
+        install_successor(txn, cx, &old, successor).await?;
     }
     Ok(())
 }

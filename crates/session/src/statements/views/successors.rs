@@ -9,16 +9,25 @@ use cortado_protocol::rights::Right;
 use cortado_protocol::view::{KeyRange, Succession, ViewOptions, ViewRequest};
 use cortado_stream::time_text;
 
-use crate::context::StatementContext;
-use crate::kind::Kind;
-use crate::port::Port;
-use crate::transaction::Transaction;
 use crate::views::named::{NamedView, OpenView};
-use crate::views::{gaps, requests, snapshots};
-use crate::{Error, streams, terms};
+use crate::views::{gaps, requests};
+use crate::{Error, Kind, Port, StatementContext, Transaction, streams, terms};
 
 /// A view that a statement may change.
-pub(super) type ChangedView = (NamedView, Arc<OpenView>);
+pub(crate) struct ChangedView {
+    pub(crate) named: NamedView,
+    pub(crate) open: Arc<OpenView>,
+}
+
+/// How a successor differs from its view.
+#[derive(Default)]
+pub(super) struct Successor {
+    pub(super) options: ViewOptions,
+    /// An empty one is the view's own.
+    pub(super) definition: Bytes,
+    /// The hashes of the keys whose retired events it does not inherit.
+    pub(super) forgotten: Vec<u128>,
+}
 
 /// The materialized view that has a name, unless that stands for something else.
 pub(crate) async fn changed_view(
@@ -36,17 +45,15 @@ pub(crate) async fn changed_view(
     named.stream.check_running()?;
     txn.shared().views.forget(port.caller(), name);
     let open = named.open(&*port).await?.ok_or_else(Error::stale)?;
-    Ok(Some((named, open)))
+    Ok(Some(ChangedView { named, open }))
 }
 
-/// Replaces a view, and returns once the successor has its place. An empty definition is the view's own.
+/// Replaces a view, and returns once the successor has its place.
 pub(super) async fn install_successor(
     txn: &mut Transaction,
     cx: StatementContext<'_>,
-    (named, old): &ChangedView,
-    options: ViewOptions,
-    definition: Bytes,
-    forgotten: Vec<u128>,
+    ChangedView { named, open: old }: &ChangedView,
+    Successor { options, definition, forgotten }: Successor,
 ) -> Result<(), Error> {
     let (port, job) = (Arc::clone(&txn.remote()?.port), named.stream.job());
     let new = (!definition.is_empty()).then(|| View::open(&definition));
@@ -66,28 +73,28 @@ pub(super) async fn install_successor(
         forgotten,
     };
     let request = ViewRequest::Replace(succession, options, definition);
-    requests::replace(&*port, (job, &named.name()), request, cx.listener).await?;
+    requests::replace(&*port, job, &named.name(), request, cx.listener).await?;
     txn.shared().views.forget(port.caller(), &named.name());
     txn.remote()?.forget_streams();
-    if let Some(heir) = heir.zip(new.as_ref()) {
-        tell_of_history(txn, cx, &*port, named, heir).await;
+    if let Some((heir, new)) = heir.zip(new.as_ref()) {
+        tell_of_history(txn, cx, named, heir, new).await;
     }
     Ok(())
 }
 
 /// Says from when a new definition holds, and what it can't compute.
 async fn tell_of_history(
-    txn: &Transaction,
+    txn: &mut Transaction,
     cx: StatementContext<'_>,
-    port: &dyn Port,
     named: &NamedView,
-    (heir, new): (Heir<'_>, &View),
+    heir: Heir<'_>,
+    new: &View,
 ) {
-    let (name, warn) = (named.name(), |text: &str| cx.warn(text));
-    let taken = snapshots::take((port, txn.shared()), &named.stream, &[], &(0..0), &()).await;
+    let name = named.name();
+    let taken = txn.barrier(&named.stream, &()).await;
     // The change has taken effect, so the statement must not fail.
     let Ok(Some(snapshot)) = taken else {
-        return warn(&format!(
+        return cx.warn(&format!(
             "the view '{name}' has changed, but its stream does not say which events are retired; \
              queries of the view tell what it lacks"
         ));
@@ -106,14 +113,14 @@ async fn tell_of_history(
     ));
     let recomputed = heir.recomputed();
     if !recomputed.is_empty() {
-        warn(&format!(
+        cx.warn(&format!(
             "the new expression of {} also applies to the rows of retired events; the earlier query gives the \
              earlier values again",
             recomputed.join(", ")
         ));
     }
     for unknown in snapshot.unknown.get(&status.id).into_iter().flatten() {
-        gaps::of_columns(&name, new, unknown, &KeyRange::all()).inspect(|text| warn(text));
+        gaps::of_columns(&name, new, unknown, &KeyRange::all()).inspect(|text| cx.warn(text));
     }
 }
 
@@ -126,12 +133,10 @@ async fn require_protocol_25(port: &dyn Port, view: &NamedView) -> Result<(), Er
     if requests::has_protocol_25(port).await? {
         return Ok(());
     }
-    Err(Error::coded(
-        SqlState::UNSUPPORTED,
-        format!(
-            "this change could lose what the view '{}' keeps of retired events, until all nodes speak protocol 25: \
-             finish the upgrade first; see `cortado nodes`",
-            view.name()
-        ),
-    ))
+    let message = format!(
+        "this change could lose what the view '{}' keeps of retired events, until all nodes speak protocol 25: \
+         finish the upgrade first; see `cortado nodes`",
+        view.name()
+    );
+    Err(Error::coded(SqlState::UNSUPPORTED, message))
 }
