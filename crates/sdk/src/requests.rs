@@ -7,7 +7,7 @@ use bytes::Bytes;
 use cortado_dataset::Known;
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::expiry::Reason;
-use cortado_protocol::job::{JobSpec, JobState, JobStatus, ListedJob};
+use cortado_protocol::job::{JobSpec, JobState, JobStatus};
 use cortado_protocol::limits::NUMBERS;
 use cortado_protocol::listing::{JobRow, Listing};
 use cortado_protocol::rights::Caller;
@@ -207,24 +207,9 @@ pub async fn chunk(cluster: &dyn Requests, job: JobId, chunk: u64) -> Result<Byt
 
 /// All jobs that the caller may see, in the order of their ids.
 pub async fn jobs<Row: JobRow>(cluster: &dyn Requests) -> Result<Listing<Row>, Error> {
-    pages(cluster, Row::request).await
-}
-
-/// All jobs of a list, in the order of their ids. `page_after` makes the request for the jobs after an id.
-pub async fn list(
-    cluster: &dyn Requests,
-    page_after: fn(Option<JobId>) -> ClientRequest,
-) -> Result<Listing<ListedJob>, Error> {
-    pages(cluster, page_after).await
-}
-
-async fn pages<Row: JobRow>(
-    cluster: &dyn Requests,
-    page_after: fn(Option<JobId>) -> ClientRequest,
-) -> Result<Listing<Row>, Error> {
     let mut listing = Listing::default();
     loop {
-        let (answer, tail) = cluster.ask(page_after(listing.after())).await?;
+        let (answer, tail) = cluster.ask(Row::request(listing.after())).await?;
         if listing.add(Row::page(answer).map_err(|_| Error::unexpected())?, &tail) {
             return Ok(listing);
         }

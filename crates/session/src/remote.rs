@@ -2,7 +2,6 @@
 
 pub(crate) mod blocks;
 pub(crate) mod catalog;
-pub(crate) mod compat;
 mod fetching;
 mod loads;
 mod transient;

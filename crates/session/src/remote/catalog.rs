@@ -41,10 +41,6 @@ impl CatalogClient {
         Self { port, shared, session: terms::random(), seen, lease, has_reserved, has_sent }
     }
 
-    pub(crate) const fn has_begun(&self) -> bool {
-        self.seen.is_some()
-    }
-
     pub(crate) async fn ask(&self, request: CatalogRequest) -> Result<ClientResponse, Error> {
         Ok(self.port.ask(ClientRequest::Catalog(request)).await?.0)
     }

@@ -1,7 +1,7 @@
 //! `VACUUM` of tables and streams.
 
 use cortado_protocol::catalog::{CatalogRequest, ObjectKind, Stripes};
-use cortado_protocol::client::ClientRequest;
+use cortado_protocol::job::ListedJob;
 use cortado_protocol::rights::Right;
 use cortado_protocol::stream::LetterFilter;
 
@@ -85,7 +85,7 @@ async fn vacuum_streams(
         }
     }
     if !all.is_empty() {
-        let jobs = requests::list(&*port, |after| ClientRequest::JobStates { after }).await?.jobs;
+        let jobs = requests::jobs::<ListedJob>(&*port).await?.jobs;
         let kept = jobs
             .iter()
             .filter(|listed| !listed.is_stream && listed.plan == PLAN && !listed.job.writes_table())

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use cortado_engine::Type;
 use cortado_engine::sql::{Target, Work, outline, work_in};
-use cortado_protocol::client::ClientRequest;
 use cortado_protocol::job::ListedJob;
 use cortado_protocol::rights::Right;
 
@@ -29,7 +28,7 @@ pub(crate) async fn show_queries(
             port.caller().may(Right::Submit)?;
         }
         own.retain(|statement| port.caller().sees(&statement.owner));
-        let jobs = requests::list(port, |after| ClientRequest::JobStates { after }).await?.jobs;
+        let jobs = requests::jobs::<ListedJob>(port).await?.jobs;
         for ListedJob { job, owner, plan, state, .. } in
             jobs.into_iter().filter(|listed| !listed.is_stream && !listed.state.is_final())
         {
