@@ -124,7 +124,7 @@ impl Planner {
                 }
                 Err(Unprepared::Wrong(error)) => break Err(cx.script.mistake(&error)),
                 Err(Unprepared::NeedsFiles(pattern) | Unprepared::NeedsAllRows(pattern)) => {
-                    txn.lengthen().await?;
+                    txn.enter_slow_queue().await?;
                     let is_sampled = sources.catalog.sampled.contains(&pattern);
                     let depth = if is_sampled { Depth::AllRows } else { cx.depth };
                     let survey = Survey { depth, rules: txn.rules().await? };

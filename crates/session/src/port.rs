@@ -61,7 +61,7 @@ pub trait Port: Requests {
     }
 
     /// Says that the statement is not brief, and waits until another such statement may run.
-    fn lengthen(&self) -> Reply<'_, ()> {
+    fn enter_slow_queue(&self) -> Reply<'_, ()> {
         Box::pin(async { Ok(()) })
     }
 

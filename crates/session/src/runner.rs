@@ -134,7 +134,7 @@ impl Runner {
                 port.caller().may(Right::Submit).map_err(|refusal| {
                     Error::Forbidden(format!("a query over files or events is a job: {refusal}"))
                 })?;
-                port.lengthen().await?;
+                port.enter_slow_queue().await?;
             }
             let read = sources.read(&port, &shared, &prepared.plan, cx.folder(), cx.listener);
             if let Some(pages) = read.await? {

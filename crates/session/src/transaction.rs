@@ -257,10 +257,10 @@ impl Transaction {
         definition_of(&self.object(id, Stripes::NONE).await?)
     }
 
-    /// See [`Port::lengthen`].
-    pub(crate) async fn lengthen(&self) -> Result<(), Error> {
+    /// See [`Port::enter_slow_queue`].
+    pub(crate) async fn enter_slow_queue(&self) -> Result<(), Error> {
         match &self.remote {
-            Some(remote) => remote.port.lengthen().await,
+            Some(remote) => remote.port.enter_slow_queue().await,
             None => Ok(()),
         }
     }

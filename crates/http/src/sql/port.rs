@@ -135,7 +135,7 @@ impl Port for SessionPort {
         )
     }
 
-    fn lengthen(&self) -> Reply<'_, ()> {
+    fn enter_slow_queue(&self) -> Reply<'_, ()> {
         Box::pin(async { self.permit.enter_slow_queue().await.map_err(too_busy) })
     }
 

@@ -74,7 +74,7 @@ pub(super) async fn copy_views(
     if pages.is_empty() {
         return Ok(prepared);
     }
-    txn.lengthen().await?;
+    txn.enter_slow_queue().await?;
     for (name, pages) in pages {
         let Some(view) = catalog.views.get_mut(&name) else { continue };
         let copy = pack_view(txn, cx, view, txn.me(), pages).await?.stored();

@@ -10,7 +10,7 @@ pub(crate) async fn run_job(
     job: Job,
     purpose: Purpose,
 ) -> Result<Done, Error> {
-    txn.lengthen().await?;
+    txn.enter_slow_queue().await?;
     let read = job.prepared.plan.wanted_blocks();
     txn.send(read.iter().map(|(wanted, _)| wanted.part).collect()).await?;
     let done = match txn.cluster() {

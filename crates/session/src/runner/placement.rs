@@ -113,7 +113,7 @@ async fn in_place(
     {
         return Ok(Some(done));
     }
-    port.lengthen().await?;
+    port.enter_slow_queue().await?;
     if pages.is_empty()
         && !writes
         && !sources.has_private

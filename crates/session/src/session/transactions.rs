@@ -74,7 +74,7 @@ impl Session {
             refuse_returning(cx, "with --detach")?;
         }
         if statement.is_change() || matches!(statement, Statement::Vacuum(_)) {
-            txn.lengthen().await?;
+            txn.enter_slow_queue().await?;
         }
         match (statement, &self.block) {
             (Statement::Begin { .. }, Some(_)) => in_vain("a transaction has begun already"),

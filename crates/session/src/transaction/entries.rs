@@ -132,7 +132,7 @@ impl Transaction {
             list.objects.get(&object.id).is_some_and(|listed| listed.content.is_none())
         };
         if later.as_ref().is_none_or(lacks) {
-            self.lengthen().await?;
+            self.enter_slow_queue().await?;
             *later = Some(self.remote()?.catalog.list_with(object.id).await?);
         }
         Ok(later.as_ref().and_then(|list| list.objects.get(&object.id)).cloned())

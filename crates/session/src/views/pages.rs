@@ -69,7 +69,7 @@ impl Pages {
             };
             pages.bytes += page.len() as u64;
             if pages.bytes > MEMORY_BYTES {
-                port.lengthen().await?;
+                port.enter_slow_queue().await?;
                 TemporaryFiles::new(folder, Some(Arc::clone(port))).evict(&spool, &page)?;
             }
             pages.blocks.push(page);

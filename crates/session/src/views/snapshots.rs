@@ -79,7 +79,7 @@ async fn await_filled(
     view: &ViewStatus,
     listener: &dyn Listener,
 ) -> Result<(), Error> {
-    cluster.lengthen().await?;
+    cluster.enter_slow_queue().await?;
     let name = stream.name_of(&view.name);
     let (mut filling, mut total, mut changed_at) = (view.filling, 0, Instant::now());
     while let Some(left) = filling {
