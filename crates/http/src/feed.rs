@@ -9,11 +9,11 @@ use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, Error
 use cortado_protocol::stream::{Cursor, Place, Row, RowPages, StreamRequest, StreamResponse};
 use cortado_protocol::{JobId, frame};
 use cortado_report::{Content, Line, News, has_lists, strip_lists, text_of};
+use cortado_session::inside::Inside;
 use serde_json::{Map, Value};
 use tokio::sync::watch;
 
 use crate::lock::lock;
-use cortado_session::inside::Inside;
 
 /// Rows that are kept.
 const ROWS: usize = 2_000;

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, Weak};
 
 use cortado_protocol::JobId;
+use cortado_session::inside::Inside;
 
 use crate::feed::Feed;
 use crate::lock::lock;
-use cortado_session::inside::Inside;
 
 /// Feeds by stream and output. A feed ends after a while without readers.
 #[derive(Default)]

@@ -13,12 +13,12 @@ use cortado_protocol::job::{BatchHeader, JobState};
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{JobId, Rules};
 use cortado_sdk::publisher::{Events, Live, Outcome, Port, Stored};
+use cortado_session::inside::Inside;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
 use crate::answer::Refused;
 use crate::lock::lock;
-use cortado_session::inside::Inside;
 
 /// Time until a request to this node has to be answered, or a batch has to be durable.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -73,7 +73,10 @@ impl Port for StreamPort {
     async fn send(&self, header: BatchHeader, payload: Bytes) -> Result<Outcome, ClientError> {
         let (began, mut pause, mut is_held) = (Instant::now(), PAUSES.0, true);
         loop {
-            let reason = match self.inside.send(self.job, header.clone(), payload.clone()).await {
+            let outcome = self.inside.send(self.job, header.clone(), payload.clone()).await;
+            // Any other attempt may have stored a part of the batch.
+            is_held &= outcome.as_ref().is_ok_and(BatchOutcome::is_held);
+            let reason = match outcome {
                 Ok(BatchOutcome::Durable { rejected, .. }) => {
                     return Ok(Outcome::Durable { rejected });
                 }
@@ -85,8 +88,6 @@ impl Port for StreamPort {
                 Ok(BatchOutcome::Retry { reason }) => reason,
                 Err(error) => error.message,
             };
-            // Any other attempt may have stored a part of the batch.
-            is_held &= reason.starts_with(BatchOutcome::HELD);
             if is_held && began.elapsed() >= HELD_TIME {
                 return Ok(Outcome::Held(reason));
             } else if began.elapsed() >= PATIENCE {

@@ -8,10 +8,10 @@ use cortado_protocol::JobId;
 use cortado_protocol::client::ClientError;
 use cortado_protocol::stream::{Cursor, Place};
 use cortado_report::News;
+use cortado_session::inside::Inside;
 use tokio::sync::watch;
 
 use crate::feed::{Feed, Item, Next, Sent, rows};
-use cortado_session::inside::Inside;
 
 /// One client's position in an output of a stream.
 pub(crate) struct Reader {

@@ -399,8 +399,15 @@ pub enum BatchOutcome {
 }
 
 impl BatchOutcome {
-    /// How the reason of a `Retry` begins if the stream takes no events. Then this attempt has stored nothing.
+    /// How the reason of a `Retry` begins if the stream takes no events. Released nodes have no other way to say so,
+    /// so these bytes are part of the protocol. Only [`BatchOutcome::is_held`] reads them.
     pub const HELD: &str = "the stream takes no events";
+
+    /// Whether the stream takes no events for now. Then this attempt has stored nothing.
+    #[must_use]
+    pub fn is_held(&self) -> bool {
+        matches!(self, Self::Retry { reason } if reason.starts_with(Self::HELD))
+    }
 
     /// The outcome as one word.
     #[must_use]

@@ -3,7 +3,6 @@
 
 use std::io;
 use std::path::Path;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -14,6 +13,9 @@ use cortado_protocol::client::{
 };
 use cortado_protocol::job::{BatchHeader, JobSpec, JobStatus};
 use cortado_protocol::rights::Caller;
+use cortado_sdk::upload::{self, Link, Members};
+use cortado_sdk::{NoAnswer, requests};
+use futures_util::future::BoxFuture;
 use tokio::runtime::Builder;
 
 use crate::{Error, Observer, Options, OwnFiles, Port, Reply, Requests, Session};
@@ -21,7 +23,7 @@ use crate::{Error, Observer, Options, OwnFiles, Port, Reply, Requests, Session};
 /// How long a request is repeated while the cluster is not available.
 const PATIENCE: Duration = Duration::from_secs(30);
 /// How long a request for a job's state waits for news. It is below the time that an answer may take.
-pub const WAIT_MS: u32 = 1_000;
+pub const STATUS_WAIT: Duration = Duration::from_secs(1);
 /// Bytes that the operators of a session without files hold before they spill.
 const MEMORY: usize = 16 << 20;
 /// The stack of a session's thread, which the planner uses, too.
@@ -30,7 +32,7 @@ pub const STACK_BYTES: usize = cortado_engine::STACK_BYTES + (8 << 20);
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// The answer of a [`Node`], when it comes.
-pub type Answer<'a, T> = Pin<Box<dyn Future<Output = Result<T, ClientError>> + Send + 'a>>;
+pub type Answer<'a, T> = BoxFuture<'a, Result<T, ClientError>>;
 
 /// The node in this process. An answer that does not come in time is an error of the kind
 /// [`ErrorKind::Unavailable`].
@@ -53,19 +55,26 @@ pub trait Node: Send + Sync {
 pub struct Inside {
     node: Arc<dyn Node>,
     caller: Caller,
+    patience: Duration,
 }
 
 impl Inside {
     /// A client that asks as `caller`.
     #[must_use]
     pub fn new(node: Arc<dyn Node>, caller: Caller) -> Self {
-        Self { node, caller }
+        Self { node, caller, patience: PATIENCE }
     }
 
     /// A client of the same node that asks as `caller`.
     #[must_use]
     pub fn acting_as(&self, caller: Caller) -> Self {
-        Self::new(Arc::clone(&self.node), caller)
+        Self { caller, ..self.clone() }
+    }
+
+    /// The same client, which repeats a request for so long.
+    #[must_use]
+    pub fn with_patience(self, patience: Duration) -> Self {
+        Self { patience, ..self }
     }
 
     /// Sends a request once ([`Node::ask`]).
@@ -93,7 +102,7 @@ pub async fn ask(
     let since = Instant::now();
     loop {
         match inside.ask(request.clone()).await {
-            Err(error) if passing.contains(&error.kind) && since.elapsed() < PATIENCE => {
+            Err(error) if passing.contains(&error.kind) && since.elapsed() < inside.patience => {
                 tokio::time::sleep(PAUSE).await
             }
             answer => return answer,
@@ -111,7 +120,7 @@ impl Requests for Inside {
     }
 
     fn patience(&self) -> Duration {
-        PATIENCE
+        self.patience
     }
 }
 
@@ -129,21 +138,23 @@ impl Port for Inside {
         &'a self,
         spec: &'a Arc<JobSpec>,
         _: &'a Path,
-        _: &'a dyn Observer,
+        observer: &'a dyn Observer,
     ) -> Reply<'a, JobStatus> {
-        Box::pin(async {
-            loop {
-                match Requests::ask(self, ClientRequest::Status { job: spec.job, wait_ms: WAIT_MS })
-                    .await?
-                    .0
-                {
-                    ClientResponse::Status(status) if status.state.is_final() => {
-                        return Error::ended(&status).map_or(Ok(status), Err);
-                    }
-                    ClientResponse::Status(_) => {}
-                    _ => return Err(Error::unexpected()),
-                }
-            }
+        Box::pin(requests::await_done(self, spec.job, STATUS_WAIT, observer))
+    }
+}
+
+/// All batches of an upload go to this node.
+impl upload::Port for Inside {
+    fn recipients(&self) -> Reply<'_, Members> {
+        Box::pin(async { Ok(Members::only(self.cluster_view().await?.0.answered_by)) })
+    }
+
+    fn carry(&self, link: Link) -> BoxFuture<'_, Result<(), NoAnswer>> {
+        Box::pin(async move {
+            let job = link.job;
+            link.send_each(|batch| self.send(job, batch.header, batch.payload)).await;
+            Ok(())
         })
     }
 }

@@ -7,12 +7,12 @@ use std::time::{Duration, SystemTime};
 
 use cortado_protocol::JobId;
 use cortado_protocol::rights::{Caller, Role};
+use cortado_session::inside::Inside;
 
 use super::disk::on_disk;
 use super::folder::{self, KEPT};
 use super::sending::Sending;
 use super::store::Datasets;
-use cortado_session::inside::Inside;
 
 /// Pause between two searches for old datasets.
 const LOOK_EVERY: Duration = Duration::from_secs(10 * 60);
@@ -38,10 +38,8 @@ pub(crate) async fn clean_up(datasets: Arc<Datasets>, inside: Inside, abandoned:
         Ok(all) => {
             for (owner, dataset, job) in all {
                 let inside = inside.acting_as(Caller::new(owner, Role::Client));
-                let reads = Arc::clone(&datasets.reads);
-                tokio::spawn(
-                    Sending { inside, folder: dataset.path.clone(), job, reads }.run(dataset),
-                );
+                let sending = Sending::new(inside, job, dataset.path.clone(), &datasets.reads);
+                tokio::spawn(sending.run(dataset));
             }
         }
         Err(error) => tracing::error!(?error, "datasets can't be read"),

@@ -11,6 +11,7 @@ use std::io::{self, BufReader, Read, Write};
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use cortado_dataset::{Survey, TableReader, scan, sniff};
@@ -19,6 +20,7 @@ use cortado_protocol::Rules;
 use cortado_protocol::frame::{self, PREFIX_BYTES};
 use cortado_protocol::job::{BatchHeader, JobSpec, TableFiles};
 use cortado_stream::StreamPlan;
+use futures_util::stream::{self, BoxStream, StreamExt};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Semaphore, mpsc};
@@ -134,21 +136,25 @@ impl From<FindError> for Refused {
 /// Starts the processes, a few at a time.
 pub(crate) struct ReaderPool {
     /// One for each process that may run.
-    pub(super) permits: Semaphore,
+    permits: Arc<Semaphore>,
     /// The memory to which a process limits itself.
     memory_bytes: u64,
 }
 
 impl ReaderPool {
     pub(super) fn new(memory_bytes: u64) -> Self {
-        Self { permits: Semaphore::new(READ_AT_ONCE), memory_bytes }
+        Self { permits: Arc::new(Semaphore::new(READ_AT_ONCE)), memory_bytes }
     }
 
-    /// Starts a process that reads. It ends with the receiver.
+    /// Waits for a permit, and starts a process that reads. The process ends with the stream of its messages.
     ///
     /// # Errors
     /// If the system refuses a thread.
-    pub(super) fn read(&self, question: Question) -> io::Result<mpsc::Receiver<(Told, Bytes)>> {
+    pub(super) async fn read(
+        &self,
+        question: Question,
+    ) -> io::Result<BoxStream<'static, (Told, Bytes)>> {
+        let permit = Arc::clone(&self.permits).acquire_owned().await.map_err(io::Error::other)?;
         let memory_bytes = self.memory_bytes;
         let (sender, told) = mpsc::channel(AHEAD);
         std::thread::Builder::new().name("dataset".to_owned()).spawn(move || {
@@ -159,16 +165,18 @@ impl ReaderPool {
             // The receiver may be gone.
             let _ = sender.blocking_send((failed, Bytes::new()));
         })?;
-        Ok(told)
+        let next = |(mut told, permit): (mpsc::Receiver<_>, _)| async move {
+            Some((told.recv().await?, (told, permit)))
+        };
+        Ok(stream::unfold((told, permit), next).boxed())
     }
 
-    /// The answer to a question about files. Waits for a permit first.
+    /// The answer to a question about files.
     pub(super) async fn find<T: DeserializeOwned>(
         &self,
         question: Question,
     ) -> Result<T, FindError> {
-        let _permit = self.permits.acquire().await;
-        match self.read(question).map_err(FindError::NoThread)?.recv().await {
+        match self.read(question).await.map_err(FindError::NoThread)?.next().await {
             Some((Told::Found, json)) => serde_json::from_slice(&json)
                 .map_err(|error| FindError::BadFiles(error.to_string())),
             Some((Told::Failed(error), _)) => Err(FindError::BadFiles(error)),

@@ -1,75 +1,62 @@
-//! Sends the batches of a job that reads a dataset of this node, until the job has ended. After a restart of
+//! Uploads the batches of a job that reads a dataset of this node, until the job has ended. After a restart of
 //! the node it continues: batches that have arrived are compared, and not sent again.
 
-use std::collections::HashMap;
+use std::future::ready;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use bytes::Bytes;
-use cortado_dataset::{Known, Need, TableWork};
-use cortado_protocol::client::{
-    BatchOutcome, ClientError, ClientRequest, ClientResponse, ErrorKind,
-};
-use cortado_protocol::job::{BatchHeader, JobSpec, JobState, JobStatus};
+use cortado_dataset::Batch;
+use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
+use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::{JobId, Rules};
-use tokio::task::JoinSet;
+use cortado_sdk::upload::{Polling, Read, Reads, Source, Uploader};
+use cortado_sdk::{Error, Reply, requests};
+use cortado_session::inside::{self, Inside};
+use futures_util::StreamExt;
 
 use super::disk::on_disk;
 use super::folder::Dataset;
 use super::reading::{Question, ReaderPool, Told};
-use cortado_session::inside::Inside;
 
-/// Batches under way.
+/// Batches that are read and not yet durable.
 const WINDOW: usize = 4;
-/// Pause between two requests about the job, and before a batch is sent again.
+/// Pause between two requests about a job for which no caller waits, and before an upload begins again.
 const PAUSE: Duration = Duration::from_millis(300);
-/// Pause between two requests that wait for news themselves.
-const SHORT_PAUSE: Duration = Duration::from_millis(10);
 /// Time after which a job that no node knows is considered missing.
 const UNKNOWN: Duration = Duration::from_secs(60);
 
 /// A job, and the dataset that it reads.
 pub(crate) struct Sending {
     /// Sends requests to this node in the name of the job's client.
-    pub(crate) inside: Inside,
+    inside: Inside,
+    job: JobId,
     /// The folder from which the job names its files.
-    pub(crate) folder: PathBuf,
-    pub(crate) job: JobId,
-    /// Limits the number of datasets that are read at the same time.
-    pub(crate) reads: Arc<ReaderPool>,
-}
-
-/// Why no more batches are sent.
-pub(crate) enum End {
-    /// The job has ended, or is gone.
-    Over,
-    /// The dataset can't be read, or not as the job says.
-    Unreadable(String),
-}
-
-impl From<cortado_dataset::Error> for End {
-    fn from(error: cortado_dataset::Error) -> Self {
-        Self::Unreadable(error.to_string())
-    }
+    folder: PathBuf,
+    reads: Arc<ReaderPool>,
 }
 
 impl Sending {
+    pub(crate) fn new(
+        inside: Inside,
+        job: JobId,
+        folder: PathBuf,
+        reads: &Arc<ReaderPool>,
+    ) -> Self {
+        Self { inside: inside.with_patience(UNKNOWN), job, folder, reads: Arc::clone(reads) }
+    }
+
     /// Sends the batches, and notes the outcome in the dataset.
     pub(super) async fn run(self, dataset: Dataset) {
         let job = self.job;
-        let ended = async {
-            self.upload().await?;
-            self.follow(0).await
-        };
-        let error = match ended.await {
-            Ok(_) | Err(End::Over) => None,
-            Err(End::Unreadable(error)) => {
-                tracing::warn!(%job, dataset = dataset.name, error, "a dataset can't be read: the job is cancelled");
+        let error = match self.complete().await {
+            Ok(()) | Err(Error::Ended(_) | Error::NotFound(_)) => None,
+            Err(error) => {
+                tracing::warn!(%job, dataset = dataset.name, %error, "a dataset can't be read: the job is cancelled");
                 // The job may have ended by itself. If its coordinator is away, it ends after its time to
                 // live.
                 let _ = self.inside.ask(ClientRequest::Cancel(job)).await;
-                Some(error)
+                Some(error.to_string())
             }
         };
         if let Err(error) = on_disk(move || dataset.end(job, error.as_deref())).await {
@@ -77,165 +64,79 @@ impl Sending {
         }
     }
 
-    /// Sends all batches that have not arrived, once the job has its turn.
-    pub(crate) async fn upload(&self) -> Result<(), End> {
-        loop {
-            match self.status(0).await?.state {
-                JobState::Queued { .. } => tokio::time::sleep(PAUSE).await,
-                state if state.is_final() => return Ok(()),
-                _ => break,
-            }
+    async fn complete(&self) -> Result<(), Error> {
+        let spec = persist(|| self.spec()).await?;
+        let status = persist(|| requests::state(&self.inside, self.job)).await?;
+        if status.is_some_and(|state| state.is_final()) {
+            return Ok(());
         }
-        let (spec, rules) = self.spec().await?;
-        self.pass((&spec, rules), self.all_tables(&spec).await?).await
+        self.upload(&spec).await?;
+        // A request that waits would take one of the node's places for as long as the job runs.
+        self.wait(&spec, Polling { wait: Duration::ZERO, every: PAUSE }).await.map(drop)
     }
 
-    /// Sends the batches that the coordinator asks for again, until the job has ended. With `wait_ms` it sees the
-    /// end at once, but takes one of the places for requests all the time.
-    pub(crate) async fn follow(&self, wait_ms: u32) -> Result<JobStatus, End> {
-        loop {
-            let status = self.status(wait_ms).await?;
-            if status.state.is_final() {
-                return Ok(status);
-            }
-            let work = TableWork::missing(&status);
-            let pause = if wait_ms > 0 && work.is_empty() { SHORT_PAUSE } else { PAUSE };
-            if !work.is_empty() {
-                let (spec, rules) = self.spec().await?;
-                self.pass((&spec, rules), work).await?;
-            }
-            tokio::time::sleep(pause).await;
+    async fn spec(&self) -> Result<Arc<JobSpec>, Error> {
+        // After a restart this node learns of jobs from others.
+        let passing = [ErrorKind::Unavailable, ErrorKind::NotFound];
+        match inside::ask(&self.inside, ClientRequest::Spec(self.job), &passing).await? {
+            (ClientResponse::Spec(spec), _) => Ok(Arc::new(spec)),
+            _ => Err(Error::unexpected()),
         }
     }
 
-    async fn spec(&self) -> Result<(JobSpec, Rules), End> {
-        match self.ask_with_tail(&ClientRequest::Spec(self.job)).await? {
-            (ClientResponse::Spec(spec), tail) => Ok((spec, Rules::of_tail(&tail))),
-            (other, _) => Err(End::Unreadable(format!("the node answered {other:?}"))),
-        }
+    /// Sends all batches that have not arrived, once the job has left the queue.
+    pub(crate) async fn upload(&self, spec: &Arc<JobSpec>) -> Result<(), Error> {
+        let uploader = self.uploader();
+        persist(|| uploader.send_missing(spec, self)).await
     }
 
-    async fn status(&self, wait_ms: u32) -> Result<JobStatus, End> {
-        match self.ask(&ClientRequest::Status { job: self.job, wait_ms }).await? {
-            ClientResponse::Status(status) => Ok(status),
-            other => Err(End::Unreadable(format!("the node answered {other:?}"))),
-        }
-    }
-
-    async fn ask(&self, request: &ClientRequest) -> Result<ClientResponse, End> {
-        Ok(self.ask_with_tail(request).await?.0)
-    }
-
-    /// Repeats a request until there is an answer.
-    async fn ask_with_tail(&self, request: &ClientRequest) -> Result<(ClientResponse, Bytes), End> {
-        let since = Instant::now();
-        loop {
-            match self.inside.ask(request.clone()).await {
-                Ok(answer) => return Ok(answer),
-                Err(ClientError { kind: ErrorKind::Unavailable, .. }) => {}
-                // After a restart this node learns of jobs from others.
-                Err(ClientError { kind: ErrorKind::NotFound, .. }) if since.elapsed() < UNKNOWN => {
-                }
-                Err(ClientError { kind: ErrorKind::NotFound | ErrorKind::Ended, .. }) => {
-                    return Err(End::Over);
-                }
-                Err(error) => return Err(End::Unreadable(error.message)),
-            }
-            tokio::time::sleep(PAUSE).await;
-        }
-    }
-
-    async fn all_tables(&self, spec: &JobSpec) -> Result<Vec<TableWork>, End> {
-        let mut all = Vec::new();
-        for table in 0..spec.tables.len() as u16 {
-            let (mut known, mut from) = (Known::new(), Some(0));
-            while let Some(number) = from {
-                let request = ClientRequest::Coverage { job: self.job, table, from: number };
-                let ClientResponse::Coverage(there) = self.ask(&request).await? else {
-                    return Err(End::Unreadable("the node answered something else".to_owned()));
-                };
-                known.extend(there.batches);
-                from = there.next.filter(|next| *next > number);
-            }
-            all.push(TableWork::remaining(table, known));
-        }
-        Ok(all)
-    }
-
-    /// Reads tables once, and sends the wanted batches.
-    async fn pass(
+    /// Sends the batches that the coordinator asks for again, until the job is done.
+    pub(crate) async fn wait(
         &self,
-        (spec, rules): (&JobSpec, Rules),
-        work: Vec<TableWork>,
-    ) -> Result<(), End> {
-        let _place = self.reads.permits.acquire().await.map_err(|_| End::Over)?;
-        let question = Question::Batches {
-            folder: self.folder.clone(),
-            spec: Box::new(spec.clone()),
-            rules,
-            tables: work.iter().map(|work| work.table).collect(),
-        };
-        let by_table: HashMap<u16, TableWork> =
-            work.into_iter().map(|work| (work.table, work)).collect();
-        let mut told =
-            self.reads.read(question).map_err(|error| End::Unreadable(error.to_string()))?;
-        let mut sent = JoinSet::new();
-        while let Some((message, payload)) = told.recv().await {
-            match message {
-                Told::Batch(header) => {
-                    let Some(work) = by_table.get(&header.table) else { continue };
-                    let files = &spec.tables[usize::from(header.table)];
-                    if work.need(&header, files)? != Need::Send {
-                        continue;
-                    }
-                    while sent.len() >= WINDOW {
-                        take(sent.join_next().await)?;
-                    }
-                    let (inside, job) = (self.inside.clone(), self.job);
-                    sent.spawn(async move { send(&inside, job, header, payload).await });
-                }
-                Told::End { table, batches } => {
-                    while !sent.is_empty() {
-                        take(sent.join_next().await)?;
-                    }
-                    let Some(work) = by_table.get(&table) else { continue };
-                    work.check_end(batches, &spec.tables[usize::from(table)])?;
-                    if work.only.is_none() {
-                        self.ask(&ClientRequest::EndTable { job: self.job, table, batches })
-                            .await?;
-                    }
-                }
-                Told::All => return Ok(()),
-                Told::Failed(error) => return Err(End::Unreadable(error)),
-                Told::Found => {}
-            }
-        }
-        Err(End::Unreadable("the files could not be read to their end".to_owned()))
+        spec: &Arc<JobSpec>,
+        polling: Polling,
+    ) -> Result<JobStatus, Error> {
+        let uploader = self.uploader();
+        persist(|| uploader.wait(spec, self, polling)).await
+    }
+
+    fn uploader(&self) -> Uploader<'static> {
+        Uploader::new(Arc::new(self.inside.clone()), self.job, &()).holding(WINDOW)
     }
 }
 
-/// The outcome of a batch.
-fn take(sent: Option<Result<Result<(), End>, tokio::task::JoinError>>) -> Result<(), End> {
-    match sent {
-        None => Ok(()),
-        Some(Ok(sent)) => sent,
-        Some(Err(error)) => Err(End::Unreadable(error.to_string())),
+impl Source for Sending {
+    fn read<'a>(
+        &'a self,
+        spec: &'a Arc<JobSpec>,
+        rules: Rules,
+        tables: Vec<u16>,
+    ) -> Reply<'a, Reads> {
+        Box::pin(async move {
+            let (folder, spec) = (self.folder.clone(), Box::new(JobSpec::clone(spec)));
+            let told = self.reads.read(Question::Batches { folder, spec, rules, tables }).await;
+            let told = told.map_err(|error| Error::BadInput(error.to_string()))?;
+            let reads = told.filter_map(|(message, payload)| {
+                ready(match message {
+                    Told::Batch(header) => Some(Read::Batch(Batch { header, payload, lines: 0 })),
+                    Told::End { table, batches } => Some(Read::End { table, batches }),
+                    Told::Failed(why) => Some(Read::Failed(Error::BadInput(why))),
+                    Told::All | Told::Found => None,
+                })
+            });
+            Ok(reads.boxed())
+        })
     }
 }
 
-/// Sends a batch until it is durable.
-async fn send(inside: &Inside, job: JobId, header: BatchHeader, payload: Bytes) -> Result<(), End> {
+/// Tries again for as long as the cluster is not available: only this node has the files.
+async fn persist<T, F: Future<Output = Result<T, Error>>>(
+    attempt: impl Fn() -> F,
+) -> Result<T, Error> {
     loop {
-        let error = match inside.send(job, header.clone(), payload.clone()).await {
-            Ok(BatchOutcome::Durable { .. }) => return Ok(()),
-            Ok(BatchOutcome::Retry { .. }) => None,
-            Ok(BatchOutcome::Refused(error)) | Err(error) => Some(error),
-        };
-        match error {
-            None | Some(ClientError { kind: ErrorKind::Unavailable, .. }) => {}
-            Some(ClientError { kind: ErrorKind::Ended, .. }) => return Err(End::Over),
-            Some(error) => return Err(End::Unreadable(error.message)),
+        match attempt().await {
+            Err(Error::Unreachable(_)) => tokio::time::sleep(PAUSE).await,
+            outcome => return outcome,
         }
-        tokio::time::sleep(PAUSE).await;
     }
 }

@@ -146,8 +146,7 @@ async fn begin(
     }
     site.cache.job_changed();
     if is_new {
-        let reads = Arc::clone(&datasets.reads);
-        tokio::spawn(Sending { inside, folder: dataset.path.clone(), job, reads }.run(dataset));
+        tokio::spawn(Sending::new(inside, job, dataset.path.clone(), &datasets.reads).run(dataset));
     }
     Ok(Submitted { job: job.to_string(), note: files.note, warnings: files.warnings })
 }

@@ -4,12 +4,12 @@ use std::io;
 
 use cortado_protocol::JobId;
 use cortado_protocol::rights::Caller;
+use cortado_session::inside;
 
 use super::abandoned;
 use super::failure::SqlProblem;
 use crate::answer::Refused;
 use crate::site::Site;
-use cortado_session::inside;
 
 pub(crate) async fn delete_load(site: &Site, caller: Caller, load: JobId) -> Result<(), Refused> {
     let permit = site.permits.take(&caller.name).await?;

@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_engine::sql::SqlState;
-use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
-use cortado_protocol::job::BatchHeader;
-use cortado_protocol::job::{JobSpec, JobStatus};
+use cortado_protocol::JobId;
+use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::job::{BatchHeader, JobSpec, JobStatus};
 use cortado_protocol::rights::Caller;
-use cortado_protocol::{JobId, Rules};
 use cortado_sdk::publisher::Outcome;
+use cortado_sdk::upload::Polling;
+use cortado_session::inside::{Inside, STATUS_WAIT};
 use cortado_session::{Allowance, Error, Observer, Options, Port, Reply, Requests, Session};
 use tempfile::TempDir;
 
@@ -21,13 +22,14 @@ use super::failure::SqlProblem;
 use super::permits::RequestPermit;
 use crate::answer::Refused;
 use crate::datasets::queried::{Hold, Queried};
-use crate::datasets::sending::{End, Sending};
+use crate::datasets::sending::Sending;
 use crate::datasets::store::Datasets;
 use crate::lock::lock;
 use crate::publisher::StreamPort;
 use crate::site::Site;
-use cortado_session::inside::Inside;
-use cortado_session::inside::WAIT_MS;
+
+/// A statement sees the end of its job at once.
+const POLLING: Polling = Polling { wait: STATUS_WAIT, every: Duration::from_millis(10) };
 
 /// The port of a caller's session to this node and its datasets.
 struct SessionPort {
@@ -69,18 +71,13 @@ pub(crate) fn too_busy(refused: Refused) -> Error {
 
 impl SessionPort {
     fn sending(&self, job: JobId, root: &Path) -> Sending {
-        let (inside, reads) = (self.inside.clone(), Arc::clone(&self.datasets.reads));
-        Sending { inside, folder: root.to_owned(), job, reads }
+        Sending::new(self.inside.clone(), job, root.to_owned(), &self.datasets.reads)
     }
 }
 
 impl Requests for SessionPort {
     fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)> {
         Requests::ask(&self.inside, request)
-    }
-
-    fn terms(&self) -> Reply<'_, (ClusterView, Rules)> {
-        self.inside.terms()
     }
 
     fn caller(&self) -> &Caller {
@@ -103,10 +100,10 @@ impl Port for SessionPort {
             let hold = abandoned::note(&self.folder, spec.job)
                 .and_then(|note| Ok((self.queried.hold(spec.job)?, note)));
             *lock(&self.hold) = Some(hold.map_err(|source| Error::io("write in", root, source))?);
-            match self.sending(spec.job, root).upload().await {
+            match self.sending(spec.job, root).upload(spec).await {
                 // The job's state says how it has ended.
-                Ok(()) | Err(End::Over) => Ok(()),
-                Err(End::Unreadable(why)) => Err(Error::BadInput(why)),
+                Err(Error::Ended(_) | Error::NotFound(_)) => Ok(()),
+                outcome => outcome,
             }
         })
     }
@@ -118,12 +115,11 @@ impl Port for SessionPort {
         _: &'a dyn Observer,
     ) -> Reply<'a, JobStatus> {
         Box::pin(async move {
-            match self.sending(spec.job, root).follow(WAIT_MS).await {
-                Ok(status) => Error::ended(&status).map_or(Ok(status), Err),
-                Err(End::Over) => {
+            match self.sending(spec.job, root).wait(spec, POLLING).await {
+                Err(Error::NotFound(_)) => {
                     Err(Error::Ended(format!("job {} has ended without a result", spec.job)))
                 }
-                Err(End::Unreadable(why)) => Err(Error::BadInput(why)),
+                outcome => outcome,
             }
         })
     }

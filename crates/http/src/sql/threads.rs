@@ -5,10 +5,10 @@ use std::io;
 use std::sync::Mutex;
 
 use cortado_engine::lend_stack;
+use cortado_session::inside::STACK_BYTES;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::lock::lock;
-use cortado_session::inside::STACK_BYTES;
 
 /// It lasts as long as the process, since the timers of a statement would panic without it.
 static RUNTIME: Mutex<Option<Runtime>> = Mutex::new(None);

@@ -315,6 +315,7 @@ impl<'a> Driver<'a> {
     fn on_reply(&mut self, node: NodeId, reply: BatchReply) -> Result<(), Error> {
         self.hear();
         let key = (reply.table, reply.number);
+        let is_held = reply.outcome.is_held();
         match reply.outcome {
             BatchOutcome::Durable { copies, replicas, rejected } => {
                 if let Some(took) = self.schedule.durable(Instant::now(), node, key)
@@ -331,9 +332,9 @@ impl<'a> Driver<'a> {
                     self.declare_durable();
                 }
             }
-            BatchOutcome::Retry { reason } => self.defer(node, key, reason),
+            BatchOutcome::Retry { reason } => self.defer(node, key, reason, is_held),
             BatchOutcome::Refused(error) => match error.kind {
-                ErrorKind::Unavailable => self.defer(node, key, error.message),
+                ErrorKind::Unavailable => self.defer(node, key, error.message, is_held),
                 ErrorKind::Ended => self.phase = Phase::Closed,
                 _ => return Err(error.into()),
             },
@@ -341,10 +342,10 @@ impl<'a> Driver<'a> {
         Ok(())
     }
 
-    fn defer(&mut self, node: NodeId, key: Key, reason: String) {
+    fn defer(&mut self, node: NodeId, key: Key, reason: String, is_held: bool) {
         self.schedule.retry(Instant::now(), node, key);
         self.causes.add(node, &NoAnswer::new(&reason));
-        (self.tell)(Note::Deferred { is_held: reason.starts_with(BatchOutcome::HELD), reason });
+        (self.tell)(Note::Deferred { reason, is_held });
     }
 
     fn on_members(&mut self, Members { alive, down, .. }: Members) {
