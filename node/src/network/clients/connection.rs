@@ -90,7 +90,7 @@ async fn request(
     let Some(frame) = frame.map_err(|_| Ended::ClientLeft)?? else { return Ok(()) };
     let request = versions::read(&frame, shared.protocols).map_err(ReadError::from)?;
     let needs_stand_in = matches!(request, Ok(ClientRequest::Stream(_, StreamRequest::Status)))
-        && versions::lacks_parts(&frame, shared.protocols);
+        && versions::lacks_parts(&frame);
     drop(frame);
     let request = match request.and_then(|request| caller.may(request.right()).map(|()| request)) {
         Ok(request) => request,

@@ -39,10 +39,10 @@ pub(super) fn read(
 }
 
 /// Whether the client that has sent this frame can't read the parts that this node's streams may have.
-pub(super) fn lacks_parts(frame: &Bytes, speaks: Protocols) -> bool {
+pub(super) fn lacks_parts(frame: &Bytes) -> bool {
     let client =
         frame::split(frame).and_then(|(_, tail)| frame::first_of_postcard::<Protocols>(&tail));
-    speaks.newest >= 24 && client.is_ok_and(|client| client.newest < 24)
+    client.is_ok_and(|client| client.newest < 24)
 }
 
 /// An answer for such a client, if it needs another one. The client would take the events of unlisted publishers for
@@ -103,7 +103,7 @@ mod tests {
             &ClientRequest::Cluster,
             &frame::to_postcard(&Protocols { oldest: 22, newest: 23 }),
         );
-        let lacks = |frame: Bytes| lacks_parts(&frame.slice(frame::PREFIX_BYTES..), Protocols::ALL);
+        let lacks = |frame: Bytes| lacks_parts(&frame.slice(frame::PREFIX_BYTES..));
         assert!(lacks(old) && !lacks(ClientRequest::Cluster.encode()));
         let shown = |publishers| {
             let retired = Some(Retirement {
