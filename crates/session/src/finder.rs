@@ -6,10 +6,10 @@ use std::path::{Component, Path, PathBuf};
 use cortado_dataset::{Discovered, Survey, scan};
 use cortado_engine::sql::Prepared;
 use cortado_protocol::job::TableFiles;
+use cortado_sdk::Reply;
+use cortado_sdk::blocking;
 
 use crate::Error;
-use crate::blocking::blocking;
-use crate::requests::Reply;
 
 pub(crate) const STANDARD_INPUT: &str = "/dev/stdin";
 

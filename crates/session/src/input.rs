@@ -8,7 +8,7 @@ use cortado_engine::view::{TextRows, ValueReader};
 use cortado_engine::zoned::TimeZone;
 use cortado_engine::{Block, Field, Spool, Tally, Type};
 
-use crate::error::Error;
+use crate::Error;
 use crate::local::{self, scratch::TemporaryFiles};
 use crate::rows::{Rows, RowsWriter};
 use crate::tables::Table;

@@ -53,10 +53,7 @@ mod transaction;
 mod views;
 mod work;
 
-use cortado_sdk as blocking;
-use cortado_sdk as error;
-use cortado_sdk::requests;
-// Released programs name the first three, and `terms::new_job_id`, by this crate.
+// These are part of this crate's signatures, and released programs name some of them by it.
 pub use cortado_sdk::{Error, Observer, Progress, Reply, Requests, terms};
 
 pub use self::answer::{Answer, Stage};

@@ -13,11 +13,11 @@ use cortado_engine::sql::Prepared;
 use cortado_engine::{Block, Durability, Outcome, Plan, Recompute, Tally};
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::part::{Part, PartId};
+use cortado_sdk::blocking;
 use tokio::sync::watch;
 
 pub(crate) use self::compute::failed;
 use self::scratch::{GiveUp, TemporaryFiles};
-use crate::blocking::blocking;
 use crate::csv::{Csv, CsvWriter};
 use crate::files::Options;
 use crate::job::{Done, Job};

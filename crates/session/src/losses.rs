@@ -2,9 +2,9 @@
 
 use cortado_engine::sql::Statement;
 use cortado_protocol::JobId;
+use cortado_sdk::Requests;
 use cortado_stream::time_text;
 
-use crate::requests::Requests;
 use crate::transaction::Transaction;
 use crate::views::named::NamedView;
 use crate::views::requests as views;

@@ -5,8 +5,9 @@ use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use cortado_sdk::blocking;
+
 use crate::Error;
-use crate::blocking::blocking;
 use crate::finder::{Finder, STANDARD_INPUT};
 use crate::staging::Staging;
 

@@ -8,7 +8,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Content, NameId, Object, ObjectKind};
 use serde::{Deserialize, Serialize};
 
-use crate::error::Error;
+use crate::Error;
 use crate::tables::definition_of;
 use crate::terms;
 

@@ -10,9 +10,9 @@ use cortado_protocol::JobId;
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_sdk::publisher::Outcome;
+use cortado_sdk::{Reply, Requests};
 
 use crate::Observer;
-use crate::requests::{Reply, Requests};
 
 /// What a query over views may use in a process that others share.
 pub struct Allowance {

@@ -14,14 +14,14 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::Name;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobSpec, JobStatus};
+use cortado_sdk::requests::{self, status_after};
 use tokio::task::JoinHandle;
 
 use self::catalog::{CatalogClient, unknown_outcome};
-use crate::error::Error;
+use crate::Error;
 use crate::job::{Done, Job, Purpose};
 use crate::listener::{Event, Listener};
 use crate::port::Port;
-use crate::requests::{self, status_after};
 use crate::shared::{Listed, Shared};
 use crate::staging::Staging;
 use crate::terms::{self, Terms};

@@ -182,7 +182,7 @@ impl Runner {
     ) -> Result<Rows, Error> {
         let rows = self.query(txn, StatementContext { is_aside: true, ..cx }, work).await?;
         if let Some(job) = rows.job.filter(|job| !job.keeps_nothing())
-            && let Err(error) = crate::requests::delete(&*txn.remote()?.port, job, true).await
+            && let Err(error) = cortado_sdk::requests::delete(&*txn.remote()?.port, job, true).await
         {
             cx.warn(&format!("the result of job {job} has these rows, too ({error}); `cortado delete {job}` removes it"));
         }

@@ -13,6 +13,7 @@ use cortado_engine::sql::{
     Assigned, Discarded, Lifetime, Parameter, SqlState, Statement, Variables,
 };
 use cortado_protocol::job::JobStatus;
+use cortado_sdk::Reply;
 
 use self::block::Block;
 use crate::context::{Environment, StatementContext};
@@ -20,7 +21,6 @@ use crate::files::Options;
 use crate::finder::{Finder, OwnFiles};
 use crate::listener::{Event, Listener};
 use crate::remote::Remote;
-use crate::requests::Reply;
 use crate::shared::{Shared, running};
 use crate::statements::execute;
 use crate::statements::queries::BEGINS_AGAIN;

@@ -9,7 +9,7 @@ use cortado_protocol::catalog::{Content, Object, ObjectKind};
 use cortado_protocol::part::Part;
 use serde::{Deserialize, Serialize};
 
-use crate::error::Error;
+use crate::Error;
 use crate::kind::Kind;
 use crate::tables::Table;
 

@@ -8,9 +8,9 @@ use std::sync::{Arc, Mutex};
 use cortado_engine::Type;
 use cortado_engine::sql::FileTable;
 use cortado_protocol::limits::RECORD_BYTES;
+use cortado_sdk::blocking;
 use tempfile::TempDir;
 
-use crate::blocking::blocking;
 use crate::json::JsonRows;
 use crate::lock::lock;
 use crate::port::Port;

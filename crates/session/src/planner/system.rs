@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use cortado_engine::sql::{Context, Description, Query, StoredColumn, quoted};
 use cortado_protocol::rights::Role;
+use cortado_sdk::Reply;
+use cortado_sdk::blocking;
 
 use super::Planner;
-use crate::blocking::blocking;
-use crate::requests::Reply;
 use crate::sources::Sources;
 use crate::system::{Contents, Inventory, Known, Layout, Packed, Schema, Sheet, contents_of};
 use crate::work::work_of;

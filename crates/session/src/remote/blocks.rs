@@ -11,7 +11,7 @@ use cortado_protocol::part::{BlockRequest, Part, Piece, Wanted};
 use cortado_protocol::{Coverage, JobId, frame};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
-use crate::error::Error;
+use crate::Error;
 use crate::local;
 use crate::local::scratch::TemporaryFiles;
 use crate::port::Port;

@@ -10,7 +10,7 @@ use cortado_protocol::catalog::{CatalogRequest, Commit, Fate, Lease, Verdict};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use tokio::task::JoinSet;
 
-use crate::error::Error;
+use crate::Error;
 use crate::port::Port;
 use crate::shared::{Listed, Shared, round_time};
 use crate::terms;

@@ -7,11 +7,12 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{CatalogRequest, Fate, Object};
 use cortado_protocol::job::{JobSpec, JobState};
 use cortado_protocol::part::PartId;
+use cortado_sdk::requests;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::Remote;
 use crate::job::{Job, loaded};
-use crate::{Error, requests, terms};
+use crate::{Error, terms};
 
 /// Descriptions that are fetched at the same time.
 const AT_ONCE: usize = 8;

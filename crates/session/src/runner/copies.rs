@@ -10,10 +10,10 @@ use cortado_engine::view::pack_pages;
 use cortado_engine::{Block, FinalError, Spool, Tally};
 use cortado_protocol::client_key;
 use cortado_protocol::part::{Part, PartKind};
+use cortado_sdk::blocking;
 
 use super::Runner;
 use super::ready::Ready;
-use crate::blocking::blocking;
 use crate::job::Job;
 use crate::local::scratch::TemporaryFiles;
 use crate::sources::Sources;

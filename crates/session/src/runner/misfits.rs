@@ -11,13 +11,13 @@ use cortado_protocol::Edge;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{StreamRequest, StreamResponse};
 use cortado_report::grouped;
+use cortado_sdk::Requests;
 use cortado_stream::{hidden_columns, misfit_marker, parse_time, time_text};
 
 use super::Runner;
 use super::jobs::run_job;
 use super::placement::purpose_of;
 use crate::job::Job;
-use crate::requests::Requests;
 use crate::rows::type_name;
 use crate::sources::Sources;
 use crate::views::named::NamedStream;

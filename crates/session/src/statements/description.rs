@@ -8,6 +8,7 @@ use cortado_engine::sql::{
 use cortado_engine::view::ValueReader;
 use cortado_protocol::catalog::Stripes;
 use cortado_protocol::client_key;
+use cortado_sdk::Reply;
 use cortado_stream::Column;
 
 use super::execute;
@@ -15,7 +16,6 @@ use crate::answer::{Answer, Stage};
 use crate::input::{InputWriter, fields_for};
 use crate::local::scratch::TemporaryFiles;
 use crate::names::target_table;
-use crate::requests::Reply;
 use crate::rows::RowsWriter;
 use crate::work::work_of;
 use crate::{Error, Kind, Planner, Runner, StatementContext, Transaction};

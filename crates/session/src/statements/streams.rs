@@ -13,6 +13,7 @@ use cortado_protocol::catalog::NameState;
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::rights::Right;
 use cortado_protocol::stream::StreamRequest;
+use cortado_sdk::requests;
 
 use self::retention::keep_history;
 use super::dependents::{NewColumns, check_readers, drop_readers};
@@ -26,7 +27,7 @@ use crate::planner::pins::pin_views;
 use crate::sources::EVENTS_OF;
 use crate::streams::{self, NewStream, Started};
 use crate::views::named::NamedStream;
-use crate::{Answer, Error, Kind, Planner, Rows, Runner, StatementContext, Transaction, requests};
+use crate::{Answer, Error, Kind, Planner, Rows, Runner, StatementContext, Transaction};
 
 /// Nodes remember for so long which stream has a name.
 const NAMES_KEPT: Duration = Duration::from_millis(2_600);

@@ -11,7 +11,7 @@ use cortado_protocol::client_key;
 use cortado_protocol::part::{Part, PartId, PartKind};
 
 use super::layout::Layout;
-use crate::error::Error;
+use crate::Error;
 use crate::local;
 use crate::rows::write_row;
 

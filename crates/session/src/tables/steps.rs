@@ -11,7 +11,7 @@ use cortado_protocol::catalog::Content;
 use cortado_protocol::part::{Part, PartId};
 
 use super::table::Table;
-use crate::error::Error;
+use crate::Error;
 
 /// The names under which the queries read the table, rows that are on their way into it, and masks.
 const OLD: &str = "\0old";

@@ -10,7 +10,7 @@ use cortado_protocol::catalog::{Content, Object};
 use cortado_protocol::part::Part;
 use serde::{Deserialize, Serialize};
 
-use crate::error::Error;
+use crate::Error;
 
 /// The definition of a table in the catalog.
 #[derive(Serialize, Deserialize)]

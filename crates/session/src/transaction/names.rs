@@ -3,10 +3,11 @@
 use cortado_engine::sql::{HIDDEN, PUBLIC};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Object, ObjectKind};
+use cortado_sdk::requests;
 
 use super::Transaction;
 use crate::views::named::NamedView;
-use crate::{Error, Kind, requests};
+use crate::{Error, Kind};
 
 impl Transaction {
     /// The objects that statements can name.

@@ -8,10 +8,10 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Name, NameId, NameState};
 use cortado_protocol::stream::SchemaFile;
 use cortado_protocol::view::{ViewId, ViewRequest, ViewResponse, ViewSpec, ViewStatus};
+use cortado_sdk::requests::{self, Requests};
 use cortado_stream::{Columns, StreamPlan};
 
 use super::requests as views;
-use crate::requests::{self, Requests};
 use crate::{Error, streams};
 
 /// A stream that runs, or has ended and keeps its data.

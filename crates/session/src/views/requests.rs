@@ -6,11 +6,11 @@ use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{StreamRequest, StreamResponse};
 use cortado_protocol::view::{ViewRequest, ViewResponse};
+use cortado_sdk::Requests;
 pub(crate) use cortado_sdk::views::{ask, has_protocol_25, list, record};
 
 use crate::Error;
 use crate::listener::{Event, Listener};
-use crate::requests::Requests;
 
 /// Pause between two looks at a view that is being filled.
 pub(super) const LOOK_EVERY: Duration = Duration::from_millis(50);

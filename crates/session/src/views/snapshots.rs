@@ -6,6 +6,7 @@ use std::sync::Arc;
 use cortado_protocol::frame;
 use cortado_protocol::stream::LateTimes;
 use cortado_protocol::view::{Snapshot, ViewId, ViewRequest, ViewResponse, ViewStatus};
+use cortado_sdk::Requests;
 use cortado_stream::Cut;
 use tokio::time::Instant;
 
@@ -14,7 +15,6 @@ use super::requests as views;
 use crate::Error;
 use crate::listener::{Event, Listener};
 use crate::port::Port;
-use crate::requests::Requests;
 use crate::shared::{Shared, round_time};
 use crate::terms;
 

@@ -6,8 +6,9 @@ use cortado_engine::Type;
 use cortado_engine::sql::{Target, Work, outline, work_in};
 use cortado_protocol::job::ListedJob;
 use cortado_protocol::rights::Right;
+use cortado_sdk::requests;
 
-use crate::{Answer, Error, Rows, StatementContext, Transaction, requests, terms};
+use crate::{Answer, Error, Rows, StatementContext, Transaction, terms};
 
 const COLUMNS: [(&str, Type); 5] = [
     ("job", Type::Text),

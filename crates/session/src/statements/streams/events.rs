@@ -9,10 +9,10 @@ use cortado_engine::sql::{
 };
 use cortado_protocol::Rules;
 use cortado_protocol::rights::Right;
+use cortado_sdk::blocking;
 use cortado_sdk::publisher::newest_rules;
 use cortado_stream::{Column, hidden_columns};
 
-use crate::blocking::blocking;
 use crate::input::Input;
 use crate::sources::EVENTS_OF;
 use crate::statements::tables::returning::refuse_returning;
