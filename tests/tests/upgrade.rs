@@ -96,6 +96,7 @@ tests_of!(
     "302e073/data-killed",
     [
         sql::tables_streams_and_views_are_as_they_were,
+        sql::tables_wait_for_a_dead_member_until_it_is_forgotten,
         sql::a_backup_and_a_snapshot_have_all_of_it,
         sql::loads_and_a_query_go_on_and_tables_change,
         views::views_go_on_with_their_states_revisions_and_webhook,

@@ -92,7 +92,7 @@ fn stop_returns_when_the_last_windows_are_published_and_names_a_publisher_that_s
 #[test]
 fn windows_close_and_are_retired_under_invalid_events_while_a_node_is_dead() {
     let cluster = Cluster::up(3);
-    // In the first moments of a cluster, its empty logs are in doubt.
+    // In the first moments of a cluster, its nodes are recovering.
     cluster.await_moves();
     let job = start(&cluster, "1s", "idle = '1s'\nhorizon = '1s'\nretention = '5s'");
     let victim = cluster.others(&cluster.coordinator(&job)).remove(0);

@@ -46,7 +46,7 @@ fn cancel_delivers_the_final_rows_to_a_webhook_that_has_failed_before() {
 }
 
 #[test]
-fn a_cancelled_stream_that_has_not_ended_can_be_read_and_deleted() {
+fn a_cancelled_stream_whose_publisher_has_died_can_be_read_and_deleted() {
     let meter = Meter::up(1, &[&usage("idle = '1h'"), TOTALS]);
     let publish = ["events", "publish", "--stream", "usage", "--from", "-"];
     let (publisher, mut pipe) = meter.cluster.cortado(&publish).piped();
@@ -56,7 +56,7 @@ fn a_cancelled_stream_that_has_not_ended_can_be_read_and_deleted() {
     let _ = publisher.kill();
 
     let job = meter.job();
-    assert_eq!(meter.send("POST", &format!("jobs/{job}/cancel"), "").json()["state"], "running");
+    assert_eq!(meter.send("POST", &format!("jobs/{job}/cancel"), "").json()["state"], "done");
     assert!(has_total());
     meter.cluster.cortado(&["delete", &job]).run().ok();
     assert_eq!(meter.rows("SHOW STREAMS"), json!([]));

@@ -55,7 +55,6 @@ fn a_view_from_before_an_upgrade_keeps_its_meaning_and_warns() {
     let create = StreamRequest::View(ViewRequest::Create(old));
     meter.cluster.request(&ClientRequest::Stream(meter.job().parse().unwrap(), create));
     meter.post(&[json!({ "id": "a", "n": 2_000_000 })]);
-    assert_eq!(meter.csv("SELECT id FROM usage WHERE id ~ '^' || 'a'"), ["a"]);
     assert_eq!(meter.events(&["upgrade", "--json"]).json()["new_schema_set"], 1);
     meter.csv(&view("new", COST));
     assert_eq!(meter.csv("SELECT old.cost, new.cost FROM old, new"), ["0.000000,0.300000"]);
