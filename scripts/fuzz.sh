@@ -71,6 +71,7 @@ exec "\$@" $flags
 END
 chmod +x "$wrapper"
 RUSTC_WORKSPACE_WRAPPER=$wrapper cargo build -q --workspace --bin fuzz --features fuzz/libfuzzer \
+    --config profile.dev.package.cortado-coordinator.opt-level=0 \
     --config profile.dev.package.cortado-core.opt-level=0
 
 # At most 16 KiB of input, 1 GiB of memory in all and 256 MiB at once. The

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
+use cortado_coordinator::Streams;
 use cortado_core::{Budget, Config, Core};
 use cortado_http::{Certificate, Http};
 use cortado_local::NodeDir;
@@ -132,7 +133,7 @@ pub async fn run(
     let http = config.map(open).transpose()?;
     let config = core_config(&settings, generation);
     let (memory, terms) = (config.memory, config.terms());
-    let mut core = Core::new(config);
+    let mut core = Core::new(config, Streams::default());
     disk.restore_state(&mut core)?;
     disk.notice_copy(settings.restored, &mut core)?;
     let (departed, barred) = core.departed();

@@ -66,11 +66,7 @@ pub struct StreamLimits {
 
 impl StreamLimits {
     /// Checks where a webhook goes. `is_admins` says whether its stream is an admin's.
-    pub(crate) fn check_webhook(
-        &self,
-        webhook: &Webhook,
-        is_admins: bool,
-    ) -> Result<(), ClientError> {
+    pub fn check_webhook(&self, webhook: &Webhook, is_admins: bool) -> Result<(), ClientError> {
         let (host, port) = webhook.host_and_port();
         self.webhooks.check_unresolved(host, port, is_admins).map_err(|why| {
             let message = format!("the webhook of '{}': {why}", webhook.output);
@@ -166,34 +162,4 @@ impl PlantedBug {
         Self::EarlyOut,
         Self::TrustOwnCopy,
     ];
-}
-
-#[cfg(test)]
-pub(crate) mod tests {
-    use super::*;
-
-    /// A node with R = 3, W = 2 and few slots.
-    pub(crate) fn config(name: &str, boot: u64) -> Config {
-        Config {
-            node: name.parse().unwrap(),
-            cluster: "c".to_owned(),
-            boot,
-            log: LogId(1),
-            replicas: 3,
-            min_copies: 2,
-            slots: 4,
-            expected_nodes: 3,
-            max_running_jobs: 4,
-            upload_idle: Duration::from_secs(30),
-            zone: None,
-            pg_addr: None,
-            rereplicate_after: Duration::from_secs(60),
-            memory: Budget::of(1 << 30, 1),
-            program: String::new(),
-            protocols: Protocols::ALL,
-            job_ttl: Duration::from_secs(3600),
-            streams: StreamLimits::default(),
-            planted: None,
-        }
-    }
 }

@@ -33,23 +33,27 @@ use crate::storage::ledger::Ledger;
 use crate::storage::record::Located;
 use crate::streams::retention::Retention;
 
-/// See the module's description.
-pub(crate) struct Facts {
-    pub(crate) config: Config,
-    pub(crate) now: Duration,
+/// What a node knows at the present input.
+pub struct Facts {
+    /// This node's settings.
+    pub config: Config,
+    /// The time of the present input.
+    pub now: Duration,
     /// Time of the first input, which is this process's start.
     pub(crate) began: Option<Duration>,
-    pub(crate) wall_ms: u64,
+    /// The wall clock, in milliseconds since the Unix epoch. It may jump.
+    pub wall_ms: u64,
     /// The members as the membership sees them.
     pub(crate) told: Members,
     pub(crate) reach: Reach,
     /// The members without those that can't be reached with data.
-    pub(crate) members: Members,
+    pub members: Members,
     /// Live members that some other live member does not reach with data, ordered by id.
     half_reached: Vec<NodeId>,
-    pub(crate) roster: Roster,
+    /// All members of the cluster, whether they answer or not.
+    pub roster: Roster,
     /// The latest map that the catalog or a peer has shown, and its zones.
-    pub(crate) map: MemberMap,
+    pub map: MemberMap,
     pub(crate) zones: Zones,
     pub(crate) agreement: Agreement,
     absence: Absence,
@@ -57,10 +61,14 @@ pub(crate) struct Facts {
     placements: RefCell<Placements>,
     pub(crate) peers: Peers,
     pub(crate) catalog: Replica,
-    pub(crate) ledger: Ledger,
-    pub(crate) jobs: Jobs,
-    pub(crate) plans: PlanCache,
-    pub(crate) retention: Retention,
+    /// The entries in this node's log.
+    pub ledger: Ledger,
+    /// What the logs of the jobs say.
+    pub jobs: Jobs,
+    /// The texts that tasks are planning, and the recent outcomes.
+    pub plans: PlanCache,
+    /// This node's promises about streams, and what is retired.
+    pub retention: Retention,
     /// Tokens and revocations.
     pub(crate) access: Access,
 }
@@ -128,7 +136,7 @@ impl Facts {
     }
 
     /// The newest version of the protocol that all members have promised to speak, if each has been heard.
-    pub(crate) fn in_force(&self) -> Option<u32> {
+    pub fn in_force(&self) -> Option<u32> {
         let is_whole = self.roster.size() >= self.expected_members();
         let promised = self.agreement.promised_by(self.roster.known()).filter(|_| is_whole);
         promised
@@ -145,7 +153,7 @@ impl Facts {
     ///
     /// # Errors
     /// If not every member is known to have them.
-    pub(crate) fn admits(&self, rules: Rules) -> Result<(), ClientError> {
+    pub fn admits(&self, rules: Rules) -> Result<(), ClientError> {
         let newest = Rules::of_protocol(self.protocol());
         if (Rules::V1..=newest).contains(&rules) {
             return Ok(());
@@ -161,7 +169,7 @@ impl Facts {
     }
 
     /// The owners of a job's slots.
-    pub(crate) fn placement(&self, job: JobId) -> Arc<Placement> {
+    pub fn placement(&self, job: JobId) -> Arc<Placement> {
         let (replicas, live) = (self.config.replicas as usize, &self.members.live);
         self.placements.borrow_mut().of(
             placed_like(job),
@@ -245,7 +253,7 @@ impl Facts {
     }
 
     /// Whether this node coordinates the job.
-    pub(crate) fn is_coordinator(&self, job: JobId) -> bool {
+    pub fn is_coordinator(&self, job: JobId) -> bool {
         self.coordinator(job) == self.config.node
     }
 
@@ -317,13 +325,13 @@ impl Facts {
     }
 
     /// The other members that answer.
-    pub(crate) fn others(&self) -> impl Iterator<Item = NodeId> + '_ {
+    pub fn others(&self) -> impl Iterator<Item = NodeId> + '_ {
         let me = self.config.node;
         self.members.reachable.iter().copied().filter(move |node| *node != me)
     }
 
     /// The durable entries of these batches that speak for any of the slots.
-    pub(crate) fn located<'n>(
+    pub fn located<'n>(
         &self,
         job: JobId,
         batches: impl Iterator<Item = &'n (Edge, Coverage)>,
@@ -343,13 +351,13 @@ impl Facts {
     }
 
     /// An entry of an edge that has a delta for the meta slot, if it is durable here.
-    pub(crate) fn located_at(&self, job: JobId, edge: Edge, number: u64) -> Option<Located> {
+    pub fn located_at(&self, job: JobId, edge: Edge, number: u64) -> Option<Located> {
         let batch = (edge, Coverage::range(number, number.saturating_add(1)));
         self.located(job, [&batch].into_iter(), SlotSet::META).pop()
     }
 
     /// The batches of an edge that are here, for a client that resumes.
-    pub(crate) fn coverage(
+    pub fn coverage(
         &self,
         (job, edge): (JobId, Edge),
         from: u64,
@@ -369,18 +377,18 @@ impl Facts {
     }
 
     /// Whether no new batch of a publisher is taken: it is sealed, or is to be.
-    pub(crate) fn is_closed(&self, job: JobId, edge: Edge) -> bool {
+    pub fn is_closed(&self, job: JobId, edge: Edge) -> bool {
         // A node that joined after the seal has promised nothing.
         self.retention.is_frozen(job, edge) || self.seal(job, edge).is_some()
     }
 
     /// Which batches of a publisher count, if it was sealed.
-    pub(crate) fn seal(&self, job: JobId, edge: Edge) -> Option<&Seal> {
+    pub fn seal(&self, job: JobId, edge: Edge) -> Option<&Seal> {
         self.jobs.get(job)?.stream().seals.get(&edge)
     }
 
     /// Removes the batches of an edge that a seal has declared void.
-    pub(crate) fn not_void(&self, job: JobId, edge: Edge, batches: Coverage) -> Coverage {
+    pub fn not_void(&self, job: JobId, edge: Edge, batches: Coverage) -> Coverage {
         match self.seal(job, edge) {
             Some(seal) => batches.minus(&seal.void),
             None => batches,
@@ -388,27 +396,27 @@ impl Facts {
     }
 
     /// Known members that can't be reached.
-    pub(crate) fn unreached(&self) -> impl Iterator<Item = NodeId> {
+    pub fn unreached(&self) -> impl Iterator<Item = NodeId> {
         self.roster.known().filter(|node| !self.members.is_reachable(*node))
     }
 
     /// Whether the job is a stream that has not ended, as far as this node knows.
-    pub(crate) fn is_running_stream(&self, job: JobId) -> bool {
+    pub fn is_running_stream(&self, job: JobId) -> bool {
         self.jobs.get(job).is_some_and(JobLog::is_running_stream)
     }
 
     /// Whether all members know rounds in parts, ballots, and pardons.
-    pub(crate) fn has_protocol_23(&self) -> bool {
+    pub fn has_protocol_23(&self) -> bool {
         self.protocol() >= 23
     }
 
     /// Whether all members know the messages and records of release 0.2.0.
-    pub(crate) fn has_protocol_24(&self) -> bool {
+    pub fn has_protocol_24(&self) -> bool {
         self.protocol() >= 24
     }
 
     /// Whether all members know the messages and records of release 0.3.0.
-    pub(crate) fn has_protocol_25(&self) -> bool {
+    pub fn has_protocol_25(&self) -> bool {
         self.protocol() >= 25
     }
 
@@ -439,19 +447,9 @@ fn placed_like(job: JobId) -> JobId {
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
+mod tests {
     use super::*;
-    use crate::config::tests::config;
-
-    /// The facts of the first of these nodes when all of them are members.
-    pub(crate) fn facts_of(names: &[&str]) -> Facts {
-        let nodes: Vec<NodeId> = names.iter().map(|name| name.parse().unwrap()).collect();
-        let mut facts = Facts::new(config(names[0], 1));
-        let (live, reachable, known) = (nodes.clone(), nodes.clone(), nodes);
-        let alone = Members::alone(facts.config.node);
-        facts.set_members(Members { live, reachable, known, ..alone });
-        facts
-    }
+    use crate::testing::facts_of;
 
     /// W is 2 here.
     #[test]

@@ -20,7 +20,7 @@
 //! | `slot_tasks` | when slots are complete, and closing their gaps |
 //! | `coordination` | what a job needs next |
 //! | `answers` | what a job's coordinator says to clients, and whether it knows enough for that |
-//! | `streams::coordinator` | which windows of a stream are closed, and what is published of them |
+//! | [`coordinator`] | which windows of a stream are closed, and what is published of them; it is in the crate `cortado-coordinator` |
 //! | `admission` | which jobs may run |
 //! | `forwarding` | where a client's request goes |
 //! | `tables::waiting` | who waits for the catalog, and for how long |
@@ -62,15 +62,16 @@
 //!
 //! | event | order | because |
 //! |---|---|---|
-//! | records are durable here | `ledger`, `jobs::registry`, `handoff`, then for each entry `slot_tasks`, `coordination`, `streams::coordinator` | slots may fold once the last record is there; a job goes on once the slots do |
-//! | an entry is on W nodes | `replicate`, `jobs::registry`, `streams::coordinator`, `coordination`, `answers`, `coordination` again | what is acknowledged takes effect before a client is answered, and clients are answered before the job goes on |
-//! | an entry can't be stored | `replicate`, `crashes`, `answers`, `streams::coordinator`, `coordination` | clients get the reason before the job starts over |
-//! | the members change | facts, `link`, `transfer`, then `replicate`, `forwarding`, `answers`, `coordination`, `streams::coordinator`, `slot_tasks`, `handoff`, `completion`, `admission` | all see the same owners, and queues to lost peers are dropped before anything is sent |
-//! | a job is forgotten | `ledger`, `jobs::registry`, `coordination`, `streams::coordinator`, `answers`, `slot_tasks`, `mapper`, `handoff`, `replicate`, `expiry` | entries that fail in `replicate` would start the job over |
+//! | records are durable here | `ledger`, `jobs::registry`, `handoff`, then for each entry `slot_tasks`, `coordination`, `coordinator` | slots may fold once the last record is there; a job goes on once the slots do |
+//! | an entry is on W nodes | `replicate`, `jobs::registry`, `coordinator`, `coordination`, `answers`, `coordination` again | what is acknowledged takes effect before a client is answered, and clients are answered before the job goes on |
+//! | an entry can't be stored | `replicate`, `crashes`, `answers`, `coordinator`, `coordination` | clients get the reason before the job starts over |
+//! | the members change | facts, `link`, `transfer`, then `replicate`, `forwarding`, `answers`, `coordination`, `coordinator`, `slot_tasks`, `handoff`, `completion`, `admission` | all see the same owners, and queues to lost peers are dropped before anything is sent |
+//! | a job is forgotten | `ledger`, `jobs::registry`, `coordination`, `coordinator`, `answers`, `slot_tasks`, `mapper`, `handoff`, `replicate`, `expiry` | entries that fail in `replicate` would start the job over |
 
 mod clients;
 mod cluster;
 mod config;
+pub mod coordinator;
 mod effect;
 mod facts;
 mod input;
@@ -82,8 +83,8 @@ mod router;
 mod storage;
 mod streams;
 mod tables;
-#[cfg(test)]
-mod testing;
+#[doc(hidden)]
+pub mod testing;
 
 pub use cluster::placement::Members;
 pub use config::{Config, PlantedBug, StreamLimits};

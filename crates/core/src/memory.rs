@@ -77,38 +77,38 @@ impl Budget {
     }
 
     /// For the events of one fold into views, as they were sent.
-    pub(crate) fn view_fold(&self) -> u64 {
+    pub fn view_fold(&self) -> u64 {
         (8 * self.round_part).min(self.streams / 4) as u64
     }
 
     /// For the runs of one stream's views that are not in the log.
-    pub(crate) fn view_runs(&self) -> u64 {
+    pub fn view_runs(&self) -> u64 {
         (4 * self.round_part).min(self.streams / 16) as u64
     }
 
     /// For the runs in memory that snapshots keep.
-    pub(crate) fn view_pins(&self) -> u64 {
+    pub fn view_pins(&self) -> u64 {
         (self.streams / 8) as u64
     }
 
     /// Bytes of events, as they were sent, that go into one part of a stream.
-    pub(crate) fn stream_part(&self) -> u64 {
+    pub fn stream_part(&self) -> u64 {
         self.view_fold() / 2
     }
 
     /// The batches of a stream at which a compaction begins. They take an eighth of the index, and a query reads them
     /// one by one.
-    pub(crate) fn stream_tail(&self) -> u64 {
+    pub fn stream_tail(&self) -> u64 {
         (self.index / 320).min(self.round_part / 64).max(4) as u64
     }
 
     /// For a segment of a view, and for the rows of a page.
-    pub(crate) fn view_step(&self) -> usize {
+    pub fn view_step(&self) -> usize {
         (self.round_part / 8).max(1)
     }
 
     /// Whether a batch of so many bytes may wait: for other batches, or for the views of its stream. A post does not.
-    pub(crate) fn is_large_batch(&self, bytes: usize) -> bool {
+    pub fn is_large_batch(&self, bytes: usize) -> bool {
         bytes >= self.view_step().min(64 << 10)
     }
 

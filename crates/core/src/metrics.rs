@@ -68,7 +68,7 @@ pub struct Durations {
 
 impl Durations {
     /// Counts one duration.
-    pub(crate) fn note(&mut self, took: Duration) {
+    pub fn note(&mut self, took: Duration) {
         let class = DURATION_CLASSES_MS.partition_point(|ms| Duration::from_millis(*ms) < took);
         self.classes[class] += 1;
         self.sum += took;

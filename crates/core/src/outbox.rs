@@ -18,7 +18,7 @@ use crate::jobs::task::Task;
 const BOOT_SHIFT: u32 = 16;
 
 /// A request of a component.
-pub(crate) enum Out {
+pub enum Out {
     /// Send a message. The router handles a message to this node before the input ends.
     Send(NodeId, PeerMessage, Bytes),
     /// Run a task, and pass its output to the component that the purpose names.
@@ -28,7 +28,7 @@ pub(crate) enum Out {
 }
 
 /// The requests in order, and the last number.
-pub(crate) struct Outbox {
+pub struct Outbox {
     next_id: u64,
     items: VecDeque<Out>,
 }
@@ -41,27 +41,23 @@ impl Outbox {
     }
 
     /// A number that was never used before.
-    pub(crate) fn fresh_id(&mut self) -> u64 {
+    pub fn fresh_id(&mut self) -> u64 {
         self.next_id += 1;
         self.next_id
     }
 
     /// Sends a message.
-    pub(crate) fn send(&mut self, to: NodeId, message: PeerMessage) {
+    pub fn send(&mut self, to: NodeId, message: PeerMessage) {
         self.send_with(to, message, Bytes::new());
     }
 
     /// Sends a message with a tail.
-    pub(crate) fn send_with(&mut self, to: NodeId, message: PeerMessage, tail: Bytes) {
+    pub fn send_with(&mut self, to: NodeId, message: PeerMessage, tail: Bytes) {
         self.items.push_back(Out::Send(to, message, tail));
     }
 
     /// Sends a message to each of these nodes.
-    pub(crate) fn send_to_all(
-        &mut self,
-        nodes: impl Iterator<Item = NodeId>,
-        message: &PeerMessage,
-    ) {
+    pub fn send_to_all(&mut self, nodes: impl Iterator<Item = NodeId>, message: &PeerMessage) {
         nodes.for_each(|node| self.send(node, message.clone()));
     }
 
@@ -71,7 +67,7 @@ impl Outbox {
     }
 
     /// Answers a client's request through the node that sent it; the tail belongs to the answer.
-    pub(crate) fn answer(&mut self, (node, id): Origin, response: ClientResponse, tail: Bytes) {
+    pub fn answer(&mut self, (node, id): Origin, response: ClientResponse, tail: Bytes) {
         self.send_with(node, PeerMessage::Answer { id, response: Box::new(response) }, tail);
     }
 
@@ -111,18 +107,19 @@ impl Outbox {
     }
 
     /// Runs a task.
-    pub(crate) fn run(&mut self, task: Task, purpose: Purpose) {
+    pub fn run(&mut self, task: Task, purpose: Purpose) {
         let id = self.fresh_id();
         self.items.push_back(Out::Run(id, Box::new(task), purpose));
     }
 
     /// Requests an effect.
-    pub(crate) fn effect(&mut self, effect: Effect) {
+    pub fn effect(&mut self, effect: Effect) {
         self.items.push_back(Out::Effect(effect));
     }
 
     /// Removes and returns the first request.
-    pub(crate) fn next(&mut self) -> Option<Out> {
+    #[expect(clippy::should_implement_trait, reason = "requests are added between the calls")]
+    pub fn next(&mut self) -> Option<Out> {
         self.items.pop_front()
     }
 }

@@ -27,6 +27,7 @@ use crate::cluster::refill::Refill;
 use crate::cluster::remapping::Remapping;
 use crate::cluster::state_transfer::StateTransfers;
 use crate::config::{Config, PlantedBug};
+use crate::coordinator::{Event, StreamCoordinator};
 use crate::effect::{Effect, StateFile};
 use crate::facts::Facts;
 use crate::input::Input;
@@ -44,7 +45,7 @@ use crate::storage::handoff::Handoff;
 use crate::storage::replicate::Replicator;
 use crate::storage::state_files::StateFiles;
 use crate::storage::transfer::Transfers;
-use crate::streams::coordinator::Streams;
+
 use crate::tables::collector::Collector;
 use crate::tables::entries::Reassembly;
 use crate::tables::fetching::Fetching;
@@ -100,7 +101,7 @@ pub struct Core {
     transfers: Transfers,
     slot_tasks: SlotTasks,
     coordination: Coordination,
-    streams: Streams,
+    streams: Box<dyn StreamCoordinator>,
     answers: Answers,
     completion: Completion,
     crashes: Crashes,
@@ -132,10 +133,10 @@ pub struct Core {
 }
 
 impl Core {
-    /// A core without any data. Before the first input, pass it the files with [`Core::restore_state`],
+    /// A core without any data, with a coordinator of streams. Before the first input, pass it the files with [`Core::restore_state`],
     /// and then the log's records with [`Core::restore`].
     #[must_use]
-    pub fn new(config: Config) -> Self {
+    pub fn new(config: Config, streams: impl StreamCoordinator + 'static) -> Self {
         Self {
             links: Links::new(
                 config.memory.link,
@@ -150,7 +151,7 @@ impl Core {
             transfers: Transfers::default(),
             slot_tasks: SlotTasks::default(),
             coordination: Coordination::default(),
-            streams: Streams::default(),
+            streams: Box::new(streams),
             answers: Answers::default(),
             completion: Completion::default(),
             crashes: Crashes::default(),
@@ -177,6 +178,12 @@ impl Core {
             effects: Vec::new(),
             facts: Facts::new(config),
         }
+    }
+
+    /// The facts and the coordinator of streams, for the tests of that.
+    #[doc(hidden)]
+    pub fn parts(&mut self) -> (&mut Facts, &mut dyn StreamCoordinator) {
+        (&mut self.facts, &mut *self.streams)
     }
 
     /// Sets the id of the log, which is known only once the log was opened. Call it before the
@@ -265,7 +272,9 @@ impl Core {
                 }
             }
             Input::Saved(ticket) => self.on_saved(ticket),
-            Input::Delivered { ticket, job, result } => self.on_delivered((job, ticket), result),
+            Input::Delivered { ticket, job, result } => {
+                self.tell_streams(Event::Delivered { job, ticket, result })
+            }
             Input::TaskDone(id, output) => self.on_task_done(id, output),
             Input::Drain => self.start_draining(),
         }

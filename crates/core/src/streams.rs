@@ -1,7 +1,7 @@
-//! Streams: their logs, their coordinator and its tasks, and their retention.
+//! What every node knows of streams: their logs, its promises about them, and the tasks of their coordinator.
 
-pub(crate) mod coordinator;
 pub(crate) mod definition;
+pub(crate) mod holdings;
 pub(crate) mod log;
 pub(crate) mod retention;
 pub(crate) mod task;

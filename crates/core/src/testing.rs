@@ -1,5 +1,6 @@
-//! Shared by the tests of components: nodes, a job, entries in this node's log, and the messages in
-//! an outbox. The facts of some members are in [`crate::facts`].
+//! Shared by the tests of components, also of the coordinator of streams: nodes and their facts, a job, entries in this
+//! node's log, and the messages in an outbox. No program uses it.
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,16 +8,26 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{FileSpec, JobEntry, JobSpec, TableFiles};
-use cortado_protocol::peer::{Hello, PeerMessage};
-use cortado_protocol::{EntryKey, JobId, LogId, NodeId, PROTOCOL_VERSION};
+use cortado_protocol::peer::StreamNeeds;
+use cortado_protocol::stream::{Floors, StreamRequest};
+use cortado_protocol::version::Protocols;
+use cortado_protocol::{EntryKey, JobId, LogId, NodeId};
+#[cfg(test)]
+use cortado_protocol::{PROTOCOL_VERSION, peer::Hello, peer::PeerMessage};
 
 use crate::cluster::placement::Members;
+use crate::config::{Config, StreamLimits};
+use crate::coordinator::{Answer, Event, Next, StreamCoordinator};
 use crate::facts::Facts;
 use crate::jobs::log::BoundPlan;
-use crate::jobs::purpose::Purpose;
+use crate::jobs::purpose::{Origin, Purpose};
 use crate::jobs::registry::Jobs;
 use crate::jobs::task::Task;
-use crate::outbox::{Out, Outbox};
+use crate::memory::Budget;
+use crate::metrics::StreamMetrics;
+pub use crate::outbox::Out;
+use crate::outbox::Outbox;
+use crate::storage::ledger::Restored;
 use crate::storage::reading::Records;
 use crate::storage::record::RecordRef;
 
@@ -24,31 +35,72 @@ use crate::storage::record::RecordRef;
 const PLAN: &str = "name = 'p'\n[tables.t]\nfiles = 't/*.csv'\n[tables.t.columns]\nn = 'int'\n\
                     [[queries]]\noutput = 'q.csv'\nfrom = 't'\nselect = ['n']\norder_by = ['n']\n";
 
-pub(crate) fn node(name: &str) -> NodeId {
+/// The node with this name.
+#[must_use]
+pub fn node(name: &str) -> NodeId {
     name.parse().unwrap()
 }
 
+/// A node with R = 3, W = 2 and few slots.
+#[must_use]
+pub fn config(name: &str, boot: u64) -> Config {
+    Config {
+        node: name.parse().unwrap(),
+        cluster: "c".to_owned(),
+        boot,
+        log: LogId(1),
+        replicas: 3,
+        min_copies: 2,
+        slots: 4,
+        expected_nodes: 3,
+        max_running_jobs: 4,
+        upload_idle: Duration::from_secs(30),
+        zone: None,
+        pg_addr: None,
+        rereplicate_after: Duration::from_secs(60),
+        memory: Budget::of(1 << 30, 1),
+        program: String::new(),
+        protocols: Protocols::ALL,
+        job_ttl: Duration::from_secs(3600),
+        streams: StreamLimits::default(),
+        planted: None,
+    }
+}
+
+/// The facts of the first of these nodes when all of them are members.
+#[must_use]
+pub fn facts_of(names: &[&str]) -> Facts {
+    let nodes: Vec<NodeId> = names.iter().map(|name| name.parse().unwrap()).collect();
+    let mut facts = Facts::new(config(names[0], 1));
+    let (live, reachable, known) = (nodes.clone(), nodes.clone(), nodes);
+    let alone = Members::alone(facts.config.node);
+    facts.set_members(Members { live, reachable, known, ..alone });
+    facts
+}
+
 /// The first hello of a peer with this log.
+#[cfg(test)]
 pub(crate) fn hello(peer: &str, log: u128) -> Hello {
     let (cluster, node) = ("c".to_owned(), node(peer));
     Hello { version: PROTOCOL_VERSION, cluster, node, boot: 1, log: LogId(log), seq: 0 }
 }
 
 /// These members are reached, others are not.
-pub(crate) fn reach(facts: &mut Facts, nodes: &[&str]) {
+pub fn reach(facts: &mut Facts, nodes: &[&str]) {
     let nodes: Vec<_> = nodes.iter().map(|name| node(name)).collect();
     let members = facts.members.clone();
     facts.set_members(Members { live: nodes.clone(), reachable: nodes, ..members });
 }
 
 /// Ids of jobs that this node coordinates.
-pub(crate) fn own_jobs(facts: &Facts) -> impl Iterator<Item = JobId> {
+pub fn own_jobs(facts: &Facts) -> impl Iterator<Item = JobId> {
     let jobs = (0..).map(|last| JobId::v7(1_700_000_000_000, last));
     jobs.filter(|job| facts.is_coordinator(*job))
 }
 
 /// A job with four slots and one table, which has one file.
-pub(crate) fn spec_of(job: JobId) -> JobSpec {
+#[must_use]
+pub fn spec_of(job: JobId) -> JobSpec {
     let file = FileSpec { name: "t/0.csv".to_owned(), bytes: 4, header: ["n".to_owned()].into() };
     let tables = vec![TableFiles { name: "t".to_owned(), files: vec![file] }];
     let (owner, plan_name, plan_toml) = ("me".to_owned(), "p".to_owned(), PLAN.to_owned());
@@ -56,13 +108,44 @@ pub(crate) fn spec_of(job: JobId) -> JobSpec {
 }
 
 /// An entry with a delta for the meta slot is durable at this node.
-pub(crate) fn restore(facts: &mut Facts, key: EntryKey) {
+pub fn restore(facts: &mut Facts, key: EntryKey) {
     let record = RecordRef { segment: 1, offset: key.number as u32, len: 1 };
-    let head = Entry::meta(key, Bytes::from_static(b"summary")).head;
-    assert_eq!(facts.ledger.restore(&head, record), crate::storage::ledger::Restored::Held);
+    restore_at(facts, &Entry::meta(key, Bytes::from_static(b"summary")), record);
+}
+
+/// An entry is durable at this node, in this record.
+pub fn restore_at(facts: &mut Facts, entry: &Entry, record: RecordRef) {
+    assert_eq!(facts.ledger.restore(&entry.head, record), Restored::Held);
+}
+
+/// The roster takes in the present members.
+pub fn enrol(facts: &mut Facts) {
+    facts.roster.see(Duration::ZERO, &facts.members, 0);
+}
+
+/// This node has heard of a job.
+pub fn hear_of(facts: &mut Facts, job: JobId) {
+    facts.jobs.seen(job, Duration::ZERO, false);
+}
+
+/// A member has left the cluster.
+pub fn depart(facts: &mut Facts, name: &str) {
+    facts.roster.depart(node(name), 0);
+}
+
+/// This node learns the floors of a stream; returns whether they are new.
+pub fn retire(facts: &mut Facts, job: JobId, floors: Floors) -> bool {
+    facts.retention.retire(job, floors)
+}
+
+/// An empty outbox.
+#[must_use]
+pub fn outbox() -> Outbox {
+    Outbox::new(1)
 }
 
 /// Empties an outbox; returns the messages that were in it.
+#[cfg(test)]
 pub(crate) fn sent(out: &mut Outbox) -> Vec<(NodeId, PeerMessage)> {
     let message = |out| match out {
         Out::Send(to, message, _) => Some((to, message)),
@@ -73,7 +156,7 @@ pub(crate) fn sent(out: &mut Outbox) -> Vec<(NodeId, PeerMessage)> {
 
 impl Jobs {
     /// An entry of a job's log takes effect. A specification is planned at once.
-    pub(crate) fn apply(&mut self, job: JobId, now: Duration, wall_ms: u64, entry: JobEntry) {
+    pub fn apply(&mut self, job: JobId, now: Duration, wall_ms: u64, entry: JobEntry) {
         self.take_effect(job, now, wall_ms, entry);
         let log = self.get_mut(job).unwrap();
         if let Some((spec, rules)) = log.unplanned() {
@@ -83,7 +166,7 @@ impl Jobs {
 }
 
 /// Runs the tasks in an outbox that plan, and leaves the rest there. Returns whether there were any.
-pub(crate) fn plan_all(facts: &mut Facts, out: &mut Outbox) -> bool {
+pub fn plan_all(facts: &mut Facts, out: &mut Outbox) -> bool {
     let mut has_planned = false;
     for item in Vec::from_iter(std::iter::from_fn(|| out.next())) {
         match item {
@@ -105,5 +188,45 @@ pub(crate) fn plan_all(facts: &mut Facts, out: &mut Outbox) -> bool {
 impl Records for Vec<Bytes> {
     fn read(&self, record: RecordRef) -> Option<Bytes> {
         self.get(record.offset as usize).cloned()
+    }
+}
+
+/// The coordinator of a core whose test runs no stream.
+pub struct NoStreams;
+
+impl StreamCoordinator for NoStreams {
+    fn handle(&mut self, _: &Facts, _: &mut Outbox, _: Event<'_>) -> Next {
+        Next::Nothing
+    }
+
+    fn request(
+        &mut self,
+        _: &Facts,
+        _: &mut Outbox,
+        _: Origin,
+        _: JobId,
+        request: StreamRequest,
+    ) -> Answer {
+        panic!("this core has no coordinator for {request:?}")
+    }
+
+    fn admit(&mut self, _: &Facts, _: &mut Outbox, _: NodeId, _: JobId, _: &StreamNeeds) -> bool {
+        false
+    }
+
+    fn jobs(&self) -> Vec<JobId> {
+        Vec::new()
+    }
+
+    fn works(&self, _: JobId) -> bool {
+        false
+    }
+
+    fn bytes(&self) -> usize {
+        0
+    }
+
+    fn metrics(&self, _: &Facts) -> Vec<StreamMetrics> {
+        Vec::new()
     }
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_core::testing::NoStreams;
 use cortado_core::{Budget, Config, Core, Effect, Input, Members, RecordRef};
 use cortado_engine::COFFEE;
 use cortado_protocol::entry::{Entry, Source};
@@ -128,7 +129,7 @@ fn hello(peer: &str) -> Hello {
 impl Node {
     fn new() -> Self {
         let (effects, appends) = (Vec::new(), Vec::new());
-        let (core, now, offset) = (Core::new(config()), Duration::from_secs(1), 0);
+        let (core, now, offset) = (Core::new(config(), NoStreams), Duration::from_secs(1), 0);
         let mut node = Self { core, now, effects, appends, offset, seqs: [0; 2], has_left: false };
         node.input(members(1, true));
         for (conn, peer) in (0..).zip(PEERS) {

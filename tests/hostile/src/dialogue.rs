@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_coordinator::Streams;
 use cortado_core::task::{Records, execute};
 use cortado_core::{Budget, Config, Core, Effect, Input, Members, RecordRef};
 use cortado_protocol::client::ClientRequest;
@@ -72,7 +73,7 @@ fn config(alone: bool) -> Config {
 impl Bench {
     fn new(alone: bool) -> Self {
         let mut bench = Self {
-            core: Core::new(config(alone)),
+            core: Core::new(config(alone), Streams::default()),
             now: Duration::from_secs(1),
             disk: Disk::default(),
             unsynced: Vec::new(),
@@ -269,7 +270,7 @@ pub fn check(bytes: &[u8]) {
         bench.wait(1_000);
     }
     // The core must be able to start from the records it wrote.
-    let mut restarted = Core::new(config(false));
+    let mut restarted = Core::new(config(false), Streams::default());
     for (offset, bytes) in bench.disk.0.iter().enumerate() {
         let record = RecordRef { segment: 1, offset: offset as u32, len: bytes.len() as u32 };
         restarted.restore(record, WALL_MS, bytes).expect("it wrote this itself");

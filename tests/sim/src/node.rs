@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_coordinator::Streams;
 use cortado_core::task::Records;
 use cortado_core::{Config, Core, Group, RecordRef, StateFile};
 use cortado_engine::{ScratchError, ScratchFile};
@@ -159,7 +160,7 @@ impl SimNode {
         self.generation = Some(generation);
         let protocols = self.protocols;
         let config = Config { node: self.id, boot: generation, protocols, ..config.clone() };
-        let mut core = Core::new(config);
+        let mut core = Core::new(config, Streams::default());
         for (file, (_, bytes)) in &self.files {
             core.restore_state(*file, bytes).expect("a file is as it was saved");
         }

@@ -7,7 +7,8 @@ use syn::visit::{self, Visit};
 
 use crate::modules::Tree;
 
-/// The components, as in the documentation of the core's root.
+/// The components, as in the documentation of the core's root. `coordinator` lists all that the crate of that name can
+/// use, so its imports count for that crate.
 const COMPONENTS: [&str; 25] = [
     "compat/listing",
     "tables/upkeep",
@@ -32,7 +33,7 @@ const COMPONENTS: [&str; 25] = [
     "storage/replicate",
     "storage/state_files",
     "jobs/slot_tasks",
-    "streams/coordinator",
+    "coordinator",
     "storage/transfer",
 ];
 
@@ -65,29 +66,52 @@ pub(crate) fn wrong(tree: &Tree, imports: &[BTreeSet<usize>]) -> Vec<String> {
         let others: Vec<_> = others.into_iter().collect();
         wrong.push(format!("cortado-core: the component {from} names {}", others.join(", ")));
     }
-    for (file, part) in parts.iter().enumerate().filter(|(_, part)| *part != "router") {
-        let mut found = Found::default();
-        tree.files[file].items.iter().for_each(|item| found.visit_item(item));
-        if found.changes_facts {
-            wrong.push(format!(
-                "cortado-core: {} takes &mut Facts, as only the router may",
-                tree.name(file)
-            ));
-        }
-        if found.names_core && part != "lib" {
-            wrong.push(format!(
-                "cortado-core: {} names Core, as only the router may",
-                tree.name(file)
-            ));
-        }
+    for (file, part) in parts.iter().enumerate().filter(|(_, part)| *part != "testing") {
+        let found = Found::in_file(tree, file);
+        let (is_router, is_root) = (part == "router", part == "lib");
+        let found = Found {
+            changes_facts: found.changes_facts && !is_router,
+            names_core: found.names_core && !is_router && !is_root,
+            names_testing: found.names_testing && !is_root,
+        };
+        wrong.extend(found.faults(&format!("cortado-core: {}", tree.name(file))));
     }
     wrong
+}
+
+/// Lists the violations in the crate of the coordinator of streams, which is one component.
+pub(crate) fn wrong_in_coordinator(tree: &Tree) -> Vec<String> {
+    let faults = |file| {
+        Found::in_file(tree, file).faults(&format!("cortado-coordinator: {}", tree.name(file)))
+    };
+    (0..tree.files.len()).flat_map(faults).collect()
 }
 
 #[derive(Default)]
 struct Found {
     changes_facts: bool,
     names_core: bool,
+    names_testing: bool,
+}
+
+impl Found {
+    fn in_file(tree: &Tree, file: usize) -> Self {
+        let mut found = Self::default();
+        tree.files[file].items.iter().for_each(|item| found.visit_item(item));
+        found
+    }
+
+    fn faults(&self, file: &str) -> Vec<String> {
+        let all = [
+            (self.changes_facts, "takes &mut Facts, as only the router may"),
+            (self.names_core, "names Core, as only the router may"),
+            (self.names_testing, "names `testing`, as only tests may"),
+        ];
+        all.iter()
+            .filter(|(is_found, _)| *is_found)
+            .map(|(_, fault)| format!("{file} {fault}"))
+            .collect()
+    }
 }
 
 impl<'ast> Visit<'ast> for Found {
@@ -101,5 +125,6 @@ impl<'ast> Visit<'ast> for Found {
 
     fn visit_ident(&mut self, ident: &'ast proc_macro2::Ident) {
         self.names_core |= ident == "Core";
+        self.names_testing |= ident == "testing";
     }
 }

@@ -2,8 +2,8 @@
 //!
 //! - files that import each other in a circle, in any crate. A name that a crate's root or a
 //!   folder's file re-exports counts as an import of the file that defines it;
-//! - in the core: a component that names another component or the router, and `&mut Facts` outside
-//!   the router;
+//! - in the core and the coordinator: a component that names another component, the router or the fixtures of tests,
+//!   and `&mut Facts` outside the router;
 //! - in the router: a function of more than 25 lines, or a long arm in one of its tables;
 //! - a message that has no sample;
 //! - a file of tests that is part of no test program.
@@ -35,6 +35,9 @@ fn main() -> Result<ExitCode> {
         for circle in circles::circles(&imports) {
             let circle: Vec<_> = circle.into_iter().map(|file| tree.name(file)).collect();
             wrong.push(format!("{name}: these files import each other: {}", circle.join(", ")));
+        }
+        if name == "cortado-coordinator" {
+            wrong.extend(core::wrong_in_coordinator(&tree));
         }
         if name == "cortado-core" {
             wrong.extend(core::wrong(&tree, &imports));

@@ -54,7 +54,7 @@ mod tests {
     use cortado_protocol::{Edge, EntryKey, JobId};
 
     use super::*;
-    use crate::facts::tests::facts_of;
+    use crate::testing::facts_of;
 
     #[test]
     fn entries_wait_only_shortly_and_while_more_are_being_mapped() {

@@ -267,8 +267,8 @@ mod tests {
     use super::*;
     use crate::cluster::placement::Members;
     use crate::effect::Effect;
-    use crate::facts::tests::facts_of;
     use crate::outbox::Out;
+    use crate::testing::facts_of;
 
     const JOB: JobId = JobId(1);
     const TICKET: u64 = 7;

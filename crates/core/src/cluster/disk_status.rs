@@ -161,8 +161,7 @@ impl DiskStatuses {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::facts::tests::facts_of;
-    use crate::testing::node;
+    use crate::testing::{facts_of, node};
 
     #[test]
     fn a_disk_has_gone_backwards_if_it_lacks_the_mark_that_an_earlier_process_has_heard() {

@@ -116,9 +116,8 @@ fn wanted(facts: &Facts) -> usize {
 mod tests {
     use super::*;
     use crate::effect::Effect;
-    use crate::facts::tests::facts_of;
     use crate::outbox::Out;
-    use crate::testing::{hello, node};
+    use crate::testing::{facts_of, hello, node};
 
     #[test]
     fn a_disk_that_was_lost_meanwhile_counts_neither_for_the_answer_nor_in_it() {

@@ -102,7 +102,7 @@ impl Members {
 
 /// The owners of a job's slots: the first R live members of each slot's list, in which the zones take turns.
 #[derive(Debug)]
-pub(crate) struct Placement {
+pub struct Placement {
     slots: usize,
     /// Owners of a slot: R, or all members if there are fewer.
     each: usize,
@@ -153,7 +153,7 @@ impl Placement {
     }
 
     /// The owners of a slot, the first one first.
-    pub(crate) fn owners(&self, slot: Slot) -> impl ExactSizeIterator<Item = NodeId> + Clone {
+    pub fn owners(&self, slot: Slot) -> impl ExactSizeIterator<Item = NodeId> + Clone {
         let at = if slot == META_SLOT { self.slots } else { self.slots.min(slot.0.into()) };
         let places = &self.owners[at * self.each..][..self.each];
         places.iter().map(|place| self.by_owner[usize::from(*place)].0)

@@ -33,7 +33,7 @@ struct Known {
 
 /// Members by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Roster {
+pub struct Roster {
     known: BTreeMap<NodeId, Known>,
     /// Nodes that were no members up to this generation: they left, were forgotten, or joined late.
     departed: BTreeMap<NodeId, u64>,
@@ -254,7 +254,7 @@ impl Roster {
     }
 
     /// Whether the answers of a node count for no quorum, because it has left or is out.
-    pub(crate) fn is_excluded(&self, node: NodeId) -> bool {
+    pub fn is_excluded(&self, node: NodeId) -> bool {
         self.has_left(node) || self.is_out(node)
     }
 
@@ -267,12 +267,12 @@ impl Roster {
     }
 
     /// All members, ordered by name.
-    pub(crate) fn all(&self) -> impl Iterator<Item = NodeId> + '_ {
+    pub fn all(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.known.keys().copied()
     }
 
     /// Those that are not out.
-    pub(crate) fn known(&self) -> impl Iterator<Item = NodeId> + '_ {
+    pub fn known(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.all().filter(|node| !self.is_out(*node))
     }
 

@@ -152,9 +152,8 @@ mod tests {
     use cortado_protocol::expiry::{Forgotten, Reason};
 
     use super::*;
-    use crate::facts::tests::facts_of;
     use crate::outbox::Out;
-    use crate::testing::node;
+    use crate::testing::{facts_of, node};
 
     #[test]
     fn each_tombstone_is_sent_once_also_one_that_comes_behind_the_position() {

@@ -15,7 +15,7 @@ const JOIN: Duration = Duration::from_secs(5);
 
 impl Facts {
     /// Members that there are, or should be.
-    pub(crate) fn expected_members(&self) -> usize {
+    pub fn expected_members(&self) -> usize {
         self.roster.expected(self.config.expected_nodes)
     }
 
@@ -38,7 +38,7 @@ impl Facts {
     }
 
     /// Whether copies at these nodes are enough.
-    pub(crate) fn suffice(&self, nodes: impl IntoIterator<Item = NodeId>) -> bool {
+    pub fn suffice(&self, nodes: impl IntoIterator<Item = NodeId>) -> bool {
         self.map.suffice(nodes, self.config.min_copies.into())
     }
 
@@ -55,7 +55,7 @@ impl Facts {
     }
 
     /// Whether the members that are `heard` and vouch have every acknowledged entry, and are a majority in each topology.
-    pub(crate) fn are_quorum(&self, map: &MemberMap, heard: impl Fn(NodeId) -> bool) -> bool {
+    pub fn are_quorum(&self, map: &MemberMap, heard: impl Fn(NodeId) -> bool) -> bool {
         let counts = |node| heard(node) && self.vouches(node);
         self.silent_domains(map, counts) < self.config.min_copies.into()
             && map.topologies().all(|of| {
@@ -66,12 +66,12 @@ impl Facts {
     }
 
     /// Number of members that can't be reached.
-    pub(crate) fn away(&self) -> usize {
+    pub fn away(&self) -> usize {
         self.expected_members().saturating_sub(self.present())
     }
 
     /// Whether so many members are away or recovering that some acknowledged entry may be on none of the others.
-    pub(crate) fn misses_too_many(&self) -> bool {
+    pub fn misses_too_many(&self) -> bool {
         let (away, needed) = (self.away(), usize::from(self.config.min_copies));
         let is_heard = |node| self.members.is_reachable(node) && self.vouches(node);
         away > 0
@@ -80,13 +80,13 @@ impl Facts {
     }
 
     /// Whether a member's answers count for a quorum. If a recovering member lacks something, that proves nothing.
-    pub(crate) fn vouches(&self, node: NodeId) -> bool {
+    pub fn vouches(&self, node: NodeId) -> bool {
         let is_unproved = node == self.config.node && self.peers.is_unproved();
         !(is_unproved || self.peers.lost().contains(&node) || self.peers.has_reported(node))
     }
 
     /// The members that answer, and are recovering.
-    pub(crate) fn recovering(&self) -> impl Iterator<Item = NodeId> {
+    pub fn recovering(&self) -> impl Iterator<Item = NodeId> {
         self.members
             .reachable
             .iter()
@@ -101,7 +101,7 @@ impl Facts {
     }
 
     /// Whether these nodes together have every acknowledged entry that any member has.
-    pub(crate) fn are_read_quorum(&self, nodes: &BTreeSet<NodeId>) -> bool {
+    pub fn are_read_quorum(&self, nodes: &BTreeSet<NodeId>) -> bool {
         let others =
             self.silent_domains(&self.map, |node| nodes.contains(&node) && self.vouches(node));
         others < self.config.min_copies.into() || self.are_all(nodes)
@@ -126,7 +126,7 @@ impl Facts {
     ///
     /// # Errors
     /// A sentence that says what is missing.
-    pub(crate) fn replicas_suffice(&self) -> Result<(), String> {
+    pub fn replicas_suffice(&self) -> Result<(), String> {
         let (live, needed) = (self.members.live.len(), usize::from(self.config.min_copies));
         if let Some(why) = self.agreement.misfit(self.config.node) {
             Err(format!("{} takes no roles: {why}", self.config.node))

@@ -17,7 +17,7 @@ const ENOUGH: u32 = 2 * WHOLE;
 
 /// The ends of processes, by their numbers in the job's log.
 #[derive(Clone, Default)]
-pub(crate) struct Blame {
+pub struct Blame {
     crashes: BTreeMap<u64, Crash>,
     /// Those that do not count against a stream any more.
     pardoned: BTreeSet<u64>,
@@ -35,7 +35,7 @@ impl Blame {
     }
 
     /// The ends that count.
-    pub(crate) fn open(&self) -> impl Iterator<Item = &Crash> {
+    pub fn open(&self) -> impl Iterator<Item = &Crash> {
         let open = self.crashes.iter().filter(|(number, _)| !self.pardoned.contains(number));
         open.map(|(_, crash)| crash)
     }
@@ -49,7 +49,7 @@ impl Blame {
     }
 
     /// Why the stream is suspended, if these are enough.
-    pub(crate) fn suspension(&self) -> Option<String> {
+    pub fn suspension(&self) -> Option<String> {
         let (ends, help) = self.evidence("count by fewer keys")?;
         Some(format!(
             "it ended the processes that worked on it: {ends}. It keeps its data and takes no events; {help}. \

@@ -102,10 +102,9 @@ mod tests {
     use cortado_protocol::{Edge, EntryKey, SlotSet};
 
     use super::*;
-    use crate::facts::tests::facts_of;
     use crate::outbox::Out;
     use crate::storage::record::RecordRef;
-    use crate::testing::node;
+    use crate::testing::{facts_of, node};
 
     #[test]
     fn coordinators_are_asked_for_what_is_held_of_jobs_after_each_change_and_every_so_often() {

@@ -130,7 +130,7 @@ impl KeptResults {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::facts::tests::facts_of;
+    use crate::testing::facts_of;
 
     #[test]
     fn the_oldest_results_of_an_owner_give_way_and_all_end_with_their_time_to_live() {

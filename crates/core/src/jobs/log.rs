@@ -223,7 +223,7 @@ fn has_slots(spec: &JobSpec) -> bool {
 
 /// Decodes an entry of the job's log. `None` also if it is one that no node accepts from a client:
 /// a peer may send anything.
-pub(crate) fn job_entry(entry: &Entry) -> Option<JobEntry> {
+pub fn job_entry(entry: &Entry) -> Option<JobEntry> {
     if entry.head.key.edge != Edge::JOB {
         return None;
     }
@@ -237,7 +237,7 @@ pub(crate) fn job_entry(entry: &Entry) -> Option<JobEntry> {
 }
 
 /// Encodes an entry of the job's log; [`job_entry`] decodes it.
-pub(crate) fn job_log_entry(job: JobId, entry: &JobEntry) -> Entry {
+pub fn job_log_entry(job: JobId, entry: &JobEntry) -> Entry {
     let key = EntryKey { job, edge: Edge::JOB, number: entry.number() };
     Entry::meta(key, frame::to_postcard(entry))
 }
@@ -287,12 +287,13 @@ impl Life {
 /// The parts of a specification that listings show. Of a job that is done, memory holds nothing else
 /// of the specification.
 #[derive(Clone)]
-pub(crate) struct Brief {
+pub struct Brief {
     /// The owner's name and, from byte `plan_name_at` on, the plan's: one allocation for both.
     names: Box<str>,
     plan_name_at: usize,
     pub(crate) slots: u8,
-    pub(crate) rules: Rules,
+    /// The rules under which the job was submitted.
+    pub rules: Rules,
     is_stream: bool,
     tables: Box<[(String, u64)]>,
     /// Content hash of the encoded specification.
@@ -312,12 +313,12 @@ impl Brief {
     }
 
     /// Who submitted it.
-    pub(crate) fn owner(&self) -> &str {
+    pub fn owner(&self) -> &str {
         &self.names[..self.plan_name_at]
     }
 
     /// The name of its plan.
-    pub(crate) fn plan_name(&self) -> &str {
+    pub fn plan_name(&self) -> &str {
         &self.names[self.plan_name_at..]
     }
 
@@ -349,11 +350,11 @@ pub(crate) fn hash_of(spec: &JobSpec) -> u64 {
 
 /// The job log of one job, as far as this node has it.
 #[derive(Clone, Default)]
-pub(crate) struct JobLog {
+pub struct JobLog {
     /// Present when the specification is known.
-    pub(crate) brief: Option<Box<Brief>>,
+    pub brief: Option<Box<Brief>>,
     /// Present when the specification is planned and the job is not done.
-    pub(crate) plan: Option<Arc<BoundPlan>>,
+    pub plan: Option<Arc<BoundPlan>>,
     /// A specification whose plan is not compiled yet.
     pub(crate) uncompiled: Option<Arc<JobSpec>>,
     /// Declared number of batches per table.
@@ -385,7 +386,7 @@ impl JobLog {
     }
 
     /// What a stream's own entries say; nothing for other jobs.
-    pub(crate) fn stream(&self) -> &StreamLog {
+    pub fn stream(&self) -> &StreamLog {
         static EMPTY: LazyLock<StreamLog> = LazyLock::new(StreamLog::default);
         self.stream.as_deref().unwrap_or(&EMPTY)
     }
@@ -539,12 +540,12 @@ impl JobLog {
     }
 
     /// Slots of the job.
-    pub(crate) fn slots(&self, config: &Config) -> u8 {
+    pub fn slots(&self, config: &Config) -> u8 {
         self.brief.as_ref().map_or(config.slots, |brief| brief.slots)
     }
 
     /// Whether its result is complete.
-    pub(crate) fn is_done(&self) -> bool {
+    pub fn is_done(&self) -> bool {
         matches!(self.manifest, Some(Manifest::Done { .. }))
     }
 
@@ -562,12 +563,12 @@ impl JobLog {
     }
 
     /// Its manifest, or else its failure as one.
-    pub(crate) fn manifest(&self) -> Option<&Manifest> {
+    pub fn manifest(&self) -> Option<&Manifest> {
         self.manifest.as_ref()
     }
 
     /// Why no more batches are taken, if so.
-    pub(crate) fn ended(&self) -> Option<ClientError> {
+    pub fn ended(&self) -> Option<ClientError> {
         let ended = |message: &str| Some(ClientError::new(ErrorKind::Ended, message));
         match self.manifest() {
             Some(Manifest::Done { .. }) => ended(DONE),
@@ -598,7 +599,7 @@ impl JobLog {
     }
 
     /// The ends of processes that it is likely to have caused.
-    pub(crate) fn blame(&self) -> Option<&Blame> {
+    pub fn blame(&self) -> Option<&Blame> {
         self.blame.as_deref()
     }
 

@@ -28,9 +28,10 @@ const NEW_TEXTS: usize = 32;
 
 /// Why something that needs a plan can't be done now.
 #[derive(Debug)]
-pub(crate) enum NotReady {
+pub enum NotReady {
     /// A task is at work.
     Planning,
+    /// The text is refused.
     Refused(ClientError),
 }
 
@@ -42,7 +43,7 @@ impl From<ClientError> for NotReady {
 
 /// The plannings of this node.
 #[derive(Default)]
-pub(crate) struct PlanCache {
+pub struct PlanCache {
     running: BTreeSet<PlanKey>,
     /// With the time of their end.
     done: BTreeMap<PlanKey, (Duration, Result<Planned, String>)>,
@@ -63,7 +64,7 @@ impl PlanCache {
     }
 
     /// A schema set of a stream.
-    pub(crate) fn schemas(
+    pub fn schemas(
         &self,
         out: &mut Outbox,
         job: JobId,
@@ -79,7 +80,7 @@ impl PlanCache {
     }
 
     /// The columns that a view reads of its stream.
-    pub(crate) fn view_inputs(
+    pub fn view_inputs(
         &self,
         out: &mut Outbox,
         job: JobId,

@@ -11,11 +11,11 @@ use cortado_protocol::{EntryKey, JobId, NodeId, Slot};
 use crate::jobs::task::PlanKey;
 
 /// The node to which a client is connected, and the number of the client's request there.
-pub(crate) type Origin = (NodeId, u64);
+pub type Origin = (NodeId, u64);
 
 /// A client's request, and the client.
 #[derive(Clone, Debug)]
-pub(crate) struct Asked {
+pub struct Asked {
     pub(crate) caller: Caller,
     pub(crate) request: ClientRequest,
 }
@@ -25,7 +25,7 @@ pub(crate) type WorkKey = (NodeId, u64);
 
 /// A batch that is being mapped.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Mapping {
+pub struct Mapping {
     pub(crate) ticket: u64,
     pub(crate) key: EntryKey,
     pub(crate) slots: u8,
@@ -36,7 +36,7 @@ pub(crate) struct Mapping {
 
 /// A peer's request for entries: the peer, the job, and the number of the request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Fetch {
+pub struct Fetch {
     pub(crate) from: NodeId,
     pub(crate) job: JobId,
     pub(crate) round: u64,
@@ -44,19 +44,22 @@ pub(crate) struct Fetch {
 
 /// A client that begins to read the rows of a view.
 #[derive(Debug)]
-pub(crate) struct Follower {
-    pub(crate) origin: Origin,
-    pub(crate) job: JobId,
-    pub(crate) view: ViewId,
+pub struct Follower {
+    /// The client.
+    pub origin: Origin,
+    /// The stream.
+    pub job: JobId,
+    /// The view that it follows.
+    pub view: ViewId,
     /// Its position.
-    pub(crate) after: Cursor,
+    pub after: Cursor,
     /// The position before the published rows that the newest checkpoint keeps.
-    pub(crate) kept_from: Cursor,
+    pub kept_from: Cursor,
 }
 
 /// A node that waits for a part of a piece.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Puller {
+pub struct Puller {
     pub(crate) node: NodeId,
     pub(crate) job: JobId,
     pub(crate) part: PieceAt,
@@ -64,9 +67,10 @@ pub(crate) struct Puller {
     pub(crate) len: u64,
 }
 
-/// See the module's description.
+/// Who gets the output of a task.
 #[derive(Debug)]
-pub(crate) enum Purpose {
+#[expect(missing_docs, reason = "each variant describes its fields")]
+pub enum Purpose {
     /// A text is planned.
     Plan(PlanKey),
     /// A batch becomes an entry.

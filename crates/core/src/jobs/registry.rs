@@ -12,9 +12,9 @@ use cortado_protocol::{JobId, NodeId};
 use crate::jobs::log::{JobLog, Life};
 use crate::storage::record::RecordRef;
 
-/// See the module's description.
+/// The logs of all jobs that this node knows.
 #[derive(Default)]
-pub(crate) struct Jobs {
+pub struct Jobs {
     logs: BTreeMap<JobId, Box<JobLog>>,
     /// Agreements that a job is over, by job and proposer: the number of the proposal, and whether
     /// the agreement is on disk.
@@ -35,7 +35,7 @@ pub(crate) struct Agreement {
 
 impl Jobs {
     /// What is known of a job.
-    pub(crate) fn get(&self, job: JobId) -> Option<&JobLog> {
+    pub fn get(&self, job: JobId) -> Option<&JobLog> {
         self.logs.get(&job).map(|log| &**log)
     }
 

@@ -119,10 +119,9 @@ mod tests {
     use cortado_protocol::{EntryKey, JobId};
 
     use super::*;
-    use crate::facts::tests::facts_of;
     use crate::outbox::Outbox;
     use crate::storage::record::RecordRef;
-    use crate::testing::{restore, spec_of};
+    use crate::testing::{facts_of, restore, spec_of};
 
     const JOB: JobId = JobId(1);
 

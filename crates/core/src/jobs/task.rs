@@ -129,7 +129,7 @@ pub enum Task {
 }
 
 /// The name of the tasks that read the summaries and outputs of a stream.
-pub(crate) const READ_STREAM: &str = "read_stream";
+pub const READ_STREAM: &str = "read_stream";
 /// Bytes of the slots' parts from which on a round is a long task.
 const LONG_ROUND_BYTES: usize = 4 << 20;
 

@@ -6,6 +6,7 @@ use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::{JobId, LogId, NodeId, SlotSet};
 
 use super::Core;
+use crate::coordinator::Event;
 use crate::jobs::purpose::Fetch;
 use crate::jobs::task::TaskOutput;
 use crate::storage::handoff::Have;
@@ -105,7 +106,7 @@ impl Core {
         }
         if let Some((_, attempt)) = self.slot_tasks.fetched(&self.facts, &mut self.out, from, round)
         {
-            return self.streams.on_gathered(from, job, attempt);
+            return self.tell_streams(Event::Gathered { from, job, attempt });
         }
         let knows_job = idle_ms.is_some();
         match self.answers.fetched(&self.facts, &mut self.out, (from, knows_job), job, round) {

@@ -11,6 +11,7 @@ use cortado_protocol::{Coverage, Edge, EntryKey, JobId, LogId, NodeId, SlotSet};
 
 use super::Core;
 use crate::clients::mapper;
+use crate::coordinator::Event;
 use crate::effect::{Effect, StateFile};
 use crate::facts::Facts;
 use crate::jobs::log::{drops_batches, job_entry};
@@ -128,8 +129,7 @@ impl Core {
             self.slot_tasks.after_append(&self.facts, &mut self.out, key.job);
             let next = self.coordination.appended(&self.facts, &mut self.out, key);
             self.lead_coordination(next);
-            let next = self.streams.appended(&self.facts, &mut self.out, key);
-            self.lead_streams(next);
+            self.tell_streams(Event::Appended(key));
         }
         for job in touched {
             self.handoff.go_on_fetching(&self.facts, &mut self.out, job);
@@ -196,10 +196,7 @@ impl Core {
     /// A node refuses an entry. Coordinators note a lack of room, which the job's status then names.
     pub(super) fn on_not_stored(&mut self, from: NodeId, key: EntryKey, reason: NotStored) {
         self.coordination.lacks_room(self.facts.now, key.job, (from, reason));
-        self.streams.lacks_room(self.facts.now, key, (from, reason));
-        if reason == NotStored::Conflict {
-            self.streams.on_conflict(key.job);
-        }
+        self.tell_streams(Event::NotStored { from, key, reason });
         let failed = self.replicator.on_not_stored(&mut self.out, from, key, reason);
         self.entry_failed(failed);
     }
@@ -234,8 +231,7 @@ impl Core {
         if self.crashes.entry_durable(key) {
             self.state_files.save(StateFile::Crashes, None);
         }
-        let next = self.streams.entry_durable(&self.facts, &mut self.out, key);
-        self.lead_streams(next);
+        self.tell_streams(Event::EntryDurable(key));
         if !self.coordination.has(key.job.writer()) {
             return;
         }
@@ -267,7 +263,7 @@ impl Core {
             self.state_files.save(StateFile::Crashes, None);
         }
         self.answers.entry_failed(&mut self.out, key, &error);
-        self.streams.entry_failed(&self.facts, key, &error);
+        self.tell_streams(Event::EntryFailed(key, &error));
         let next = self.coordination.entry_failed(&self.facts, key, &error);
         self.lead_coordination(next);
     }

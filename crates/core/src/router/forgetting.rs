@@ -8,6 +8,7 @@ use cortado_protocol::{JobId, NodeId};
 
 use super::Core;
 use crate::cluster::metadata_quorum::Waiting;
+use crate::coordinator::Event;
 use crate::effect::{Effect, StateFile};
 use crate::jobs::expiry::{self, Heard};
 use crate::jobs::purpose::Origin;
@@ -225,7 +226,7 @@ impl Core {
         [&mut self.state_transfers, &mut self.map_transfers].into_iter().for_each(|of| of.add(job));
         let agreed = self.facts.jobs.forget(job);
         self.coordination.forget(job);
-        self.streams.forget(&mut self.out, job);
+        self.tell_streams(Event::Forgotten(job));
         let deleted = self.answers.forget(&mut self.out, job, reason);
         self.confirm_deleted(job, deleted);
         self.slot_tasks.forget(job);

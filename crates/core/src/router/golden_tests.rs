@@ -21,12 +21,11 @@ use super::Core;
 use super::restoring::{ExpiryFile, IdleJob};
 use crate::cluster::peers::Peers;
 use crate::cluster::roster::Roster;
-use crate::config::tests::config;
 use crate::effect::{Effect, StateFile};
 use crate::outbox::Out;
 use crate::streams::retention::Retention;
 use crate::streams::vote::{Ballot, Proposal};
-use crate::testing::{hello, node};
+use crate::testing::{NoStreams, config, hello, node};
 
 const JOB: JobId = JobId(0x0189_0a5d_ac96_774b_bcce_b302_099a_8057);
 
@@ -104,7 +103,7 @@ fn encode<T: Serialize + DeserializeOwned>(golden: &mut Golden, content: &T) -> 
 }
 
 fn restored(file: StateFile, bytes: &[u8]) -> Core {
-    let mut core = Core::new(config("a", 1));
+    let mut core = Core::new(config("a", 1), NoStreams);
     core.restore_state(file, bytes).unwrap();
     core
 }

@@ -31,7 +31,7 @@ impl Core {
             || self.refill.is_busy(&self.facts)
             || self.facts.map.next.is_some()
             || !self.coordination.is_empty()
-            || !self.streams.is_empty()
+            || !self.streams.jobs().is_empty()
             || self.pacing.is_busy()
             || self.mapper.is_waiting();
         Duration::from_millis(if busy { 50 } else { 500 })

@@ -11,6 +11,7 @@ use cortado_protocol::{JobId, NodeId, SlotSet};
 
 use super::Core;
 use crate::clients::answers::{self, answer};
+use crate::coordinator::Event;
 use crate::jobs::coordination;
 use crate::jobs::log::{job_log_entry, up_to};
 use crate::jobs::notices;
@@ -31,7 +32,7 @@ impl Core {
     /// A mapper asks whether a job takes batches.
     pub(super) fn on_job_wanted(&mut self, from: NodeId, job: JobId, client: u64, tail: &[u8]) {
         if cortado_protocol::frame::from_postcard(tail)
-            .is_ok_and(|needs| self.streams.admit(&self.facts, &mut self.out, (from, job), &needs))
+            .is_ok_and(|needs| self.streams.admit(&self.facts, &mut self.out, from, job, &needs))
         {
             return;
         }
@@ -180,7 +181,7 @@ impl Core {
             let next = self.coordination.drive(&self.facts, &mut self.out, job);
             self.lead_coordination(next);
         }
-        self.streams.tick(&self.facts, &mut self.out);
+        self.tell_streams(Event::Tick);
         for job in self.streams.jobs() {
             self.drive_stream(job);
         }

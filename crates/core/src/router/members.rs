@@ -14,6 +14,7 @@ use crate::cluster::metadata_quorum::Waiting;
 use crate::cluster::peers::IdentityChange;
 use crate::cluster::placement::Members;
 use crate::cluster::reach::Link;
+use crate::coordinator::Event;
 use crate::effect::{Effect, StateFile};
 use crate::storage::state_files::Then;
 
@@ -106,8 +107,7 @@ impl Core {
         for job in jobs {
             let next = self.coordination.after_change(&self.facts, &mut self.out, job);
             self.lead_coordination(next);
-            let next = self.streams.after_change(&self.facts, &mut self.out, job);
-            self.lead_streams(next);
+            self.tell_streams(Event::MembersChanged(job));
         }
         self.slot_tasks.after_change(&self.facts, &mut self.out);
         self.facts.look_for_absent();
@@ -174,7 +174,7 @@ impl Core {
         self.give_up_transfers(hello.node);
         self.disk_statuses.after_restart(hello.node);
         self.coordination.after_restart(hello.node);
-        self.streams.after_restart(hello.node);
+        self.tell_streams(Event::Restarted(hello.node));
         if change == IdentityChange::OtherLog {
             return self.on_loss_of(hello.node);
         }

@@ -6,11 +6,11 @@ use cortado_protocol::{NodeId, frame};
 use cortado_stream::Cut;
 
 use super::Core;
+use crate::coordinator::Event;
 use crate::jobs::purpose::{Asked, Fetch};
 use crate::storage::handoff::{self, Have};
 use crate::storage::state_files::Question;
-use crate::streams::coordinator::barrier::{self, Held};
-use crate::streams::coordinator::comparison;
+use crate::streams::holdings::{self, Held};
 use crate::streams::retention::Promised;
 
 impl Core {
@@ -86,19 +86,22 @@ impl Core {
             PeerMessage::HaveForgotten { jobs } => self.on_have_forgotten(from, jobs),
 
             // Streams.
-            PeerMessage::Committed { job, batches } => self.on_committed(job, batches),
+            PeerMessage::Committed { job, batches } => {
+                self.tell_streams(Event::Committed { job, batches })
+            }
             PeerMessage::Pace { job, limits } => self.on_pace(job, limits),
             PeerMessage::AskHeld { job, round } => {
-                barrier::say_held(&self.facts, &mut self.out, from, job, round);
+                holdings::say_held(&self.facts, &mut self.out, from, job, round);
             }
             PeerMessage::Held { job, round, ends, retired_ms } => {
-                self.on_held(from, job, round, &Held { ends: Cut::from_iter(ends), retired_ms });
+                let held = Held { ends: Cut::from_iter(ends), retired_ms };
+                self.tell_streams(Event::Held { from, job, round, held });
             }
             PeerMessage::Compare { job, round, asked } => {
-                self.out.send(from, comparison::answer(&self.facts, job, round, &asked));
+                self.out.send(from, holdings::compared(&self.facts, job, round, &asked));
             }
             PeerMessage::Compared { job, round, holdings } => {
-                self.on_compared((from, job, round), holdings);
+                self.tell_streams(Event::Compared { from, job, round, holdings });
             }
             PeerMessage::Retire { job, before_ms, generation } => {
                 self.on_retire(from, job, (before_ms, generation));
@@ -106,16 +109,19 @@ impl Core {
             PeerMessage::Retiring { job, before_ms, generation, outputs, publishers } => {
                 let granted_ms = frame::from_postcard(&tail).ok();
                 let promised = Promised { before_ms, generation, outputs, publishers, granted_ms };
-                self.on_retiring(from, job, &promised);
+                self.tell_streams(Event::Retiring { from, job, promised });
             }
             PeerMessage::Retired { job, floors } => self.on_retired(from, job, floors),
             PeerMessage::Purge { job, floors } => self.on_purge(from, job, floors),
-            PeerMessage::Purged { job, before_ms } => self.streams.on_purged(from, job, before_ms),
+            PeerMessage::Purged { job, before_ms } => {
+                self.tell_streams(Event::Purged { from, job, before_ms })
+            }
             PeerMessage::Freeze { job, edge, from: first, round } => {
                 self.on_freeze(from, job, Question { edge, from: first, round }, &tail);
             }
             PeerMessage::Frozen { job, edge: _, round, held } => {
-                self.on_frozen(from, job, (round, held), &tail);
+                let vote = frame::from_postcard(&tail).ok();
+                self.tell_streams(Event::Frozen { from, job, round, held, vote });
             }
 
             // Members, and what all of them write down.

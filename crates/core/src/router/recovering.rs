@@ -8,6 +8,7 @@ use cortado_protocol::refill::DiskStatus;
 
 use super::Core;
 use crate::config::PlantedBug;
+use crate::coordinator::Event;
 use crate::effect::StateFile;
 use crate::storage::state_files::Then;
 
@@ -131,6 +132,6 @@ impl Core {
         self.remapping.count_again();
         self.answers.count_again();
         self.expiry.count_again(&self.facts, &mut self.out);
-        self.streams.count_again(&self.facts);
+        self.tell_streams(Event::CountAgain);
     }
 }

@@ -1,17 +1,16 @@
 //! Retention: this node's promises to the coordinators of streams, and what is dropped once windows
 //! are retired.
 
-use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::Floors;
 use cortado_protocol::{JobId, NodeId, frame};
 
 use super::Core;
+use crate::coordinator::Event;
 use crate::effect::Effect;
 use crate::effect::StateFile;
 use crate::facts::Facts;
 use crate::storage::state_files::{Question, Then};
-use crate::streams::retention::Promised;
 
 /// With more publishers in its log, nothing of a stream stays for readers.
 const CROWD: usize = 4_096;
@@ -37,7 +36,7 @@ impl Core {
         if granted_ms.is_some() {
             self.facts.retention.grant(job, before_ms, from);
             if from != self.facts.config.node {
-                self.streams.on_outvoted(job);
+                self.tell_streams(Event::Outvoted(job));
             }
         }
         self.state_files
@@ -59,24 +58,6 @@ impl Core {
         }
         let then = Then::SayFrozen { job, to: from, question };
         self.state_files.save(StateFile::Retention, Some(then));
-    }
-
-    /// A member has promised to take no new batch of a publisher.
-    pub(super) fn on_frozen(
-        &mut self,
-        from: NodeId,
-        job: JobId,
-        (round, held): (u64, Vec<EdgeCoverage>),
-        tail: &[u8],
-    ) {
-        self.streams.on_frozen(from, job, (round, held), frame::from_postcard(tail).ok());
-        self.drive_stream(job);
-    }
-
-    /// A member has promised what this node asked for.
-    pub(super) fn on_retiring(&mut self, from: NodeId, job: JobId, promised: &Promised) {
-        self.streams.on_retiring(from, job, promised);
-        self.drive_stream(job);
     }
 
     /// Windows are retired. Their batches are dropped once that is on disk.

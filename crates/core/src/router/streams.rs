@@ -3,27 +3,24 @@
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::StreamRequest;
-use cortado_protocol::{Coverage, Edge, JobId, NodeId, SlotSet};
+use cortado_protocol::{JobId, SlotSet};
 
 use super::Core;
 use crate::clients::answers;
-use crate::effect::NotTaken;
+use crate::coordinator::{Answer, Event, Next};
 use crate::jobs::purpose::{Asked, Follower, Origin};
 use crate::jobs::slot_tasks::{Kind, SlotRequest};
 use crate::jobs::task::TaskOutput;
 use crate::storage::replicate::Asker;
-use crate::streams::coordinator;
-use crate::streams::coordinator::barrier::Held;
-use crate::streams::coordinator::requests::{self, Answer};
 use crate::streams::task::StreamOutput;
 
 impl Core {
-    /// Carries out what streams returned.
-    pub(super) fn lead_streams(&mut self, next: coordinator::Next) {
-        match next {
-            coordinator::Next::Nothing => {}
-            coordinator::Next::Replicate(entry) => self.replicate(*entry, Asker::Coordinator),
-            coordinator::Next::Gather { job, attempt, needs } => {
+    /// Passes an event to the coordinator of streams, and carries out what it returns.
+    pub(super) fn tell_streams(&mut self, event: Event<'_>) {
+        match self.streams.handle(&self.facts, &mut self.out, event) {
+            Next::Nothing => {}
+            Next::Replicate(entry) => self.replicate(*entry, Asker::Coordinator),
+            Next::Gather { job, attempt, needs } => {
                 let wanted = SlotRequest { job, slots: SlotSet::META, needs, kind: Kind::Gather };
                 self.start_work((self.facts.config.node, attempt), wanted);
             }
@@ -38,8 +35,7 @@ impl Core {
         caller: Caller,
         request: StreamRequest,
     ) {
-        let answer =
-            self.streams.on_request(&self.facts, &mut self.out, (origin, job), request.clone());
+        let answer = self.streams.request(&self.facts, &mut self.out, origin, job, request.clone());
         let asked = Asked { caller, request: ClientRequest::Stream(job, request) };
         match answer {
             Answer::Now(response, tail) => self.out.answer(origin, *response, tail),
@@ -55,30 +51,18 @@ impl Core {
         }
     }
 
-    /// A mapper reports batches of a stream that are on W nodes.
-    pub(super) fn on_committed(&mut self, job: JobId, batches: Vec<(Edge, Coverage)>) {
-        let next = self.streams.on_committed(&self.facts, &mut self.out, job, batches);
-        self.lead_streams(next);
-    }
-
-    /// A member says which batches of a stream it holds.
-    pub(super) fn on_held(&mut self, from: NodeId, job: JobId, round: u64, held: &Held) {
-        self.streams.on_held(&self.facts, from, job, round, held);
-        self.drive_stream(job);
-    }
-
     /// The views of a stream that has ended were read for a client.
     pub(super) fn on_ended_views(
         &mut self,
-        of: (Origin, JobId),
+        (origin, job): (Origin, JobId),
         is_list: bool,
         output: TaskOutput,
     ) {
         match output {
             TaskOutput::Stream(StreamOutput::End(end)) => {
-                self.streams.on_ended_views(&self.facts, &mut self.out, of, end, is_list)
+                self.tell_streams(Event::EndedViews { origin, job, end, is_list })
             }
-            failed => answers::on_rows(&mut self.out, of.0, failed),
+            failed => answers::on_rows(&mut self.out, origin, failed),
         }
     }
 
@@ -86,7 +70,7 @@ impl Core {
     pub(super) fn on_baseline(&mut self, follower: Follower, output: TaskOutput) {
         match output {
             TaskOutput::Stream(StreamOutput::Baseline(baseline)) => {
-                requests::on_baseline(&self.facts, &mut self.out, follower, baseline)
+                self.tell_streams(Event::Baseline(follower, baseline))
             }
             failed => answers::on_rows(&mut self.out, follower.origin, failed),
         }
@@ -94,14 +78,7 @@ impl Core {
 
     /// Performs the steps of a stream that are possible now.
     pub(super) fn drive_stream(&mut self, job: JobId) {
-        let next = self.streams.drive(&self.facts, &mut self.out, job);
-        self.lead_streams(next);
-    }
-
-    /// An attempt to deliver a row to a webhook has ended.
-    pub(super) fn on_delivered(&mut self, of: (JobId, u64), result: Result<(), NotTaken>) {
-        self.streams.on_delivered(&self.facts, &mut self.out, of, result);
-        self.drive_stream(of.0);
+        self.tell_streams(Event::Drive(job));
     }
 
     /// Whether a coordinator here works on a job: then the job is alive, however long the work

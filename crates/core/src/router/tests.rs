@@ -11,16 +11,14 @@ use cortado_protocol::peer::{Admission, EdgeCoverage, LinkFrame, PeerMessage, Pl
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::{JobId, LogId, NodeId, SlotSet, frame};
 
-use crate::config::tests::config;
 use crate::jobs::log::job_log_entry;
 use crate::jobs::task::{Task, execute};
-use crate::testing::{hello, node};
+use crate::testing::{NoStreams, config, hello, node};
 use crate::{Core, Effect, Input, Members, RecordRef};
 
 mod access;
 mod completing;
 mod crashes;
-mod events;
 mod expiry;
 mod memory;
 mod pages;
@@ -28,7 +26,6 @@ mod planning;
 mod promises;
 mod refilling;
 mod retiring;
-mod streams;
 mod versions;
 
 /// The client whose jobs these are.
@@ -72,7 +69,7 @@ struct Bench {
 impl Bench {
     /// It does not know the other members yet.
     fn alone(boot: u64) -> Self {
-        let core = Core::new(config("a", boot));
+        let core = Core::new(config("a", boot), NoStreams);
         let (sent, appends, replies) = (Vec::new(), Vec::new(), Vec::new());
         let (now, welcomes) = (Duration::from_secs(1), Vec::new());
         let (acks, tasks, drained) = (Vec::new(), Vec::new(), false);

@@ -2,19 +2,12 @@
 
 use cortado_protocol::entry::Entry;
 use cortado_protocol::peer::PeerMessage;
-use cortado_protocol::stream::Holding;
-use cortado_protocol::{Edge, JobId, NodeId};
+use cortado_protocol::{Edge, JobId};
 
 use super::Core;
 use crate::facts::Facts;
 
 impl Core {
-    /// A member says which contents it has of a stream that this node coordinates.
-    pub(super) fn on_compared(&mut self, asked: (NodeId, JobId, u64), holdings: Vec<Holding>) {
-        self.streams.on_compared(&self.facts, asked, holdings);
-        self.drive_stream(asked.1);
-    }
-
     /// Verdicts are on W disks. Any member may have a copy that lost, also one that owns no part of the job log.
     pub(super) fn spread_verdicts(&mut self, entry: &Entry) {
         for member in self.facts.others() {

@@ -8,7 +8,8 @@ use cortado_protocol::stage::StageMessage;
 use cortado_protocol::{JobId, NodeId, Slot, SlotSet};
 
 use super::Core;
-use crate::clients::answers::{self, answer};
+use crate::clients::answers;
+use crate::coordinator::Event;
 use crate::jobs::purpose::{Purpose, WorkKey};
 use crate::jobs::slot_tasks::{self, SlotRequest};
 use crate::jobs::task::TaskOutput;
@@ -36,11 +37,15 @@ impl Core {
     }
 
     /// An owner sends a part of a slot's output.
-    pub(super) fn on_output(&mut self, of: (JobId, u64, Slot), part: (u32, u32), bytes: &Bytes) {
-        let next = self.coordination.on_gathered(&self.facts, &mut self.out, of.0, of.1);
+    pub(super) fn on_output(
+        &mut self,
+        (job, attempt, slot): (JobId, u64, Slot),
+        part: (u32, u32),
+        bytes: &Bytes,
+    ) {
+        let next = self.coordination.on_gathered(&self.facts, &mut self.out, job, attempt);
         self.lead_coordination(next);
-        let next = self.streams.on_output(&self.facts, &mut self.out, of, part, bytes);
-        self.lead_streams(next);
+        self.tell_streams(Event::Output { job, attempt, slot, part, bytes });
     }
 
     /// A coordinator, a producer or a consumer says something about the stages of a job.
@@ -91,12 +96,12 @@ impl Core {
         let next =
             self.coordination.on_incomplete(&self.facts, &mut self.out, job, attempt, missing);
         self.lead_coordination(next);
-        self.streams.on_incomplete(&self.facts, &mut self.out, (job, attempt), missing);
+        self.tell_streams(Event::Incomplete { job, attempt, missing });
     }
 
     /// An owner could not do its work.
     pub(super) fn on_work_failed(&mut self, job: JobId, attempt: u64, message: String) {
-        self.streams.on_work_failed(&self.facts, &mut self.out, (job, attempt), &message);
+        self.tell_streams(Event::WorkFailed { job, attempt, why: &message });
         let next = self.coordination.on_work_failed(&self.facts, job, attempt, message);
         self.lead_coordination(next);
     }
@@ -156,17 +161,14 @@ impl Core {
             Purpose::EndedViews { origin, job, is_list } => {
                 self.on_ended_views((origin, job), is_list, output)
             }
-            Purpose::Deliver(job, webhook) => {
-                let of = (job, webhook);
-                self.streams.on_delivery_rows(&self.facts, &mut self.out, of, output);
+            Purpose::Deliver(job, delivery) => {
+                self.tell_streams(Event::DeliveryRows { job, delivery, output });
             }
             Purpose::DeliverAgain(origin, job) => {
-                let response = self.streams.on_row_again(&self.facts, &mut self.out, job, output);
-                answer(&mut self.out, origin, response);
+                self.tell_streams(Event::RowAgain { origin, job, output });
             }
             Purpose::Stream(job) => {
-                let next = self.streams.on_task(&self.facts, &mut self.out, job, output);
-                self.lead_streams(next);
+                self.tell_streams(Event::TaskDone(job, output));
             }
         }
     }

@@ -15,11 +15,11 @@ use crate::storage::record::{Located, RecordRef};
 
 /// What the index knows of a record's head.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Fingerprint {
+pub struct Fingerprint {
     pub(crate) source: Source,
     pub(crate) slots: SlotSet,
-    /// See [`check_of`].
-    pub(crate) check: u64,
+    /// See `check_of`.
+    pub check: u64,
 }
 
 /// Some slots of a record.

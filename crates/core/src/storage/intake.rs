@@ -144,8 +144,8 @@ pub(crate) fn report_refusal(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::facts::tests::facts_of;
     use crate::outbox::Out;
+    use crate::testing::facts_of;
 
     const JOB: JobId = JobId(1);
 

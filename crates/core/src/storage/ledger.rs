@@ -41,9 +41,9 @@ const MEASURE_EVERY: Duration = Duration::from_secs(1);
 /// batches more often than this.
 const PRESSES_FOR: Duration = Duration::from_secs(5);
 
-/// See the module's description.
+/// The index of this node's log, for all jobs.
 #[derive(Default)]
-pub(crate) struct Ledger {
+pub struct Ledger {
     jobs: BTreeMap<JobId, JobIndex>,
     /// Jobs that are forgotten for good, and why.
     tombstones: BTreeMap<JobId, Forgotten>,
@@ -143,12 +143,12 @@ impl Ledger {
     }
 
     /// What is held of an edge of a job.
-    pub(crate) fn edge(&self, job: JobId, edge: Edge) -> Option<&EdgeIndex> {
+    pub fn edge(&self, job: JobId, edge: Edge) -> Option<&EdgeIndex> {
         self.jobs.get(&job).and_then(|held| held.edge(edge))
     }
 
     /// What is held of some publishers or outputs of a stream.
-    pub(crate) fn edges(
+    pub fn edges(
         &self,
         job: JobId,
         which: fn(Edge) -> bool,
@@ -283,7 +283,7 @@ impl Ledger {
     }
 
     /// Whether it is the edge of a publisher that is over.
-    pub(crate) fn is_over(&self, job: JobId, edge: Edge) -> bool {
+    pub fn is_over(&self, job: JobId, edge: Edge) -> bool {
         self.jobs.get(&job).is_some_and(|held| held.is_over(edge))
     }
 
@@ -297,7 +297,7 @@ impl Ledger {
     }
 
     /// The first number of an edge that is not retired.
-    pub(crate) fn floor(&self, job: JobId, edge: Edge) -> u64 {
+    pub fn floor(&self, job: JobId, edge: Edge) -> u64 {
         self.edge(job, edge).map_or(0, EdgeIndex::floor)
     }
 
@@ -397,7 +397,7 @@ impl Ledger {
     }
 
     /// Bytes of the index, and of new batches that wait for the disk.
-    pub(crate) fn bytes(&self) -> (usize, usize) {
+    pub fn bytes(&self) -> (usize, usize) {
         (self.index_bytes, self.fresh_bytes)
     }
 

@@ -401,9 +401,8 @@ mod tests {
 
     use super::*;
     use crate::effect::Effect;
-    use crate::facts::tests::facts_of;
     use crate::outbox::Out;
-    use crate::testing::{node, reach};
+    use crate::testing::{facts_of, node, reach};
 
     /// A batch of one slot on its way from node `a` of three, W = 2.
     struct Bench {

@@ -195,9 +195,9 @@ mod tests {
     use cortado_protocol::{Edge, JobId};
 
     use super::*;
-    use crate::facts::tests::facts_of;
     use crate::outbox::Out;
     use crate::storage::record::RecordRef;
+    use crate::testing::facts_of;
 
     const JOB: JobId = JobId(1);
     const LEN: usize = 1_000;

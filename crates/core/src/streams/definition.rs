@@ -4,7 +4,8 @@ use cortado_protocol::client::{ClientError, ErrorKind};
 
 /// A definition that its coordinator had accepted can't be compiled here. Trying again does not help.
 #[derive(Clone, Debug, thiserror::Error)]
-pub(crate) enum DefinitionError {
+#[expect(missing_docs, reason = "each variant describes its fields")]
+pub enum DefinitionError {
     /// The columns of a schema set.
     #[error("{why}")]
     Columns { why: String },

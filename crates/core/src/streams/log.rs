@@ -19,8 +19,10 @@ pub type StoredSets = BTreeMap<u32, Arc<StoredSet>>;
 /// A schema set, as the job log has it.
 #[derive(Debug)]
 pub struct StoredSet {
-    pub(crate) files: Vec<SchemaFile>,
-    pub(crate) rules: Rules,
+    /// Its schemas, and the columns of the stream.
+    pub files: Vec<SchemaFile>,
+    /// The rules by which it checks events.
+    pub rules: Rules,
     compiled: OnceLock<SchemaSet>,
     columns: OnceLock<Result<Columns, DefinitionError>>,
 }
@@ -49,33 +51,33 @@ impl StoredSet {
 
 /// What the job log says about a stream.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct StreamLog {
+pub struct StreamLog {
     /// Whether the stream is to end once all publishers have ended.
-    pub(crate) stopping: bool,
+    pub stopping: bool,
     /// Whether the stream was cancelled, so that its publishers are sealed at once.
-    pub(crate) is_halted: bool,
+    pub is_halted: bool,
     /// The publishers, by their edges.
-    pub(crate) publishers: BTreeMap<Edge, Publisher>,
+    pub publishers: BTreeMap<Edge, Publisher>,
     /// Which batches count of publishers that were sealed.
-    pub(crate) seals: BTreeMap<Edge, Seal>,
+    pub seals: BTreeMap<Edge, Seal>,
     /// The contents that count under the edges and numbers of which members had several.
-    pub(crate) verdicts: BTreeMap<(Edge, u64), Content>,
+    pub verdicts: BTreeMap<(Edge, u64), Content>,
     /// The schema sets.
-    pub(crate) schemas: StoredSets,
+    pub schemas: StoredSets,
     /// The views.
-    pub(crate) views: ViewLog,
+    pub views: ViewLog,
     /// The stream's name with its version, if it was renamed.
-    pub(crate) name: Option<(u32, String)>,
+    pub name: Option<(u32, String)>,
     /// What it has from a backup. The router takes the floors and the promise out.
-    pub(crate) heritage: Heritage,
+    pub heritage: Heritage,
     pub(crate) is_resumed: bool,
     /// The events that came too late, and of which queries do not warn.
-    pub(crate) acknowledged_late: LateTimes,
+    pub acknowledged_late: LateTimes,
 }
 
 impl StreamLog {
     /// Whether its webhooks wait after a restore.
-    pub(crate) fn is_paused(&self) -> bool {
+    pub fn is_paused(&self) -> bool {
         self.heritage.has_webhooks && !self.is_resumed
     }
 
@@ -113,25 +115,22 @@ impl StreamLog {
     }
 
     /// Bytes of all schema sets.
-    pub(crate) fn schema_bytes(&self) -> usize {
+    pub fn schema_bytes(&self) -> usize {
         self.schemas.values().map(|set| set.bytes()).sum()
     }
 
     /// The newest schema set.
-    pub(crate) fn newest_set(&self) -> Option<u32> {
+    pub fn newest_set(&self) -> Option<u32> {
         self.schemas.last_key_value().map(|(set, _)| *set)
     }
 
     /// The columns that are in force, in the stream with this plan.
-    pub(crate) fn columns<'c>(
-        &'c self,
-        plan: &'c StreamPlan,
-    ) -> Result<&'c Columns, DefinitionError> {
+    pub fn columns<'c>(&'c self, plan: &'c StreamPlan) -> Result<&'c Columns, DefinitionError> {
         self.schemas.values().next_back().map_or(Ok(plan.columns()), |set| set.columns(plan))
     }
 
     /// The plan with the options that are in force.
-    pub(crate) fn altered(&self, plan: &Arc<StreamPlan>) -> Arc<StreamPlan> {
+    pub fn altered(&self, plan: &Arc<StreamPlan>) -> Arc<StreamPlan> {
         // The coordinator has checked them.
         let altered = self.columns(plan).ok().and_then(|columns| plan.with_options(columns).ok());
         altered.map_or_else(|| Arc::clone(plan), Arc::new)
@@ -144,13 +143,13 @@ impl StreamLog {
 
     /// The version of the next change of a name or of options. `rank` is the coordinator's place among all members, so
     /// that two coordinators give no version to different changes.
-    pub(crate) fn next_version(&self, rank: usize) -> u32 {
+    pub fn next_version(&self, rank: usize) -> u32 {
         let (last, members) = (self.name_version().max(self.views.version()), MEMBERS as u32);
         (last / members + 1).saturating_mul(members).saturating_add(rank as u32)
     }
 
     /// The quota that is in force, in the stream with this plan.
-    pub(crate) fn quota_bytes(&self, plan: &StreamPlan) -> Option<u64> {
+    pub fn quota_bytes(&self, plan: &StreamPlan) -> Option<u64> {
         self.columns(plan).ok().and_then(Columns::quota_bytes).or(plan.quota_bytes())
     }
 
@@ -165,7 +164,7 @@ impl StreamLog {
     }
 
     /// The newest generation of a publisher.
-    pub(crate) fn newest_of(&self, name: &str) -> Option<&Publisher> {
+    pub fn newest_of(&self, name: &str) -> Option<&Publisher> {
         let of_name = self.publishers.values().filter(|publisher| publisher.name == name);
         of_name.max_by_key(|publisher| publisher.generation)
     }

@@ -65,22 +65,22 @@ struct Kept {
 
 /// The promise of a member, and the entries that it holds and the coordinator has to read before
 /// windows are retired.
-pub(crate) struct Promised {
+pub struct Promised {
     /// Windows that end by this time get no revision any more.
-    pub(crate) before_ms: i64,
+    pub before_ms: i64,
     /// Only publishers with this generation or a later one are accepted.
-    pub(crate) generation: u32,
+    pub generation: u32,
     /// For each edge of outputs, the number behind the last batch.
-    pub(crate) outputs: Vec<(Edge, u64)>,
+    pub outputs: Vec<(Edge, u64)>,
     /// Entries of the job log that open publishers.
-    pub(crate) publishers: Coverage,
+    pub publishers: Coverage,
     /// The time that was asked for, if the member had not promised as much before.
-    pub(crate) granted_ms: Option<i64>,
+    pub granted_ms: Option<i64>,
 }
 
 /// This node's promises and floors, for all streams.
 #[derive(Debug, Default)]
-pub(crate) struct Retention {
+pub struct Retention {
     streams: BTreeMap<JobId, Kept>,
     /// Votes on the seals of publishers.
     votes: BTreeMap<(JobId, Edge), Vote>,
@@ -97,7 +97,7 @@ const LINGER: Duration = Duration::from_secs(30);
 
 impl Retention {
     /// Windows that end by this time get no revision any more.
-    pub(crate) fn promised(&self, job: JobId) -> Option<i64> {
+    pub fn promised(&self, job: JobId) -> Option<i64> {
         self.streams.get(&job)?.promised_ms
     }
 
@@ -110,7 +110,7 @@ impl Retention {
     }
 
     /// The lowest generation with which publishers are accepted.
-    pub(crate) fn generation(&self, job: JobId) -> u32 {
+    pub fn generation(&self, job: JobId) -> u32 {
         self.streams.get(&job).map_or(0, |kept| kept.generation)
     }
 
@@ -145,12 +145,12 @@ impl Retention {
     }
 
     /// This node's vote on the seal of a publisher.
-    pub(crate) fn vote(&self, job: JobId, edge: Edge) -> Option<&Vote> {
+    pub fn vote(&self, job: JobId, edge: Edge) -> Option<&Vote> {
         self.votes.get(&(job, edge))
     }
 
     /// Whether no new batch of a publisher is taken.
-    pub(crate) fn is_frozen(&self, job: JobId, edge: Edge) -> bool {
+    pub fn is_frozen(&self, job: JobId, edge: Edge) -> bool {
         self.streams.get(&job).is_some_and(|kept| kept.frozen.contains(&edge))
     }
 
@@ -160,7 +160,7 @@ impl Retention {
     }
 
     /// What of a stream is retired.
-    pub(crate) fn floors(&self, job: JobId) -> Option<&Floors> {
+    pub fn floors(&self, job: JobId) -> Option<&Floors> {
         self.streams.get(&job)?.floors.as_ref()
     }
 

@@ -25,15 +25,15 @@ mod summary;
 mod values;
 pub(crate) mod views;
 
-pub(crate) use archived::Archived;
-pub(crate) use outputs::{OutputRun, RowsWanted};
-pub(crate) use parts::Parts;
-pub(crate) use values::{
+pub use archived::Archived;
+pub use outputs::{OutputRun, RowsWanted};
+pub use parts::Parts;
+pub use values::{
     Brief, Change, Making, Packing, PublishedBatch, Reasons, StreamOutput, Unfinished,
 };
 
 /// Bytes of memory for unpublished dead letters beyond which no more summaries are read.
-pub(crate) const LETTERS_BYTES: u64 = 8 << 20;
+pub const LETTERS_BYTES: u64 = 8 << 20;
 /// About the bytes of a dead letter's row beside its line.
 const LETTER_BYTES: u64 = 400;
 
@@ -47,7 +47,7 @@ pub enum StreamTask {
     /// The same from parts.
     Archived(Archived),
     /// Make parts of events and dead letters.
-    Pack(Box<compacting::Packing>),
+    Pack(Box<compacting::Assembling>),
     /// Make a part of rows.
     Archive(Box<compacting::Archiving>),
     /// Make the rows of a round.

@@ -15,15 +15,18 @@ use super::definition::DefinitionError;
 /// A view.
 #[derive(Clone, Debug)]
 pub struct StoredView {
-    pub(crate) id: ViewId,
-    pub(crate) spec: ViewSpec,
-    pub(crate) webhook: Option<Webhook>,
+    /// Its id in the stream.
+    pub id: ViewId,
+    /// Its name, its query and its present options.
+    pub spec: ViewSpec,
+    /// Where its rows are delivered.
+    pub webhook: Option<Webhook>,
     /// The view under whose id its rows are stored.
-    pub(crate) rows_of: ViewId,
+    pub rows_of: ViewId,
     /// How it came to replace another view, if it did.
-    pub(crate) succession: Option<Arc<Succession>>,
+    pub succession: Option<Arc<Succession>>,
     /// The version of its options; 0 for those that it began with.
-    pub(crate) version: u32,
+    pub version: u32,
     /// The options that it began with.
     first: ViewSpec,
     compiled: Arc<OnceLock<Result<View, DefinitionError>>>,
@@ -45,7 +48,7 @@ impl StoredView {
     }
 
     /// The entry that has created it.
-    pub(crate) fn entry(&self) -> JobEntry {
+    pub fn entry(&self) -> JobEntry {
         let (view, spec, rows_of) = (self.id, self.first.clone(), self.rows_of);
         match self.succession.as_deref().cloned() {
             Some(succession) => JobEntry::Successor { view, spec, rows_of, succession },
@@ -72,7 +75,7 @@ fn webhook_of(spec: &ViewSpec) -> Option<Webhook> {
 
 /// The views of a stream, as its job log has them.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ViewLog {
+pub struct ViewLog {
     live: BTreeMap<ViewId, Arc<StoredView>>,
     /// The views that were dropped or replaced.
     gone: BTreeSet<ViewId>,
@@ -131,7 +134,8 @@ impl ViewLog {
         self.acknowledged.entry(self.last_heir(id)).or_default().join(gaps);
     }
 
-    pub(crate) fn acknowledged(&self, id: ViewId) -> Option<&ViewGaps> {
+    /// The gaps of a view of which queries do not warn.
+    pub fn acknowledged(&self, id: ViewId) -> Option<&ViewGaps> {
         self.acknowledged.get(&id)
     }
 
@@ -167,12 +171,12 @@ impl ViewLog {
     }
 
     /// The view that has taken the place of this one.
-    pub(crate) fn heir(&self, id: ViewId) -> Option<ViewId> {
+    pub fn heir(&self, id: ViewId) -> Option<ViewId> {
         self.heirs.get(&id).copied()
     }
 
     /// The id that a view has after all its replacements. A successor's id is the greater one.
-    pub(crate) fn last_heir(&self, mut id: ViewId) -> ViewId {
+    pub fn last_heir(&self, mut id: ViewId) -> ViewId {
         while let Some(heir) = self.heir(id).filter(|heir| *heir > id) {
             id = heir;
         }
@@ -180,7 +184,7 @@ impl ViewLog {
     }
 
     /// The view that this one still waits to replace.
-    pub(crate) fn awaited(&self, view: &StoredView) -> Option<ViewId> {
+    pub fn awaited(&self, view: &StoredView) -> Option<ViewId> {
         view.succession
             .as_ref()
             .map(|succession| succession.of)
@@ -188,25 +192,27 @@ impl ViewLog {
     }
 
     /// The views that have their names, in the order of their ids.
-    pub(crate) fn current(&self) -> impl Iterator<Item = &Arc<StoredView>> {
+    pub fn current(&self) -> impl Iterator<Item = &Arc<StoredView>> {
         self.all().filter(|view| self.awaited(view).is_none())
     }
 
-    pub(crate) fn get(&self, id: ViewId) -> Option<&Arc<StoredView>> {
+    /// The view with this id, unless it is gone.
+    pub fn get(&self, id: ViewId) -> Option<&Arc<StoredView>> {
         self.live.get(&id)
     }
 
-    pub(crate) fn named(&self, name: &str) -> Option<&Arc<StoredView>> {
+    /// The current view with this name.
+    pub fn named(&self, name: &str) -> Option<&Arc<StoredView>> {
         self.current().filter(|view| view.spec.name == name).last()
     }
 
     /// The greatest id that a name has had.
-    pub(crate) fn last_of(&self, name: &str) -> Option<ViewId> {
+    pub fn last_of(&self, name: &str) -> Option<ViewId> {
         self.newest.get(name).copied()
     }
 
     /// The views with their waiting successors, in the order of their ids.
-    pub(crate) fn all(&self) -> impl Iterator<Item = &Arc<StoredView>> {
+    pub fn all(&self) -> impl Iterator<Item = &Arc<StoredView>> {
         self.live.values()
     }
 
@@ -216,17 +222,17 @@ impl ViewLog {
     }
 
     /// Whether a view was dropped, or replaced by a newer one of its name.
-    pub(crate) fn is_gone(&self, id: ViewId) -> bool {
+    pub fn is_gone(&self, id: ViewId) -> bool {
         self.gone.contains(&id)
     }
 
     /// The greatest id of any view that there was.
-    pub(crate) fn last_id(&self) -> Option<ViewId> {
+    pub fn last_id(&self) -> Option<ViewId> {
         self.live.keys().next_back().max(self.gone.last()).copied()
     }
 
     /// Bytes of all definitions.
-    pub(crate) fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         self.all().map(|view| view.spec.definition.len()).sum()
     }
 }

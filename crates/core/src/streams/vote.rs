@@ -11,23 +11,29 @@ use serde::{Deserialize, Serialize};
 
 /// The number of an attempt, and the edge of the coordinator that makes it. No two attempts have one ballot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Ballot {
-    pub(crate) number: u64,
-    pub(crate) by: Edge,
+pub struct Ballot {
+    /// A later attempt has a greater one.
+    pub number: u64,
+    /// The edge of outputs of its coordinator.
+    pub by: Edge,
 }
 
 /// What a coordinator asks of a member: to accept nothing under a lower ballot, and at last to accept a seal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Proposal {
-    pub(crate) ballot: Ballot,
-    pub(crate) seal: Option<Seal>,
+pub struct Proposal {
+    /// The attempt.
+    pub ballot: Ballot,
+    /// The seal to accept, in the attempt's last round.
+    pub seal: Option<Seal>,
 }
 
 /// What a member has promised and accepted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Vote {
-    pub(crate) promised: Ballot,
-    pub(crate) accepted: Option<(Ballot, Seal)>,
+pub struct Vote {
+    /// The member accepts nothing under a lower ballot.
+    pub promised: Ballot,
+    /// The last seal that it has accepted, and under which ballot.
+    pub accepted: Option<(Ballot, Seal)>,
 }
 
 impl Vote {

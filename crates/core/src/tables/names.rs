@@ -11,7 +11,7 @@ use crate::facts::Facts;
 use crate::jobs::log::JobLog;
 
 /// A stream or a view as this node's copy of the catalog has it.
-pub(crate) fn listed(facts: &Facts, id: NameId) -> Option<&Name> {
+pub fn listed(facts: &Facts, id: NameId) -> Option<&Name> {
     facts.catalog.state()?.name(id)
 }
 
@@ -32,7 +32,7 @@ fn of_stream(job: JobId, log: &JobLog) -> Option<Name> {
 }
 
 /// What the log of a stream says, as far as this node's copy of the catalog lacks it.
-pub(crate) fn unreported(facts: &Facts, job: JobId) -> Vec<Name> {
+pub fn unreported(facts: &Facts, job: JobId) -> Vec<Name> {
     let is_behind = |id, state| listed(facts, id).is_none_or(|known| known.state < state);
     let (log, mut names) = (facts.jobs.get(job), Vec::new());
     if let Some((log, stream)) = log.and_then(|log| Some((log, of_stream(job, log)?))) {
@@ -93,7 +93,7 @@ pub(crate) fn reserve_stream(facts: &Facts, spec: &JobSpec, is_of_sql: bool) -> 
 }
 
 /// The change that has to come before the definition of a new view.
-pub(crate) fn reserve_view(facts: &Facts, job: JobId, view: ViewId, name: &str) -> Option<Change> {
+pub fn reserve_view(facts: &Facts, job: JobId, view: ViewId, name: &str) -> Option<Change> {
     let name = of_stream(job, facts.jobs.get(job)?)?.of_view(view, name, NameState::Reserved);
     needed(facts, Change::Reserve { name, is_of_sql: true })
 }
@@ -115,7 +115,7 @@ pub(crate) fn loss(facts: &Facts, id: NameId) -> Option<Conflict> {
 }
 
 /// Whether a new view may keep an id: the catalog has reserved that id, or can still do so.
-pub(crate) fn is_usable(facts: &Facts, job: JobId, view: ViewId) -> bool {
+pub fn is_usable(facts: &Facts, job: JobId, view: ViewId) -> bool {
     match listed(facts, NameId { stream: job, view: Some(view) }) {
         Some(name) => name.state == NameState::Reserved,
         None => Some(view) > last_view(facts, job),
@@ -123,11 +123,11 @@ pub(crate) fn is_usable(facts: &Facts, job: JobId, view: ViewId) -> bool {
 }
 
 /// The greatest id of a view that the catalog has for a stream.
-pub(crate) fn last_view(facts: &Facts, job: JobId) -> Option<ViewId> {
+pub fn last_view(facts: &Facts, job: JobId) -> Option<ViewId> {
     facts.catalog.state()?.last_view(job)
 }
 
 /// Whether the catalog has dropped a stream or a view.
-pub(crate) fn is_dropped(facts: &Facts, id: NameId) -> bool {
+pub fn is_dropped(facts: &Facts, id: NameId) -> bool {
     listed(facts, id).is_some_and(|name| name.state == NameState::Dropped)
 }

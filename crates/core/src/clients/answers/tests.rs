@@ -9,11 +9,10 @@ use cortado_protocol::stream::{StreamResponse, StreamStatus};
 use cortado_protocol::{Edge, NodeId};
 
 use super::*;
-use crate::facts::tests::facts_of;
 use crate::jobs::purpose::Purpose;
 use crate::jobs::task::TaskOutput;
 use crate::outbox::Out;
-use crate::testing::{node, own_jobs, reach, restore, sent, spec_of};
+use crate::testing::{facts_of, node, own_jobs, reach, restore, sent, spec_of};
 
 /// Node `a` of three, the coordinator of a job. Clients ask it through `b`.
 struct Bench {

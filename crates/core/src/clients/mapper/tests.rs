@@ -8,10 +8,9 @@ use cortado_protocol::stream::StreamHeader;
 
 use super::*;
 use crate::effect::Effect;
-use crate::facts::tests::facts_of;
 use crate::jobs::task::{TaskOutput, execute};
 use crate::outbox::Out;
-use crate::testing::{node, plan_all, reach, spec_of};
+use crate::testing::{facts_of, node, plan_all, reach, spec_of};
 
 const JOB: JobId = JobId(1);
 

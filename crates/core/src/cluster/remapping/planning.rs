@@ -103,8 +103,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::facts::tests::facts_of;
-    use crate::testing::node;
+    use crate::testing::{facts_of, node};
 
     /// The facts of `a` in a cluster of so many members, of which the last ones are silent.
     fn cluster(members: usize, silent: usize) -> Facts {

@@ -9,11 +9,10 @@ use cortado_protocol::peer::{Admission, EdgeCoverage, PeerMessage};
 use cortado_protocol::{Coverage, Slot};
 
 use super::*;
-use crate::facts::tests::facts_of;
 use crate::jobs::log::job_entry;
 use crate::jobs::progress::Step;
 use crate::outbox::Out;
-use crate::testing::{node, own_jobs, reach, restore, sent, spec_of};
+use crate::testing::{facts_of, node, own_jobs, reach, restore, sent, spec_of};
 
 /// Requests for tasks: the worker, the attempt and the slots.
 type Asked = (NodeId, u64, SlotSet);

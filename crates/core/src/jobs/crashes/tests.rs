@@ -5,9 +5,8 @@ use cortado_protocol::crash::Cause;
 use cortado_protocol::job::{JobSpec, Manifest};
 
 use super::*;
-use crate::facts::tests::facts_of;
 use crate::jobs::log::job_entry;
-use crate::testing::{node, reach, spec_of};
+use crate::testing::{facts_of, node, reach, spec_of};
 
 const JOB: JobId = JobId(1);
 

@@ -3,8 +3,7 @@
 use cortado_protocol::job::JobEntry;
 
 use super::*;
-use crate::facts::tests::facts_of;
-use crate::testing::{node, own_jobs, sent, spec_of};
+use crate::testing::{facts_of, node, own_jobs, sent, spec_of};
 
 /// A node that coordinates a job without a sign of life for its time to live.
 struct Bench {

@@ -6,12 +6,11 @@ use cortado_protocol::{EntryKey, META_SLOT};
 use cortado_stream::views::{FoldRequest, Scope};
 
 use super::*;
-use crate::facts::tests::facts_of;
 use crate::jobs::log::up_to;
 use crate::outbox::Out;
 use crate::storage::record::RecordRef;
 use crate::streams::task::slots::FoldTask;
-use crate::testing::{node, reach, restore, sent, spec_of};
+use crate::testing::{facts_of, node, reach, restore, sent, spec_of};
 
 const JOB: JobId = JobId(1);
 

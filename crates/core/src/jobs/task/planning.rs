@@ -31,7 +31,7 @@ pub struct Planning {
 
 /// Plannings with equal keys have equal outcomes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct PlanKey {
+pub struct PlanKey {
     pub(crate) job: JobId,
     pub(crate) text_hash: u64,
     pub(crate) budget: Budget,

@@ -2,10 +2,8 @@
 
 use cortado_engine::sql::{Catalog, Parameter, Query, Work, prepare};
 use cortado_protocol::Rules;
-use cortado_protocol::stream::{SchemaFile, StreamRequest};
 
 use super::*;
-use crate::testing::spec_of;
 
 impl Bench {
     fn holding_plans() -> Self {
@@ -71,22 +69,4 @@ fn a_plan_beyond_the_budget_is_refused_unless_it_was_accepted_before() {
     assert_eq!(bench.release_plans(), 1);
     assert!(bench.core.facts.plan_of(spec.job).is_some());
     assert!(bench.core.coordination.has(spec.job));
-}
-
-#[test]
-fn a_schema_set_is_written_when_a_task_has_compiled_it() {
-    let mut bench = Bench::holding_plans();
-    let job = spec(&mut bench.core).job;
-    let plan = "name = 's'\n[stream]\nid = 'i'\ntime = 't'\n[[windows]]\noutput = 'w'\nevery = '1s'\ngroup_by = ['g']";
-    let spec = JobSpec { plan_toml: plan.to_owned(), tables: Vec::new(), ..spec_of(job) };
-    bench.input(request_of(1, ClientRequest::Submit(spec)));
-    bench.release_plans();
-    bench.store_all();
-    let files = vec![SchemaFile { name: "e.json".to_owned(), text: "{}".to_owned() }];
-    bench.input(request_of(
-        2,
-        ClientRequest::Stream(job, StreamRequest::PutSchemas { set: 0, files }),
-    ));
-    assert!(bench.appends.is_empty());
-    assert_eq!((bench.release_plans(), bench.appends.len()), (1, 1));
 }

@@ -150,7 +150,7 @@ fn a_node_with_another_w_than_most_takes_no_roles_and_acknowledges_nothing() {
 #[test]
 fn an_unknown_message_is_acknowledged_and_returned_and_its_client_gets_an_error() {
     let mut old = Bench::alone(1);
-    old.core = Core::new(Config { protocols: OLD, ..config("a", 1) });
+    old.core = Core::new(Config { protocols: OLD, ..config("a", 1) }, NoStreams);
     old.sees(&["a", "b", "c"]);
     old.meets("b");
     let head = Bytes::from_static(&[0, 0, 200, 1]);

@@ -8,11 +8,10 @@ use cortado_protocol::{Edge, META_SLOT, Slot};
 use super::done::holds;
 use super::*;
 use crate::effect::Effect;
-use crate::facts::tests::facts_of;
 use crate::outbox::Out;
 use crate::storage::ledger::index::Location;
 use crate::storage::record::RecordRef;
-use crate::testing::{hello, node, sent};
+use crate::testing::{facts_of, hello, node, sent};
 
 const JOB: JobId = JobId(1);
 

@@ -35,7 +35,7 @@ pub(crate) enum Comparison {
 
 /// One edge of one job.
 #[derive(Clone, Default)]
-pub(crate) struct EdgeIndex {
+pub struct EdgeIndex {
     /// By number / 64, in order.
     chunks: Vec<(u64, Chunk)>,
     /// Number of records on their way into the log.
@@ -101,7 +101,7 @@ impl EdgeIndex {
     }
 
     /// The first number that is not retired.
-    pub(crate) fn floor(&self) -> u64 {
+    pub fn floor(&self) -> u64 {
         self.stream.as_ref().map_or(0, |stream| stream.floor)
     }
 
@@ -328,12 +328,12 @@ impl EdgeIndex {
     }
 
     /// The numbers whose meta slot is durable here.
-    pub(crate) fn meta(&self) -> &Coverage {
+    pub fn meta(&self) -> &Coverage {
         &self.meta
     }
 
     /// Numbers from `from` on whose meta slot is durable here, and the records, in number order.
-    pub(crate) fn meta_from(&self, from: u64) -> impl Iterator<Item = (u64, RecordRef)> + '_ {
+    pub fn meta_from(&self, from: u64) -> impl Iterator<Item = (u64, RecordRef)> + '_ {
         let of_meta = self.within(from..u64::MAX).filter(|(_, _, slots)| slots.contains(META_SLOT));
         of_meta.filter_map(|(number, held, _)| Some((number, held.durable()?)))
     }
@@ -381,7 +381,7 @@ impl EdgeIndex {
     }
 
     /// The fingerprint of a durable record of this number.
-    pub(crate) fn fingerprint(&self, number: u64, record: RecordRef) -> Option<Fingerprint> {
+    pub fn fingerprint(&self, number: u64, record: RecordRef) -> Option<Fingerprint> {
         let (held, slots) =
             self.of_number(number).find(|(held, _)| held.durable() == Some(record))?;
         held.fingerprint(slots)
@@ -403,14 +403,14 @@ impl EdgeIndex {
     }
 
     /// Whether a record of these slots is on its way into the log.
-    pub(crate) fn has_pending(&self, slots: SlotSet) -> bool {
+    pub fn has_pending(&self, slots: SlotSet) -> bool {
         let pending =
             |(_, held, of): (u64, &Held, SlotSet)| !held.is_durable() && !of.and(slots).is_empty();
         self.pending > 0 && self.within(0..u64::MAX).any(pending)
     }
 
     /// Numbers from `from` on whose meta slot is durable here, and their sources, in number order.
-    pub(crate) fn sources(&self, from: u64) -> impl Iterator<Item = (u64, Source)> + '_ {
+    pub fn sources(&self, from: u64) -> impl Iterator<Item = (u64, Source)> + '_ {
         self.within(from..u64::MAX)
             .filter(|(_, held, slots)| held.is_durable() && slots.contains(META_SLOT))
             .map(|(number, held, _)| (number, held.source))

@@ -7,8 +7,8 @@ use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::{Coverage, LogId, Slot};
 
 use super::*;
-use crate::config::tests::config;
 use crate::outbox::Out;
+use crate::testing::config;
 
 const JOB: JobId = JobId(1);
 

@@ -14,10 +14,12 @@ use crate::storage::record::Located;
 /// Some entries of an edge of outputs, which begin and end with whole rounds.
 #[derive(Debug)]
 pub struct Archived {
-    pub(crate) edge: Edge,
-    pub(crate) numbers: Range<u64>,
+    /// The edge.
+    pub edge: Edge,
+    /// The numbers of the entries.
+    pub numbers: Range<u64>,
     /// The parts that have them, in order.
-    pub(crate) parts: Vec<Located>,
+    pub parts: Vec<Located>,
 }
 
 impl Archived {

@@ -18,19 +18,24 @@ use crate::streams::log::StoredSets;
 
 /// Makes the parts for some batches and older parts.
 #[derive(Debug)]
-pub struct Packing {
-    pub(crate) plan: Arc<StreamPlan>,
-    pub(crate) terms: PartTerms,
-    pub(crate) layout: u64,
-    /// Their meta slots, and the answers of their other slots.
-    pub(crate) sources: Vec<Located>,
-    pub(crate) answers: Vec<(Slot, Bytes)>,
-    pub(crate) sets: StoredSets,
+pub struct Assembling {
+    /// The stream.
+    pub plan: Arc<StreamPlan>,
+    /// What the parts keep, and how large their blocks are.
+    pub terms: PartTerms,
+    /// The columns that the parts store.
+    pub layout: u64,
+    /// Their meta slots.
+    pub sources: Vec<Located>,
+    /// The answers of their other slots.
+    pub answers: Vec<(Slot, Bytes)>,
+    /// The stream's schema sets, which explain dead letters.
+    pub sets: StoredSets,
     /// The time of the newest event, from which dead letters age.
-    pub(crate) until_ms: i64,
+    pub until_ms: i64,
 }
 
-impl Packing {
+impl Assembling {
     pub(super) fn run(self, records: &dyn Records) -> Result<Assembled, Stop> {
         let mut assembly = Assembly::default();
         for located @ (key, ..) in &self.sources {
@@ -62,15 +67,20 @@ impl Packing {
 /// Makes a part for some entries of an edge of outputs.
 #[derive(Debug)]
 pub struct Archiving {
-    pub(crate) edge: Edge,
-    pub(crate) numbers: std::ops::Range<u64>,
+    /// The edge of outputs.
+    pub edge: Edge,
+    /// Its entries that go into the part.
+    pub numbers: std::ops::Range<u64>,
     /// Those of these entries that may have rows, of which the part may take only the first ones. Or one older part, which has them all.
-    pub(crate) sources: Vec<Located>,
-    pub(crate) filter: Arc<RowFilter>,
-    pub(crate) fence: Option<Arc<Fence>>,
-    pub(crate) until_ms: i64,
+    pub sources: Vec<Located>,
+    /// The rows that are left out.
+    pub filter: Arc<RowFilter>,
+    /// The rounds that nobody reads.
+    pub fence: Option<Arc<Fence>>,
+    /// The time from which the part ages.
+    pub until_ms: i64,
     /// About the bytes of a part.
-    pub(crate) bytes: usize,
+    pub bytes: usize,
 }
 
 impl Archiving {

@@ -22,8 +22,9 @@ pub(super) const READ_BYTES: u64 = 32 << 20;
 #[derive(Debug)]
 pub struct Parts {
     /// That checkpoint if the coordinator has read it, or else the entries from its first one on.
-    pub(crate) checkpoint: Result<Arc<Checkpoint>, Vec<Located>>,
-    pub(crate) located: BTreeMap<Edge, Located>,
+    pub checkpoint: Result<Arc<Checkpoint>, Vec<Located>>,
+    /// Where this node has each part.
+    pub located: BTreeMap<Edge, Located>,
 }
 
 pub(super) fn unreadable(error: impl std::fmt::Display) -> Stop {

@@ -83,7 +83,7 @@ pub enum Change {
 }
 
 /// Dead letters by class of their reasons.
-pub(crate) type Reasons = BTreeMap<Reason, u64>;
+pub type Reasons = BTreeMap<Reason, u64>;
 
 /// The parts of a summary that a coordinator keeps.
 #[derive(Clone, Debug)]
@@ -128,7 +128,8 @@ pub struct PublishedBatch {
 }
 
 impl PublishedBatch {
-    pub(crate) fn new(edge: Edge, numbers: RangeInclusive<u64>, batch: OutputBatch) -> Self {
+    /// A round without its rows.
+    pub fn new(edge: Edge, numbers: RangeInclusive<u64>, batch: OutputBatch) -> Self {
         Self { edge, numbers, batch: OutputBatch { rows: Vec::new(), ..batch } }
     }
 }
@@ -177,11 +178,11 @@ pub enum Packing {
 /// A round has to be one entry, and does not fit into one.
 #[derive(Debug, thiserror::Error)]
 #[error("a round of this size needs protocol 23: finish the upgrade (see `cortado nodes`)")]
-pub(crate) struct RoundTooLarge;
+pub struct RoundTooLarge;
 
 impl Packing {
     /// Encodes a round.
-    pub(crate) fn pack(self, batch: OutputBatch) -> Result<EncodedRound, RoundTooLarge> {
+    pub fn pack(self, batch: OutputBatch) -> Result<EncodedRound, RoundTooLarge> {
         let limit = if let Self::Parts(limit) = self { limit } else { ENTRY_BYTES / 2 };
         let round = EncodedRound::new(batch, limit);
         match self {

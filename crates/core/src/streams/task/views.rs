@@ -74,22 +74,31 @@ pub enum ViewTask {
 /// The input of [`ViewTask::Absorb`].
 #[derive(Debug)]
 pub struct Absorbing {
-    pub(crate) answers: Vec<(Slot, Bytes)>,
-    pub(crate) views: Vec<Arc<StoredView>>,
-    pub(crate) stamp: u64,
+    /// The answer of each slot.
+    pub answers: Vec<(Slot, Bytes)>,
+    /// The views of the fold, in its order.
+    pub views: Vec<Arc<StoredView>>,
+    /// The stamp of the new runs.
+    pub stamp: u64,
     /// The conflicts as of this cut are published.
-    pub(crate) told: Cut,
-    pub(crate) pattern: OutputBatch,
+    pub told: Cut,
+    /// The pattern for the output batches with conflicts.
+    pub pattern: OutputBatch,
 }
 
 /// A view, and where this node's log has the segments of some of its runs.
 #[derive(Debug)]
 pub struct Segments {
-    pub(crate) job: JobId,
-    pub(crate) view: Arc<StoredView>,
-    pub(crate) located: BTreeMap<(Edge, u64), Located>,
-    pub(crate) step_bytes: usize,
-    pub(crate) jumps: Jumps,
+    /// The stream.
+    pub job: JobId,
+    /// The view whose runs they are.
+    pub view: Arc<StoredView>,
+    /// The segments, by edge and number.
+    pub located: BTreeMap<(Edge, u64), Located>,
+    /// About the most bytes that one step reads.
+    pub step_bytes: usize,
+    /// The jumps of revisions after restores.
+    pub jumps: Jumps,
 }
 
 impl From<TreeError> for Stop {

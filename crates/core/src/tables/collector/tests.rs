@@ -6,10 +6,9 @@ use cortado_protocol::table::LoadId;
 use cortado_protocol::{Edge, EntryKey};
 
 use super::*;
-use crate::facts::tests::facts_of;
 use crate::outbox::Outbox;
 use crate::tables::surroundings;
-use crate::testing::restore;
+use crate::testing::{facts_of, restore};
 
 /// A lone node with a catalog, and the one part on its disk.
 struct Node {

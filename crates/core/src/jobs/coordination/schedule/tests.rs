@@ -4,8 +4,7 @@ use cortado_protocol::Rules;
 use cortado_protocol::job::JobSpec;
 
 use super::*;
-use crate::facts::tests::facts_of;
-use crate::testing::{node, own_jobs, reach, sent, spec_of};
+use crate::testing::{facts_of, node, own_jobs, reach, sent, spec_of};
 
 const MIB: u64 = 1 << 20;
 

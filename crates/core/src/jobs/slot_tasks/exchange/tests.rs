@@ -3,10 +3,9 @@
 use cortado_protocol::Rules;
 
 use super::*;
-use crate::facts::tests::facts_of;
 use crate::jobs::log::BoundPlan;
 use crate::outbox::Out;
-use crate::testing::{node, spec_of};
+use crate::testing::{facts_of, node, spec_of};
 
 const JOB: JobId = JobId(1);
 const PRODUCER: u64 = 3;

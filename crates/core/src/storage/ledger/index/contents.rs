@@ -45,7 +45,7 @@ impl EdgeIndex {
     }
 
     /// Whether a member has the same contents as the meta slot here.
-    pub(crate) fn agrees_with(&self, holding: &Holding) -> bool {
+    pub fn agrees_with(&self, holding: &Holding) -> bool {
         let mut own = Content::default();
         for (.., content) in self.contents(&holding.numbers).filter(|(_, _, has_meta, _)| *has_meta)
         {

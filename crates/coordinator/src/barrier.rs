@@ -1,0 +1,230 @@
+//! The read barrier: finds the batches that a query has to wait for.
+//!
+//! An acknowledged batch has its summary on W disks, so any N − W + 1 members know of it. The members are asked twice,
+//! because a copy that is handed off meanwhile may be in no answer of one round. Queries that come at one time share
+//! their rounds.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
+use std::time::Duration;
+
+use cortado_core::PlantedBug;
+use cortado_core::coordinator::{Facts, Held, Origin, Outbox};
+use cortado_protocol::peer::PeerMessage;
+use cortado_protocol::view::ViewId;
+use cortado_protocol::{Edge, JobId, NodeId};
+use cortado_stream::Cut;
+
+/// Time after which a query is told what it waits for. Its entry node waits a little longer.
+const PATIENCE: Duration = Duration::from_millis(2_500);
+/// Time for which queries wait for a missing batch before its publisher is sealed.
+const GAP_PATIENCE: Duration = Duration::from_secs(2);
+/// How often the members are asked.
+const ROUNDS: u8 = 2;
+/// Most queries that wait.
+const QUERIES: usize = 1_024;
+
+/// What a query reads.
+#[derive(Default)]
+pub(super) struct Scope {
+    pub(super) views: Vec<ViewId>,
+    /// The times of its events.
+    pub(super) times: Range<i64>,
+}
+
+/// A request for a snapshot.
+pub(super) struct Query {
+    pub(super) origin: Origin,
+    id: u64,
+    pub(super) scope: Scope,
+    since: Duration,
+    /// The rounds that began after it came, and have ended.
+    rounds: u8,
+    is_in_round: bool,
+    held: Held,
+}
+
+/// The queries of one stream that wait.
+#[derive(Default)]
+pub(super) struct Queries {
+    all: Vec<Query>,
+    /// Overdue queries that had passed the barrier, oldest first. Their clients ask again.
+    passed: VecDeque<Query>,
+    /// The number of the round in progress, and the members that have answered.
+    round: u64,
+    answered: BTreeSet<NodeId>,
+    /// The first batch of each publisher that queries have waited for, and since when.
+    gaps: BTreeMap<Edge, (u64, Duration)>,
+}
+
+impl Query {
+    /// What it has to include, once that is known.
+    pub(super) fn needs(&self) -> Option<&Held> {
+        (self.rounds >= ROUNDS).then_some(&self.held)
+    }
+
+    pub(super) fn is_overdue(&self, now: Duration) -> bool {
+        now >= self.since + PATIENCE
+    }
+}
+
+impl Queries {
+    pub(super) fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
+    /// Adds a query; returns whether there is room.
+    pub(super) fn add(&mut self, facts: &Facts, origin: Origin, id: u64, scope: Scope) -> bool {
+        if self.all.len() >= QUERIES {
+            return false;
+        }
+        let earlier = self
+            .passed
+            .iter()
+            .position(|query| query.id == id)
+            .and_then(|at| self.passed.remove(at));
+        let has_passed = earlier.is_some() || facts.config.planted == Some(PlantedBug::SkipBarrier);
+        let (rounds, held) = (
+            if has_passed { ROUNDS } else { 0 },
+            earlier.map(|query| query.held).unwrap_or_default(),
+        );
+        self.all.push(Query {
+            origin,
+            id,
+            scope,
+            since: facts.now,
+            rounds,
+            is_in_round: false,
+            held,
+        });
+        true
+    }
+
+    /// Keeps the barrier of an overdue query. One with batches that were not `read` is taken anew, since their only
+    /// holder may be gone.
+    pub(super) fn keep(&mut self, query: Query, read: &Cut) {
+        if query.needs().is_some_and(|held| read.reaches(&held.ends)) {
+            self.passed.drain(..self.passed.len().saturating_sub(QUERIES));
+            self.passed.push_back(query);
+        }
+    }
+
+    /// Begins a round if queries need one, and notes which batches beyond those that were `read` they wait for.
+    pub(super) fn go_on(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, read: &Cut) {
+        if !self.all.iter().any(|query| query.is_in_round)
+            && self.all.iter().any(|query| query.needs().is_none())
+        {
+            self.all.iter_mut().for_each(|query| query.is_in_round = query.needs().is_none());
+            (self.round, self.answered) = (out.fresh_id(), BTreeSet::new());
+            out.send_to_all(
+                facts.members.reachable.iter().copied(),
+                &PeerMessage::AskHeld { job, round: self.round },
+            );
+        }
+        self.gaps.retain(|edge, (number, _)| read.of(*edge) == *number);
+        for Held { ends, .. } in self.all.iter_mut().map(|query| &mut query.held) {
+            let counting = |(edge, end): (Edge, u64)| {
+                (edge, facts.seal(job, edge).map_or(end, |seal| seal.end.min(end)))
+            };
+            *ends = ends.edges().map(counting).collect();
+            for (edge, _) in ends.edges().filter(|(edge, end)| read.of(*edge) < *end) {
+                self.gaps.entry(edge).or_insert((read.of(edge), facts.now));
+            }
+        }
+    }
+
+    /// Gives up the round in progress.
+    pub(super) fn count_again(&mut self) {
+        self.all.iter_mut().for_each(|query| query.is_in_round = false);
+    }
+
+    /// A member answers.
+    pub(super) fn heard(&mut self, facts: &Facts, from: NodeId, round: u64, held: &Held) {
+        if round != self.round {
+            return;
+        }
+        self.answered.insert(from);
+        let is_enough = facts.are_read_quorum(&self.answered);
+        for query in self.all.iter_mut().filter(|query| query.is_in_round) {
+            query.held.ends.join(&held.ends);
+            query.held.retired_ms = query.held.retired_ms.max(held.retired_ms);
+            (query.rounds, query.is_in_round) = (query.rounds + u8::from(is_enough), !is_enough);
+        }
+    }
+
+    /// Whether some query waits for no batch beyond this cut.
+    pub(super) fn need_only(&self, cut: &Cut) -> bool {
+        self.all.iter().filter_map(Query::needs).any(|held| cut.reaches(&held.ends))
+    }
+
+    /// The publishers' ends that queries wait for.
+    pub(super) fn wanted(&self) -> Cut {
+        self.all.iter().flat_map(|query| query.held.ends.edges()).collect()
+    }
+
+    /// Whether queries have waited for long for the batch with this number.
+    pub(super) fn are_held_up(&self, now: Duration, edge: Edge, number: u64) -> bool {
+        self.gaps
+            .get(&edge)
+            .is_some_and(|(first, since)| *first == number && now >= *since + GAP_PATIENCE)
+    }
+
+    /// Removes some queries.
+    pub(super) fn take(&mut self, mut which: impl FnMut(&Query) -> bool) -> Vec<Query> {
+        self.all.extract_if(.., |query| which(query)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cortado_core::testing::{enrol, facts_of, outbox};
+
+    use super::*;
+
+    fn cut(batches: u64) -> Cut {
+        [(Edge::publisher("p", 0), batches)].into_iter().collect()
+    }
+
+    /// Node `a` of three with W = 2, and a query with the id 7.
+    fn begin() -> (Facts, Outbox, Queries) {
+        let (mut facts, mut queries) = (facts_of(&["a", "b", "c"]), Queries::default());
+        enrol(&mut facts);
+        assert!(queries.add(&facts, (facts.config.node, 1), 7, Scope::default()));
+        (facts, outbox(), queries)
+    }
+
+    fn answer(facts: &Facts, out: &mut Outbox, queries: &mut Queries, answers: &[(&str, u64)]) {
+        queries.go_on(facts, out, JobId(1), &Cut::default());
+        for (node, batches) in answers {
+            queries.heard(
+                facts,
+                node.parse().unwrap(),
+                queries.round,
+                &Held { ends: cut(*batches), retired_ms: None },
+            );
+        }
+    }
+
+    #[test]
+    fn a_query_waits_for_what_two_of_three_members_hold_in_two_rounds() {
+        let (facts, mut out, mut queries) = begin();
+        answer(&facts, &mut out, &mut queries, &[("a", 3), ("b", 5)]);
+        answer(&facts, &mut out, &mut queries, &[("a", 3), ("a", 3)]);
+        assert!(!queries.need_only(&cut(9)));
+        answer(&facts, &mut out, &mut queries, &[("c", 4)]);
+        assert!(queries.need_only(&cut(5)) && !queries.need_only(&cut(4)));
+    }
+
+    #[test]
+    fn only_a_repeated_request_keeps_its_barrier() {
+        let (facts, mut out, mut queries) = begin();
+        (0..ROUNDS).for_each(|_| answer(&facts, &mut out, &mut queries, &[("a", 5), ("b", 5)]));
+        let overdue = queries.take(|_| true).remove(0);
+        queries.keep(overdue, &cut(9));
+
+        queries.add(&facts, (facts.config.node, 2), 8, Scope::default());
+        assert!(!queries.need_only(&cut(9)));
+        queries.add(&facts, (facts.config.node, 3), 7, Scope::default());
+        assert!(queries.need_only(&cut(5)) && !queries.need_only(&cut(4)));
+    }
+}

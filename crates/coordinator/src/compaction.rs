@@ -1,0 +1,281 @@
+//! Compacts a stream: turns its batches and its old outputs into [parts](cortado_stream::compaction), in steps that
+//! take turns with the other duties. The next checkpoint commits the parts.
+
+mod planning;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cortado_core::Located;
+use cortado_core::coordinator::{Archiving, Assembling, Facts, Outbox, StreamTask};
+use cortado_protocol::entry::{Entry, Source};
+use cortado_protocol::limits::{BATCH_BYTES, ENTRY_BYTES};
+use cortado_protocol::view::BatchSet;
+use cortado_protocol::{Coverage, Edge, EntryKey, JobId, PartOf, Slot, SlotSet};
+use cortado_stream::batch_set::{self, whole};
+use cortado_stream::compaction::{Assembled, Holds, NewPart, PartInfo, PartTerms};
+use cortado_stream::views::{Scope, Tree};
+
+use self::planning::Planned;
+use super::reading;
+use super::state::compacting::{self, Compacting};
+use super::stream::{Step, Stream};
+
+/// Pause between two looks for work, and after a compaction that has failed.
+const LOOK_EVERY: Duration = Duration::from_millis(200);
+const RETRY_AFTER: Duration = Duration::from_secs(20);
+/// So many failed steps in a row end a compaction.
+const FAILURES: u8 = 5;
+
+/// Where this node has the meta slots of some entries; `None` while it lacks one.
+fn sources(facts: &Facts, job: JobId, batches: &BatchSet) -> Option<Vec<Located>> {
+    let located = facts.located(job, Vec::from_iter(batches.clone()).iter(), SlotSet::META);
+    (located.len() as u64 == batches.values().map(Coverage::count).sum::<u64>()).then_some(located)
+}
+
+impl Stream {
+    /// Begins the next step of a compaction, if one runs or is due; returns whether it does.
+    pub(super) fn compact(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> bool {
+        let (gone, is_stopping) = (self.state.gone_before(), facts.jobs[job].stream().stopping);
+        let is_over = |compacting: &mut Box<Compacting>| {
+            compacting.checkpoint_ms != gone || compacting.failures >= FAILURES || is_stopping
+        };
+        if self.state.compacting.take_if(is_over).is_some_and(|ended| ended.failures >= FAILURES) {
+            self.compact_at = facts.now + RETRY_AFTER;
+        }
+        if self.plan.has_columns() && self.state.manifest().is_none()
+            || self.state.newest_set() > self.set.unwrap_or(0)
+        {
+            return false;
+        }
+        if self.state.compacting.is_none() && facts.now >= self.compact_at {
+            let planned = self.plan_compaction(facts, job);
+            self.state
+                .views
+                .live
+                .iter_mut()
+                .for_each(|live| live.is_awaited = matches!(planned, Planned::Waits));
+            match planned {
+                Planned::Nothing => self.compact_at = facts.now + LOOK_EVERY,
+                Planned::Waits => {}
+                Planned::Begins(compacting) => self.state.compacting = Some(compacting),
+            }
+        }
+        self.advance_compaction();
+        // Rows come last, when all dead letters that go are known.
+        match self.state.compacting() {
+            Some(compacting) if compacting.todo.is_empty() => {
+                self.archive(facts, out, job).is_some()
+            }
+            Some(_) => self.pack(facts, out, job).is_some(),
+            None => false,
+        }
+    }
+
+    /// Moves the runs of the views out of the entries that go, and notes when nothing is left to do.
+    fn advance_compaction(&mut self) {
+        let until_ms = self.state.until_ms();
+        let Some(compacting) =
+            self.state.compacting.as_mut().filter(|compacting| !compacting.is_complete)
+        else {
+            return;
+        };
+        let has_moved_runs = self.state.views.live.as_mut().is_none_or(|live| {
+            let manifest = &mut live.manifest;
+            let is_old = |(edge, numbers): &(Edge, Coverage)| {
+                numbers.iter().next() < compacting.output_floors.get(edge).copied()
+                    && !numbers.is_empty()
+            };
+            let has_old_runs =
+                |tree: &Tree| tree.live_runs().flat_map(|run| &run.logged).any(is_old);
+            if compacting.views.is_empty() {
+                // A successor may have taken over runs since it has moved its own.
+                let is_due = |tree: &Tree| {
+                    tree.sweep.is_none() && tree.compactions.is_empty() && has_old_runs(tree)
+                };
+                compacting.views.extend(
+                    manifest.trees.iter().filter(|(_, tree)| is_due(tree)).map(|(view, _)| *view),
+                );
+            }
+            compacting
+                .views
+                .retain(|view| !manifest.begin_major_compaction(*view, &self.plan, until_ms));
+            compacting.views.is_empty()
+                && !manifest.has_major_compaction()
+                && !manifest.trees.values().any(has_old_runs)
+        });
+        compacting.is_complete =
+            compacting.todo.is_empty() && compacting.outputs.is_empty() && has_moved_runs;
+    }
+
+    fn part_terms(&self, compacting: &Compacting) -> PartTerms {
+        let retired_ms = self.state.retired_ms().map_or(i64::MIN, |at| self.plan.last_end_by(at));
+        PartTerms {
+            retired_ms,
+            erased_ms: self.erased_ms(),
+            kept_ms: retired_ms.saturating_sub(self.plan.reach_ms()),
+            step_ms: self.plan.retention_step_ms(),
+            block_bytes: (ENTRY_BYTES / 2 / self.slots.len().max(1)).min(BATCH_BYTES),
+            letters: compacting.letters.clone(),
+        }
+    }
+
+    fn begin_step(&mut self, facts: &Facts, job: JobId, input: BatchSet) {
+        let batches = input.iter().filter(|(edge, _)| edge.is_publisher());
+        let hashes = batches.flat_map(|(edge, numbers)| {
+            let hash = |number| {
+                Some((
+                    *edge,
+                    number,
+                    facts.ledger.edge(job, *edge)?.sources(number).next()?.1.content,
+                ))
+            };
+            numbers.iter().filter_map(hash)
+        });
+        if let Some(compacting) = &mut self.state.compacting {
+            compacting.step = Some(compacting::Step {
+                hashes: hashes.collect(),
+                input,
+                ..compacting::Step::default()
+            });
+        }
+    }
+
+    /// Begins to pack the next events or dead letters, unless this node lacks some.
+    fn pack(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Option<()> {
+        let compacting = self.state.compacting()?;
+        let (letters, events): (BatchSet, BatchSet) = compacting
+            .todo
+            .clone()
+            .into_iter()
+            .partition(|(edge, _)| edge.holds() == Some(PartOf::Letters));
+        let next = if events.is_empty() { &letters } else { &events };
+        let (batches, _) = self.first_of(facts, job, next, facts.config.memory.stream_part());
+        sources(facts, job, &batches)?;
+        let (cut, scope) = (compacting.cut.clone(), Scope::Compact(self.part_terms(compacting)));
+        self.begin_step(facts, job, batches.clone());
+        if events.is_empty() {
+            return self.assemble(facts, out, job, Vec::new());
+        }
+        let request = self.fold_request(
+            facts.jobs[job].stream(),
+            cut,
+            batches,
+            &self.state.index.all_panes(),
+            scope,
+        );
+        self.ask_slots(facts, out, job, &request);
+        Some(())
+    }
+
+    /// Begins the task that makes parts from the answers of the slots.
+    pub(super) fn assemble(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        answers: Vec<(Slot, Bytes)>,
+    ) -> Option<()> {
+        let (compacting, log) = (self.state.compacting()?, facts.jobs[job].stream());
+        let packing = Assembling {
+            plan: Arc::clone(&self.plan),
+            terms: self.part_terms(compacting),
+            layout: self.layout(log),
+            sources: sources(facts, job, &compacting.step.as_ref()?.input)?,
+            answers,
+            sets: log.schemas.clone(),
+            until_ms: self.state.until_ms(),
+        };
+        self.run_step(out, job, StreamTask::Pack(Box::new(packing)));
+        Some(())
+    }
+
+    /// Begins to pack the next entries of outputs, or to filter an older part of them.
+    fn archive(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Option<()> {
+        let (state, compacting) = (&self.state, self.state.compacting()?);
+        let (&source, left) = compacting.outputs.first_key_value()?;
+        let first = left.iter().next()?;
+        let next = first..left.end().min(first + facts.config.memory.stream_tail());
+        let read = batch_set::minus(
+            &[(source, Coverage::range(next.start, next.end))].into(),
+            &state.rowless,
+        );
+        let (edge, numbers, until_ms) = match state.compacted().parts.get(&source) {
+            Some(PartInfo { holds: Holds::Rows { edge, numbers, .. }, until_ms, .. }) => {
+                (*edge, numbers.clone(), *until_ms)
+            }
+            _ => (source, next, state.until_ms()),
+        };
+        let archiving = Archiving {
+            edge,
+            numbers,
+            sources: sources(facts, job, &read)?,
+            filter: Arc::clone(&compacting.rows),
+            fence: state.fence(),
+            until_ms,
+            bytes: facts.config.memory.round_part,
+        };
+        self.begin_step(facts, job, BatchSet::from_iter(source.is_part().then(|| whole(source))));
+        self.run_step(out, job, StreamTask::Archive(Box::new(archiving)));
+        Some(())
+    }
+
+    /// The task of a step has ended: gives its parts their edges, and stores them.
+    pub(super) fn store_parts(&mut self, facts: &Facts, job: JobId, mut outcome: Assembled) {
+        let generation = facts.retention.generation(job).max(self.state.promised_generation());
+        let Some(step) =
+            self.state.compacting.as_mut().and_then(|compacting| compacting.step.as_mut())
+        else {
+            return;
+        };
+        let entries = Vec::from_iter(outcome.parts.drain(..).map(|NewPart { info, deltas }| {
+            self.parts_written += 1;
+            let edge = Edge::part(info.kind(), generation, (self.edge, self.parts_written));
+            let slots = if info.kind() == PartOf::Events {
+                self.slots.or(SlotSet::META)
+            } else {
+                SlotSet::META
+            };
+            step.parts.push((edge, info));
+            Entry::new(EntryKey { job, edge, number: 0 }, Source::default(), slots, &deltas)
+        }));
+        step.outcome = outcome;
+        self.store(entries);
+    }
+
+    /// Stores the next one of the step's remaining parts. Without any, the step takes effect.
+    pub(super) fn store(&mut self, mut rest: Vec<Entry>) {
+        if let Some(entry) = rest.pop() {
+            self.step = Step::Store { entry, rest, sent: false };
+        } else {
+            (self.step, self.trouble) = (Step::Idle, None);
+            self.state.compacting.iter_mut().for_each(|compacting| compacting.commit_step());
+        }
+    }
+
+    /// No step is in progress. One that has not taken effect is taken again.
+    pub(super) fn end_compaction_step(&mut self) {
+        if let Some(compacting) = &mut self.state.compacting
+            && compacting.step.take().is_some()
+        {
+            compacting.failures += 1;
+        }
+    }
+
+    /// A part can't be stored, so the compaction ends. A retirement may make room.
+    pub(super) fn give_up_compaction(&mut self) {
+        self.state.compacting.iter_mut().for_each(|compacting| compacting.failures = FAILURES);
+    }
+
+    /// The entries that the compaction needs, and that are missing here.
+    pub(super) fn missing_of_compaction(&self, facts: &Facts, job: JobId) -> Vec<(Edge, Coverage)> {
+        let left = self
+            .state
+            .compacting()
+            .into_iter()
+            .flat_map(|compacting| compacting.todo.iter().chain(&compacting.outputs));
+        left.filter_map(|(edge, numbers)| reading::lacks(facts, job, (*edge, numbers.clone())))
+            .collect()
+    }
+}

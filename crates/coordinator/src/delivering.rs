@@ -1,0 +1,318 @@
+//! Webhooks: sends the rows of outputs in the order in which they were published, a few at a time. The
+//! positions are written down in output batches, so another coordinator continues from there. Each row is
+//! delivered at least once, or becomes a dead letter.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cortado_core::coordinator::{Facts, Outbox, Purpose, RowsWanted, StreamOutput, StreamTask};
+use cortado_core::task::{Task, TaskOutput};
+use cortado_core::{Effect, NotTaken, Target};
+use cortado_protocol::client::{ClientResponse, ErrorKind};
+use cortado_protocol::rights::Caller;
+use cortado_protocol::stream::{Place, Row, StreamResponse};
+use cortado_protocol::{Coverage, Edge, JobId, Rules, content_hash};
+use cortado_stream::OutputBatch;
+
+use super::deliveries::{Deliveries, Delivery, Sending};
+use super::stream::Stream;
+use super::{Streams, reading, requests};
+
+/// Rows that are sent to a webhook at the same time.
+const AT_ONCE: usize = 16;
+/// Most time between two writes of the positions.
+const SAVE_EVERY: Duration = Duration::from_secs(1);
+/// Time after which an attempt without an answer is given up, whatever the shell reports later.
+const PATIENCE: Duration = Duration::from_secs(60);
+/// Most dead letters in one batch. While so many wait, no more rows are read.
+const LETTERS: usize = 1_024;
+/// Longest pause that a receiver can ask for.
+const LONGEST_PAUSE: Duration = Duration::from_secs(3_600);
+/// Longest pause between attempts once the stream is cancelled.
+const HALTED_PAUSE: Duration = Duration::from_secs(1);
+/// A cancelled stream gives a webhook up when one row has failed so often.
+const HALTED_ATTEMPTS: u32 = 4;
+
+/// What the status says of a webhook that waits.
+const PAUSED: &str = "paused since the restore: `cortado events resume` lets it go on";
+
+impl Stream {
+    /// Begins and ends deliveries, so that each webhook of the plan and of the views has one.
+    fn follow_webhooks(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
+        let views = &facts.jobs[job].stream().views;
+        self.deliveries.all.retain_mut(|delivery| {
+            let Some(view) = delivery.view else { return true };
+            match views.get(view).map(|view| (&view.webhook, view.version)) {
+                Some((Some(webhook), version)) if version != delivery.version => {
+                    (delivery.webhook, delivery.version) = (Arc::new(webhook.clone()), version);
+                    (delivery.is_gone, delivery.paused_until, delivery.error) = Default::default();
+                    true
+                }
+                Some((webhook, _)) => webhook.is_some(),
+                None => !views.is_gone(view),
+            }
+        });
+        let is_added =
+            |view| self.state.manifest().is_some_and(|manifest| manifest.trees.contains_key(&view));
+        let of_views = views
+            .current()
+            .filter(|view| is_added(view.id))
+            .filter_map(|view| Some((view.webhook.as_ref()?, Some(view.id))));
+        for (webhook, view) in
+            self.plan.webhooks().iter().map(|webhook| (webhook, None)).chain(of_views)
+        {
+            if self.deliveries.all.iter().all(|delivery| delivery.webhook.output != webhook.output)
+                && self.is_settled_here(facts, job)
+            {
+                let done = self.state.delivered(&webhook.output);
+                self.deliveries.all.push(Delivery::new(
+                    out.fresh_id(),
+                    Arc::new(webhook.clone()),
+                    view,
+                    done,
+                ));
+                self.deliveries.saved_at = facts.now;
+            }
+        }
+    }
+
+    /// Continues all deliveries.
+    pub(super) fn deliver(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
+        self.follow_webhooks(facts, out, job);
+        if self.deliveries.all.is_empty()
+            || !self.is_settled_here(facts, job)
+            || self.is_suspended()
+        {
+            return;
+        }
+        let brief = facts.jobs.get(job).and_then(|log| log.brief.as_ref());
+        let is_admins =
+            brief.is_some_and(|brief| Caller::is_admins_stream(brief.owner(), brief.plan_name()));
+        // A stream that is made again repeats cuts and places. Earlier streams keep the ids that receivers know.
+        let names_stream = brief.is_some_and(|brief| brief.rules > Rules::V2);
+        let is_halted = facts.jobs[job].stream().is_halted;
+        let is_paused = facts.jobs[job].stream().is_paused();
+        for place in 0..self.deliveries.all.len() {
+            let Deliveries { all, letters, .. } = &mut self.deliveries;
+            let delivery = &mut all[place];
+            if let Some((past, floor)) = self.state.last_checkpoint().and_then(|gone| gone.past()) {
+                delivery.done.advance(past, floor, 0);
+                delivery.ahead.advance(past, floor, 0);
+            }
+            if is_paused {
+                (delivery.error, delivery.is_gone) = (Some(PAUSED.to_owned()), is_halted);
+            } else {
+                delivery.error.take_if(|error| error == PAUSED);
+            }
+            if is_halted {
+                let latest = facts.now + HALTED_PAUSE;
+                delivery.paused_until = delivery.paused_until.min(latest);
+                delivery.rows.iter_mut().for_each(|sending| sending.due = sending.due.min(latest));
+            }
+            if delivery.is_gone {
+                let open: Vec<_> =
+                    (0..delivery.rows.len()).filter(|at| !delivery.rows[*at].is_over).collect();
+                letters.extend(open.into_iter().map(|at| delivery.give_up(at)));
+            }
+            delivery.advance();
+            let target = Target { webhook: Arc::clone(&delivery.webhook), is_admins };
+            if !is_paused {
+                send_due(facts.now, out, (job, &target), names_stream, delivery);
+            }
+            if !delivery.is_reading && delivery.has_room() && letters.len() < LETTERS {
+                let (number, after) = (delivery.number, delivery.ahead.clone());
+                let wanted = RowsWanted {
+                    is_delivery: true,
+                    ..requests::rows(facts, (job, target.webhook.output.clone()), after, Some(self))
+                };
+                // Missing output batches are fetched first.
+                if wanted.parts.is_some() || wanted.runs.iter().any(|run| !run.entries.is_empty()) {
+                    self.deliveries.all[place].is_reading = true;
+                    let task = Task::Stream(job, StreamTask::Rows(Box::new(wanted)));
+                    out.run(task, Purpose::Deliver(job, number));
+                }
+            }
+        }
+    }
+
+    /// Writes down the positions, from time to time and at the end, and dead letters at once. Returns whether
+    /// it writes.
+    pub(super) fn save_deliveries(&mut self, facts: &Facts, job: JobId, is_end: bool) -> bool {
+        let Deliveries { all, letters, saved_at } = &mut self.deliveries;
+        let is_news = all.iter().any(|delivery| delivery.is_news);
+        let is_due = is_end || facts.now >= *saved_at + SAVE_EVERY;
+        if letters.is_empty() && !(is_news && is_due) {
+            return false;
+        }
+        *saved_at = facts.now;
+        let mut batch = OutputBatch::new(self.state.cut(), self.state.until_ms());
+        batch.rows = letters.drain(..letters.len().min(LETTERS)).collect();
+        // Until a row's dead letter is written down, the next coordinator has to deliver the row.
+        if letters.is_empty() {
+            all.iter_mut().for_each(|delivery| delivery.is_news = false);
+            batch.delivered = self.deliveries.done();
+        }
+        self.write_batch(facts, job, batch);
+        true
+    }
+
+    /// Output batches that have to be delivered and are missing here, because the disk was full when they
+    /// were published.
+    pub(super) fn missing_rows(&self, facts: &Facts, job: JobId) -> Vec<(Edge, Coverage)> {
+        let unread =
+            self.deliveries.all.iter().flat_map(|delivery| delivery.unread(&self.state.outputs));
+        unread.filter_map(|unread| reading::lacks(facts, job, unread)).collect()
+    }
+
+    /// A checkpoint contains the positions, even if no row was delivered for long: no later batch may
+    /// contain them. A position behind a dead letter waits until that is written down.
+    pub(super) fn note_deliveries(&mut self) {
+        if self.deliveries.letters.is_empty() {
+            self.state.take_delivered(&self.deliveries.done());
+        }
+    }
+}
+
+impl Streams {
+    /// Rows for a delivery were read.
+    pub(crate) fn on_delivery_rows(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (job, number): (JobId, u64),
+        output: TaskOutput,
+    ) {
+        let Some(stream) = self.all.get_mut(&job) else { return };
+        let Some(delivery) =
+            stream.deliveries.all.iter_mut().find(|delivery| delivery.number == number)
+        else {
+            return;
+        };
+        delivery.is_reading = false;
+        // If the rows can't be read, their records count as missing, and are fetched.
+        if let TaskOutput::Stream(StreamOutput::Rows { rows, cursor, gone, .. }) = output {
+            if gone > 0 {
+                let output = &delivery.webhook.output;
+                tracing::warn!(%job, output, gone, "batches of rows were retired before delivery");
+                delivery.error =
+                    Some(format!("{gone} batches of rows were retired before delivery"));
+            }
+            delivery.pieces.add(rows, &cursor);
+            delivery.pieces.take().into_iter().for_each(|row| delivery.push(row, false));
+            // Without an advance, the next tick asks again.
+            if !delivery.ahead.reaches(&cursor) {
+                delivery.ahead.join(&cursor);
+                stream.deliver(facts, out, job);
+            }
+        }
+    }
+
+    /// A row was read that a client wants to have delivered again. Returns the answer.
+    pub(crate) fn on_row_again(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        read: TaskOutput,
+    ) -> ClientResponse {
+        let TaskOutput::Stream(StreamOutput::Row(place, Some(row))) = read else {
+            return ClientResponse::error(ErrorKind::NotFound, "there is no such row");
+        };
+        if self.deliver_again(facts, out, job, (place, &row.output, row.json)) {
+            return ClientResponse::Stream(StreamResponse::Sending);
+        }
+        let message = format!("no webhook of the stream gets rows of '{}'", row.output);
+        ClientResponse::error(ErrorKind::NotFound, message)
+    }
+
+    /// Queues a row for its webhook; returns whether there is one.
+    pub(super) fn deliver_again(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        (place, output, json): (Place, &str, String),
+    ) -> bool {
+        let Some(stream) = self.all.get_mut(&job) else { return false };
+        let Some(delivery) =
+            stream.deliveries.all.iter_mut().find(|delivery| delivery.webhook.output == output)
+        else {
+            return false;
+        };
+        let Place { edge, batch, position: row } = place;
+        delivery.is_gone = false;
+        delivery.push(Row { edge, batch, row, json }, true);
+        stream.deliver(facts, out, job);
+        true
+    }
+
+    /// An attempt to deliver a row has ended.
+    pub(crate) fn on_delivered(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (job, ticket): (JobId, u64),
+        result: Result<(), NotTaken>,
+    ) {
+        let Some(stream) = self.all.get_mut(&job) else { return };
+        let Deliveries { all, letters, .. } = &mut stream.deliveries;
+        let is_halted = facts.jobs.get(job).is_some_and(|log| log.stream().is_halted);
+        let is_attempt = |sending: &Sending| {
+            !sending.is_over && sending.attempt.is_some_and(|(number, _)| number == ticket)
+        };
+        for delivery in all {
+            let Some(at) = delivery.rows.iter().position(is_attempt) else { continue };
+            let sending = &mut delivery.rows[at];
+            sending.attempt = None;
+            let Err(NotTaken { why, pause, is_gone }) = result.clone() else {
+                sending.is_over = true;
+                delivery.delivered += 1;
+                delivery.error.take_if(|_| !delivery.is_gone);
+                continue;
+            };
+            sending.failed += 1;
+            sending.due =
+                facts.now + with_jitter(delivery.webhook.pause_ms(sending.failed), ticket);
+            let is_last = sending.failed >= delivery.webhook.attempts;
+            let is_gone = is_gone || is_halted && sending.failed >= HALTED_ATTEMPTS;
+            let paused_until = facts.now + pause.unwrap_or_default().min(LONGEST_PAUSE);
+            delivery.paused_until = delivery.paused_until.max(paused_until);
+            if !delivery.is_gone {
+                (delivery.error, delivery.is_gone) = (Some(why), is_gone);
+            }
+            if is_last {
+                letters.push(delivery.give_up(at));
+            }
+        }
+        stream.deliver(facts, out, job);
+    }
+}
+
+/// Begins the attempts that are due. With `names_stream`, the id of each row begins with that of the stream.
+fn send_due(
+    now: Duration,
+    out: &mut Outbox,
+    (job, target): (JobId, &Target),
+    names_stream: bool,
+    delivery: &mut Delivery,
+) {
+    let open =
+        delivery.rows.iter_mut().filter(|sending| !sending.is_over && now >= delivery.paused_until);
+    for sending in open.take(AT_ONCE) {
+        sending.attempt.take_if(|(_, since)| now >= *since + PATIENCE);
+        if sending.attempt.is_none() && now >= sending.due {
+            let (ticket, target) = (out.fresh_id(), target.clone());
+            sending.attempt = Some((ticket, now));
+            let key =
+                if names_stream { format!("{job}/{}", sending.key) } else { sending.key.clone() };
+            let body = sending.row.json.clone();
+            out.effect(Effect::Deliver { ticket, job, target, key, body });
+        }
+    }
+}
+
+/// A pause that is up to a quarter longer, so that rows that failed together do not return together.
+fn with_jitter(pause_ms: i64, ticket: u64) -> Duration {
+    let pause_ms = pause_ms.unsigned_abs();
+    Duration::from_millis(pause_ms + content_hash(&ticket.to_le_bytes()) % (pause_ms / 4 + 1))
+}

@@ -1,0 +1,146 @@
+//! The duties of a stream's coordinator. It does one at a time, and they take turns, so that no load keeps one
+//! from being done.
+
+use cortado_core::coordinator::{Facts, JobLog, Next, Outbox, Purpose, READ_STREAM, StreamTask};
+use cortado_core::task::Task;
+use cortado_protocol::JobId;
+use cortado_protocol::crash::Crash;
+use cortado_protocol::job::JobEntry;
+
+use super::events::Reads;
+use super::reading;
+use super::stream::{Duty, Step, Stream, new_edge};
+
+impl Stream {
+    /// Begins the next duty that has work, or else the end of the stream.
+    pub(super) fn go_on(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (job, log): (JobId, &JobLog),
+        reads: &mut Reads,
+    ) -> Next {
+        self.end_view_step();
+        self.end_compaction_step();
+        let is_suspended = self.is_suspended();
+        let crashes = log.blame().into_iter().flat_map(|blame| blame.open());
+        if is_suspended && crashes.into_iter().any(|crash| crash.task == READ_STREAM) {
+            return Next::Nothing;
+        }
+        // Outputs come first, so that nothing is published twice.
+        if let Some(task) = reading::published(facts, job, &self.state) {
+            return self.read(out, job, task);
+        }
+        // Only a member that had lost its promise can have let such a round become durable.
+        let is_void = self.state.has_void_round(self.edge) || self.state.is_over(self.edge);
+        if std::mem::take(&mut self.must_leave_edge) || is_void {
+            self.edge = new_edge(facts, out, job);
+        }
+        let verdicts = self.comparison.take_verdicts();
+        if !verdicts.is_empty() {
+            tracing::warn!(%job, ?verdicts, "members have different contents under one number");
+            return self.record(job, &JobEntry::Verdicts(verdicts));
+        }
+        // Copies that are fetched meanwhile could outvote the acknowledged ones.
+        if !self.is_undisputed(facts, log.stream()) {
+            return Next::Nothing;
+        }
+        self.committed.look(facts, out, reads, (job, &self.state));
+        let may_write =
+            !is_suspended && self.is_settled_here(facts, job) && !self.may_miss_retirement(facts);
+        for _ in Duty::ALL {
+            let duty = self.duty;
+            self.duty = duty.next();
+            if (may_write || matches!(duty, Duty::Read | Duty::Gather))
+                && let Some(next) = self.attend(duty, facts, out, (job, log), reads)
+            {
+                return next;
+            }
+        }
+        if may_write { self.end(facts, out, (job, log)) } else { Next::Nothing }
+    }
+
+    /// Begins a duty; `None` if it has no work.
+    fn attend(
+        &mut self,
+        duty: Duty,
+        facts: &Facts,
+        out: &mut Outbox,
+        (job, log): (JobId, &JobLog),
+        reads: &mut Reads,
+    ) -> Option<Next> {
+        let has_begun = match duty {
+            Duty::Read => return self.read_summaries(facts, out, job),
+            Duty::Gather => return self.gather(facts, out, job),
+            Duty::Seal => return self.seal(facts, out, (job, log), reads),
+            Duty::Pardon => return self.pardon(facts, (job, log)),
+            Duty::Views => self.maintain(facts, out, job),
+            Duty::Compact => self.compact(facts, out, job),
+            Duty::Round => self.begin_round(facts, out, (job, log)),
+            // An output batch includes all batches that were read, so only a round may follow dead letters.
+            Duty::Late | Duty::Deliveries if self.state.has_letters() => false,
+            Duty::Late => self.read_late(facts, out, job),
+            Duty::Deliveries => self.save_deliveries(facts, job, self.may_close(log.stream())),
+            Duty::Retire => self.retire(facts, out, (job, log)),
+        };
+        has_begun.then(|| self.send_unsent(job))
+    }
+
+    fn read(&mut self, out: &mut Outbox, job: JobId, task: StreamTask) -> Next {
+        self.step = Step::Read;
+        out.run(Task::Stream(job, task), Purpose::Stream(job));
+        Next::Nothing
+    }
+
+    fn read_summaries(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Option<Next> {
+        // A checkpoint needs a moment at which all late events have their rows, and the views have all events.
+        let is_sound = !self.stuck && self.trouble.is_none() && self.is_settled_here(facts, job);
+        if is_sound
+            && !self.state.is_torn(&self.state.cut())
+            && self.retiring.as_ref().is_some_and(|retiring| {
+                retiring.waits_for_views || retiring.waits_for_rows && self.state.has_late()
+            })
+        {
+            return None;
+        }
+        let mut is_unchecked = false;
+        let may_read = |edge, number| {
+            let counts =
+                facts.seal(job, edge).is_some() || self.committed.has(&self.state, edge, number);
+            let is_checked = self.comparison.has_checked(facts, edge, number);
+            is_unchecked |= counts && !is_checked;
+            counts && is_checked
+        };
+        let task = reading::summaries(facts, job, &self.state, may_read);
+        if is_unchecked {
+            self.comparison.need();
+            self.comparison.go_on(facts, out, job, self.state.included());
+        }
+        task.map(|task| self.read(out, job, task)).or(is_unchecked.then_some(Next::Nothing))
+    }
+
+    /// Fetches what was missing at the last look, too. Other entries are on their way.
+    fn gather(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Option<Next> {
+        if !self.gathering.is_due(facts.now) {
+            return None;
+        }
+        let mut missing = reading::gaps(facts, job, &self.state, &self.queries.wanted());
+        missing.extend(self.missing_outputs(facts, job));
+        missing.extend(self.missing_rows(facts, job));
+        missing.extend(self.missing_of_views(facts, job));
+        missing.extend(self.missing_of_compaction(facts, job));
+        let needs = self.gathering.look(facts.now, missing);
+        (!needs.is_empty()).then(|| {
+            let attempt = out.fresh_id();
+            self.step = Step::Gather(attempt);
+            Next::Gather { job, attempt, needs }
+        })
+    }
+
+    /// Records a pardon of old crashes, if one is due.
+    fn pardon(&mut self, facts: &Facts, (job, log): (JobId, &JobLog)) -> Option<Next> {
+        let open = log.blame()?.open().map(Crash::number).collect();
+        let crashes = self.crashes.pardoned(facts.now, open, self.advanced_at)?;
+        facts.has_protocol_23().then(|| self.record(job, &JobEntry::Pardon(crashes)))
+    }
+}

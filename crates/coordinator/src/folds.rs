@@ -1,0 +1,85 @@
+//! Requests to the slots that views and compactions share.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use cortado_core::coordinator::{Facts, Outbox, StreamLog};
+use cortado_protocol::view::BatchSet;
+use cortado_protocol::{Edge, JobId, frame};
+use cortado_stream::Cut;
+use cortado_stream::views::{FoldRequest, Scope};
+
+use super::stream::{Folded, Step, Stream};
+use crate::slot_round::SlotRound;
+
+/// A batch costs as much as this share of a fold, however small it is.
+const BATCHES_PER_FOLD: u64 = 2_048;
+
+impl Stream {
+    /// The batches that have about so many bytes, from the start of each edge in turn, and their bytes.
+    pub(super) fn first_of(
+        &self,
+        facts: &Facts,
+        job: JobId,
+        batches: &BatchSet,
+        limit: u64,
+    ) -> (BatchSet, u64) {
+        let parts = &self.state.compacted().parts;
+        let bytes_of = |edge: Edge, number| {
+            let source = facts.ledger.edge(job, edge).and_then(|held| held.sources(number).next());
+            let bytes = parts
+                .get(&edge)
+                .map(|part| part.bytes)
+                .or(source.map(|(_, source)| source.bytes.into()));
+            bytes.unwrap_or(0).max(limit / BATCHES_PER_FOLD)
+        };
+        let mut edges: VecDeque<_> =
+            batches.iter().map(|(edge, numbers)| (*edge, numbers.iter())).collect();
+        let (mut first, mut bytes) = (BatchSet::new(), 0);
+        while bytes <= limit
+            && let Some((edge, mut numbers)) = edges.pop_front()
+        {
+            if let Some(number) = numbers.next() {
+                first.entry(edge).or_default().insert(number);
+                bytes += bytes_of(edge, number);
+                edges.push_back((edge, numbers));
+            }
+        }
+        (first, bytes)
+    }
+
+    /// The request for the events that some batches have in these panes, without views.
+    pub(super) fn fold_request(
+        &self,
+        log: &StreamLog,
+        cut: Cut,
+        batches: BatchSet,
+        panes: &BTreeSet<i64>,
+        scope: Scope,
+    ) -> FoldRequest {
+        let near = self.state.near_batches(&self.plan, panes, &batches, &cut);
+        let near =
+            self.state.mark_mixed_keys(log, &self.plan, near, matches!(scope, Scope::Compact(_)));
+        FoldRequest {
+            cut,
+            batches,
+            near,
+            scope,
+            schema_set: log.newest_set().unwrap_or(0),
+            views: Vec::new(),
+        }
+    }
+
+    pub(super) fn ask_slots(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        request: &FoldRequest,
+    ) {
+        let mut slots = Box::new(SlotRound::views(self.slots, frame::to_postcard(request)));
+        slots.ask(facts, out, job);
+        let then =
+            if matches!(request.scope, Scope::Compact(_)) { Folded::Parts } else { Folded::Views };
+        self.step = Step::Fold { slots, then };
+    }
+}

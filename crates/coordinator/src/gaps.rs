@@ -1,0 +1,79 @@
+//! Finds the [gaps](cortado_protocol::gaps) of a stream, and keeps the acknowledged ones out of what queries are told.
+
+use std::collections::BTreeMap;
+
+use cortado_core::coordinator::{Facts, StreamLog};
+use cortado_protocol::client::{ClientError, ErrorKind};
+use cortado_protocol::gaps::{LateGaps, ViewGaps};
+use cortado_protocol::job::JobEntry;
+use cortado_protocol::view::{Acknowledgement, Snapshot, ViewId};
+
+use super::stream::Stream;
+
+impl Stream {
+    /// The gaps of the stream, and those of its views.
+    pub(super) fn gaps(
+        &self,
+        log: &StreamLog,
+    ) -> Result<(LateGaps, BTreeMap<ViewId, ViewGaps>), ClientError> {
+        let manifest = self.state.manifest();
+        if !self.state.has_caught_up() || self.plan.has_columns() && manifest.is_none() {
+            let why = "the stream's coordinator has just begun";
+            return Err(ClientError::new(ErrorKind::Unavailable, why));
+        }
+        let late = LateGaps {
+            all: self.state.late_times(&self.plan),
+            acknowledged: log.acknowledged_late.clone(),
+        };
+        let views = log.views.current().filter_map(|view| {
+            let tree = manifest?.trees.get(&view.id)?;
+            let from_ms = manifest?.status(view.id, "").from_ms;
+            let mut gaps =
+                ViewGaps { failed: tree.retired_failures(), from_ms, unknown: BTreeMap::new() };
+            for unknown in tree.unknown() {
+                unknown.columns.iter().for_each(|name| gaps.add_unknown(name, unknown.before_ms));
+            }
+            Some((view.id, gaps))
+        });
+        Ok((late, views.collect()))
+    }
+
+    /// The entry of an acknowledgement. One of more than there is would hide the gaps that are still to come.
+    pub(super) fn acknowledge(
+        &self,
+        facts: &Facts,
+        log: &StreamLog,
+        gaps: Acknowledgement,
+    ) -> Result<JobEntry, ClientError> {
+        if !facts.has_protocol_25() {
+            let why = "warnings can be acknowledged once all nodes are upgraded";
+            return Err(ClientError::new(ErrorKind::BadInput, why));
+        }
+        let (late, views) = self.gaps(log)?;
+        let exist = match &gaps {
+            Acknowledgement::Late(some) => some.without(&late.all).spans().is_empty(),
+            Acknowledgement::View(view, some) => {
+                views.get(&log.views.last_heir(*view)).is_some_and(|all| all.include(some))
+            }
+        };
+        exist.then_some(JobEntry::Acknowledged(gaps)).ok_or_else(|| {
+            let why = "the warnings have changed, so none was acknowledged: try again";
+            ClientError::new(ErrorKind::Conflict, why)
+        })
+    }
+}
+
+/// Takes the acknowledged gaps out of a snapshot.
+pub(super) fn hide_acknowledged(log: &StreamLog, snapshot: &mut Snapshot) {
+    snapshot.late = snapshot.late.without(&log.acknowledged_late);
+    for status in &mut snapshot.views {
+        let Some(gaps) = log.views.acknowledged(status.id) else { continue };
+        status.failed = status.failed.saturating_sub(gaps.failed);
+        status.from_ms.take_if(|from_ms| Some(*from_ms) <= gaps.from_ms);
+        let Some(all) = snapshot.unknown.get_mut(&status.id) else { continue };
+        all.retain_mut(|unknown| {
+            unknown.columns.retain(|name| !gaps.has_unknown(name, unknown.before_ms));
+            !unknown.columns.is_empty()
+        });
+    }
+}

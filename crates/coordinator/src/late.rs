@@ -1,0 +1,50 @@
+//! Rows of events that came too late for their windows: the owners of all slots are asked for the events
+//! of their batches.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cortado_core::coordinator::{Facts, Outbox, StreamTask, Telling};
+use cortado_protocol::{Coverage, JobId, Slot, SlotSet};
+use cortado_stream::{LateEvents, OutputBatch};
+
+use super::rounds::packing;
+use super::stream::{Folded, Step, Stream};
+use crate::slot_round::SlotRound;
+
+impl Stream {
+    /// Asks for the events of batches with late events, if there are any; returns whether it does.
+    pub(super) fn read_late(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> bool {
+        let Some(late) = self.state.next_late() else { return false };
+        let numbers: Coverage = late.batches.iter().map(|batch| batch.number).collect();
+        // The meta slot of a part has the names of its publishers.
+        let slots = if late.edge.is_part() { self.slots.or(SlotSet::META) } else { self.slots };
+        let mut slots = Box::new(SlotRound::events(slots, late.edge, &numbers));
+        slots.ask(facts, out, job);
+        self.step = Step::Fold { slots, then: Folded::Late(late) };
+        true
+    }
+
+    /// Stores the times of late events with the views in a batch, after which their summaries are not read again.
+    pub(super) fn attach_late_times(&self, facts: &Facts, batch: &mut OutputBatch) {
+        if (self.plan.has_columns() || batch.end.is_some()) && facts.has_protocol_24() {
+            batch.late_times = self.state.late_times(&self.plan);
+        }
+    }
+
+    /// Makes the rows of late events.
+    pub(super) fn tell_late(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        late: LateEvents,
+        parts: Vec<(Slot, Bytes)>,
+    ) {
+        let (plan, cut, until_ms) =
+            (Arc::clone(&self.plan), self.state.cut(), self.state.until_ms());
+        let telling =
+            Box::new(Telling { plan, cut, until_ms, late, parts, packing: packing(facts) });
+        self.run_step(out, job, StreamTask::Late(telling));
+    }
+}

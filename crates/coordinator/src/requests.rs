@@ -1,0 +1,441 @@
+//! Answers the requests of clients to a stream's coordinator.
+
+use std::sync::Arc;
+
+use cortado_core::StoredSet;
+use cortado_core::coordinator::{
+    Answer, Blame, Facts, JobLog, NotReady, Origin, Outbox, OutputRun, Purpose, RowsWanted,
+    StreamTask,
+};
+use cortado_core::task::Task;
+use cortado_engine::{Budget, mebi};
+use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
+use cortado_protocol::crash::Crash;
+use cortado_protocol::job::JobEntry;
+use cortado_protocol::limits::NAME_BYTES;
+use cortado_protocol::stream::{
+    Cursor, Floors, Place, Publisher, SchemaFile, StreamRequest, StreamResponse,
+};
+use cortado_protocol::{Coverage, Edge, JobId, Rules, SlotSet};
+
+use super::status::{live_status, summaries};
+use super::stream::Stream;
+use super::{Streams, reading};
+
+mod answer;
+mod changes;
+mod checks;
+mod followers;
+mod image;
+mod views;
+
+use answer::{not_ended, now, once_planned};
+pub(crate) use followers::on_baseline;
+
+/// Most entries that are searched for the pieces of one row.
+const PIECES: u64 = 1_024;
+
+impl Streams {
+    /// Handles a request of a client about a stream that this node coordinates.
+    pub(crate) fn on_request(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (origin, job): (Origin, JobId),
+        request: StreamRequest,
+    ) -> Answer {
+        let log = &facts.jobs[job];
+        let reads_batches = matches!(
+            request,
+            StreamRequest::Events { .. } | StreamRequest::Dead(_) | StreamRequest::Image
+        );
+        if reads_batches && let Some(why) = self.doubt(facts, job) {
+            return now(ClientResponse::error(ErrorKind::Unavailable, why));
+        }
+        let checked = match request {
+            StreamRequest::Status if log.is_done() => {
+                let summaries = summaries(facts, job);
+                if summaries.is_empty() {
+                    let message = "this node lacks the stream's summary";
+                    return now(ClientResponse::error(ErrorKind::Unavailable, message));
+                }
+                out.run(Task::Read(summaries), Purpose::StreamSummary(origin));
+                return Answer::Later;
+            }
+            StreamRequest::Status => return self.status(facts, job),
+            StreamRequest::Schemas => return schemas(log.stream().schemas.last_key_value()),
+            StreamRequest::SchemaSet(set) => {
+                return schemas(log.stream().schemas.get_key_value(&set));
+            }
+            StreamRequest::View(request) => {
+                let answer = self.on_view_request(facts, out, (origin, job), request);
+                return answer.unwrap_or_else(|refused| now(ClientResponse::Error(refused)));
+            }
+            StreamRequest::Resume
+                if log.stream().is_paused()
+                    && log.blame().and_then(Blame::suspension).is_none() =>
+            {
+                Ok(JobEntry::Resumed)
+            }
+            StreamRequest::Image => return image::answer(facts, job, self.all.get(&job)),
+            StreamRequest::Resume => {
+                self.forced_verdicts(job).map_or_else(|| pardon(facts, log), Ok)
+            }
+            StreamRequest::Rename(name) => changes::rename(facts, log, name),
+            StreamRequest::Parts => return now(self.parts(facts, job)),
+            StreamRequest::Part(part, slot) => {
+                return self
+                    .reads
+                    .begin_part(facts, out, (origin, job), (part, slot))
+                    .map_or(Answer::Later, now);
+            }
+            StreamRequest::Vacuum(request) => {
+                return now(self.vacuum(facts, job, request).unwrap_or_else(ClientResponse::Error));
+            }
+            StreamRequest::Rows { output, after } => {
+                let known = log.plan.as_ref().and_then(|plan| plan.stream.as_ref());
+                let views = log.stream().views.current().map(|view| view.spec.name.as_str());
+                let names = known.map(|plan| views.chain(plan.outputs()).collect::<Vec<_>>());
+                if let Some(names) = names.filter(|names| !names.contains(&output.as_str())) {
+                    let names = names.join(", ");
+                    let message = format!("there is no output '{output}': expected {names}");
+                    return now(ClientResponse::error(ErrorKind::NotFound, message));
+                }
+                if !self.all.get(&job).is_some_and(|stream| stream.state.has_all_rows())
+                    && let Some(answer) =
+                        followers::begin(facts, out, (origin, job), &output, &after)
+                {
+                    return answer;
+                }
+                let wanted = rows(facts, (job, output), after, self.all.get(&job));
+                out.run(
+                    Task::Stream(job, StreamTask::Rows(Box::new(wanted))),
+                    Purpose::Rows(origin),
+                );
+                return Answer::Later;
+            }
+            StreamRequest::Latest { windows } => {
+                let cursor = self.latest(facts, job, windows.into());
+                let ended = false;
+                let rows = StreamResponse::Rows { ended, cursor, gone: 0 };
+                return now(ClientResponse::Stream(rows));
+            }
+            StreamRequest::Dead(place) | StreamRequest::Deliver(place) => {
+                let Place { edge, batch, position } = place;
+                let purpose = match request {
+                    StreamRequest::Deliver(_) => Purpose::DeliverAgain(origin, job),
+                    _ => Purpose::Rows(origin),
+                };
+                let Some(located) = facts.located_at(job, edge, batch) else {
+                    let is_gone = facts
+                        .retention
+                        .floors(job)
+                        .is_some_and(|floors| floors.is_gone(edge, batch));
+                    if let Some(parts) =
+                        reading::parts(facts, job, self.all.get(&job).map(|stream| &stream.state))
+                            .filter(|_| is_gone)
+                    {
+                        out.run(Task::Stream(job, StreamTask::Compacted(parts, place)), purpose);
+                        return Answer::Later;
+                    }
+                    let message = match is_gone {
+                        true => {
+                            "it is deleted, or older than the stream's retention: only its row may be left"
+                        }
+                        false => "there is no such dead letter",
+                    };
+                    return now(ClientResponse::error(ErrorKind::NotFound, message));
+                };
+                // An output batch contains rows that were not delivered, and others contain dead
+                // letters.
+                let task = match edge.is_output() {
+                    true => {
+                        let before =
+                            (edge, Coverage::range(batch.saturating_sub(PIECES), batch + 1));
+                        let entries = facts.located(job, [&before].into_iter(), SlotSet::META);
+                        StreamTask::Row { entries, row: position }
+                    }
+                    false => {
+                        StreamTask::Dead { located, position, sets: log.stream().schemas.clone() }
+                    }
+                };
+                out.run(Task::Stream(job, task), purpose);
+                return Answer::Later;
+            }
+            StreamRequest::Events { edge, from, batches } => {
+                let wanted = (edge, from, batches);
+                let answer = self.reads.begin(facts, out, (origin, job), wanted);
+                return answer.map_or(Answer::Later, now);
+            }
+            StreamRequest::Cut { edge, batch } => {
+                let (edge, batch) = followers::batch_with_cut(facts, job, edge, batch);
+                let found = facts.located_at(job, edge, batch).filter(|_| edge.is_output());
+                let compacted = || {
+                    reading::parts(facts, job, self.all.get(&job).map(|stream| &stream.state))
+                        .map(|parts| StreamTask::CompactedCut(parts, edge, batch))
+                };
+                let Some(task) = found.map(StreamTask::Cut).or_else(compacted) else {
+                    let message = "nothing was published under this number";
+                    return now(ClientResponse::error(ErrorKind::NotFound, message));
+                };
+                out.run(Task::Stream(job, task), Purpose::Rows(origin));
+                return Answer::Later;
+            }
+            StreamRequest::Coverage { edge, from, whole: true } => {
+                let answer = self.reads.check(facts, out, (origin, job), (edge, from));
+                return answer.map_or(Answer::Later, now);
+            }
+            StreamRequest::Coverage { edge, from, whole: false } => {
+                let coverage = facts.coverage((job, edge), from, None);
+                return now(ClientResponse::Coverage(coverage));
+            }
+            StreamRequest::PutSchemas { set, files } => {
+                return once_planned(put(facts, out, job, (set, files), Rules::V1));
+            }
+            StreamRequest::PutSchemasUnder { rules, set, files } => {
+                return once_planned(put(facts, out, job, (set, files), rules));
+            }
+            StreamRequest::Open(publisher) => {
+                let state = self.all.get(&job).map(|stream| &stream.state);
+                let has_ended =
+                    |before: &Publisher| state.is_some_and(|state| state.has_ended(before));
+                let may = may_open(facts, job, &publisher, has_ended)
+                    .and_then(|()| changes::may_write(facts, log, &publisher));
+                may.map(|()| JobEntry::Publisher(publisher))
+            }
+            // It may have ended before the answer to the first request arrived.
+            StreamRequest::Stop => match log.manifest() {
+                Some(manifest) => Ok(JobEntry::Manifest(manifest.clone())),
+                None => not_ended(log).map(|()| JobEntry::Stop),
+            },
+        };
+        match checked {
+            Ok(entry) => Answer::Record(Box::new(entry)),
+            Err(refused) => now(ClientResponse::Error(refused)),
+        }
+    }
+
+    /// The floors, once they are those of the checkpoint by which this coordinator lists publishers.
+    fn parts(&self, facts: &Facts, job: JobId) -> ClientResponse {
+        let floors = facts.retention.floors(job).cloned();
+        if self.all.get(&job).is_some_and(|stream| {
+            stream.state.gone_before() != floors.as_ref().map(|floors| floors.before_ms)
+        }) {
+            return ClientResponse::error(
+                ErrorKind::Unavailable,
+                "the stream's newest checkpoint is on its way",
+            );
+        }
+        ClientResponse::Stream(StreamResponse::Parts {
+            floors,
+            slots: facts.jobs[job].slots(&facts.config),
+        })
+    }
+
+    /// The position before the rows of the newest windows. For a stream that has columns or has ended, or that this node has
+    /// just begun to coordinate, it is a position before the newest batches of each coordinator.
+    fn latest(&self, facts: &Facts, job: JobId, windows: usize) -> Cursor {
+        let stream = self
+            .all
+            .get(&job)
+            .filter(|stream| stream.is_settled_here(facts, job) && !stream.plan.has_columns());
+        if let Some(stream) = stream {
+            return stream.state.windows.latest(&stream.state.outputs, windows);
+        }
+        let mut cursor = Cursor::default();
+        for (edge, index) in facts.ledger.edges(job, Edge::is_output) {
+            cursor.advance(edge, index.meta().end().saturating_sub(windows as u64), 0);
+        }
+        cursor
+    }
+
+    fn status(&self, facts: &Facts, job: JobId) -> Answer {
+        let log = &facts.jobs[job];
+        if let Some(ended) = log.ended() {
+            return now(ClientResponse::Error(ended));
+        }
+        let Some(stream) = self.all.get(&job) else {
+            let message = "the stream's coordinator has just begun";
+            return now(ClientResponse::error(ErrorKind::Unavailable, message));
+        };
+        if !stream.has_status() {
+            let message = "the stream's coordinator still reads batches that were published before";
+            return now(ClientResponse::error(ErrorKind::Unavailable, message));
+        }
+        let status = live_status(facts, job, (log, stream));
+        let tail = status.tail();
+        Answer::Now(
+            Box::new(ClientResponse::Stream(StreamResponse::Status(Box::new(status)))),
+            tail,
+        )
+    }
+}
+
+/// The rows behind a reader's position. `stream` is what this node knows as coordinator. Rounds that are not on
+/// enough disks yet are left out, and so are all rounds until the newest checkpoint is read, which may make one void.
+pub(super) fn rows(
+    facts: &Facts,
+    (job, output): (JobId, String),
+    mut after: Cursor,
+    stream: Option<&Stream>,
+) -> RowsWanted {
+    let past = facts.retention.floors(job).and_then(Floors::past);
+    let (mut gone, mut runs, mut parts) =
+        (past.map_or(0, |past| after.pass(past)), Vec::new(), None);
+    let has_ended = facts.jobs.get(job).is_some_and(JobLog::is_done);
+    let retired = facts.retention.floors(job).map(|floors| floors.before_ms);
+    let lacks_checkpoint = facts.is_running_stream(job)
+        && retired > stream.and_then(|stream| stream.state.gone_before());
+    for (edge, index) in facts.ledger.edges(job, Edge::is_output) {
+        let (read, floor) = (after.of(edge).0, index.floor());
+        if read < floor && parts.is_none() {
+            parts = reading::parts(facts, job, stream.map(|stream| &stream.state));
+        }
+        if read < floor && parts.is_none() {
+            gone += floor - read;
+            after.advance(edge, floor, 0);
+        }
+        let writes = stream.and_then(Stream::writes).filter(|(written, _)| *written == edge);
+        let awaited = stream.and_then(|stream| stream.state.awaited(edge));
+        let hidden = writes.map(|(_, first)| first).or(awaited).unwrap_or(u64::MAX);
+        let hidden = if lacks_checkpoint { 0 } else { hidden };
+        runs.push(reading::run(facts, job, edge, read.max(floor), hidden));
+    }
+    let last = |run: &OutputRun| facts.located_at(job, run.edge, run.held.saturating_sub(1));
+    let ends = has_ended.then(|| runs.iter().filter_map(last).collect());
+    let fence = stream.and_then(|stream| stream.state.fence());
+    let view = facts
+        .jobs
+        .get(job)
+        .and_then(|log| log.stream().views.named(&output))
+        .map(|view| view.rows_of);
+    RowsWanted { output, view, after, gone, runs, ends, fence, parts, is_delivery: false }
+}
+
+/// The answer with a schema set.
+fn schemas(found: Option<(&u32, &Arc<StoredSet>)>) -> Answer {
+    let Some((set, stored)) = found else {
+        let none =
+            "the stream has no such schema set yet: `cortado events reload` puts one in force";
+        return now(ClientResponse::error(ErrorKind::NotFound, none));
+    };
+    let response = StreamResponse::Schemas { set: *set, files: stored.files.clone() };
+    Answer::Now(Box::new(ClientResponse::Stream(response)), stored.rules.tail())
+}
+
+/// The entry that pardons the crashes of a stream.
+fn pardon(facts: &Facts, log: &JobLog) -> Result<JobEntry, ClientError> {
+    not_ended(log)?;
+    if !facts.has_protocol_23() {
+        let message = "no stream is suspended before all nodes speak protocol 23";
+        return Err(ClientError::new(ErrorKind::BadInput, message));
+    }
+    Ok(JobEntry::Pardon(log.blame().into_iter().flat_map(Blame::open).map(Crash::number).collect()))
+}
+
+/// Checks whether a publisher can be opened with its generation. The publisher's earlier generation must have
+/// ended, so that none of its batches can arrive after the stream's end.
+fn may_open(
+    facts: &Facts,
+    job: JobId,
+    publisher: &Publisher,
+    has_ended: impl Fn(&Publisher) -> bool,
+) -> Result<(), ClientError> {
+    let (log, lowest) = (&facts.jobs[job], facts.retention.generation(job));
+    not_ended(log)?;
+    let refuse = |kind, message: String| Err(ClientError::new(kind, message));
+    let Publisher { name, generation, .. } = publisher;
+    if name.is_empty() || name.len() > NAME_BYTES || name.chars().any(char::is_control) {
+        let message = format!(
+            "the name of a publisher has 1 to {NAME_BYTES} bytes, and no control characters"
+        );
+        return refuse(ErrorKind::BadInput, message);
+    }
+    if let Some(known) = log.stream().publishers.get(&publisher.edge()) {
+        if known == publisher {
+            return Ok(());
+        }
+        let message = format!("publisher '{name}' was opened before, with other options");
+        return refuse(ErrorKind::Conflict, message);
+    }
+    if log.stream().stopping {
+        return refuse(ErrorKind::Ended, "the stream is to end".to_owned());
+    }
+    let newest = log.stream().newest_of(name);
+    // A publisher that goes on under newer schemas opens the next generation first, so that no window is closed
+    // in between.
+    let follows = |before: &Publisher| {
+        before.opened_ms == publisher.opened_ms && before.schema_set < publisher.schema_set
+    };
+    if let Some(newest) = newest.filter(|newest| !has_ended(newest) && !follows(newest)) {
+        let message = format!("publisher '{name}' is open: generation {}", newest.generation);
+        return refuse(ErrorKind::Unavailable, message);
+    }
+    let next = newest.map_or(0, |newest| newest.generation + 1).max(lowest);
+    if next >= Edge::GENERATIONS {
+        let message = "the stream has had too many generations of publishers: start another one";
+        return refuse(ErrorKind::BadInput, message.to_owned());
+    }
+    if *generation != next {
+        let message = format!("the next generation of publisher '{name}' is {next}");
+        return refuse(ErrorKind::Conflict, message);
+    }
+    let most = facts.config.memory.publishers;
+    if log.stream().publishers.len() >= most {
+        let message = format!("a stream has at most {most} publishers");
+        return refuse(ErrorKind::BadInput, message);
+    }
+    Ok(())
+}
+
+/// Checks whether a schema set can be put in force; returns its entry. A set that is put again keeps the rules
+/// that it has.
+fn put(
+    facts: &Facts,
+    out: &mut Outbox,
+    job: JobId,
+    (set, mut files): (u32, Vec<SchemaFile>),
+    rules: Rules,
+) -> Result<Answer, NotReady> {
+    let log = &facts.jobs[job];
+    not_ended(log)?;
+    let refuse = |kind, message: String| Err(ClientError::new(kind, message).into());
+    let plan = log.plan.as_ref().and_then(|plan| plan.stream.as_ref());
+    let Some(stream) = plan else {
+        return refuse(ErrorKind::Unavailable, "this node can't read the plan".to_owned());
+    };
+    if stream.has_columns() {
+        views::keep_columns(log.stream(), set, &mut files);
+    }
+    if let Some(known) = log.stream().schemas.get(&set) {
+        if known.files == files {
+            return Ok(Answer::Record(JobEntry::schemas(known.rules, set, files).into()));
+        }
+        let message = format!("schema set {set} is there already, with other content");
+        return refuse(ErrorKind::Conflict, message);
+    }
+    let next = log.stream().newest_set().map_or(0, |newest| newest + 1);
+    if set != next {
+        return refuse(ErrorKind::Conflict, format!("the next schema set is {next}"));
+    }
+    facts.admits(rules)?;
+    // The plan may have keys that earlier rules do not know.
+    let rules = log.brief.as_ref().map_or(rules, |brief| rules.max(brief.rules));
+    // A client of an earlier release must not undo an upgrade.
+    let rules = log.stream().schemas.values().map(|set| set.rules).fold(rules, Rules::max);
+    let (taken, limit) = (log.stream().schema_bytes(), facts.config.memory.jobs / 4);
+    if taken > limit {
+        let message = format!(
+            "the {next} schema sets of the stream take {}, and {} are allowed: raise memory_mib of the nodes",
+            mebi(taken),
+            mebi(limit)
+        );
+        return refuse(ErrorKind::BadInput, message);
+    }
+    let planned = facts.plans.schemas(out, job, stream, files.clone(), rules, Budget::NEW)?;
+    views::check_columns(facts, out, job, stream, planned.columns(stream))?;
+    stream
+        .with_options(planned.columns(stream))
+        .map_err(|why| ClientError::new(ErrorKind::BadInput, why))?;
+    Ok(Answer::Record(JobEntry::schemas(rules, set, files).into()))
+}

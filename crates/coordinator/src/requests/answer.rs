@@ -1,0 +1,23 @@
+//! The ways in which a stream's coordinator answers a client.
+
+use bytes::Bytes;
+use cortado_core::coordinator::{Answer, JobLog, NotReady};
+use cortado_protocol::client::{ClientError, ClientResponse};
+
+/// The answer to a request whose text has to be planned first.
+pub(super) fn once_planned(answer: Result<Answer, NotReady>) -> Answer {
+    match answer {
+        Ok(answer) => answer,
+        Err(NotReady::Planning) => Answer::Planning,
+        Err(NotReady::Refused(refused)) => now(ClientResponse::Error(refused)),
+    }
+}
+
+pub(super) fn now(response: ClientResponse) -> Answer {
+    Answer::Now(Box::new(response), Bytes::new())
+}
+
+/// Refuses requests after the stream's end.
+pub(super) fn not_ended(log: &JobLog) -> Result<(), ClientError> {
+    log.ended().map_or(Ok(()), Err)
+}

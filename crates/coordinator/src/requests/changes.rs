@@ -1,0 +1,198 @@
+//! Answers the requests that change a stream or a view in place.
+
+use bytes::Bytes;
+use cortado_core::coordinator::{Answer, Facts, JobLog, NotReady, Outbox, StoredView};
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::Name;
+use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
+use cortado_protocol::job::JobEntry;
+use cortado_protocol::limits::NAME_BYTES;
+use cortado_protocol::stream::{Publisher, StreamResponse};
+use cortado_protocol::view::{Succession, ViewOptions, ViewResponse, ViewSpec};
+use cortado_stream::Webhook;
+
+use super::answer::{not_ended, now};
+use super::checks::{bad_input, check_definition, check_webhook};
+use crate::stream::Stream;
+
+/// The entry that gives a stream another name, behind the prefix of its client.
+pub(super) fn rename(facts: &Facts, log: &JobLog, name: String) -> Result<JobEntry, ClientError> {
+    not_ended(log)?;
+    let name =
+        [log.brief.as_ref().map_or("", |brief| Name::prefix(brief.plan_name())), &name].concat();
+    if name.len() > NAME_BYTES
+        || !name[Name::prefix(&name).len()..].chars().all(|c| c.is_alphanumeric() || c == '_')
+        || name.is_empty()
+    {
+        return Err(bad_input(format!(
+            "the name of a stream has 1 to {NAME_BYTES} letters, digits and '_'"
+        )));
+    }
+    let known = log.stream().name.as_ref().filter(|(_, known)| *known == name);
+    Ok(JobEntry::Rename(
+        known.map_or_else(|| next_version(facts, log), |(version, _)| *version),
+        name,
+    ))
+}
+
+fn next_version(facts: &Facts, log: &JobLog) -> u32 {
+    log.stream().next_version(facts.roster.all().filter(|node| *node < facts.config.node).count())
+}
+
+/// Checks that all nodes can take the batches of a publisher, if they are those of a statement.
+pub(super) fn may_write(
+    facts: &Facts,
+    log: &JobLog,
+    publisher: &Publisher,
+) -> Result<(), ClientError> {
+    let has_columns = log
+        .plan
+        .as_ref()
+        .and_then(|plan| plan.stream.as_ref())
+        .is_some_and(|plan| plan.has_columns());
+    match !publisher.edge().is_statement() || has_columns && facts.has_protocol_24() {
+        true => Ok(()),
+        false => Err(bad_input(
+            "only a stream with columns takes SQL statements, once all nodes are upgraded"
+                .to_owned(),
+        )),
+    }
+}
+
+/// Checks that work can end which needs a checkpoint.
+pub(super) fn may_checkpoint(
+    facts: &Facts,
+    job: JobId,
+    stream: &Stream,
+) -> Result<(), ClientError> {
+    if facts.jobs[job].stream().stopping {
+        return Err(ClientError::new(ErrorKind::Ended, "the stream is to end"));
+    }
+    let why = match stream.next_ballot(facts, job) {
+        Some(_) if !stream.is_suspended() => return Ok(()),
+        Some(_) => "the stream is suspended: see `cortado events status`",
+        None if facts.misses_too_many() => {
+            "too many members are away: start them, or cortado forget"
+        }
+        None => "the stream's watermark has to advance first: send it a newer event",
+    };
+    Err(ClientError::new(ErrorKind::Unavailable, why))
+}
+
+fn with_options(spec: &ViewSpec, options: ViewOptions) -> Result<ViewSpec, ClientError> {
+    let ViewOptions { name, retention_ms, refresh_ms, webhook } = options;
+    let webhook = webhook
+        .map_or_else(
+            || Ok(spec.webhook.clone()),
+            |keys| Webhook::changed(spec.webhook.as_deref(), &keys),
+        )
+        .map_err(bad_input)?;
+    let (name, definition) = (name.unwrap_or_else(|| spec.name.clone()), spec.definition.clone());
+    Ok(ViewSpec {
+        name,
+        definition,
+        retention_ms: retention_ms.or(spec.retention_ms),
+        refresh_ms: refresh_ms.unwrap_or(spec.refresh_ms),
+        webhook,
+    })
+}
+
+/// Records new options of a view. A request that is repeated gets the same entry.
+pub(super) fn alter(
+    facts: &Facts,
+    log: &JobLog,
+    view: &StoredView,
+    options: ViewOptions,
+) -> Result<Answer, ClientError> {
+    not_ended(log)?;
+    if log.stream().views.all().any(|other| log.stream().views.awaited(other) == Some(view.id)) {
+        return Err(being_replaced());
+    }
+    let spec = with_options(&view.spec, ViewOptions { name: None, ..options })?;
+    check_webhook(facts, log, &spec)?;
+    let version =
+        if spec == view.spec && view.version > 0 { view.version } else { next_version(facts, log) };
+    Ok(Answer::Record(
+        JobEntry::ViewOptions {
+            view: view.id,
+            version,
+            spec: ViewSpec { definition: Bytes::new(), ..spec },
+        }
+        .into(),
+    ))
+}
+
+fn being_replaced() -> ClientError {
+    ClientError::new(
+        ErrorKind::Unavailable,
+        "another statement is replacing the view: try again when it has ended",
+    )
+}
+
+/// Records the successor of a view, and then tells how far it is.
+pub(super) fn replace(
+    facts: &Facts,
+    out: &mut Outbox,
+    job: JobId,
+    stream: &mut Stream,
+    (mut succession, options, definition): (Succession, ViewOptions, Bytes),
+) -> Result<Answer, NotReady> {
+    let views = &facts.jobs[job].stream().views;
+    let filling = |batches| {
+        Ok(now(ClientResponse::Stream(StreamResponse::View(ViewResponse::Filling(batches)))))
+    };
+    let unrecorded = stream.new_views.unrecorded_successor(views, succession.statement);
+    if let Some(new) = views.all().find(|view| {
+        view.succession.as_ref().is_some_and(|known| known.statement == succession.statement)
+    }) {
+        if views.awaited(new).is_none() {
+            return Ok(Answer::Record(JobEntry::Succeeded(new.id, succession.of).into()));
+        }
+        may_checkpoint(facts, job, stream)?;
+        return filling(
+            stream
+                .state
+                .manifest()
+                .and_then(|manifest| manifest.status(new.id, "").filling)
+                .unwrap_or(0),
+        );
+    }
+    let old = views
+        .get(succession.of)
+        .ok_or_else(|| ClientError::new(ErrorKind::NotFound, "the view was dropped or replaced"))?;
+    if let Some(entry) = unrecorded {
+        return Ok(Answer::Record(entry.into()));
+    }
+    if views.all().any(|other| views.awaited(other) == Some(old.id)) {
+        return Err(being_replaced().into());
+    }
+    may_checkpoint(facts, job, stream)?;
+    let manifest = stream.state.manifest().ok_or_else(|| {
+        ClientError::new(ErrorKind::Unavailable, "the stream's coordinator has just begun")
+    })?;
+    if !succession.has_same_keys && manifest.has_retired_events(old.id) {
+        return Err(bad_input(format!("the view '{}' keeps rows of retired events, which the new query would lose because it groups by other keys; keep the keys and their order, or create a view with another name", old.spec.name)).into());
+    }
+    let mut spec = with_options(&old.spec, options)?;
+    if !definition.is_empty() {
+        spec.definition = definition;
+    }
+    if spec.name != old.spec.name && views.all().any(|other| other.spec.name == spec.name) {
+        return Err(ClientError::new(
+            ErrorKind::Conflict,
+            format!("the view '{}' exists", spec.name),
+        )
+        .into());
+    }
+    check_definition(facts, out, job, stream, &spec)?;
+    succession.forgotten.sort_unstable();
+    let view = stream.new_views.successor_id(facts, job);
+    // Readers that are new, or whose keys change, get all rows.
+    let goes_on = succession.has_same_keys
+        && spec.name == old.spec.name
+        && (old.webhook.is_some() || spec.webhook.is_none());
+    let (statement, rows_of) = (succession.statement, if goes_on { old.rows_of } else { view });
+    let entry = JobEntry::Successor { view, spec, rows_of, succession };
+    stream.new_views.write_successor(statement, entry.clone());
+    Ok(Answer::Record(entry.into()))
+}

@@ -1,0 +1,109 @@
+//! Checks a new view, and new options of one.
+
+use cortado_core::coordinator::{Facts, JobLog, NotReady, Outbox};
+use cortado_engine::view::{EventColumn, View};
+use cortado_engine::{Budget, mebi};
+use cortado_protocol::client::{ClientError, ErrorKind};
+use cortado_protocol::limits::NAME_BYTES;
+use cortado_protocol::rights::Caller;
+use cortado_protocol::view::{DEFINITION_BYTES, ViewSpec};
+use cortado_protocol::{JobId, Rules};
+use cortado_stream::{Columns, Webhook};
+
+use crate::stream::Stream;
+
+/// Routes of a stream have these names beside those of its outputs.
+const RESERVED: [&str; 3] = ["events", "metrics", "status"];
+/// Most bytes of a webhook's options, which the state machine reads itself. A statement has no more.
+const WEBHOOK_BYTES: usize = 128 << 10;
+
+pub(super) fn check_definition(
+    facts: &Facts,
+    out: &mut Outbox,
+    job: JobId,
+    stream: &Stream,
+    spec: &ViewSpec,
+) -> Result<(), NotReady> {
+    let log = &facts.jobs[job];
+    check(facts, log, spec)?;
+    let rules = if facts.has_protocol_24() { Rules::V3 } else { Rules::V2 };
+    View::check_rules(&spec.definition, rules).map_err(bad_input)?;
+    let inputs = facts.plans.view_inputs(out, job, &spec.definition, Budget::NEW)?;
+    let columns = log.stream().columns(&stream.plan).map_err(ClientError::from)?;
+    // An older node reads a column only as its own type.
+    let typed = columns.typed();
+    let is_readable = |input: &EventColumn| {
+        if facts.has_protocol_25() { columns.can_read(input) } else { typed.contains(input) }
+    };
+    check_each(&inputs, &spec.name, is_readable)?;
+    Ok(check_webhook(facts, log, spec)?)
+}
+
+fn check(
+    facts: &Facts,
+    log: &JobLog,
+    ViewSpec { name, definition, .. }: &ViewSpec,
+) -> Result<(), ClientError> {
+    let is_plain = (1..=NAME_BYTES).contains(&name.len())
+        && name.chars().all(|c| c.is_alphanumeric() || c == '_');
+    if !is_plain || RESERVED.contains(&name.as_str()) {
+        return Err(bad_input(format!(
+            "the name of a view has 1 to {NAME_BYTES} letters, digits and '_', and is none of {}",
+            RESERVED.join(", ")
+        )));
+    }
+    let room = (facts.config.memory.jobs / 4)
+        .saturating_sub(log.stream().views.bytes())
+        .min(DEFINITION_BYTES);
+    if definition.len() > room {
+        return Err(bad_input(format!(
+            "the view and its tables take {}, and {} are left for it: join fewer rows, or drop a view",
+            mebi(definition.len()),
+            mebi(room)
+        )));
+    }
+    Ok(())
+}
+
+pub(super) fn bad_input(why: String) -> ClientError {
+    ClientError::new(ErrorKind::BadInput, why)
+}
+
+pub(super) fn check_inputs(
+    inputs: &[EventColumn],
+    name: &str,
+    columns: &Columns,
+) -> Result<(), ClientError> {
+    check_each(inputs, name, |input| columns.can_read(input))
+}
+
+fn check_each(
+    inputs: &[EventColumn],
+    name: &str,
+    is_readable: impl Fn(&EventColumn) -> bool,
+) -> Result<(), ClientError> {
+    inputs.iter().find(|input| !is_readable(input)).map_or(Ok(()), |input| {
+        let EventColumn { name: column, ty, .. } = input;
+        Err(bad_input(format!("the view '{name}' needs the column '{column}' of the type {ty}")))
+    })
+}
+
+pub(super) fn check_webhook(
+    facts: &Facts,
+    log: &JobLog,
+    spec: &ViewSpec,
+) -> Result<(), ClientError> {
+    let Some(keys) = &spec.webhook else { return Ok(()) };
+    if keys.len() > WEBHOOK_BYTES {
+        return Err(bad_input(format!(
+            "the options of a webhook have at most {WEBHOOK_BYTES} bytes"
+        )));
+    }
+    let webhook = Webhook::of_view(&spec.name, keys)
+        .map_err(|why| ClientError::new(ErrorKind::BadInput, why))?;
+    let is_admins = log
+        .brief
+        .as_ref()
+        .is_some_and(|brief| Caller::is_admins_stream(brief.owner(), brief.plan_name()));
+    facts.config.streams.check_webhook(&webhook, is_admins)
+}

@@ -1,0 +1,335 @@
+//! Answers the requests of clients about views.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use cortado_core::coordinator::{
+    Answer, Facts, JobLog, NotReady, Origin, Outbox, Purpose, StreamLog, StreamTask, ViewTask,
+    names,
+};
+use cortado_core::task::Task;
+use cortado_engine::Budget;
+use cortado_engine::sql::SqlState;
+use cortado_engine::view::Having;
+use cortado_protocol::catalog::NameId;
+use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
+use cortado_protocol::job::JobEntry;
+use cortado_protocol::stream::Vacuum;
+use cortado_protocol::stream::{SchemaFile, StreamResponse};
+use cortado_protocol::view::{PageRequest, VIEWS, ViewId, ViewRequest, ViewResponse, ViewSpec};
+use cortado_protocol::{Coverage, Edge, JobId};
+use cortado_stream::views::{Manifest, Pinned};
+use cortado_stream::{Columns, SchemaSet, StreamPlan, Webhook};
+
+use super::answer::{not_ended, now, once_planned};
+use super::changes;
+use super::checks::{bad_input, check_definition, check_inputs};
+use crate::barrier::Scope;
+use crate::stream::Stream;
+use crate::{Streams, reading, snapshots};
+
+fn response(response: ViewResponse) -> ClientResponse {
+    ClientResponse::Stream(StreamResponse::View(response))
+}
+
+fn no_view() -> ClientError {
+    ClientError::new(ErrorKind::NotFound, "the stream has no such view: see SHOW VIEWS")
+}
+
+fn no_columns() -> ClientError {
+    ClientError::new(
+        ErrorKind::BadInput,
+        "the stream has no columns: only one made by CREATE STREAM has views",
+    )
+}
+
+impl Streams {
+    pub(super) fn on_view_request(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (origin, job): (Origin, JobId),
+        request: ViewRequest,
+    ) -> Result<Answer, ClientError> {
+        let log = &facts.jobs[job];
+        let views = &log.stream().views;
+        Ok(match request {
+            // The catalog is about to list the successor, which the client then finds.
+            ViewRequest::Definition(view) | ViewRequest::Options(view)
+                if views.heir(view).is_some() && !names::unreported(facts, job).is_empty() =>
+            {
+                return Err(ClientError::new(ErrorKind::Unavailable, "the view is being replaced"));
+            }
+            ViewRequest::Current(view) => {
+                now(response(ViewResponse::Current(current(facts, job, view)?)))
+            }
+            ViewRequest::Gaps => {
+                let (late, views) = self.running(log, job)?.gaps(log.stream())?;
+                now(response(ViewResponse::Gaps { late, views }))
+            }
+            ViewRequest::Acknowledge(gaps) => {
+                let entry = self.running(log, job)?.acknowledge(facts, log.stream(), gaps)?;
+                Answer::Record(entry.into())
+            }
+            ViewRequest::Alter(view, options) => {
+                changes::alter(facts, log, views.get(view).ok_or_else(no_view)?, options)?
+            }
+            ViewRequest::Replace(succession, options, definition) => {
+                once_planned(changes::replace(
+                    facts,
+                    out,
+                    job,
+                    self.with_columns(log, job)?,
+                    (succession, options, definition),
+                ))
+            }
+            ViewRequest::Definition(view) => {
+                let definition = views.get(view).ok_or_else(no_view)?.spec.definition.clone();
+                Answer::Now(Box::new(response(ViewResponse::Definition)), definition)
+            }
+            ViewRequest::Options(view) => {
+                let spec = views.get(view).ok_or_else(no_view)?.spec.clone();
+                let webhook = spec.webhook.as_deref().map(Webhook::without_secrets);
+                now(response(ViewResponse::Options(ViewSpec {
+                    definition: Bytes::new(),
+                    webhook,
+                    ..spec
+                })))
+            }
+            ViewRequest::Page(page) => {
+                self.page(facts, out, (origin, job), page, Having::Applies, None)
+            }
+            ViewRequest::UnfilteredPage(page) => {
+                self.page(facts, out, (origin, job), page, Having::Ignored, None)
+            }
+            ViewRequest::PageOfColumns(page, columns) => {
+                self.page(facts, out, (origin, job), page, Having::Applies, Some(columns))
+            }
+            ViewRequest::UnfilteredPageOfColumns(page, columns) => {
+                self.page(facts, out, (origin, job), page, Having::Ignored, Some(columns))
+            }
+            ViewRequest::List | ViewRequest::Snapshot { .. } if log.is_done() => {
+                let edges = facts.ledger.edges(job, Edge::is_output);
+                let ends = edges.filter_map(|(edge, held)| {
+                    facts.located_at(job, edge, held.meta().end().checked_sub(1)?)
+                });
+                let is_list = request == ViewRequest::List;
+                run(
+                    out,
+                    job,
+                    ViewTask::End(ends.collect()),
+                    Purpose::EndedViews { origin, job, is_list },
+                )
+            }
+            ViewRequest::List => {
+                let (manifest, new) =
+                    (self.with_columns(log, job)?.state.manifest(), Manifest::default());
+                let views = snapshots::statuses(log.stream(), manifest.unwrap_or(&new));
+                now(response(ViewResponse::Views(views)))
+            }
+            ViewRequest::Snapshot { query, mut views, times } => {
+                views.truncate(VIEWS);
+                let stream = self.running(log, job)?;
+                if !stream.queries.add(facts, origin, query, Scope { views, times }) {
+                    return Err(ClientError::new(
+                        ErrorKind::Unavailable,
+                        "many queries wait: try again",
+                    ));
+                }
+                stream.pace.queried(facts.now);
+                stream.queries.go_on(facts, out, job, &stream.state.cut());
+                Answer::Later
+            }
+            ViewRequest::Create(spec) => {
+                once_planned(create(facts, out, job, self.with_columns(log, job)?, spec))
+            }
+            ViewRequest::Drop(view)
+                if views.get(view).is_none()
+                    && !views.is_gone(view)
+                    && names::listed(facts, NameId { stream: job, view: Some(view) }).is_none() =>
+            {
+                return Err(no_view());
+            }
+            ViewRequest::Drop(view) => {
+                not_ended(log).map(|()| Answer::Record(Box::new(JobEntry::DropView(view))))?
+            }
+        })
+    }
+
+    /// Begins a vacuum, or tells its outcome.
+    pub(super) fn vacuum(
+        &mut self,
+        facts: &Facts,
+        job: JobId,
+        request: Vacuum,
+    ) -> Result<ClientResponse, ClientError> {
+        let stream = self.running(&facts.jobs[job], job)?;
+        changes::may_checkpoint(facts, job, stream)?;
+        if request.letters.text.as_ref().is_some_and(String::is_empty) {
+            return Err(bad_input("the text of the dead letters is empty".to_owned()));
+        }
+        Ok(ClientResponse::Stream(StreamResponse::Vacuumed(
+            stream.vacuums.ask(&stream.state, request),
+        )))
+    }
+
+    fn running(&mut self, log: &JobLog, job: JobId) -> Result<&mut Stream, ClientError> {
+        not_ended(log)?;
+        self.all.get_mut(&job).ok_or_else(|| {
+            ClientError::new(ErrorKind::Unavailable, "the stream's coordinator has just begun")
+        })
+    }
+
+    fn with_columns(&mut self, log: &JobLog, job: JobId) -> Result<&mut Stream, ClientError> {
+        let stream = self.running(log, job)?;
+        if stream.plan.has_columns() { Ok(stream) } else { Err(no_columns()) }
+    }
+
+    /// Reads a page, if its snapshot is still there.
+    fn page(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (origin, job): (Origin, JobId),
+        page: PageRequest,
+        having: Having,
+        columns: Option<BTreeSet<usize>>,
+    ) -> Answer {
+        let is_kept = |(edge, numbers): &(Edge, Coverage)| {
+            numbers.iter().next().is_none_or(|first| first >= facts.ledger.floor(job, *edge))
+        };
+        let view = facts.jobs[job].stream().views.get(page.view);
+        let readable = self.pins.get(facts.now, job, page.snapshot, page.view);
+        let whole =
+            readable.filter(|view| view.runs.iter().flat_map(|run| &run.logged).all(is_kept));
+        let Some((view, readable)) = view.zip(whole) else {
+            return now(response(ViewResponse::Expired));
+        };
+        let segments = reading::segments(facts, job, view, &readable.runs);
+        let task = ViewTask::Page { segments, view: readable.clone(), page, having, columns };
+        run(out, job, task, Purpose::Rows(origin))
+    }
+
+    /// The views of a stream that has ended were read, if its end has them. The client wants their list, or a snapshot.
+    pub(crate) fn on_ended_views(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (origin, job): (Origin, JobId),
+        end: Option<Box<Pinned>>,
+        is_list: bool,
+    ) {
+        match end {
+            None if is_list => {
+                out.answer(origin, ClientResponse::Error(no_columns()), Bytes::new())
+            }
+            None => {
+                let why = "the stream has no columns, and has ended under an earlier release: `cortado events audit` reads its events";
+                out.answer(origin, ClientResponse::error(ErrorKind::BadInput, why), Bytes::new());
+            }
+            Some(end) if is_list => {
+                out.answer(origin, response(ViewResponse::Views(end.snapshot.views)), Bytes::new())
+            }
+            Some(mut end) => {
+                end.snapshot.ended = true;
+                self.pins.answer(facts, out, job, *end, &[origin]);
+            }
+        }
+    }
+}
+
+pub(super) fn run(out: &mut Outbox, job: JobId, task: ViewTask, purpose: Purpose) -> Answer {
+    out.run(Task::Stream(job, StreamTask::Views(Box::new(task))), purpose);
+    Answer::Later
+}
+
+/// The id that a view has now, once the catalog lists that id.
+fn current(facts: &Facts, job: JobId, first: ViewId) -> Result<Option<ViewId>, ClientError> {
+    let views = &facts.jobs[job].stream().views;
+    let last = views.last_heir(first);
+    match (views.get(last), names::listed(facts, NameId { stream: job, view: Some(last) })) {
+        (None, _) => Ok(None),
+        (Some(_), Some(_)) => Ok(Some(last)),
+        (Some(_), None) => {
+            Err(ClientError::new(ErrorKind::Unavailable, "the view is being replaced"))
+        }
+    }
+}
+
+/// Reserves the name of a view, and then records its entry. A request that is repeated gets the same entry.
+fn create(
+    facts: &Facts,
+    out: &mut Outbox,
+    job: JobId,
+    stream: &mut Stream,
+    spec: ViewSpec,
+) -> Result<Answer, NotReady> {
+    let log = &facts.jobs[job];
+    let views = &log.stream().views;
+    let unrecorded = stream.new_views.unrecorded(views);
+    let all = || views.current().map(|view| (&view.id, &view.spec)).chain(unrecorded);
+    let has_lost =
+        |view: &ViewId| names::is_dropped(facts, NameId { stream: job, view: Some(*view) });
+    match all().find(|(view, known)| known.name == spec.name && !has_lost(view)) {
+        Some((view, known)) if *known == spec => {
+            return Ok(Answer::Record(JobEntry::View(*view, spec).into()));
+        }
+        Some(_) => {
+            return Err(ClientError::new(
+                ErrorKind::Conflict,
+                SqlState::DUPLICATE_TABLE.tag(format!("the view '{}' exists", spec.name)),
+            )
+            .into());
+        }
+        None if log.stream().stopping => {
+            return Err(ClientError::new(ErrorKind::Ended, "the stream is to end").into());
+        }
+        None if all().count() >= VIEWS => {
+            return Err(ClientError::new(
+                ErrorKind::BadInput,
+                format!("a stream has at most {VIEWS} views: drop one"),
+            )
+            .into());
+        }
+        None => {}
+    }
+    check_definition(facts, out, job, stream, &spec)?;
+    let view = stream.new_views.id_for(facts, job, &spec.name);
+    if let Some(reserve) = names::reserve_view(facts, job, view, &spec.name) {
+        stream.new_views.reserve(view, spec.name);
+        return Ok(Answer::Catalog(reserve.into()));
+    }
+    stream.new_views.write(view, spec.clone());
+    Ok(Answer::Record(JobEntry::View(view, spec).into()))
+}
+
+/// Lets the schema set with this number keep the columns of the one before it, unless it names others.
+pub(super) fn keep_columns(log: &StreamLog, set: u32, files: &mut Vec<SchemaFile>) {
+    let has_columns = |file: &&SchemaFile| file.name == SchemaSet::COLUMNS_FILE;
+    if !files.iter().any(|file| has_columns(&file)) {
+        let before = log.schemas.range(..set).next_back();
+        files.extend(before.and_then(|(_, before)| before.files.iter().find(has_columns)).cloned());
+    }
+}
+
+/// Checks that the stored events and the views can be read with the columns of a new schema set.
+pub(super) fn check_columns(
+    facts: &Facts,
+    out: &mut Outbox,
+    job: JobId,
+    plan: &StreamPlan,
+    columns: &Columns,
+) -> Result<(), NotReady> {
+    let log = facts.jobs[job].stream();
+    if log.schemas.is_empty() || !plan.has_columns() {
+        return Ok(());
+    }
+    let before = log.columns(plan).map_err(ClientError::from)?;
+    before.check_change(columns).map_err(bad_input)?;
+    let checks = log.views.all().map(|view| {
+        let inputs = facts.plans.view_inputs(out, job, &view.spec.definition, Budget::ACCEPTED)?;
+        Ok(check_inputs(&inputs, &view.spec.name, columns)?)
+    });
+    // All views are asked for, so that their tasks begin together.
+    Vec::from_iter(checks).into_iter().collect()
+}

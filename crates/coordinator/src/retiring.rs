@@ -1,0 +1,269 @@
+//! The coordinator's part of retention; the members' part is in `crates/core/src/streams/retention.rs`.
+
+use cortado_core::coordinator::{Facts, JobLog, Outbox, Promised, StreamLog};
+use cortado_protocol::peer::PeerMessage;
+use cortado_protocol::stream::{Floors, Publisher};
+use cortado_protocol::{Coverage, Edge, JobId, NodeId};
+use cortado_stream::batch_set::whole;
+use cortado_stream::views::Manifest;
+use cortado_stream::views::Stage;
+use cortado_stream::{Fence, OutputBatch};
+
+use super::promises::Retiring;
+use super::stream::{Step, Stream, new_edge};
+use super::{Streams, reading};
+
+impl Streams {
+    /// This node has promised a ballot to another coordinator. That includes to leave its own edge, so that a later
+    /// checkpoint can drop it.
+    pub(crate) fn on_outvoted(&mut self, job: JobId) {
+        if let Some(stream) = self.all.get_mut(&job) {
+            stream.must_leave_edge = true;
+        }
+    }
+
+    /// A member has promised that it stores no revision of windows that end by a time.
+    pub(crate) fn on_retiring(&mut self, from: NodeId, job: JobId, promised: &Promised) {
+        let retiring = self.all.get_mut(&job).and_then(|stream| stream.retiring.as_mut());
+        if let Some(retiring) = retiring {
+            retiring.heard(from, promised);
+        }
+    }
+}
+
+impl Stream {
+    /// Continues the retirement of windows, if any are due; returns whether a step was taken.
+    pub(super) fn retire(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (job, log): (JobId, &JobLog),
+    ) -> bool {
+        self.choose_retirement(facts, (job, log));
+        let has_views = self.retiring.is_some() && self.has_flushed_views(log.stream());
+        // A backfill or a statement may have opened since the attempt began. The promises name them all.
+        let is_held = self.retiring.is_some()
+            && self.has_free_ballots(facts)
+            && self.state.retirement_hold(log.stream(), &self.plan, facts.now).is_some();
+        let Some(retiring) = &mut self.retiring else { return false };
+        if is_held {
+            retiring.retired_ms = Floors::NOTHING_RETIRED.start;
+        }
+        retiring.waits_for_views = false;
+        let (before_ms, generation) = (retiring.before_ms, retiring.generation);
+        if !retiring.asked.is_enough(facts)
+            || !retiring.is_ballot && !retiring.asked.is_complete(facts)
+        {
+            let due = retiring.asked.due(facts).into_iter();
+            out.send_to_all(due, &PeerMessage::Retire { job, before_ms, generation });
+            return false;
+        }
+        let lacks =
+            retiring.unknown(facts, job).is_some() || retiring.unread(&self.state).next().is_some();
+        let is_ready = !lacks && facts.retention.promised(job) <= Some(before_ms);
+        retiring.waits_for_views = is_ready && self.state.manifest().is_some();
+        let is_ready = is_ready && has_views;
+        // Events that these windows do not include get their rows first.
+        let retired_ms = retiring.retired_ms.max(self.state.retired_ms().unwrap_or(i64::MIN));
+        retiring.waits_for_rows = is_ready && self.state.settle_late(&self.plan, retired_ms);
+        if !is_ready || retiring.waits_for_rows || self.state.has_letters() {
+            return false;
+        }
+        // A member that has not promised it may still open a publisher of an earlier generation.
+        let generation = retiring.asked.is_complete(facts).then_some(generation);
+        let is_ballot = retiring.is_ballot;
+        self.note_deliveries();
+        let mut left = self.state.checkpoint((log.stream(), &self.plan), retired_ms, generation);
+        left.before_ms = before_ms;
+        left.compacted.retired_ms =
+            Some(retired_ms).filter(|at| !self.retires_alike(*at, before_ms));
+        if generation.is_some() && facts.has_protocol_24() {
+            let limit = Edge::past(left.cut.generation()).min(self.edge.past_before());
+            left.drop_outputs(limit, |edge| self.state.read_of(edge));
+        }
+        if let Some(done) =
+            self.state.compacting.as_mut().filter(|compacting| compacting.is_complete)
+        {
+            done.committed_ms = Some(before_ms);
+        }
+        let mut batch = OutputBatch::new(self.state.cut(), self.state.until_ms());
+        batch.retired = Some(Box::new(left));
+        if is_ballot {
+            Fence::raise(&mut batch, self.state.counted_outputs());
+        }
+        self.retire_views(log.stream(), &mut batch);
+        self.attach_late_times(facts, &mut batch);
+        self.write_batch(facts, job, batch);
+        true
+    }
+
+    /// Ends an attempt that is done or was beaten, and begins one if windows are due. An unfinished retirement is
+    /// completed first, even if another coordinator began it.
+    fn choose_retirement(&mut self, facts: &Facts, (job, log): (JobId, &JobLog)) {
+        let (gone, mut promised) = (self.state.gone_before(), facts.retention.promised(job));
+        let is_ballot = facts.has_protocol_23();
+        if let Some(retiring) = self.retiring.as_ref().filter(|own| Some(own.before_ms) > gone) {
+            let is_beaten = retiring.beaten_ms.is_some() || promised > Some(retiring.before_ms);
+            let goes_on = if retiring.is_ballot {
+                !is_beaten || !retiring.asked.may_outbid(facts)
+            } else {
+                // This attempt needs all members, so a ballot replaces it once the cluster is upgraded.
+                !is_beaten && !is_ballot
+            };
+            if goes_on {
+                return;
+            }
+            promised = promised.max(Some(retiring.before_ms)).max(retiring.beaten_ms);
+        }
+        let doubted = gone.filter(|_| self.doubts_checkpoint(facts, job));
+        let unfinished = promised.filter(|_| promised > gone).or(doubted);
+        let due =
+            if unfinished.is_some() { None } else { self.due_retirement(facts, log.stream()) };
+        let ballot = match (unfinished, due) {
+            (Some(promised), _) => Some(promised.saturating_add(is_ballot.into())),
+            (None, Some(_)) => due.max(gone.map(|last| last.saturating_add(1))),
+            (None, None) if self.wants_checkpoint(log.stream()) => self.next_ballot(facts, job),
+            (None, None) => None,
+        };
+        let generation = facts.retention.generation(job).max(self.state.next_generation());
+        self.retiring = ballot.map(|before_ms| Retiring {
+            retired_ms: if self.has_free_ballots(facts) {
+                due.unwrap_or(Floors::NOTHING_RETIRED.start)
+            } else {
+                before_ms
+            },
+            ..Retiring::new(before_ms, generation, is_ballot)
+        });
+        if ballot.is_none() {
+            self.retired_at = facts.now;
+        }
+    }
+
+    /// Whether an open statement could still lose events to a retirement whose coordinator does not know it. Its session
+    /// learns at the read barrier what is retired, so the barrier waits until all promises have their checkpoint.
+    pub(super) fn may_retire_under_statement(&self, facts: &Facts, job: JobId) -> bool {
+        let (gone, promised) = (self.state.gone_before(), facts.retention.promised(job));
+        let next = gone.unwrap_or(Floors::NOTHING_RETIRED.start).saturating_add(1);
+        // No other ballot lies between the last checkpoint and this one.
+        let only_compacts = self.retiring.as_ref().is_some_and(|own| {
+            (Some(own.before_ms), own.before_ms, own.beaten_ms) == (promised, next, None)
+                && Floors::NOTHING_RETIRED.contains(&own.retired_ms)
+        });
+        let is_open = |publisher: &Publisher| {
+            publisher.edge().is_statement() && !self.state.has_ended(publisher)
+        };
+        promised > gone
+            && !only_compacts
+            && self.state.publishers(facts.jobs[job].stream()).any(is_open)
+    }
+
+    /// The time by which windows are retired now, if any are due.
+    fn due_retirement(&mut self, facts: &Facts, log: &StreamLog) -> Option<i64> {
+        // A retirement would make the compaction void, so both share a checkpoint.
+        if log.stopping
+            || self.state.manifest().is_some_and(Manifest::is_filling)
+            || self.state.compacting().is_some_and(|compacting| !compacting.is_complete)
+        {
+            return None;
+        }
+        if self.state.retirement_hold(log, &self.plan, facts.now).is_some() {
+            self.state.postpone_retirement();
+            return None;
+        }
+        self.state.next_retirement(log, &self.plan, facts.now)
+    }
+
+    /// Whether a ballot may pass the ends of kept windows. The rows of views claim [the last ballot](Self::row_ballot)
+    /// instead of their windows, so a promise freezes none of these.
+    fn has_free_ballots(&self, facts: &Facts) -> bool {
+        self.plan.has_columns() && facts.has_protocol_24()
+    }
+
+    /// Whether the same windows end by two times.
+    fn retires_alike(&self, earlier_ms: i64, later_ms: i64) -> bool {
+        Floors::NOTHING_RETIRED.contains(&later_ms)
+            || self.plan.last_end_by(earlier_ms) == self.plan.last_end_by(later_ms)
+    }
+
+    /// Whether something waits for a checkpoint, although no windows may be due.
+    fn wants_checkpoint(&self, log: &StreamLog) -> bool {
+        let manifest = self.state.manifest();
+        if log.stopping || manifest.map_or(self.plan.has_columns(), Manifest::is_filling) {
+            return false;
+        }
+        let has_successor = manifest
+            .iter()
+            .flat_map(|manifest| manifest.trees.values())
+            .any(|tree| matches!(tree.succession(), Some((_, Stage::Complete))));
+        // Until then, each new coordinator folds all batches behind the last checkpoint again.
+        let is_repaired =
+            manifest.is_some_and(|manifest| self.state.views.has_overruled(&manifest.cut));
+        self.state
+            .compacting()
+            .map_or(has_successor || is_repaired || self.vacuums.wants_checkpoint(), |compacting| {
+                compacting.is_complete
+            })
+    }
+
+    /// The time of a checkpoint that retires nothing more. There is none without a quorum, since a promise holds up the
+    /// rows of views, or if the ballots have reached the end of a window that they must not pass.
+    pub(super) fn next_ballot(&self, facts: &Facts, job: JobId) -> Option<i64> {
+        let last = self
+            .state
+            .gone_before()
+            .max(facts.retention.promised(job))
+            .unwrap_or(Floors::NOTHING_RETIRED.start);
+        let next = last.saturating_add(1);
+        let retires_nothing = self.has_free_ballots(facts) || self.retires_alike(last, next);
+        (retires_nothing && !facts.misses_too_many()).then_some(next)
+    }
+
+    /// Whether windows may be retired without this node's knowledge, and recovering members may have lost their promises.
+    /// They would store a row that supersedes a final one.
+    pub(super) fn may_miss_retirement(&self, facts: &Facts) -> bool {
+        self.plan.retention_step_ms().is_some()
+            && facts.misses_too_many()
+            && facts.recovering().next().is_some()
+    }
+
+    /// Members hold outputs that can't be read here: asks them again whether they still do.
+    pub(super) fn ask_again(&mut self, facts: &Facts, job: JobId) {
+        if self.retiring.as_ref().is_some_and(|retiring| retiring.asked.is_enough(facts))
+            && self.retiring.iter().any(|retiring| {
+                retiring.unknown(facts, job).is_some() || retiring.unread(&self.state).count() > 0
+            })
+        {
+            self.retiring = None;
+        }
+    }
+
+    /// Output batches, and entries about publishers, that members hold and that are missing here.
+    pub(super) fn missing_outputs(&self, facts: &Facts, job: JobId) -> Vec<(Edge, Coverage)> {
+        let unread = self.retiring.iter().flat_map(|retiring| retiring.unread(&self.state));
+        let checkpoint = facts.retention.floors(job).map(|floors| floors.checkpoint);
+        let checkpoint = checkpoint.map(|(edge, first)| {
+            (edge, Coverage::range(first, self.state.round_end(edge, first) + 1))
+        });
+        let unknown = self.retiring.iter().filter_map(|retiring| retiring.unknown(facts, job));
+        let archives = self.state.unread_archives().flat_map(|(.., parts)| parts).map(whole);
+        let lacking = unread
+            .chain(checkpoint)
+            .chain(archives)
+            .filter_map(|wanted| reading::lacks(facts, job, wanted));
+        lacking.chain(unknown).collect()
+    }
+
+    /// The batch that is to be sent has revisions of windows that get none any more, or none on its edge, by a promise made
+    /// meanwhile. It is given up. The next batches go to another edge, because some members may have stored
+    /// it.
+    pub(super) fn give_up_frozen(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
+        let promised = facts.retention.promised(job);
+        if let Step::Write { batch, sent: false, .. } = &self.step
+            && (promised.is_some_and(|promised| batch.oldest_ms <= promised)
+                || self.must_leave_edge && !batch.windows.is_empty())
+        {
+            self.step = Step::Idle;
+            self.edge = new_edge(facts, out, job);
+        }
+    }
+}

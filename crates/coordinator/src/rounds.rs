@@ -1,0 +1,223 @@
+//! A round: lets the slots fold closed windows, makes the rows, and writes them part by part.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cortado_core::PlantedBug;
+use cortado_core::coordinator::{
+    Facts, JobLog, Making, Outbox, Packing, PublishedBatch, StreamLog, StreamTask,
+};
+use cortado_protocol::entry::Entry;
+use cortado_protocol::peer::PeerMessage;
+use cortado_protocol::stream::Floors;
+use cortado_protocol::{EntryKey, JobId, Slot, SlotSet, frame};
+use cortado_stream::{EncodedRound, Known, OutputBatch, Touch};
+
+use super::RETRY_AFTER;
+use super::round_pacer::ROUND_EVERY;
+use super::state::rounds::Round;
+use super::stream::{Folded, Step, Stream};
+use crate::slot_round::SlotRound;
+
+/// How rounds are encoded now.
+pub(super) fn packing(facts: &Facts) -> Packing {
+    if facts.has_protocol_23() {
+        Packing::Parts(facts.config.memory.round_part)
+    } else {
+        Packing::Whole
+    }
+}
+
+impl Stream {
+    /// Begins a round, if anything can be published; returns whether it does.
+    pub(super) fn begin_round(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (job, log): (JobId, &JobLog),
+    ) -> bool {
+        let pause = self.rounds.pause_left(facts.now);
+        let is_early = !pause.is_zero() && !self.may_hurry(log.stream());
+        if is_early && pause > ROUND_EVERY {
+            return false;
+        }
+        let (watermark, frozen) = self.note_closable(facts, job, log.stream());
+        if is_early && self.state.index.closable(&self.plan, watermark, frozen).next().is_none() {
+            return false;
+        }
+        let Some(round) = self.state.next_round(&self.plan, watermark, frozen) else {
+            if !self.state.has_late() && !self.plan.has_columns() {
+                self.advanced_at = facts.now;
+            }
+            return false;
+        };
+        if round.wanted.windows.is_empty() {
+            self.publish(facts, out, job, round, Vec::new());
+            return true;
+        }
+        let mut slots = Box::new(SlotRound::windows(self.slots, frame::to_postcard(&round.wanted)));
+        slots.ask(facts, out, job);
+        self.step = Step::Fold { slots, then: Folded::Round(round) };
+        true
+    }
+
+    /// Whether the next round needs no pause: the last one could not take all, or no more events will come.
+    fn may_hurry(&self, log: &StreamLog) -> bool {
+        self.state.windows.is_behind() || log.stopping && self.state.have_ended(log)
+    }
+
+    /// Notes which windows can be closed now. Returns the watermark, and the time by which windows get no
+    /// more revisions.
+    pub(super) fn note_closable(
+        &mut self,
+        facts: &Facts,
+        job: JobId,
+        log: &StreamLog,
+    ) -> (Option<i64>, Option<i64>) {
+        let watermark =
+            self.state.watermark(log, &self.plan, facts.now).filter(|_| !self.plan.has_columns());
+        let frozen = facts.retention.promised(job);
+        self.rounds.expect(facts.now, self.state.index.closable(&self.plan, watermark, frozen));
+        (watermark, frozen)
+    }
+
+    /// Makes the rows when every slot has answered.
+    pub(super) fn folded(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
+        if !matches!(&self.step, Step::Fold { slots, .. } if slots.open.is_empty()) {
+            return;
+        }
+        if let Step::Fold { slots, then } = std::mem::replace(&mut self.step, Step::Idle) {
+            let parts = slots.done.into_iter().collect();
+            match then {
+                Folded::Round(round) => self.publish(facts, out, job, round, parts),
+                Folded::Views => self.absorb(facts, out, job, parts),
+                Folded::Parts => _ = self.assemble(facts, out, job, parts),
+                Folded::Late(late) => self.tell_late(facts, out, job, late, parts),
+            }
+        }
+    }
+
+    fn publish(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        round: Round,
+        parts: Vec<(Slot, Bytes)>,
+    ) {
+        let fresh = facts.located(job, round.fresh.iter(), SlotSet::META);
+        let batches = round.fresh.iter().map(|(_, coverage)| coverage.count()).sum::<u64>();
+        if fresh.len() as u64 != batches {
+            return self.start_over(facts.now, job, "batches with dead letters are missing here");
+        }
+        let Round { cut, wanted, known, .. } = round;
+        let (plan, packing) = (Arc::clone(&self.plan), packing(facts));
+        let sets = facts.jobs.get(job).map(|log| log.stream().schemas.clone()).unwrap_or_default();
+        self.make(
+            facts,
+            out,
+            job,
+            Box::new(Making { plan, cut, wanted, parts, fresh, sets, known, packing }),
+        );
+    }
+
+    /// Some windows of the round affect others that were published without the new events. They wait
+    /// until those are published again; the rest of the round continues.
+    pub(super) fn leave_out(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        (touches, mut making): (&[Touch], Box<Making>),
+    ) {
+        let mut keys: Vec<_> = making.wanted.windows.iter().map(|window| window.key).collect();
+        let ignores = facts.config.planted == Some(PlantedBug::IgnoreTouches);
+        let waiting = if ignores {
+            BTreeSet::new()
+        } else {
+            self.state.windows.touch(&mut self.state.index, &keys, touches)
+        };
+        keys.retain(|key| !waiting.contains(key));
+        if keys.is_empty() && making.fresh.is_empty() {
+            self.resume_at = facts.now + ROUND_EVERY;
+            return;
+        }
+        making.known = Known { left_out: Some(waiting), ..self.state.known(&self.plan, &keys) };
+        self.make(facts, out, job, making);
+    }
+
+    fn make(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, mut making: Box<Making>) {
+        making.known.jumps.clone_from(&facts.jobs[job].stream().heritage.jumps);
+        self.run_step(out, job, StreamTask::Publish(making));
+    }
+
+    /// Starts the round over, after a pause.
+    pub(super) fn start_over(&mut self, now: Duration, job: JobId, why: &str) {
+        tracing::warn!(%job, why, "a round could not be published; trying again");
+        self.step = Step::Idle;
+        self.trouble = Some(why.to_owned());
+        self.resume_at = now + RETRY_AFTER;
+    }
+
+    /// Encodes and writes a batch that no task has made.
+    pub(super) fn write_batch(&mut self, facts: &Facts, job: JobId, batch: OutputBatch) {
+        // Readers find the mark of the end in one entry.
+        let packing = if batch.end.is_some() { Packing::Whole } else { packing(facts) };
+        match packing.pack(batch) {
+            Ok(round) => self.write(job, round),
+            Err(error) => self.start_over(facts.now, job, &error.to_string()),
+        }
+    }
+
+    /// Writes a round as the next entries of this node's edge.
+    pub(super) fn write(&mut self, job: JobId, EncodedRound { batch, entries }: EncodedRound) {
+        let (first, mut rest) = (self.state.read_of(self.edge), entries.into_iter());
+        let key = EntryKey { job, edge: self.edge, number: first };
+        let entry = Entry::meta(key, rest.next().unwrap_or_default());
+        self.step = Step::Write { entry, first, rest, batch: Box::new(batch), sent: false };
+    }
+
+    /// The entry that was being written is on W disks: goes on with the next part, or takes the round in.
+    pub(super) fn written(&mut self, facts: &Facts, out: &mut Outbox) {
+        let Step::Write { entry, first, mut rest, batch, .. } =
+            std::mem::replace(&mut self.step, Step::Idle)
+        else {
+            return;
+        };
+        let (key, now) = (entry.head.key, facts.now);
+        self.trouble = None;
+        if let Some(part) = rest.next() {
+            let entry = Entry::meta(EntryKey { number: key.number + 1, ..key }, part);
+            self.step = Step::Write { entry, first, rest, batch, sent: false };
+            return;
+        }
+        self.commit_view_step(facts, key.job);
+        self.ending.is_marked = batch.end.is_some();
+        self.stuck &= batch.windows.is_empty() && batch.late.is_empty();
+        if !batch.windows.is_empty() || !batch.late.is_empty() || self.state.has_letters() {
+            self.advanced_at = now;
+        }
+        if !batch.windows.is_empty() || self.state.has_letters() && batch.attachment.is_none() {
+            self.rounds.pause(now, key.number + 1 - first);
+        }
+        self.rounds.published(now, batch.windows.iter().map(|window| window.key));
+        if let Some(left) = &batch.retired {
+            let retires = self.plan.last_end_by(left.retired_ms())
+                > self.state.retired_ms().unwrap_or(Floors::NOTHING_RETIRED.end);
+            let what = if retires { "windows are retired" } else { "a checkpoint is written" };
+            tracing::info!(job = %key.job, before_ms = left.before_ms, parts = left.compacted.parts.len(), "{what}");
+            self.vacuums.advance(&self.state, facts.jobs[key.job].stream(), left.before_ms);
+            let retired =
+                PeerMessage::Retired { job: key.job, floors: left.floors((key.edge, first)) };
+            out.send_to_all(facts.roster.known(), &retired);
+            (self.retired_at, self.own_checkpoint_ms) = (now, Some(left.before_ms));
+        }
+        self.state.published(
+            now,
+            &self.plan,
+            PublishedBatch::new(key.edge, first..=key.number, *batch),
+        );
+    }
+}

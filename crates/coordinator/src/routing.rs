@@ -1,0 +1,133 @@
+//! The table of the events that the core's router passes to the coordinator.
+
+use bytes::Bytes;
+use cortado_core::StreamMetrics;
+use cortado_core::coordinator::{Answer, Event, Facts, Next, Origin, Outbox, StreamCoordinator};
+use cortado_protocol::peer::StreamNeeds;
+use cortado_protocol::stream::StreamRequest;
+use cortado_protocol::{JobId, NodeId};
+
+use super::status::live_status;
+use super::stream::Stream;
+use super::{Streams, requests};
+
+impl StreamCoordinator for Streams {
+    fn handle(&mut self, facts: &Facts, out: &mut Outbox, event: Event<'_>) -> Next {
+        match event {
+            // These may let a stream take its next step.
+            Event::Drive(job) => return self.drive(facts, out, job),
+            Event::MembersChanged(job) => return self.after_change(facts, out, job),
+            Event::Appended(key) => return self.appended(facts, out, key),
+            Event::Committed { job, batches } => {
+                return self.on_committed(facts, out, job, batches);
+            }
+            Event::EntryDurable(key) => return self.entry_durable(facts, out, key),
+            Event::TaskDone(job, output) => return self.on_task(facts, out, job, output),
+            Event::Output { job, attempt, slot, part, bytes } => {
+                return self.on_output(facts, out, (job, attempt, slot), part, bytes);
+            }
+            Event::Held { from, job, round, held } => {
+                self.on_held(facts, from, job, round, &held);
+                return self.drive(facts, out, job);
+            }
+            Event::Compared { from, job, round, holdings } => {
+                self.on_compared(facts, (from, job, round), holdings);
+                return self.drive(facts, out, job);
+            }
+            Event::Frozen { from, job, round, held, vote } => {
+                self.on_frozen(from, job, (round, held), vote);
+                return self.drive(facts, out, job);
+            }
+            Event::Retiring { from, job, promised } => {
+                self.on_retiring(from, job, &promised);
+                return self.drive(facts, out, job);
+            }
+            Event::Delivered { job, ticket, result } => {
+                self.on_delivered(facts, out, (job, ticket), result);
+                return self.drive(facts, out, job);
+            }
+
+            // After these, it waits for another event.
+            Event::Tick => self.tick(facts, out),
+            Event::Forgotten(job) => self.forget(out, job),
+            Event::Restarted(peer) => self.after_restart(peer),
+            Event::CountAgain => self.count_again(facts),
+            Event::NotStored { from, key, reason } => {
+                self.on_not_stored(facts.now, from, key, reason)
+            }
+            Event::EntryFailed(key, error) => self.entry_failed(facts, key, error),
+            Event::Outvoted(job) => self.on_outvoted(job),
+            Event::Purged { from, job, before_ms } => self.on_purged(from, job, before_ms),
+            Event::Gathered { from, job, attempt } => self.on_gathered(from, job, attempt),
+            Event::Incomplete { job, attempt, missing } => {
+                self.on_incomplete(facts, out, (job, attempt), missing)
+            }
+            Event::WorkFailed { job, attempt, why } => {
+                self.on_work_failed(facts, out, (job, attempt), why)
+            }
+            Event::Baseline(follower, baseline) => {
+                requests::on_baseline(facts, out, follower, baseline)
+            }
+            Event::EndedViews { origin, job, end, is_list } => {
+                self.on_ended_views(facts, out, (origin, job), end, is_list)
+            }
+            Event::DeliveryRows { job, delivery, output } => {
+                self.on_delivery_rows(facts, out, (job, delivery), output)
+            }
+            Event::RowAgain { origin, job, output } => {
+                let response = self.on_row_again(facts, out, job, output);
+                out.answer(origin, response, Bytes::new());
+            }
+        }
+        Next::Nothing
+    }
+
+    fn request(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        origin: Origin,
+        job: JobId,
+        request: StreamRequest,
+    ) -> Answer {
+        self.on_request(facts, out, (origin, job), request)
+    }
+
+    fn admit(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        mapper: NodeId,
+        job: JobId,
+        needs: &StreamNeeds,
+    ) -> bool {
+        self.on_mapper(facts, out, mapper, job, needs)
+    }
+
+    fn jobs(&self) -> Vec<JobId> {
+        self.all.keys().copied().collect()
+    }
+
+    fn works(&self, job: JobId) -> bool {
+        self.all.contains_key(&job)
+    }
+
+    fn bytes(&self) -> usize {
+        self.counted_bytes()
+    }
+
+    fn metrics(&self, facts: &Facts) -> Vec<StreamMetrics> {
+        let known = self.all.iter().filter(|(_, stream)| stream.has_status());
+        let metrics = |(job, stream): (&JobId, &Stream)| {
+            let log = facts.jobs.get(*job)?;
+            let brief = log.brief.as_ref()?;
+            let (name, owner) = (brief.plan_name().to_owned(), brief.owner().to_owned());
+            let status = live_status(facts, *job, (log, stream));
+            let dead = stream.state.dead_by_reason();
+            let parts = stream.state.windows.counted_by_part(&stream.plan);
+            let (close_latency, overdue) = (stream.rounds.took(), stream.rounds.overdue(facts.now));
+            Some(StreamMetrics { name, owner, status, dead, parts, close_latency, overdue })
+        };
+        known.filter_map(metrics).collect()
+    }
+}

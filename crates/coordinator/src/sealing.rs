@@ -1,0 +1,237 @@
+//! Sealing: decides which batches of a publisher that is gone count.
+//!
+//! A publisher may be gone while a batch in the middle is missing, which was never acknowledged: then
+//! the batches behind it would never count. Or the stream is to end, and a publisher has not sent its
+//! last batch. Then the coordinator asks all known members to take no new batch of this publisher. Once
+//! a quorum has promised, no batch is acknowledged any more, and one of them holds each part of each acknowledged
+//! one. A batch that they lack in some slot never counts. Every other one is copied to W owners of each slot and
+//! counts. The members agree on the result (`crates/core/src/streams/vote.rs`), and it becomes an entry of the job log. With that the publisher has ended. When it comes
+//! back, it opens the next generation and sends the batches that do not count.
+//!
+//! Sealing also decides about batches that lost all copies of some slot, because more disks failed than the
+//! cluster can bear: their windows can't be folded.
+
+use cortado_core::coordinator::{Ballot, Facts, JobLog, Next, Outbox, Proposal, Vote};
+use cortado_protocol::job::JobEntry;
+use cortado_protocol::limits::NUMBERS;
+use cortado_protocol::peer::{EdgeCoverage, PeerMessage};
+use cortado_protocol::stream::Seal;
+use cortado_protocol::{Coverage, Edge, JobId, NodeId, frame};
+use cortado_stream::statement::WITHDRAWAL;
+
+use super::events::Reads;
+use super::promises::Sealing;
+use super::state::State;
+use super::stream::{Step, Stream};
+use super::{Streams, reading};
+
+/// A statement that has been silent for so long is taken back. Other corrections wait for it meanwhile.
+const STATEMENT_SILENCE_MS: u64 = 15_000;
+/// With more publishers, those are sealed that have vanished and whose batches are in parts.
+const CROWD: usize = 2_048;
+
+impl Streams {
+    /// A member has promised to take no new batch of a publisher, and sends what it has.
+    pub(crate) fn on_frozen(
+        &mut self,
+        from: NodeId,
+        job: JobId,
+        (round, held): (u64, Vec<EdgeCoverage>),
+        vote: Option<Vote>,
+    ) {
+        let sealing = self.all.get_mut(&job).and_then(|stream| stream.sealing.as_mut());
+        let Some(sealing) = sealing.filter(|sealing| sealing.round == round) else { return };
+        if !sealing.heard(from, vote) {
+            return;
+        }
+        for part in held.into_iter().filter(|part| part.edge == sealing.edge) {
+            for slot in part.slots.iter() {
+                sealing.held.entry(slot).or_default().union(&part.coverage);
+            }
+        }
+    }
+}
+
+impl Stream {
+    /// Continues the sealing of a publisher, if one has to be sealed; returns what the router has to do
+    /// for that.
+    pub(super) fn seal(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (job, log): (JobId, &JobLog),
+        reads: &mut Reads,
+    ) -> Option<Next> {
+        let before = self.sealing.take();
+        let due = |edge: &Edge| self.is_to_be_sealed(facts, (job, log), *edge);
+        let before = before.filter(|sealing| due(&sealing.edge));
+        let edge = before.as_ref().map(|sealing| sealing.edge);
+        let edge = edge.or_else(|| log.stream().publishers.keys().copied().find(due))?;
+        let beaten = before.as_ref().and_then(|sealing| sealing.beaten);
+        let is_lost = |sealing: &Sealing| match sealing.ballot {
+            Some(_) => beaten.is_some() && sealing.asked.may_outbid(facts),
+            // This attempt waits for all members, so a ballot replaces it once the cluster is upgraded.
+            None => sealing.whole.is_none() && facts.has_protocol_23(),
+        };
+        let mut sealing = before.filter(|sealing| !is_lost(sealing)).unwrap_or_else(|| {
+            let promised = facts.retention.vote(job, edge).map(|vote| vote.promised).max(beaten);
+            let number = promised.map_or(0, |ballot| ballot.number.saturating_add(1));
+            let ballot = facts.has_protocol_23().then_some(Ballot { number, by: self.edge });
+            Sealing::new(edge, out.fresh_id(), ballot)
+        });
+        let has_whole = sealing.proposed.is_none() && sealing.whole.is_some();
+        if has_whole {
+            self.sealing = Some(sealing);
+            return self.decide(facts, out, job, reads);
+        }
+        let next = self.ask_members(facts, out, job, &mut sealing);
+        self.sealing = Some(sealing);
+        next
+    }
+
+    /// Continues a round of questions to the members: two for what they hold, and one to accept the seal.
+    fn ask_members(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        sealing: &mut Sealing,
+    ) -> Option<Next> {
+        let edge = sealing.edge;
+        // Without a ballot, which batches are on no disk is known only if all disks are there.
+        let is_answered = match sealing.ballot {
+            Some(_) => sealing.asked.is_enough(facts),
+            None => sealing.asked.is_complete(facts) && facts.away() == 0,
+        };
+        if !is_answered {
+            // Windows may be retired before all have answered. Then the seal also decides about batches that
+            // they included.
+            let (from, round) = (facts.ledger.floor(job, edge), sealing.round);
+            let proposal =
+                sealing.ballot.map(|ballot| Proposal { ballot, seal: sealing.proposed.clone() });
+            for to in sealing.asked.due(facts) {
+                let tail = proposal.as_ref().map(frame::to_postcard).unwrap_or_default();
+                out.send_with(to, PeerMessage::Freeze { job, edge, from, round }, tail);
+            }
+            return None;
+        }
+        if let Some(seal) = sealing.proposed.clone() {
+            return Some(self.write_seal(job, edge, seal));
+        }
+        let (mut whole, next) = (sealing.whole(self.slots), sealing.next(out.fresh_id()));
+        *sealing = match (sealing.accepted.take(), sealing.before.take()) {
+            (Some((_, seal)), _) => Sealing { proposed: Some(seal), ..next },
+            // A copy that was moved during the round may be in no answer. It has arrived since, and will be in
+            // the next round's answers: owners drop nothing.
+            (None, None) => Sealing { before: Some(whole), ..next },
+            (None, Some(before)) => {
+                whole.union(&before);
+                // Without its first batch, nothing of a statement counts.
+                if edge.is_statement() && !whole.contains(0) && self.state.read_of(edge) == 0 {
+                    whole = Coverage::default();
+                }
+                Sealing { whole: Some(whole), ..next }
+            }
+        };
+        None
+    }
+
+    fn write_seal(&mut self, job: JobId, edge: Edge, seal: Seal) -> Next {
+        tracing::info!(%job, ?edge, seal.end, void = seal.void.count(), "a publisher is sealed");
+        self.record(job, &JobEntry::Seal { edge, seal })
+    }
+
+    /// Copies the batches that are whole to W owners of each slot, and makes the seal.
+    fn decide(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        reads: &mut Reads,
+    ) -> Option<Next> {
+        let (state, sealing) = (&self.state, self.sealing.as_mut()?);
+        let (edge, whole) = (sealing.edge, sealing.whole.as_ref()?);
+        let doubtful = doubtful(state, edge);
+        let counts = doubtful.and(whole);
+        if !sealing.gathered {
+            let needs = vec![(edge, counts)];
+            sealing.gathered = true;
+            let attempt = out.fresh_id();
+            self.step = Step::Gather(attempt);
+            return Some(Next::Gather { job, attempt, needs });
+        }
+        let unknown = self.committed.lacks_copies(state, edge, &counts);
+        if !unknown.is_empty() {
+            if self.committed.is_asked(edge) {
+                return None;
+            }
+            let left = unknown.count();
+            if sealing.unknown.is_some_and(|before| left >= before) {
+                // A disk may be full, or an entry may have been lost on its way.
+                self.sealing = None;
+                self.resume_at = facts.now + super::RETRY_AFTER;
+                return None;
+            }
+            sealing.unknown = Some(left);
+            self.committed.ask(facts, out, reads, (job, edge, &unknown));
+            return None;
+        }
+        let end = counts.end().max(state.read_of(edge));
+        let void = doubtful.and(&Coverage::range(0, end)).minus(whole);
+        if sealing.ballot.is_none() {
+            return Some(self.write_seal(job, edge, Seal { end, void }));
+        }
+        *sealing = Sealing { proposed: Some(Seal { end, void }), ..sealing.next(out.fresh_id()) };
+        None
+    }
+
+    /// Whether a publisher has to be sealed. It is silent, and one of these holds: some of its batches are
+    /// missing; nothing of it has been kept for long; the stream is to end. A publisher that has ended is
+    /// sealed only if windows can't be folded because one of its batches is lost. An unfinished sealing is
+    /// completed, and a publisher whose missing batch holds up queries is sealed without that silence. So are the
+    /// publishers of a halted stream.
+    fn is_to_be_sealed(&self, facts: &Facts, (job, log): (JobId, &JobLog), edge: Edge) -> bool {
+        let Some(source) = self.state.sources.get(&edge) else { return false };
+        if log.stream().seals.contains_key(&edge) || !log.stream().publishers.contains_key(&edge) {
+            return false;
+        }
+        let holds_up_queries = self.queries.are_held_up(facts.now, edge, source.read)
+            && !self.committed.has(&self.state, edge, source.read);
+        let is_cut_off = log.stream().is_halted && !source.ended;
+        if facts.retention.is_frozen(job, edge) || holds_up_queries || is_cut_off {
+            return true;
+        }
+        let silent_ms = (facts.now.saturating_sub(source.heard_at)).as_millis() as u64;
+        if edge.is_statement() && !source.ended && source.read == 0 {
+            let batches = facts.ledger.edge(job, edge);
+            let is_withdrawn = batches.is_some_and(|batches| batches.meta().contains(WITHDRAWAL));
+            return is_withdrawn || silent_ms >= STATEMENT_SILENCE_MS;
+        }
+        if silent_ms < self.plan.idle_ms().unsigned_abs() {
+            return false;
+        }
+        let for_long = silent_ms >= self.plan.seal_ms().unsigned_abs();
+        let is_stuck = || self.stuck && self.state.has_unpublished(edge);
+        let has_gap =
+            || reading::beyond_gap(facts, job, edge).1 > 0 || self.committed.is_overdue(edge);
+        // A publisher that was silent for as long as events are kept may never return, and would stay
+        // for ever.
+        let is_gone = || {
+            let kept_ms = self.plan.retention_ms().map_or(u64::MAX, i64::unsigned_abs);
+            (silent_ms >= kept_ms || log.stream().publishers.len() > CROWD)
+                && self.state.has_nothing_of(edge)
+        };
+        match (source.ended, log.stream().stopping) {
+            (false, stopping) => stopping || for_long && (has_gap() || is_stuck() || is_gone()),
+            (true, stopping) => (stopping || for_long) && is_stuck(),
+        }
+    }
+}
+
+/// The batches about which a seal decides: all that were not read, and those that were read but can't be
+/// published.
+fn doubtful(state: &State, edge: Edge) -> Coverage {
+    let mut doubtful = state.unpublished(edge);
+    doubtful.insert_range(state.read_of(edge), NUMBERS);
+    doubtful
+}

@@ -1,0 +1,260 @@
+//! Snapshots: answers the queries whose batches are folded, and keeps their runs until their pages are read.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cortado_core::coordinator::{Facts, Origin, Outbox, StreamLog};
+use cortado_protocol::client::{ClientResponse, ErrorKind};
+use cortado_protocol::stream::StreamResponse;
+use cortado_protocol::view::{Snapshot, ViewId, ViewResponse, ViewStatus};
+use cortado_protocol::{JobId, frame};
+use cortado_stream::views::{Manifest, Pinned, Readable};
+use cortado_stream::{Cut, StreamPlan};
+
+use super::barrier::Query;
+use super::gaps::hide_acknowledged;
+use super::state::State;
+use super::stream::Stream;
+
+/// How long a snapshot is kept after its last use.
+const PINNED_FOR: Duration = Duration::from_secs(15);
+/// The same, if the snapshots keep too much memory.
+const IN_USE_FOR: Duration = Duration::from_secs(1);
+/// Most snapshots that are kept.
+const PINS: usize = 1_024;
+
+/// The snapshots of which pages can be read, with the time of their last use.
+#[derive(Default)]
+pub(super) struct Pins(BTreeMap<(JobId, u64), (Duration, BTreeMap<ViewId, Readable>)>);
+
+impl Pins {
+    /// Sends a snapshot to clients, and keeps its views.
+    pub(super) fn answer(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        pinned: Pinned,
+        origins: &[Origin],
+    ) {
+        let mut snapshot = Box::new(Snapshot { id: out.fresh_id(), ..pinned.snapshot });
+        if let Some(log) = facts.jobs.get(job) {
+            hide_acknowledged(log.stream(), &mut snapshot);
+        }
+        self.keep(facts.now, (job, snapshot.id), pinned.views);
+        let tail = frame::to_postcard(&(&pinned.cut, &snapshot.late, &snapshot.unknown));
+        let response =
+            ClientResponse::Stream(StreamResponse::View(ViewResponse::Snapshot(snapshot)));
+        origins.iter().for_each(|origin| out.answer(*origin, response.clone(), tail.clone()));
+    }
+
+    /// Keeps the views of the snapshot with this id.
+    pub(super) fn keep(
+        &mut self,
+        now: Duration,
+        id: (JobId, u64),
+        views: BTreeMap<ViewId, Readable>,
+    ) {
+        self.0.insert(id, (now, views));
+        if self.0.len() > PINS
+            && let Some((&oldest, _)) = self.0.iter().min_by_key(|(_, (used, _))| *used)
+        {
+            self.0.remove(&oldest);
+        }
+    }
+
+    pub(super) fn get(
+        &mut self,
+        now: Duration,
+        job: JobId,
+        snapshot: u64,
+        view: ViewId,
+    ) -> Option<&Readable> {
+        let (used, views) = self.0.get_mut(&(job, snapshot))?;
+        *used = now;
+        views.get(&view)
+    }
+
+    /// Drops old snapshots, and the least recently used ones whose runs take more than so many bytes of memory. Their
+    /// queries begin again.
+    pub(super) fn expire(&mut self, now: Duration, limit: u64) {
+        let mut pins = Vec::from_iter(std::mem::take(&mut self.0));
+        pins.sort_by_key(|(_, (used, _))| Reverse(*used));
+        let (mut counted, mut bytes) = (BTreeSet::new(), 0);
+        pins.retain(|((job, _), (used, views))| {
+            for (view, readable) in views {
+                let new =
+                    readable.resident_runs().filter(|(run, _)| counted.insert((*job, *view, *run)));
+                bytes += new.map(|(_, bytes)| bytes).sum::<u64>();
+            }
+            now < *used + if bytes > limit { IN_USE_FOR } else { PINNED_FOR }
+        });
+        self.0.extend(pins);
+    }
+}
+
+/// The state of each view.
+pub(super) fn statuses(log: &StreamLog, manifest: &Manifest) -> Vec<ViewStatus> {
+    log.views.current().map(|view| manifest.status(view.id, &view.spec.name)).collect()
+}
+
+/// What a query waits for, if anything.
+fn obstacle(
+    state: &State,
+    plan: &StreamPlan,
+    log: &StreamLog,
+    query: &Query,
+) -> Option<&'static str> {
+    let Some(held) = query.needs() else {
+        return Some(
+            "too few nodes answer, and the others may have acknowledged events: start them, or cortado forget",
+        );
+    };
+    let manifest = state.manifest();
+    let has_begun = if plan.has_columns() { manifest.is_some() } else { state.has_caught_up() };
+    if !has_begun || state.gone_before() < held.retired_ms {
+        return Some("the stream's coordinator has just begun");
+    }
+    let is_whole = |cut: &Cut| cut.reaches(&held.ends) && !state.is_torn(cut);
+    if !manifest.map_or_else(|| is_whole(&state.cut()), |manifest| is_whole(&manifest.cut)) {
+        return Some("not all acknowledged events are counted yet: see `cortado events status`");
+    }
+    let manifest = manifest?;
+    let is_missing =
+        |view: &ViewId| log.views.get(*view).is_some() && !manifest.trees.contains_key(view);
+    if !query.scope.views.is_empty() && manifest.has_displaced() {
+        Some("an event has displaced a counted one, and its pane is being counted again")
+    } else {
+        query.scope.views.iter().any(is_missing).then_some("the view is being created")
+    }
+}
+
+/// The times of the panes that have some of these times, without those before `from_ms`.
+fn kept_panes(plan: &StreamPlan, times: &Range<i64>, from_ms: Option<i64>) -> Range<i64> {
+    let start = from_ms.map_or(times.start, |from_ms| from_ms.max(times.start));
+    if start < times.end { plan.span_of(start, times.end - 1) } else { Range::default() }
+}
+
+impl Stream {
+    /// Answers the queries that can be answered, and those that have waited too long.
+    pub(super) fn answer_queries(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        pins: &mut Pins,
+    ) {
+        if self.queries.is_empty() {
+            return;
+        }
+        let (log, read) = (facts.jobs[job].stream(), self.state.cut());
+        let for_all = self.obstacle_for_all(facts, job);
+        let ready = self.queries.take(|query| {
+            for_all.is_none() && obstacle(&self.state, &self.plan, log, query).is_none()
+        });
+        for alike in ready.chunk_by(|a, b| a.scope.times == b.scope.times) {
+            let is_wanted = |view| alike.iter().any(|query| query.scope.views.contains(&view));
+            if let Some(pinned) = self.snapshot(log, &alike[0].scope.times, is_wanted) {
+                let origins: Vec<_> = alike.iter().map(|query| query.origin).collect();
+                pins.answer(facts, out, job, pinned, &origins);
+            }
+        }
+        for query in self.queries.take(|query| query.is_overdue(facts.now)) {
+            let message = format!(
+                "there is no exact answer yet: {}",
+                for_all
+                    .as_deref()
+                    .or(obstacle(&self.state, &self.plan, log, &query))
+                    .unwrap_or_default()
+            );
+            out.answer(
+                query.origin,
+                ClientResponse::error(ErrorKind::Unavailable, message),
+                Bytes::new(),
+            );
+            self.queries.keep(query, &read);
+        }
+        self.queries.go_on(facts, out, job, &read);
+    }
+
+    /// What all queries wait for, if anything.
+    fn obstacle_for_all(&self, facts: &Facts, job: JobId) -> Option<String> {
+        self.doubt(facts, job).or_else(|| {
+            self.may_retire_under_statement(facts, job)
+                .then(|| "a statement is open, and a checkpoint is on its way".to_owned())
+        })
+    }
+
+    /// The batches of a cut that have the events of some times from `from_ms` on, without their number.
+    fn events_snapshot(
+        &self,
+        log: &StreamLog,
+        cut: &Cut,
+        times: &Range<i64>,
+        from_ms: Option<i64>,
+    ) -> Snapshot {
+        let times = kept_panes(&self.plan, times, from_ms);
+        let kept = self.state.kept_batches(&self.plan, &times, cut);
+        Snapshot {
+            id: 0,
+            cut: cut.hash_text(),
+            batches: cut.batches(),
+            kept: self.state.mark_mixed_keys(log, &self.plan, kept, false),
+            from_ms,
+            counted: 0,
+            times,
+            schema_set: log.newest_set().unwrap_or(0),
+            ended: false,
+            views: Vec::new(),
+            late: self.state.late_times(&self.plan),
+            unknown: BTreeMap::new(),
+        }
+    }
+
+    /// The stream as it is folded, with the events of some times and with some of its views.
+    pub(super) fn snapshot(
+        &self,
+        log: &StreamLog,
+        times: &Range<i64>,
+        is_wanted: impl Fn(ViewId) -> bool,
+    ) -> Option<Pinned> {
+        if !self.plan.has_columns() {
+            let retired =
+                self.state.last_checkpoint().is_some_and(|checkpoint| checkpoint.windows > 0)
+                    || self.state.counts().retired > 0;
+            let from_ms =
+                self.state.retired_ms().filter(|_| retired).map(|at| self.plan.window_start(at));
+            let cut = self.state.cut();
+            let events = self.events_snapshot(log, &cut, times, from_ms);
+            let snapshot = Snapshot { counted: self.state.index.valid_in(&events.times), ..events };
+            return Some(Pinned { snapshot, cut, views: BTreeMap::new() });
+        }
+        let manifest @ Manifest { cut, trees, panes, .. } = self.state.manifest()?;
+        let from_ms = manifest
+            .retired_ms()
+            .or_else(|| (self.state.counts().retired > 0).then_some(manifest.progress.final_ms));
+        let events = self.events_snapshot(log, cut, times, from_ms);
+        let snapshot = Snapshot {
+            counted: panes
+                .range(events.times.clone())
+                .map(|(_, pane)| pane.counted.unsigned_abs())
+                .sum(),
+            views: statuses(log, manifest),
+            unknown: trees
+                .iter()
+                .filter(|(_, tree)| !tree.unknown().is_empty())
+                .map(|(view, tree)| (*view, tree.unknown().to_vec()))
+                .collect(),
+            ..events
+        };
+        let views = trees.iter().filter(|(view, _)| is_wanted(**view) && manifest.is_exact(**view));
+        Some(Pinned {
+            snapshot,
+            cut: cut.clone(),
+            views: views.map(|(view, tree)| (*view, tree.readable())).collect(),
+        })
+    }
+}

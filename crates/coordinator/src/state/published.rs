@@ -1,0 +1,106 @@
+//! Takes in the rounds that were published, by this coordinator or another one.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cortado_core::coordinator::{PublishedBatch, Unfinished};
+use cortado_protocol::Edge;
+use cortado_stream::compaction::Sent;
+use cortado_stream::{Attachment, Fence, OutputBatch, StreamPlan};
+
+use super::State;
+use super::windows::PublishedIn;
+
+impl State {
+    /// Adds a published round.
+    pub(crate) fn published(&mut self, now: Duration, plan: &StreamPlan, round: PublishedBatch) {
+        let PublishedBatch { edge, numbers, mut batch } = round;
+        let (first, last, fence) = (*numbers.start(), *numbers.end(), Fence::of(&batch));
+        let is_rowless = batch.retired.is_some()
+            || matches!(
+                batch.attachment,
+                Some(Attachment::Segment(_) | Attachment::Manifest { .. })
+            );
+        if let Some(gone) = batch.retired.take() {
+            let before = self.gone_before();
+            self.take_checkpoint(now, plan, gone.into(), fence.map(Arc::new));
+            if self.gone_before() > before {
+                self.gone_late_times = std::mem::take(&mut batch.late_times);
+                self.views.take_checkpoint(edge, self.gone_before(), &batch);
+                self.views.take((edge, last), &batch);
+            }
+        }
+        self.unfinished.remove(&(edge, first));
+        if self.is_over(edge) {
+            return;
+        }
+        let read = self.outputs.entry(edge).or_default();
+        if *read != first {
+            return;
+        }
+        *read = last + 1;
+        if is_rowless {
+            self.rowless.entry(edge).or_default().insert_range(first, last + 1);
+        }
+        let is_void =
+            self.fence.as_ref().is_some_and(|fence| fence.bars(edge, first, batch.oldest_ms));
+        let rows = if is_void { 0 } else { batch.windows.len() as u64 };
+        self.rows += rows;
+        if let Some(step_ms) = plan.retention_step_ms() {
+            let held = Sent { rows, ..Sent::default() };
+            self.ages.entry(edge).or_default().add(step_ms, batch.until_ms, last + 1 - first, held);
+        }
+        if is_void {
+            self.void.entry(edge).or_insert(first);
+            return;
+        }
+        self.views.take((edge, last), &batch);
+        let OutputBatch { cut, mut windows, late, outputs, delivered, attachment, .. } = batch;
+        self.take_delivered(&delivered);
+        self.take_told(&late);
+        // The checkpoint contains the others.
+        windows.retain(|window| !self.is_gone(plan, window.key));
+        let round =
+            PublishedIn { place: (edge, first), cut: Arc::new(cut), outputs: outputs.into() };
+        for key in self.windows.take_round(&mut self.index, plan, windows, &round) {
+            self.due.iter_mut().for_each(|(_, awaited)| _ = awaited.remove(&key));
+        }
+        self.included.join(&round.cut);
+        if attachment.is_none() {
+            self.lettered.join(&round.cut);
+            self.dead.retain(|(edge, number), _| !self.lettered.has(*edge, *number));
+        }
+    }
+
+    /// Some rounds are not read before their last parts are here.
+    pub(crate) fn await_parts(&mut self, rounds: &[Unfinished]) {
+        self.unfinished.extend(rounds.iter().map(|round| ((round.edge, round.first), round.last)));
+    }
+
+    /// The last number of the round that begins with this one, as far as it is known.
+    pub(crate) fn round_end(&self, edge: Edge, first: u64) -> u64 {
+        self.unfinished.get(&(edge, first)).copied().unwrap_or(first)
+    }
+
+    /// The first number of the next round of an edge, if that round lacks parts here.
+    pub(crate) fn awaited(&self, edge: Edge) -> Option<u64> {
+        Some(self.read_of(edge)).filter(|first| self.unfinished.contains_key(&(edge, *first)))
+    }
+
+    /// The rounds that nobody reads.
+    pub(crate) fn fence(&self) -> Option<Arc<Fence>> {
+        self.fence.clone()
+    }
+
+    /// Whether the checkpoint has ruled out a round of an edge.
+    pub(crate) fn has_void_round(&self, edge: Edge) -> bool {
+        self.void.contains_key(&edge)
+    }
+
+    /// The number of output batches of each edge that were read and count. None counts behind a void round, so its
+    /// coordinator goes on with another edge.
+    pub(crate) fn counted_outputs(&self) -> Vec<(Edge, u64)> {
+        let counted = |(edge, read): (&Edge, &u64)| (*edge, *self.void.get(edge).unwrap_or(read));
+        self.outputs.iter().map(counted).filter(|(_, counted)| *counted > 0).collect()
+    }
+}

@@ -1,0 +1,252 @@
+//! What the outputs say about the views, and the state of the views once this coordinator maintains them.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use cortado_core::coordinator::Change;
+use cortado_protocol::Edge;
+use cortado_protocol::frame::FrameError;
+use cortado_protocol::view::{BatchSet, ViewId};
+use cortado_stream::views::{Manifest, Progress};
+use cortado_stream::{Attachment, Compressed, Cut, OutputBatch};
+
+/// Most cuts of published rows that are kept for one edge.
+const CUTS: usize = 64;
+
+/// The state of the views does not fit the log. The coordinator drops it, and goes on from the latest manifest.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ViewsError {
+    #[error("the manifest of the views can't be read: {0}")]
+    Manifest(#[from] FrameError),
+    #[error("a pane has {found} events, and its batches say {valid}")]
+    PaneCount { found: u64, valid: u64 },
+    #[error("the step {0:?} has another outcome")]
+    Outcome(Box<Doing>),
+}
+
+/// The views of a stream with columns: their saved manifests, and the rows that were published.
+#[derive(Debug, Default)]
+pub(crate) struct Views {
+    pub(crate) live: Option<Box<Live>>,
+    /// The most advanced manifest that follows from each checkpoint.
+    saved: BTreeMap<Option<i64>, Saved>,
+    /// The manifest of the checkpoint in force.
+    of_checkpoint: Option<Saved>,
+    /// The batches behind that checkpoint that have a verdict. A later manifest may have folded a content that lost.
+    pub(super) overruled: Vec<(Edge, u64)>,
+    swept: BTreeMap<Edge, Swept>,
+    /// What all published rows together include.
+    pub(crate) published: Cut,
+    /// The conflicts as of this cut are published.
+    pub(crate) told: Cut,
+}
+
+/// The rows that one coordinator has published.
+#[derive(Debug, Default)]
+struct Swept {
+    /// From one of its manifests to the next: the number of the last entry with rows, and their least cut.
+    cuts: VecDeque<(u64, Cut)>,
+    /// Whether a manifest follows the last rows.
+    is_saved: bool,
+    /// The number of the last entry with rows of each view.
+    views: BTreeMap<ViewId, u64>,
+}
+
+/// A manifest in the log.
+#[derive(Debug)]
+struct Saved {
+    cut: Cut,
+    /// How many output batches of each edge its coordinator had read.
+    outputs: BTreeMap<Edge, u64>,
+    manifest: Compressed,
+}
+
+/// The views while this coordinator maintains them.
+#[derive(Debug, Default)]
+pub(crate) struct Live {
+    pub(crate) manifest: Manifest,
+    /// The edge that this coordinator writes.
+    pub(crate) edge: Option<Edge>,
+    /// The cut up to which new batches are folded before displaced events are repaired.
+    pub(crate) target: Cut,
+    /// The watermark of that cut.
+    pub(crate) closing_ms: Option<i64>,
+    /// The step in progress, and its outcome while that is being written.
+    pub(crate) doing: Option<Doing>,
+    pub(crate) outcome: Option<Change>,
+    /// The number of the work whose turn is next.
+    pub(crate) turn: usize,
+    /// Without a query, no new batches are folded before this time.
+    pub(crate) fold_at: Duration,
+    /// How many times its batches' bytes the last fold's answers had, if it was one of the present views.
+    pub(crate) growth: Option<u64>,
+    pub(crate) paces: BTreeMap<ViewId, Pace>,
+    /// The work that a successor would repeat, as bytes of events, and since when there has been any.
+    pub(crate) unsaved: Option<(u64, Duration)>,
+    /// Whether the stream ends, so that all rows become final.
+    pub(crate) is_ending: bool,
+    /// Whether a compaction waits for rows, so that sweeps take no pauses.
+    pub(crate) is_awaited: bool,
+}
+
+/// When the sweeps of a view run.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Pace {
+    /// The last step began, the sweep began, and the next sweep may begin.
+    pub(crate) stepped_at: Duration,
+    pub(crate) began_at: Duration,
+    pub(crate) next_at: Duration,
+}
+
+/// A step of the views.
+#[derive(Debug)]
+pub(crate) enum Doing {
+    Fold(Fold),
+    /// The compaction with this place in its tree. Its segments begin at this entry.
+    Compact {
+        view: ViewId,
+        at: usize,
+        first: (Edge, u64),
+    },
+    Sweep(ViewId),
+    /// This manifest is written.
+    Save(Box<Manifest>),
+    /// The entry that creates or drops the view is written again. Nothing may depend on it before it is on W disks.
+    Add(ViewId),
+    Drop(ViewId),
+    /// The entry by which a successor takes its place is written.
+    Succeed,
+}
+
+/// A fold in progress.
+#[derive(Debug)]
+pub(crate) struct Fold {
+    pub(crate) cut: Cut,
+    pub(crate) views: Vec<ViewId>,
+    /// Bytes of its batches.
+    pub(crate) bytes: u64,
+    /// Its batches, if they are folded again.
+    pub(crate) refolded: Option<BatchSet>,
+}
+
+impl Live {
+    /// What rows would tell now.
+    pub(crate) fn progress(&self) -> Progress {
+        let progress = self.manifest.progress;
+        if self.is_ending { Progress { final_ms: i64::MAX, ..progress } } else { progress }
+    }
+}
+
+impl Swept {
+    fn add(&mut self, number: u64, cut: &Cut) {
+        self.cuts.push_back((number, cut.clone()));
+        let joined = match std::mem::take(&mut self.is_saved) {
+            false => self.cuts.len().checked_sub(2),
+            true => (self.cuts.len() > CUTS).then_some(0),
+        };
+        if let Some(at) = joined
+            && let Some((_, earlier)) = self.cuts.remove(at)
+            && earlier.batches() < self.cuts[at].1.batches()
+        {
+            self.cuts[at].1 = earlier;
+        }
+    }
+}
+
+impl Saved {
+    fn of(batch: &OutputBatch, manifest: &Compressed) -> Self {
+        let outputs = batch.outputs.iter().copied().collect();
+        Self { cut: batch.cut.clone(), outputs, manifest: manifest.clone() }
+    }
+
+    fn rank(&self) -> (u64, u64) {
+        (self.cut.batches(), self.outputs.values().sum())
+    }
+}
+
+impl Views {
+    /// Takes in an output batch with this place.
+    pub(super) fn take(&mut self, (edge, number): (Edge, u64), batch: &OutputBatch) {
+        let cut = &batch.cut;
+        match &batch.attachment {
+            Some(Attachment::Rows { view, .. }) => {
+                self.swept.entry(edge).or_default().views.insert(*view, number);
+                self.published.join(cut);
+                self.swept.entry(edge).or_default().add(number, cut);
+                if let Some(live) = self.live.as_mut().filter(|live| live.edge != Some(edge)) {
+                    live.manifest.rewind(cut);
+                    live.manifest.doubt(*view);
+                }
+            }
+            Some(Attachment::Conflicts { is_last: true })
+                if cut.batches() > self.told.batches() =>
+            {
+                self.told.clone_from(cut)
+            }
+            Some(Attachment::Manifest { checkpoint_ms, manifest }) => {
+                self.swept.entry(edge).or_default().is_saved = true;
+                let saved = Saved::of(batch, manifest);
+                if self.saved.get(checkpoint_ms).is_none_or(|known| known.rank() < saved.rank()) {
+                    self.live.take_if(|live| live.manifest.cut.batches() < cut.batches());
+                    self.saved.insert(*checkpoint_ms, saved);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// A checkpoint on this edge is in force. Only states that follow from it count.
+    pub(super) fn take_checkpoint(
+        &mut self,
+        edge: Edge,
+        checkpoint_ms: Option<i64>,
+        batch: &OutputBatch,
+    ) {
+        self.of_checkpoint = match &batch.attachment {
+            Some(Attachment::Manifest { manifest, .. }) => Some(Saved::of(batch, manifest)),
+            _ => None,
+        };
+        self.saved = self.saved.split_off(&checkpoint_ms);
+        self.live.take_if(|live| live.edge != Some(edge));
+    }
+
+    /// Forgets the coordinators that an [`Edge::past`] replaces.
+    pub(super) fn forget(&mut self, past: Edge) {
+        self.swept.retain(|edge, _| !past.replaces(*edge));
+    }
+
+    /// Whether any rows of a view were read.
+    pub(crate) fn has_rows_of(&self, view: ViewId) -> bool {
+        self.swept.values().any(|swept| swept.views.contains_key(&view))
+    }
+
+    /// Whether a cut has a batch that has got a verdict since the checkpoint.
+    pub(crate) fn has_overruled(&self, cut: &Cut) -> bool {
+        self.overruled.iter().any(|(edge, number)| cut.has(*edge, *number))
+    }
+
+    /// The manifest to go on from, if one of the checkpoint in force was read.
+    pub(super) fn latest(
+        &self,
+        checkpoint_ms: Option<i64>,
+    ) -> Result<Option<Manifest>, FrameError> {
+        let saved = self.saved.get(&checkpoint_ms).and_then(|saved| {
+            if self.has_overruled(&saved.cut) { self.of_checkpoint.as_ref() } else { Some(saved) }
+        });
+        let Some(saved) = saved else {
+            return Ok(checkpoint_ms.is_none().then(Manifest::default));
+        };
+        let mut manifest = Manifest::unpack(&saved.manifest)?;
+        for (edge, Swept { cuts, views, .. }) in &self.swept {
+            let read = saved.outputs.get(edge).copied().unwrap_or(0);
+            cuts.iter()
+                .filter(|(number, _)| *number >= read)
+                .for_each(|(_, cut)| manifest.rewind(cut));
+            views
+                .iter()
+                .filter(|(_, number)| **number >= read)
+                .for_each(|(view, _)| manifest.doubt(*view));
+        }
+        Ok(Some(manifest))
+    }
+}

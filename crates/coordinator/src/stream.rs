@@ -1,0 +1,271 @@
+//! What a coordinator knows of one stream, and its current step.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cortado_core::coordinator::{Facts, Outbox, Purpose, StreamTask};
+use cortado_core::task::Task;
+use cortado_protocol::entry::Entry;
+use cortado_protocol::stream::StallCause;
+use cortado_protocol::{Edge, JobId, SlotSet};
+use cortado_stream::{LateEvents, OutputBatch, StreamPlan};
+use tracing::Span;
+
+use super::barrier::Queries;
+use super::committed::Committed;
+use super::comparison::Comparison;
+use super::crashes::Crashes;
+use super::deliveries::Deliveries;
+use super::ending::Ending;
+use super::gate::Gate;
+use super::gathering::Gathering;
+use super::new_views::NewViews;
+use super::pace::Pace;
+use super::promises::{Retiring, Sealing};
+use super::refusals::Refusals;
+use super::round_pacer::RoundPacer;
+use super::state::State;
+use super::state::rounds::Round;
+use super::vacuum::Vacuums;
+use crate::slot_round::SlotRound;
+
+/// One stream.
+pub(super) struct Stream {
+    pub(super) plan: Arc<StreamPlan>,
+    /// All its slots.
+    pub(super) slots: SlotSet,
+    /// The schema set whose options the plan has.
+    pub(super) set: Option<u32>,
+    pub(super) state: State,
+    /// Which batches of publishers may be read.
+    pub(super) committed: Committed,
+    /// Whether the members have the same contents.
+    pub(super) comparison: Comparison,
+    pub(super) step: Step,
+    /// The duty whose turn is next.
+    pub(super) duty: Duty,
+    /// The edge that this node publishes on, and whether its next step has to take a new one.
+    pub(super) edge: Edge,
+    pub(super) must_leave_edge: bool,
+    /// When this node began to coordinate it.
+    pub(super) since: Duration,
+    /// No step is taken before this time.
+    pub(super) resume_at: Duration,
+    /// When a round was last published, or nothing waited for one.
+    pub(super) advanced_at: Duration,
+    /// When windows were last retired, or none were due.
+    pub(super) retired_at: Duration,
+    /// Why the last round could not be published, if so.
+    pub(super) trouble: Option<String>,
+    /// Whether no owner could complete some slot of the last round.
+    pub(super) stuck: bool,
+    /// The sealing in progress.
+    pub(super) sealing: Option<Sealing>,
+    /// The retirement in progress.
+    pub(super) retiring: Option<Retiring>,
+    /// The time of the last checkpoint that this coordinator has written.
+    pub(super) own_checkpoint_ms: Option<i64>,
+    /// The requests for snapshots.
+    pub(super) queries: Queries,
+    pub(super) pace: Pace,
+    /// The entries that are missing here.
+    pub(super) gathering: Gathering,
+    /// When rounds may begin, and how long windows wait for them.
+    pub(super) rounds: RoundPacer,
+    /// Whether it takes events.
+    pub(super) gate: Gate,
+    pub(super) crashes: Crashes,
+    pub(super) ending: Ending,
+    pub(super) vacuums: Vacuums,
+    /// When the need for a compaction is looked at next.
+    pub(super) compact_at: Duration,
+    /// The number of parts that this coordinator has written.
+    pub(super) parts_written: u64,
+    /// The views that are being created or replaced.
+    pub(super) new_views: NewViews,
+    /// The deliveries to webhooks.
+    pub(super) deliveries: Deliveries,
+    /// The nodes that have no room for batches of publishers.
+    pub(super) refusals: Refusals,
+    /// What is logged about it has this span's fields.
+    pub(super) span: Span,
+}
+
+/// A duty. They follow each other in this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Duty {
+    /// Read the summaries of new batches.
+    Read,
+    /// Fetch entries that are missing here.
+    Gather,
+    Seal,
+    /// Take a step of the views.
+    Views,
+    /// Take a step of a compaction.
+    Compact,
+    /// Publish closed windows and dead letters.
+    Round,
+    /// Publish the rows of events that came too late.
+    Late,
+    /// Write down how far webhooks are.
+    Deliveries,
+    Retire,
+    Pardon,
+}
+
+impl Duty {
+    pub(super) const ALL: [Self; 10] = [
+        Self::Read,
+        Self::Gather,
+        Self::Seal,
+        Self::Views,
+        Self::Compact,
+        Self::Round,
+        Self::Late,
+        Self::Deliveries,
+        Self::Retire,
+        Self::Pardon,
+    ];
+
+    pub(super) fn next(self) -> Self {
+        Self::ALL[(self as usize + 1) % Self::ALL.len()]
+    }
+}
+
+/// The current step.
+pub(super) enum Step {
+    Idle,
+    /// A task reads.
+    Read,
+    /// Gaps are being closed, under this attempt number.
+    Gather(u64),
+    /// All members are asked for entries of the job log that are missing here, under this attempt
+    /// number.
+    Ask(u64),
+    /// Slots fold.
+    Fold {
+        slots: Box<SlotRound>,
+        then: Folded,
+    },
+    /// A task makes rows.
+    Publish,
+    /// An entry of a round is replicated. The round begins with the number `first`, and `rest` follows.
+    Write {
+        entry: Entry,
+        first: u64,
+        rest: std::vec::IntoIter<Bytes>,
+        batch: Box<OutputBatch>,
+        sent: bool,
+    },
+    /// An entry of the job log is replicated: a seal, a pardon, verdicts or a view.
+    Record {
+        entry: Entry,
+        sent: bool,
+    },
+    /// A part is replicated, and then the `rest`.
+    Store {
+        entry: Entry,
+        rest: Vec<Entry>,
+        sent: bool,
+    },
+    /// The summary is replicated, and then the manifest.
+    Close {
+        summary: Entry,
+        written: bool,
+        sent: bool,
+    },
+}
+
+/// The purpose of a fold.
+pub(super) enum Folded {
+    /// Windows are published.
+    Round(Round),
+    /// Rows are made for events that came too late.
+    Late(LateEvents),
+    /// Views take in events.
+    Views,
+    /// Events go into parts.
+    Parts,
+}
+
+/// An edge of outputs that nobody has written, and that no checkpoint has dropped.
+pub(super) fn new_edge(facts: &Facts, out: &mut Outbox, job: JobId) -> Edge {
+    Edge::output(facts.config.node, out.fresh_id()).in_generation(facts.retention.generation(job))
+}
+
+impl Stream {
+    pub(super) fn new(
+        now: Duration,
+        edge: Edge,
+        (plan, slots): (Arc<StreamPlan>, SlotSet),
+        span: Span,
+    ) -> Self {
+        Self {
+            plan,
+            slots,
+            state: State::default(),
+            committed: Committed::default(),
+            comparison: Comparison::default(),
+            step: Step::Idle,
+            duty: Duty::Read,
+            edge,
+            must_leave_edge: false,
+            compact_at: now,
+            since: now,
+            resume_at: now,
+            advanced_at: now,
+            retired_at: now,
+            trouble: None,
+            stuck: false,
+            sealing: None,
+            retiring: None,
+            own_checkpoint_ms: None,
+            queries: Queries::default(),
+            pace: Pace::default(),
+            set: None,
+            parts_written: 0,
+            deliveries: Deliveries::default(),
+            gathering: Gathering::new(now),
+            rounds: RoundPacer::default(),
+            gate: Gate::default(),
+            crashes: Crashes::default(),
+            ending: Ending::default(),
+            vacuums: Vacuums::default(),
+            new_views: NewViews::default(),
+            refusals: Refusals::default(),
+            span,
+        }
+    }
+
+    /// Forgets all that it has read, like a new coordinator. Queries go on waiting.
+    pub(super) fn begin_again(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
+        let (edge, plan) = (new_edge(facts, out, job), Arc::clone(&self.plan));
+        let new = Self::new(facts.now, edge, (plan, self.slots), self.span.clone());
+        *self = Self { queries: std::mem::take(&mut self.queries), set: self.set, ..new };
+    }
+
+    /// The edge and the first number of the round that is not on enough disks yet.
+    pub(super) fn writes(&self) -> Option<(Edge, u64)> {
+        match &self.step {
+            Step::Write { entry, first, .. } => Some((entry.head.key.edge, *first)),
+            _ => None,
+        }
+    }
+
+    /// Whether it folds and publishes nothing, because it has crashed nodes.
+    pub(super) fn is_suspended(&self) -> bool {
+        self.gate.held().is_some_and(|held| held.cause == StallCause::Suspended)
+    }
+
+    /// Whether it has read what was published before, or stands still and has to say why.
+    pub(super) fn has_status(&self) -> bool {
+        self.state.has_caught_up() || self.is_suspended() || self.comparison.is_undecided()
+    }
+
+    /// Begins a step that a task computes.
+    pub(super) fn run_step(&mut self, out: &mut Outbox, job: JobId, task: StreamTask) {
+        self.step = Step::Publish;
+        out.run(Task::Stream(job, task), Purpose::Stream(job));
+    }
+}

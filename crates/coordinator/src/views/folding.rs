@@ -1,0 +1,158 @@
+//! Folds: of new batches, of panes with displaced events, and for new views.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use cortado_core::PlantedBug;
+use cortado_core::coordinator::Outbox;
+use cortado_protocol::Coverage;
+use cortado_protocol::view::BatchSet;
+use cortado_stream::views::{Absorbed, FoldRequest, Refold, Scope, Tree};
+use cortado_stream::{Cut, batch_set};
+
+use super::Maintenance;
+use crate::state::views::{Doing, Fold, ViewsError};
+
+/// Pause between two folds that nobody waits for.
+const FOLD_EVERY: Duration = Duration::from_millis(250);
+/// How many times the bytes of their events new views are assumed to answer with.
+const FIRST_GROWTH: u64 = 16;
+
+impl Maintenance<'_> {
+    /// Sets the next target if the last one is complete, and passes batches without events.
+    pub(super) fn plan_folds(&mut self) -> Result<(), ViewsError> {
+        let read = self.stream.state.cut();
+        let is_wanted = self.facts.now >= self.live.fold_at
+            || self.is_hurried()
+            || self.stream.pace.presses(&read)
+            || self.stream.queries.need_only(&read);
+        if is_wanted && self.has_reached_target() && !self.live.manifest.is_repairing() {
+            // Silent publishers close no window that is still running. This node's clock may be behind theirs.
+            let clock_ms =
+                self.stream.state.clock_ms(self.facts.now).max(Some(self.facts.wall_ms as i64));
+            let watermark =
+                self.stream.state.watermark(self.log, &self.stream.plan, self.facts.now);
+            (self.live.target, self.live.closing_ms) = (read, watermark.min(clock_ms));
+        }
+        if !self.has_reached_target()
+            && self.new_batches(&self.stream.state.index.unfolded_panes()).is_empty()
+        {
+            self.live.manifest.cut = self.live.target.clone();
+            self.stream.state.settle(&self.live.manifest, [])?;
+        }
+        self.complete_target();
+        Ok(())
+    }
+
+    /// At the target, closes the windows that were complete there, and begins the repair of displaced events.
+    fn complete_target(&mut self) {
+        if self.has_reached_target() {
+            let closed_ms = self
+                .live
+                .closing_ms
+                .map_or(i64::MIN, |at| at.saturating_sub(self.stream.plan.lateness_ms()));
+            let progress = &mut self.live.manifest.progress;
+            progress.closed_ms =
+                if self.live.is_ending { i64::MAX } else { progress.closed_ms.max(closed_ms) };
+            let (stream, cut) = (&self.stream, self.live.manifest.cut.clone());
+            self.live
+                .manifest
+                .begin_repair(&stream.plan, &|panes| stream.state.batches_of(panes, &cut));
+        }
+    }
+
+    fn has_reached_target(&self) -> bool {
+        self.live.manifest.cut.reaches(&self.live.target)
+    }
+
+    fn new_batches(&self, panes: &BTreeSet<i64>) -> BatchSet {
+        let mut batches = self.stream.state.index.tail_of(panes, &self.live.target);
+        batches.retain(|edge, numbers| {
+            *numbers = numbers.minus(&Coverage::range(0, self.live.manifest.cut.of(*edge)));
+            !numbers.is_empty()
+        });
+        batches
+    }
+
+    pub(super) fn has_room(&self) -> bool {
+        !self.live.manifest.trees.values().any(Tree::is_crowded)
+    }
+
+    /// Goes on with a repair, or else folds the next new batches.
+    pub(super) fn fold(&mut self, out: &mut Outbox) -> bool {
+        if self.live.manifest.is_repairing() {
+            return self.fill(out);
+        }
+        if self.has_reached_target() || !self.has_room() {
+            return false;
+        }
+        let (panes, target) = (self.stream.state.index.unfolded_panes(), &self.live.target);
+        let new = self.new_batches(&panes);
+        let (batches, bytes) = self.stream.first_of(self.facts, self.job, &new, self.fold_bytes());
+        let left = batch_set::minus(&new, &batches);
+        let first_left = |edge| left.get(&edge)?.iter().next();
+        let cut = Cut::new(
+            target.generation(),
+            target.over(),
+            target.edges().map(|(edge, end)| (edge, first_left(edge).unwrap_or(end))),
+        );
+        let views = self.live.manifest.trees.keys().copied().collect();
+        let scope = Scope::New { from_ms: self.live.manifest.progress.final_ms };
+        self.ask(out, Fold { cut, views, bytes, refolded: None }, batches, &panes, scope);
+        true
+    }
+
+    /// Folds the next batches of the first [`Refold`].
+    pub(super) fn fill(&mut self, out: &mut Outbox) -> bool {
+        let refold = self.live.manifest.refolds.front().filter(|_| self.has_room());
+        let Some(Refold { views, cut, panes, batches, .. }) = refold.cloned() else { return false };
+        let (batches, bytes) =
+            self.stream.first_of(self.facts, self.job, &batches, self.fold_bytes());
+        let fold = Fold { cut, views, bytes, refolded: Some(batches.clone()) };
+        self.ask(out, fold, batches, &panes, Scope::Panes(panes.clone()));
+        true
+    }
+
+    fn fold_bytes(&self) -> u64 {
+        self.facts.config.memory.view_fold() / self.live.growth.unwrap_or(FIRST_GROWTH).max(1)
+    }
+
+    fn ask(
+        &mut self,
+        out: &mut Outbox,
+        fold: Fold,
+        batches: BatchSet,
+        panes: &BTreeSet<i64>,
+        scope: Scope,
+    ) {
+        let request = self.stream.fold_request(self.log, fold.cut.clone(), batches, panes, scope);
+        self.stream.ask_slots(
+            self.facts,
+            out,
+            self.job,
+            &FoldRequest { views: fold.views.clone(), ..request },
+        );
+        self.live.doing = Some(Doing::Fold(fold));
+    }
+
+    pub(super) fn commit_fold(
+        &mut self,
+        fold: Fold,
+        mut absorbed: Absorbed,
+    ) -> Result<(), ViewsError> {
+        self.stream.stuck = false;
+        self.note_unsaved(fold.bytes);
+        if let Some(batches) = fold.refolded {
+            self.live.manifest.refolded(&batches, absorbed);
+            return Ok(());
+        }
+        if self.facts.config.planted == Some(PlantedBug::IgnoreDisplaced) {
+            absorbed.displaced.clear();
+        }
+        let changed: Vec<_> = absorbed.counts.keys().copied().collect();
+        self.live.manifest.folded(fold.cut, absorbed);
+        self.live.fold_at = self.facts.now + FOLD_EVERY;
+        self.complete_target();
+        self.stream.state.settle(&self.live.manifest, changed)
+    }
+}

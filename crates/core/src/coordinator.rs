@@ -1,0 +1,35 @@
+//! All that the core and the coordinator of streams know of each other.
+//!
+//! The coordinator is the only component outside this crate. The router calls it through [`StreamCoordinator`]. It reads
+//! the [`Facts`], and asks for messages and for [tasks](StreamTask) through the [`Outbox`]. Of these types, only what it
+//! uses is public.
+
+mod contract;
+
+pub use contract::{Answer, Event, Next, StreamCoordinator};
+
+pub use crate::cluster::roster::Roster;
+pub use crate::facts::Facts;
+pub use crate::jobs::blame::Blame;
+pub use crate::jobs::log::{JobLog, job_entry, job_log_entry};
+pub use crate::jobs::plan_cache::{NotReady, PlanCache};
+pub use crate::jobs::purpose::{Follower, Origin, Purpose};
+pub use crate::jobs::registry::Jobs;
+pub use crate::jobs::slow;
+pub use crate::jobs::task::READ_STREAM;
+pub use crate::outbox::Outbox;
+pub use crate::storage::ledger::Ledger;
+pub use crate::storage::ledger::index::EdgeIndex;
+pub use crate::streams::definition::DefinitionError;
+pub use crate::streams::holdings::Held;
+pub use crate::streams::log::StreamLog;
+pub use crate::streams::retention::{Promised, Retention};
+pub use crate::streams::task::compacting::{Archiving, Assembling};
+pub use crate::streams::task::views::{Absorbing, Segments, ViewTask};
+pub use crate::streams::task::{
+    Archived, Brief, Change, LETTERS_BYTES, Making, OutputRun, Packing, Parts, PublishedBatch,
+    Reasons, RowsWanted, StreamOutput, StreamTask, Telling, Unfinished,
+};
+pub use crate::streams::view_log::{StoredView, ViewLog};
+pub use crate::streams::vote::{Ballot, Proposal, Vote};
+pub use crate::tables::names;
