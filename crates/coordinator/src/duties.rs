@@ -141,6 +141,6 @@ impl Stream {
     fn pardon(&mut self, facts: &Facts, (job, log): (JobId, &JobLog)) -> Option<Next> {
         let open = log.blame()?.open().map(Crash::number).collect();
         let crashes = self.crashes.pardoned(facts.now, open, self.advanced_at)?;
-        facts.has_protocol_23().then(|| self.record(job, &JobEntry::Pardon(crashes)))
+        Some(self.record(job, &JobEntry::Pardon(crashes)))
     }
 }

@@ -8,7 +8,6 @@ use cortado_core::coordinator::{Facts, Outbox, StreamTask, Telling};
 use cortado_protocol::{Coverage, JobId, Slot, SlotSet};
 use cortado_stream::{LateEvents, OutputBatch};
 
-use super::rounds::packing;
 use super::stream::{Folded, Step, Stream};
 use crate::slot_round::SlotRound;
 
@@ -26,8 +25,8 @@ impl Stream {
     }
 
     /// Stores the times of late events with the views in a batch, after which their summaries are not read again.
-    pub(super) fn attach_late_times(&self, facts: &Facts, batch: &mut OutputBatch) {
-        if (self.plan.has_columns() || batch.end.is_some()) && facts.has_protocol_24() {
+    pub(super) fn attach_late_times(&self, batch: &mut OutputBatch) {
+        if self.plan.has_columns() || batch.end.is_some() {
             batch.late_times = self.state.late_times(&self.plan);
         }
     }
@@ -43,8 +42,14 @@ impl Stream {
     ) {
         let (plan, cut, until_ms) =
             (Arc::clone(&self.plan), self.state.cut(), self.state.until_ms());
-        let telling =
-            Box::new(Telling { plan, cut, until_ms, late, parts, packing: packing(facts) });
+        let telling = Box::new(Telling {
+            plan,
+            cut,
+            until_ms,
+            late,
+            parts,
+            part_bytes: facts.config.memory.round_part,
+        });
         self.run_step(out, job, StreamTask::Late(telling));
     }
 }

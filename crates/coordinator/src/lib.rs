@@ -129,8 +129,7 @@ impl Streams {
         let _within = stream.span.clone().entered();
         stream.compare(facts, out, job);
         stream.state.expect(now, log.stream());
-        let suspension =
-            log.blame().and_then(Blame::suspension).filter(|_| facts.has_protocol_23());
+        let suspension = log.blame().and_then(Blame::suspension);
         stream.gate.update(facts, log.stream(), &stream.plan, &stream.state, suspension);
         let is_suspended = stream.is_suspended();
         stream.answer_queries(facts, out, job, &mut self.pins);
@@ -543,22 +542,21 @@ impl Stream {
             let summary = status::summary(facts, job, (log, self));
             self.step = Step::Close { summary, written: false, sent: false };
         } else {
-            self.write_batch(facts, job, self.mark(facts, log.stream()));
+            self.write_batch(facts, job, self.mark(log.stream()));
         }
         self.send_unsent(job)
     }
 
     /// The batch that ends the stream: it lists the output batches that count.
-    fn mark(&self, facts: &Facts, log: &StreamLog) -> OutputBatch {
+    fn mark(&self, log: &StreamLog) -> OutputBatch {
         let mut edges: BTreeMap<_, _> = self.state.counted_outputs().into_iter().collect();
         edges.insert(self.edge, self.state.read_of(self.edge) + 1);
         let mut batch = OutputBatch::new(self.state.cut(), self.state.until_ms());
         batch.end = Some(edges.into_iter().collect());
-        if self.plan.has_columns() || facts.has_protocol_24() {
-            batch.attachment =
-                self.snapshot(log, &ALL_TIMES, |_| true).map(|views| Attachment::End(views.pack()));
-        }
-        self.attach_late_times(facts, &mut batch);
+        // A batch with an attachment is one entry, in which readers find the mark.
+        batch.attachment =
+            self.snapshot(log, &ALL_TIMES, |_| true).map(|views| Attachment::End(views.pack()));
+        self.attach_late_times(&mut batch);
         batch
     }
 

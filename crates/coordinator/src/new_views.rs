@@ -51,7 +51,7 @@ impl NewViews {
         begun.map(|(view, _)| view).filter(is_usable).unwrap_or_else(|| {
             // By the clock it also replaces a view of its name that was never acknowledged, and turns up later.
             let last = self.last_id(facts, job);
-            *self.last.insert(next_view_id(last, facts.wall_ms, facts.has_protocol_24()))
+            *self.last.insert(next_view_id(last, facts.wall_ms, true))
         })
     }
 

@@ -37,7 +37,7 @@ impl Pace {
 
     /// Sends new limits if the views have advanced.
     pub(super) fn go_on(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, folded: &Cut) {
-        if self.folded == *folded || !facts.has_protocol_24() {
+        if self.folded == *folded {
             return;
         }
         let is_large = |edge, number| {

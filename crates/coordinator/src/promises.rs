@@ -48,14 +48,14 @@ impl Asked {
     }
 
     /// Whether the answers suffice. Members that can be reached are given a while; without the others, a quorum
-    /// suffices, if all members know ballots. A member that has lost its log may lack what it had acknowledged, and
+    /// suffices. A member that has lost its log may lack what it had acknowledged, and
     /// does not count.
     pub(super) fn is_enough(&self, facts: &Facts) -> bool {
         let has_quorum = self.answered.contains(&facts.config.node)
             && facts.are_quorum(&facts.map, |node| self.answered.contains(&node));
         let waits = self.age(facts) < ASK_EVERY
             && self.open(facts).into_iter().any(|node| facts.members.is_reachable(node));
-        self.is_complete(facts) || facts.has_protocol_23() && has_quorum && !waits
+        self.is_complete(facts) || has_quorum && !waits
     }
 
     /// Time since the members were first asked.
@@ -81,14 +81,12 @@ impl Asked {
 
 /// The retirement of windows.
 pub(super) struct Retiring {
-    /// The time that the members promise.
+    /// The time that the members promise. It is a ballot: only new promises count.
     pub(super) before_ms: i64,
     /// The windows that end by this time are retired. It is no later than the promised one.
     pub(super) retired_ms: i64,
     /// Only publishers with this generation or a later one are accepted.
     pub(super) generation: u32,
-    /// Whether the time is a ballot, so that only new promises count.
-    pub(super) is_ballot: bool,
     /// The latest time that a member had promised to another attempt.
     pub(super) beaten_ms: Option<i64>,
     /// Whether only the rows of late events are missing for the checkpoint.
@@ -104,12 +102,11 @@ pub(super) struct Retiring {
 }
 
 impl Retiring {
-    pub(super) fn new(before_ms: i64, generation: u32, is_ballot: bool) -> Self {
+    pub(super) fn new(before_ms: i64, generation: u32) -> Self {
         Self {
             before_ms,
             retired_ms: before_ms,
             generation,
-            is_ballot,
             beaten_ms: None,
             waits_for_rows: false,
             waits_for_views: false,
@@ -124,7 +121,7 @@ impl Retiring {
         if promised.before_ms < self.before_ms || self.asked.answered.contains(&from) {
             return;
         }
-        if self.is_ballot && promised.granted_ms != Some(self.before_ms) {
+        if promised.granted_ms != Some(self.before_ms) {
             self.beaten_ms = self.beaten_ms.max(Some(promised.before_ms));
         } else if promised.generation >= self.generation {
             self.asked.heard(from);
@@ -170,8 +167,8 @@ pub(super) struct Sealing {
     pub(super) gathered: bool,
     /// How many of them were not known to be committed when their owners were last asked.
     pub(super) unknown: Option<u64>,
-    /// The ballot of this attempt, if all members know ballots.
-    pub(super) ballot: Option<Ballot>,
+    /// The ballot of this attempt.
+    pub(super) ballot: Ballot,
     /// The highest ballot that a member had promised to another attempt.
     pub(super) beaten: Option<Ballot>,
     /// The seal that members have accepted under the highest ballot.
@@ -181,7 +178,7 @@ pub(super) struct Sealing {
 }
 
 impl Sealing {
-    pub(super) fn new(edge: Edge, round: u64, ballot: Option<Ballot>) -> Self {
+    pub(super) fn new(edge: Edge, round: u64, ballot: Ballot) -> Self {
         Self {
             edge,
             round,
@@ -205,15 +202,13 @@ impl Sealing {
 
     /// A member answers in this round; returns whether it follows this attempt.
     pub(super) fn heard(&mut self, from: NodeId, vote: Option<Vote>) -> bool {
-        if let Some(ballot) = self.ballot {
-            let Some(Vote { promised, accepted }) = vote else { return false };
-            if promised != ballot {
-                self.beaten = self.beaten.max(Some(promised));
-                return false;
-            }
-            self.accepted =
-                self.accepted.take().into_iter().chain(accepted).max_by_key(|accepted| accepted.0);
+        let Some(Vote { promised, accepted }) = vote else { return false };
+        if promised != self.ballot {
+            self.beaten = self.beaten.max(Some(promised));
+            return false;
         }
+        self.accepted =
+            self.accepted.take().into_iter().chain(accepted).max_by_key(|accepted| accepted.0);
         self.asked.heard(from);
         true
     }

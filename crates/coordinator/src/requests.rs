@@ -78,9 +78,7 @@ impl Streams {
                 Ok(JobEntry::Resumed)
             }
             StreamRequest::Image => return image::answer(facts, job, self.all.get(&job)),
-            StreamRequest::Resume => {
-                self.forced_verdicts(job).map_or_else(|| pardon(facts, log), Ok)
-            }
+            StreamRequest::Resume => self.forced_verdicts(job).map_or_else(|| pardon(log), Ok),
             StreamRequest::Rename(name) => changes::rename(facts, log, name),
             StreamRequest::Parts => return now(self.parts(facts, job)),
             StreamRequest::Part(part, slot) => {
@@ -200,7 +198,7 @@ impl Streams {
                 let has_ended =
                     |before: &Publisher| state.is_some_and(|state| state.has_ended(before));
                 let may = may_open(facts, job, &publisher, has_ended)
-                    .and_then(|()| changes::may_write(facts, log, &publisher));
+                    .and_then(|()| changes::may_write(log, &publisher));
                 may.map(|()| JobEntry::Publisher(publisher))
             }
             // It may have ended before the answer to the first request arrived.
@@ -324,12 +322,9 @@ fn schemas(found: Option<(&u32, &Arc<StoredSet>)>) -> Answer {
 }
 
 /// The entry that pardons the crashes of a stream.
-fn pardon(facts: &Facts, log: &JobLog) -> Result<JobEntry, ClientError> {
+fn pardon(log: &JobLog) -> Result<JobEntry, ClientError> {
     not_ended(log)?;
-    if !facts.has_protocol_23() {
-        let message = "no stream is suspended before all nodes speak protocol 23";
-        return Err(ClientError::new(ErrorKind::BadInput, message));
-    }
+
     Ok(JobEntry::Pardon(log.blame().into_iter().flat_map(Blame::open).map(Crash::number).collect()))
 }
 

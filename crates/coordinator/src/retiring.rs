@@ -43,7 +43,7 @@ impl Stream {
         let has_views = self.retiring.is_some() && self.has_flushed_views(log.stream());
         // A backfill or a statement may have opened since the attempt began. The promises name them all.
         let is_held = self.retiring.is_some()
-            && self.has_free_ballots(facts)
+            && self.has_free_ballots()
             && self.state.retirement_hold(log.stream(), &self.plan, facts.now).is_some();
         let Some(retiring) = &mut self.retiring else { return false };
         if is_held {
@@ -51,9 +51,7 @@ impl Stream {
         }
         retiring.waits_for_views = false;
         let (before_ms, generation) = (retiring.before_ms, retiring.generation);
-        if !retiring.asked.is_enough(facts)
-            || !retiring.is_ballot && !retiring.asked.is_complete(facts)
-        {
+        if !retiring.asked.is_enough(facts) {
             let due = retiring.asked.due(facts).into_iter();
             out.send_to_all(due, &PeerMessage::Retire { job, before_ms, generation });
             return false;
@@ -71,13 +69,12 @@ impl Stream {
         }
         // A member that has not promised it may still open a publisher of an earlier generation.
         let generation = retiring.asked.is_complete(facts).then_some(generation);
-        let is_ballot = retiring.is_ballot;
         self.note_deliveries();
         let mut left = self.state.checkpoint((log.stream(), &self.plan), retired_ms, generation);
         left.before_ms = before_ms;
         left.compacted.retired_ms =
             Some(retired_ms).filter(|at| !self.retires_alike(*at, before_ms));
-        if generation.is_some() && facts.has_protocol_24() {
+        if generation.is_some() {
             let limit = Edge::past(left.cut.generation()).min(self.edge.past_before());
             left.drop_outputs(limit, |edge| self.state.read_of(edge));
         }
@@ -88,11 +85,9 @@ impl Stream {
         }
         let mut batch = OutputBatch::new(self.state.cut(), self.state.until_ms());
         batch.retired = Some(Box::new(left));
-        if is_ballot {
-            Fence::raise(&mut batch, self.state.counted_outputs());
-        }
+        Fence::raise(&mut batch, self.state.counted_outputs());
         self.retire_views(log.stream(), &mut batch);
-        self.attach_late_times(facts, &mut batch);
+        self.attach_late_times(&mut batch);
         self.write_batch(facts, job, batch);
         true
     }
@@ -101,16 +96,9 @@ impl Stream {
     /// completed first, even if another coordinator began it.
     fn choose_retirement(&mut self, facts: &Facts, (job, log): (JobId, &JobLog)) {
         let (gone, mut promised) = (self.state.gone_before(), facts.retention.promised(job));
-        let is_ballot = facts.has_protocol_23();
         if let Some(retiring) = self.retiring.as_ref().filter(|own| Some(own.before_ms) > gone) {
             let is_beaten = retiring.beaten_ms.is_some() || promised > Some(retiring.before_ms);
-            let goes_on = if retiring.is_ballot {
-                !is_beaten || !retiring.asked.may_outbid(facts)
-            } else {
-                // This attempt needs all members, so a ballot replaces it once the cluster is upgraded.
-                !is_beaten && !is_ballot
-            };
-            if goes_on {
+            if !is_beaten || !retiring.asked.may_outbid(facts) {
                 return;
             }
             promised = promised.max(Some(retiring.before_ms)).max(retiring.beaten_ms);
@@ -120,19 +108,19 @@ impl Stream {
         let due =
             if unfinished.is_some() { None } else { self.due_retirement(facts, log.stream()) };
         let ballot = match (unfinished, due) {
-            (Some(promised), _) => Some(promised.saturating_add(is_ballot.into())),
+            (Some(promised), _) => Some(promised.saturating_add(1)),
             (None, Some(_)) => due.max(gone.map(|last| last.saturating_add(1))),
             (None, None) if self.wants_checkpoint(log.stream()) => self.next_ballot(facts, job),
             (None, None) => None,
         };
         let generation = facts.retention.generation(job).max(self.state.next_generation());
         self.retiring = ballot.map(|before_ms| Retiring {
-            retired_ms: if self.has_free_ballots(facts) {
+            retired_ms: if self.has_free_ballots() {
                 due.unwrap_or(Floors::NOTHING_RETIRED.start)
             } else {
                 before_ms
             },
-            ..Retiring::new(before_ms, generation, is_ballot)
+            ..Retiring::new(before_ms, generation)
         });
         if ballot.is_none() {
             self.retired_at = facts.now;
@@ -175,8 +163,8 @@ impl Stream {
 
     /// Whether a ballot may pass the ends of kept windows. The rows of views claim [the last ballot](Self::row_ballot)
     /// instead of their windows, so a promise freezes none of these.
-    fn has_free_ballots(&self, facts: &Facts) -> bool {
-        self.plan.has_columns() && facts.has_protocol_24()
+    fn has_free_ballots(&self) -> bool {
+        self.plan.has_columns()
     }
 
     /// Whether the same windows end by two times.
@@ -214,7 +202,7 @@ impl Stream {
             .max(facts.retention.promised(job))
             .unwrap_or(Floors::NOTHING_RETIRED.start);
         let next = last.saturating_add(1);
-        let retires_nothing = self.has_free_ballots(facts) || self.retires_alike(last, next);
+        let retires_nothing = self.has_free_ballots() || self.retires_alike(last, next);
         (retires_nothing && !facts.misses_too_many()).then_some(next)
     }
 

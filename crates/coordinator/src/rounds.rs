@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_core::PlantedBug;
 use cortado_core::coordinator::{
-    Facts, JobLog, Making, Outbox, Packing, PublishedBatch, StreamLog, StreamTask,
+    Facts, JobLog, Making, Outbox, PublishedBatch, StreamLog, StreamTask,
 };
 use cortado_protocol::entry::Entry;
 use cortado_protocol::peer::PeerMessage;
@@ -20,15 +20,6 @@ use super::round_pacer::ROUND_EVERY;
 use super::state::rounds::Round;
 use super::stream::{Folded, Step, Stream};
 use crate::slot_round::SlotRound;
-
-/// How rounds are encoded now.
-pub(super) fn packing(facts: &Facts) -> Packing {
-    if facts.has_protocol_23() {
-        Packing::Parts(facts.config.memory.round_part)
-    } else {
-        Packing::Whole
-    }
-}
 
 impl Stream {
     /// Begins a round, if anything can be published; returns whether it does.
@@ -113,13 +104,13 @@ impl Stream {
             return self.start_over(facts.now, job, "batches with dead letters are missing here");
         }
         let Round { cut, wanted, known, .. } = round;
-        let (plan, packing) = (Arc::clone(&self.plan), packing(facts));
+        let (plan, part_bytes) = (Arc::clone(&self.plan), facts.config.memory.round_part);
         let sets = facts.jobs.get(job).map(|log| log.stream().schemas.clone()).unwrap_or_default();
         self.make(
             facts,
             out,
             job,
-            Box::new(Making { plan, cut, wanted, parts, fresh, sets, known, packing }),
+            Box::new(Making { plan, cut, wanted, parts, fresh, sets, known, part_bytes }),
         );
     }
 
@@ -163,12 +154,7 @@ impl Stream {
 
     /// Encodes and writes a batch that no task has made.
     pub(super) fn write_batch(&mut self, facts: &Facts, job: JobId, batch: OutputBatch) {
-        // Readers find the mark of the end in one entry.
-        let packing = if batch.end.is_some() { Packing::Whole } else { packing(facts) };
-        match packing.pack(batch) {
-            Ok(round) => self.write(job, round),
-            Err(error) => self.start_over(facts.now, job, &error.to_string()),
-        }
+        self.write(job, EncodedRound::new(batch, facts.config.memory.round_part));
     }
 
     /// Writes a round as the next entries of this node's edge.

@@ -68,16 +68,11 @@ impl Stream {
         let edge = before.as_ref().map(|sealing| sealing.edge);
         let edge = edge.or_else(|| log.stream().publishers.keys().copied().find(due))?;
         let beaten = before.as_ref().and_then(|sealing| sealing.beaten);
-        let is_lost = |sealing: &Sealing| match sealing.ballot {
-            Some(_) => beaten.is_some() && sealing.asked.may_outbid(facts),
-            // This attempt waits for all members, so a ballot replaces it once the cluster is upgraded.
-            None => sealing.whole.is_none() && facts.has_protocol_23(),
-        };
+        let is_lost = |sealing: &Sealing| beaten.is_some() && sealing.asked.may_outbid(facts);
         let mut sealing = before.filter(|sealing| !is_lost(sealing)).unwrap_or_else(|| {
             let promised = facts.retention.vote(job, edge).map(|vote| vote.promised).max(beaten);
             let number = promised.map_or(0, |ballot| ballot.number.saturating_add(1));
-            let ballot = facts.has_protocol_23().then_some(Ballot { number, by: self.edge });
-            Sealing::new(edge, out.fresh_id(), ballot)
+            Sealing::new(edge, out.fresh_id(), Ballot { number, by: self.edge })
         });
         let has_whole = sealing.proposed.is_none() && sealing.whole.is_some();
         if has_whole {
@@ -98,25 +93,20 @@ impl Stream {
         sealing: &mut Sealing,
     ) -> Option<Next> {
         let edge = sealing.edge;
-        // Without a ballot, which batches are on no disk is known only if all disks are there.
-        let is_answered = match sealing.ballot {
-            Some(_) => sealing.asked.is_enough(facts),
-            None => sealing.asked.is_complete(facts) && facts.away() == 0,
-        };
-        if !is_answered {
+        if !sealing.asked.is_enough(facts) {
             // Windows may be retired before all have answered. Then the seal also decides about batches that
             // they included.
             let (from, round) = (facts.ledger.floor(job, edge), sealing.round);
-            let proposal =
-                sealing.ballot.map(|ballot| Proposal { ballot, seal: sealing.proposed.clone() });
+            let proposal = Proposal { ballot: sealing.ballot, seal: sealing.proposed.clone() };
             for to in sealing.asked.due(facts) {
-                let tail = proposal.as_ref().map(frame::to_postcard).unwrap_or_default();
+                let tail = frame::to_postcard(&proposal);
                 out.send_with(to, PeerMessage::Freeze { job, edge, from, round }, tail);
             }
             return None;
         }
         if let Some(seal) = sealing.proposed.clone() {
-            return Some(self.write_seal(job, edge, seal));
+            tracing::info!(%job, ?edge, seal.end, void = seal.void.count(), "a publisher is sealed");
+            return Some(self.record(job, &JobEntry::Seal { edge, seal }));
         }
         let (mut whole, next) = (sealing.whole(self.slots), sealing.next(out.fresh_id()));
         *sealing = match (sealing.accepted.take(), sealing.before.take()) {
@@ -134,11 +124,6 @@ impl Stream {
             }
         };
         None
-    }
-
-    fn write_seal(&mut self, job: JobId, edge: Edge, seal: Seal) -> Next {
-        tracing::info!(%job, ?edge, seal.end, void = seal.void.count(), "a publisher is sealed");
-        self.record(job, &JobEntry::Seal { edge, seal })
     }
 
     /// Copies the batches that are whole to W owners of each slot, and makes the seal.
@@ -178,9 +163,6 @@ impl Stream {
         }
         let end = counts.end().max(state.read_of(edge));
         let void = doubtful.and(&Coverage::range(0, end)).minus(whole);
-        if sealing.ballot.is_none() {
-            return Some(self.write_seal(job, edge, Seal { end, void }));
-        }
         *sealing = Sealing { proposed: Some(Seal { end, void }), ..sealing.next(out.fresh_id()) };
         None
     }

@@ -27,8 +27,8 @@ pub use crate::streams::retention::{Promised, Retention};
 pub use crate::streams::task::compacting::{Archiving, Assembling};
 pub use crate::streams::task::views::{Absorbing, Segments, ViewTask};
 pub use crate::streams::task::{
-    Archived, Brief, Change, LETTERS_BYTES, Making, OutputRun, Packing, Parts, PublishedBatch,
-    Reasons, RowsWanted, StreamOutput, StreamTask, Telling, Unfinished,
+    Archived, Brief, Change, LETTERS_BYTES, Making, OutputRun, Parts, PublishedBatch, Reasons,
+    RowsWanted, StreamOutput, StreamTask, Telling, Unfinished,
 };
 pub use crate::streams::view_log::{StoredView, ViewLog};
 pub use crate::streams::vote::{Ballot, Proposal, Vote};

@@ -405,16 +405,6 @@ impl Facts {
         self.jobs.get(job).is_some_and(JobLog::is_running_stream)
     }
 
-    /// Whether all members know rounds in parts, ballots, and pardons.
-    pub fn has_protocol_23(&self) -> bool {
-        self.protocol() >= 23
-    }
-
-    /// Whether all members know the messages and records of release 0.2.0.
-    pub fn has_protocol_24(&self) -> bool {
-        self.protocol() >= 24
-    }
-
     /// Whether all members know the messages and records of release 0.3.0.
     pub fn has_protocol_25(&self) -> bool {
         self.protocol() >= 25

@@ -44,8 +44,7 @@ struct Planner<'p> {
 impl Stream {
     pub(super) fn plan_compaction(&self, facts: &Facts, job: JobId) -> Planned {
         let (log, manifest) = (facts.jobs[job].stream(), self.state.manifest());
-        let may_begin = facts.has_protocol_24()
-            && !log.stopping
+        let may_begin = !log.stopping
             && self.retiring.is_none()
             && !manifest.is_some_and(Manifest::is_filling)
             && self.next_ballot(facts, job).is_some();

@@ -39,23 +39,16 @@ fn next_version(facts: &Facts, log: &JobLog) -> u32 {
     log.stream().next_version(facts.roster.all().filter(|node| *node < facts.config.node).count())
 }
 
-/// Checks that all nodes can take the batches of a publisher, if they are those of a statement.
-pub(super) fn may_write(
-    facts: &Facts,
-    log: &JobLog,
-    publisher: &Publisher,
-) -> Result<(), ClientError> {
+/// Checks that the stream takes the batches of a publisher, if they are those of a statement.
+pub(super) fn may_write(log: &JobLog, publisher: &Publisher) -> Result<(), ClientError> {
     let has_columns = log
         .plan
         .as_ref()
         .and_then(|plan| plan.stream.as_ref())
         .is_some_and(|plan| plan.has_columns());
-    match !publisher.edge().is_statement() || has_columns && facts.has_protocol_24() {
+    match !publisher.edge().is_statement() || has_columns {
         true => Ok(()),
-        false => Err(bad_input(
-            "only a stream with columns takes SQL statements, once all nodes are upgraded"
-                .to_owned(),
-        )),
+        false => Err(bad_input("only a stream with columns takes SQL statements".to_owned())),
     }
 }
 

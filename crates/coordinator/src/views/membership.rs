@@ -117,9 +117,7 @@ impl Maintenance<'_> {
             }
             None => manifest.add_view(view.id, batches_of),
         }
-        if self.facts.has_protocol_24() {
-            manifest.trees.entry(view.id).and_modify(Tree::keep_digests);
-        }
+        manifest.trees.entry(view.id).and_modify(Tree::keep_digests);
         // An earlier coordinator may have published rows of the view, but none of these is retired.
         if state.views.has_rows_of(view.id) {
             manifest.doubt(view.id);

@@ -182,8 +182,7 @@ impl Stream {
     /// Whether the checkpoint that was read may be on fewer than W disks, so that a later one could undo it.
     pub(crate) fn doubts_checkpoint(&self, facts: &Facts, job: JobId) -> bool {
         let floors = facts.retention.floors(job).map(|floors| floors.before_ms);
-        (self.plan.has_columns() || facts.has_protocol_24())
-            && self.state.gone_before() > floors.max(self.own_checkpoint_ms)
+        self.state.gone_before() > floors.max(self.own_checkpoint_ms)
     }
 
     /// The oldest window that entries with rows claim, so that any later promise to retire bars them; `None` while a

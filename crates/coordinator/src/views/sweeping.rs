@@ -28,9 +28,7 @@ impl Maintenance<'_> {
         // Revisions must not fall behind those of an earlier coordinator.
         let least = if live.is_ending { &state.cut() } else { &state.views.published };
         let is_torn = state.is_torn(&live.manifest.cut);
-        if self.facts.has_protocol_24() {
-            live.manifest.trees.values_mut().for_each(Tree::keep_digests);
-        }
+        live.manifest.trees.values_mut().for_each(Tree::keep_digests);
         for (view, successor) in views {
             let progress = live.progress();
             let (pace, manifest) = (live.paces.entry(view).or_default(), &mut live.manifest);

@@ -7,8 +7,8 @@ use cortado_protocol::Edge;
 use cortado_protocol::stream::Place;
 use cortado_protocol::{META_SLOT, Slot};
 use cortado_stream::{
-    Cut, DeadLetters, Fresh, LateEvents, Made, OutputBatch, Reason, StreamPlan, Summary, late_rows,
-    publish,
+    Cut, DeadLetters, EncodedRound, Fresh, LateEvents, Made, OutputBatch, Reason, StreamPlan,
+    Summary, late_rows, publish,
 };
 use summary::{explained, summary_of};
 
@@ -28,9 +28,7 @@ pub(crate) mod views;
 pub use archived::Archived;
 pub use outputs::{OutputRun, RowsWanted};
 pub use parts::Parts;
-pub use values::{
-    Brief, Change, Making, Packing, PublishedBatch, Reasons, StreamOutput, Unfinished,
-};
+pub use values::{Brief, Change, Making, PublishedBatch, Reasons, StreamOutput, Unfinished};
 
 /// Bytes of memory for unpublished dead letters beyond which no more summaries are read.
 pub const LETTERS_BYTES: u64 = 8 << 20;
@@ -95,8 +93,8 @@ pub struct Telling {
     pub late: LateEvents,
     /// The output of each slot for these batches.
     pub parts: Vec<(Slot, Bytes)>,
-    /// How the rows are encoded.
-    pub packing: Packing,
+    /// About the bytes of each entry of the round.
+    pub part_bytes: usize,
 }
 
 fn reasons_of(dead: &DeadLetters) -> Reasons {
@@ -128,33 +126,25 @@ pub(crate) fn execute(task: StreamTask, records: &dyn Records) -> Result<StreamO
 }
 
 fn round(making: Box<Making>, records: &dyn Records) -> Result<StreamOutput, Stop> {
-    let Making { plan, cut, wanted, parts, fresh, sets, known, packing } = &*making;
-    let (fresh, packing) = (read_fresh(fresh, sets, records)?, *packing);
+    let Making { plan, cut, wanted, parts, fresh, sets, known, part_bytes } = &*making;
+    let (fresh, part_bytes) = (read_fresh(fresh, sets, records)?, *part_bytes);
     let made = publish(plan, cut, wanted, parts, (&fresh, known));
     match made.map_err(|mismatch| Stop::Mismatch(mismatch.to_string()))? {
         Made::Touched(touches) => Ok(StreamOutput::Touched(touches, making)),
         Made::Batch(batch) => {
             drop((making, fresh));
-            packing
-                .pack(batch)
-                .map(Box::new)
-                .map(StreamOutput::Output)
-                .map_err(|error| Stop::Failed(error.to_string()))
+            Ok(StreamOutput::Output(Box::new(EncodedRound::new(batch, part_bytes))))
         }
     }
 }
 
 fn late(telling: Telling) -> Result<StreamOutput, Stop> {
-    let Telling { plan, cut, until_ms, late, parts, packing } = telling;
+    let Telling { plan, cut, until_ms, late, parts, part_bytes } = telling;
     let rows = late_rows(&plan, &cut, &late, &parts);
     let rows = rows.map_err(|mismatch| Stop::Mismatch(mismatch.to_string()))?;
     let late = late.batches.into_iter().map(|batch| (late.edge, batch)).collect();
     let batch = OutputBatch { rows, late, ..OutputBatch::new(cut, until_ms) };
-    packing
-        .pack(batch)
-        .map(Box::new)
-        .map(StreamOutput::Output)
-        .map_err(|error| Stop::Failed(error.to_string()))
+    Ok(StreamOutput::Output(Box::new(EncodedRound::new(batch, part_bytes))))
 }
 
 fn read_fresh(

@@ -5,7 +5,6 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cortado_protocol::limits::ENTRY_BYTES;
 use cortado_protocol::stream::{Cursor, Place, Row};
 use cortado_protocol::{Edge, Slot};
 use cortado_stream::compaction::Assembled;
@@ -162,32 +161,6 @@ pub struct Making {
     pub sets: StoredSets,
     /// What else the coordinator knows.
     pub known: Known,
-    /// How the round is encoded.
-    pub packing: Packing,
-}
-
-/// How a round becomes entries.
-#[derive(Clone, Copy, Debug)]
-pub enum Packing {
-    /// As parts of about this many bytes, if it is larger than that.
-    Parts(usize),
-    /// As one entry: some member does not know parts yet.
-    Whole,
-}
-
-/// A round has to be one entry, and does not fit into one.
-#[derive(Debug, thiserror::Error)]
-#[error("a round of this size needs protocol 23: finish the upgrade (see `cortado nodes`)")]
-pub struct RoundTooLarge;
-
-impl Packing {
-    /// Encodes a round.
-    pub fn pack(self, batch: OutputBatch) -> Result<EncodedRound, RoundTooLarge> {
-        let limit = if let Self::Parts(limit) = self { limit } else { ENTRY_BYTES / 2 };
-        let round = EncodedRound::new(batch, limit);
-        match self {
-            Self::Whole if round.entries.len() > 1 => Err(RoundTooLarge),
-            _ => Ok(round),
-        }
-    }
+    /// About the bytes of each entry of the round.
+    pub part_bytes: usize,
 }
