@@ -195,7 +195,7 @@ fn waits_for(
     status: &StreamStatus,
 ) -> Option<String> {
     if let Err(reason) = facts.replicas_suffice() {
-        return Some(reason);
+        return Some(reason.to_string());
     }
     if let Some(held) = stream.gate.held() {
         return Some(held.why.clone());

@@ -54,7 +54,7 @@ impl Question {
             self.lost_at.saturating_sub(ANSWER_WITHIN + wanted_wait(&self.asked.request));
         let alone = target == facts.config.node && facts.sees_few();
         let waits = alone && facts.now >= asked_at + ALONE_FOR;
-        facts.replicas_suffice().err().filter(|_| waits)
+        facts.replicas_suffice().err().filter(|_| waits).map(|why| why.to_string())
     }
 }
 

@@ -108,7 +108,8 @@ impl Mapper {
             let error = dropped(job, proof.reason);
             return out.answer_batch(ticket, &header, BatchOutcome::Refused(error));
         }
-        if let Err(reason) = facts.replicas_suffice() {
+        if let Err(why) = facts.replicas_suffice() {
+            let reason = why.to_string();
             return out.answer_batch(ticket, &header, BatchOutcome::Retry { reason });
         }
         let since = facts.now;

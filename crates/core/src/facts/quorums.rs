@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cortado_protocol::NodeId;
+use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::expiry::needed;
 use cortado_protocol::topology::{MemberMap, Zone};
 
@@ -12,6 +13,34 @@ use super::Facts;
 /// Time after which all live nodes have the same view. A node that has run for less may see fewer
 /// members than there are.
 const JOIN: Duration = Duration::from_secs(5);
+
+/// Why this node can acknowledge nothing now. That may change with the members, so clients try again.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NoReplicas {
+    /// This node's version, R or W does not fit the cluster's.
+    #[error("{node} takes no roles: {why}")]
+    Misfit { node: NodeId, why: String },
+    /// Fewer members live than an acknowledgement needs.
+    #[error("waiting for replicas: {live} of {needed}")]
+    TooFew { live: usize, needed: usize },
+    /// The same while a new member waits for its roles.
+    #[error(
+        "waiting for replicas: {live} of {needed}; {node} is new, and takes no roles until {needed} older members know it"
+    )]
+    Unsettled { live: usize, needed: usize, node: NodeId },
+    /// The live members are in too few zones.
+    #[error("waiting for replicas: the live nodes are in fewer than {needed} zones")]
+    Zones { needed: usize },
+    /// No other member would ask for what this node acknowledges.
+    #[error("this node has joined or returned, and waits for an older member")]
+    Unseen,
+}
+
+impl From<NoReplicas> for ClientError {
+    fn from(error: NoReplicas) -> Self {
+        Self::new(ErrorKind::Unavailable, error.to_string())
+    }
+}
 
 impl Facts {
     /// Members that there are, or should be.
@@ -125,21 +154,20 @@ impl Facts {
     /// Whether as many members live as an acknowledgement needs, and this node may count them.
     ///
     /// # Errors
-    /// A sentence that says what is missing.
-    pub fn replicas_suffice(&self) -> Result<(), String> {
+    /// What is missing.
+    pub fn replicas_suffice(&self) -> Result<(), NoReplicas> {
         let (live, needed) = (self.members.live.len(), usize::from(self.config.min_copies));
         if let Some(why) = self.agreement.misfit(self.config.node) {
-            Err(format!("{} takes no roles: {why}", self.config.node))
+            Err(NoReplicas::Misfit { node: self.config.node, why: why.to_owned() })
         } else if live < needed {
-            let new = self.members.reachable.iter().find(|node| self.roster.is_new(**node));
-            let why = new.map(|node| {
-                format!("; {node} is new, and takes no roles until {needed} older members know it")
-            });
-            Err(format!("waiting for replicas: {live} of {needed}{}", why.unwrap_or_default()))
+            Err(match self.members.reachable.iter().find(|node| self.roster.is_new(**node)) {
+                Some(&node) => NoReplicas::Unsettled { live, needed, node },
+                None => NoReplicas::TooFew { live, needed },
+            })
         } else if !self.suffice(self.members.live.iter().copied()) {
-            Err(format!("waiting for replicas: the live nodes are in fewer than {needed} zones"))
+            Err(NoReplicas::Zones { needed })
         } else if self.would_acknowledge_unseen() {
-            Err("this node has joined or returned, and waits for an older member".to_owned())
+            Err(NoReplicas::Unseen)
         } else {
             Ok(())
         }

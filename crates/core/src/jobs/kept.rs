@@ -39,7 +39,7 @@ if files.iter().map(|file| file.bytes).fold(0, u64::saturating_add) == kept.byte
         return Err(ClientError::new(ErrorKind::BadInput, "this is no result of a statement"));
     }
     caller.may_with(Right::Change, &kept.spec.owner)?;
-    facts.replicas_suffice().map_err(|why| ClientError::new(ErrorKind::Unavailable, why))?;
+    facts.replicas_suffice()?;
     let source = source(&kept.spec, kept.made, facts.wall_ms);
     Ok(Entry::new(kept.key(), source, SlotSet::META, &[(META_SLOT, frame::to_postcard(kept))]))
 }

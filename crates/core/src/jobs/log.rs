@@ -62,8 +62,8 @@ impl BoundPlan {
             .map_err(|error| bad(format!("plan: {error}")))?;
         let plan = plan.under(rules);
         plan.check_rules().map_err(bad)?;
-        check_stored(&spec, &plan).map_err(bad)?;
-        check_streams(&spec, &plan).map_err(bad)?;
+        check_stored(&spec, &plan)?;
+        check_streams(&spec, &plan)?;
         let uploaded = match &spec.tables[..] {
             [only] if only.is_none() && plan.tables().is_empty() => &[],
             tables => tables,
@@ -136,22 +136,23 @@ impl BoundPlan {
 }
 
 /// Checks that exactly the loads of a table have its ids, and that the loads which a plan reads fit the job.
-fn check_stored(spec: &JobSpec, plan: &Plan) -> Result<(), String> {
+fn check_stored(spec: &JobSpec, plan: &Plan) -> Result<(), ClientError> {
+    let refuse = |message: String| Err(ClientError::new(ErrorKind::BadInput, message));
     let JobSpec { job, plan_name, .. } = spec;
     let writer = plan.write().map(|write| write.writer.with(PartKind::Writer));
     if writer != Some(*job).filter(|job| job.is_writer()) {
-        return Err(format!("the id {job} does not fit the parts that the plan writes"));
+        return refuse(format!("the id {job} does not fit the parts that the plan writes"));
     }
     if job.is_query() && !(plan.is_sql() && plan.tables().is_empty() && plan.rules() >= Rules::V3) {
-        return Err(format!("{job} is the id of a query without files: choose another id"));
+        return refuse(format!("{job} is the id of a query without files: choose another id"));
     }
     match (LoadId::of(*job), plan.target()) {
         (_, None) if !job.is_part() => {}
         (id, Some(table))
             if job.is_load() && id.is_none_or(|id| id.is_of(table)) && table == plan_name => {}
-        (_, None) => return Err(format!("{job} is the id of a load: choose another id")),
+        (_, None) => return refuse(format!("{job} is the id of a load: choose another id")),
         (_, Some(table)) => {
-            return Err(format!("a load of '{table}' needs that name, and an id of that table"));
+            return refuse(format!("a load of '{table}' needs that name, and an id of that table"));
         }
     }
     let fits = |load: &Load| {
@@ -160,7 +161,7 @@ fn check_stored(spec: &JobSpec, plan: &Plan) -> Result<(), String> {
             && load.batches <= limits::BATCHES
     };
     match plan.stored().iter().find(|table| !table.loads.iter().all(fits)) {
-        Some(StoredTable { name, .. }) => Err(format!(
+        Some(StoredTable { name, .. }) => refuse(format!(
             "the plan names a load of '{name}' that no table has, or that has more than the job's {} slots",
             spec.slots
         )),
@@ -169,9 +170,10 @@ fn check_stored(spec: &JobSpec, plan: &Plan) -> Result<(), String> {
 }
 
 /// Checks that the streams which a plan reads fit the job, and that it needs no pages of views.
-fn check_streams(spec: &JobSpec, plan: &Plan) -> Result<(), String> {
+fn check_streams(spec: &JobSpec, plan: &Plan) -> Result<(), ClientError> {
+    let refuse = |message: String| Err(ClientError::new(ErrorKind::BadInput, message));
     if let Some(view) = plan.views().iter().find(|view| plan.key_range(&view.name).is_some()) {
-        return Err(format!(
+        return refuse(format!(
             "a job gets the rows of the view '{}' as a file, and the plan names none",
             view.name
         ));
@@ -187,7 +189,7 @@ fn check_streams(spec: &JobSpec, plan: &Plan) -> Result<(), String> {
             })
     };
     match plan.streams().iter().find(|stream| !fits(stream)) {
-        Some(StreamTable { name, .. }) => Err(format!(
+        Some(StreamTable { name, .. }) => refuse(format!(
             "the plan names batches of '{name}' that no stream has, or more than the job's {} slots",
             spec.slots
         )),

@@ -46,7 +46,7 @@ impl From<ClientError> for NotReady {
 pub struct PlanCache {
     running: BTreeSet<PlanKey>,
     /// With the time of their end.
-    done: BTreeMap<PlanKey, (Duration, Result<Planned, String>)>,
+    done: BTreeMap<PlanKey, (Duration, Result<Planned, ClientError>)>,
 }
 
 impl PlanCache {
@@ -100,9 +100,7 @@ impl PlanCache {
             .get(&PlanKey { budget: Budget::NEW, ..key })
             .filter(|(_, outcome)| outcome.is_ok());
         if let Some((_, outcome)) = as_new.or_else(|| self.done.get(&key)) {
-            return outcome
-                .clone()
-                .map_err(|why| ClientError::new(ErrorKind::BadInput, why).into());
+            return outcome.clone().map_err(NotReady::Refused);
         }
         if !self.running.contains(&key) {
             let is_new = |key: &PlanKey| key.budget == Budget::NEW;
@@ -121,7 +119,12 @@ impl PlanCache {
     }
 
     /// A task has ended.
-    pub(crate) fn end(&mut self, now: Duration, key: PlanKey, outcome: Result<Planned, String>) {
+    pub(crate) fn end(
+        &mut self,
+        now: Duration,
+        key: PlanKey,
+        outcome: Result<Planned, ClientError>,
+    ) {
         self.running.remove(&key);
         self.done.insert(key, (now, outcome));
     }

@@ -12,6 +12,7 @@ use cortado_catalog::Phase;
 use cortado_engine::mebi;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::Fate;
+use cortado_protocol::client::{ClientError, ErrorKind};
 
 use crate::facts::Facts;
 use crate::jobs::log::JobLog;
@@ -57,7 +58,8 @@ fn can_give_way(facts: &Facts, job: JobId, log: &JobLog) -> bool {
 }
 
 /// Checks whether there is room for one more job of an owner, which takes so many bytes.
-pub(crate) fn check(facts: &Facts, owner: &str, bytes: usize) -> Result<(), String> {
+pub(crate) fn check(facts: &Facts, owner: &str, bytes: usize) -> Result<(), ClientError> {
+    let refuse = |message: String| Err(ClientError::new(ErrorKind::BadInput, message));
     let (mut jobs, mut lasting) = (Share::default(), Share::default());
     let mut memory = Share { all: bytes, own: bytes };
     for (job, log, job_owner) in kept(facts) {
@@ -71,14 +73,14 @@ pub(crate) fn check(facts: &Facts, owner: &str, bytes: usize) -> Result<(), Stri
     let (room, limit) = (facts.config.memory.kept_jobs, facts.config.memory.jobs);
     // A quarter more is for the jobs that are about to give way.
     if lasting.fills(room) || jobs.fills(room + room / 4) {
-        return Err(format!(
+        return refuse(format!(
             "{} jobs are kept, {} of them of '{owner}', who can have no more: cancel and `cortado delete` \
              some, or wait until those that have ended give way",
             jobs.all, jobs.own
         ));
     }
     if memory.fills(limit) {
-        return Err(format!(
+        return refuse(format!(
             "the plans and file lists of {} jobs and of this one take {}, {} of it those of '{owner}', \
              and {} are for all: name fewer files, or wait until some jobs are past their time to live",
             jobs.all,

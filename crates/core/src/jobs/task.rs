@@ -15,7 +15,7 @@ use std::sync::{Arc, Weak};
 use bytes::{Bytes, BytesMut};
 use cortado_engine::stages::{Computed, Merged, Source, Stage, compute};
 use cortado_engine::{Block, MAP_BYTES, MapError, Mapped, Run, Space, Spool, map_within};
-use cortado_protocol::client::Reject;
+use cortado_protocol::client::{ClientError, Reject};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{BatchHeader, Manifest};
 use cortado_protocol::stream::StreamHeader;
@@ -209,7 +209,7 @@ pub enum TaskOutput {
     /// Of [`Task::Map`] and [`Task::MapEvents`].
     Mapped(Result<Mapped, MapError>),
     /// Of [`Task::Plan`]: the plan, or what is wrong with the text.
-    Planned(Result<Planned, String>),
+    Planned(Result<Planned, ClientError>),
     /// Of [`Task::Stage`].
     Computed(Computed),
     /// Of a [`Task::Stage`] or a [`Task::Plan`] that nobody wants any more.

@@ -290,7 +290,7 @@ impl Replicator {
         let outstanding = self.outstanding.get(&key)?;
         let needed = facts.config.min_copies;
         let reason = match (facts.replicas_suffice(), outstanding.lack) {
-            (Err(reason), _) => reason,
+            (Err(reason), _) => reason.to_string(),
             (Ok(()), _) if outstanding.expiring => {
                 "the job's time to live was over at some members; whether it is gone is being \
                      decided"

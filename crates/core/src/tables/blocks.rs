@@ -47,7 +47,7 @@ pub(crate) fn entry(
     if facts.catalog.state().is_none_or(|state| part.version() > state.version() + VERSIONS_AHEAD) {
         return Err(ClientError::new(ErrorKind::Unavailable, "the catalog of this node is behind"));
     }
-    facts.replicas_suffice().map_err(|why| ClientError::new(ErrorKind::Unavailable, why))?;
+    facts.replicas_suffice()?;
     Ok(block_entry(EntryKey { job: part, edge: Edge::table(0), number }, slots, bytes))
 }
 

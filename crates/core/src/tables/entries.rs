@@ -62,7 +62,7 @@ impl Reassembly {
             .catalog
             .state()
             .ok_or_else(|| unavailable("the catalog has not begun".to_owned()))?;
-        facts.replicas_suffice().map_err(unavailable)?;
+        facts.replicas_suffice()?;
         let refused = || ClientError::new(ErrorKind::BadInput, "this is no entry of a restore");
         if fragment.len > ENTRY_BYTES {
             return Err(refused());

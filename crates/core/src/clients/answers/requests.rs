@@ -222,7 +222,7 @@ impl Answers {
                 }
                 // On this disk alone, a cancellation would hide an end that other nodes have.
                 if let Err(reason) = facts.replicas_suffice() {
-                    answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, reason));
+                    answer(out, origin, ClientResponse::Error(reason.into()));
                     return Next::Nothing;
                 }
                 return self.record(origin, job, cancellation::entry(facts, log));

@@ -116,7 +116,7 @@ fn waits_for(
     match state {
         JobState::Done | JobState::Failed { .. } | JobState::Cancelled => return None,
         // Its own status says more.
-        JobState::Running => return facts.replicas_suffice().err(),
+        JobState::Running => return facts.replicas_suffice().err().map(|why| why.to_string()),
         JobState::Queued { position: 0 } => {
             return Some("waits for a place in the queue".to_owned());
         }

@@ -134,8 +134,8 @@ fn submitted(
         let message = format!("the cluster is forming: {seen} of {expected} nodes seen");
         return refuse(ErrorKind::Unavailable, message);
     }
-    if let (Err(reason), false) = (facts.replicas_suffice(), job.keeps_nothing()) {
-        return refuse(ErrorKind::Unavailable, reason);
+    if !job.keeps_nothing() {
+        facts.replicas_suffice().map_err(ClientError::from)?;
     }
     facts.admits(rules)?;
     let spec = JobSpec { owner: owner_of(caller, &spec)?, ..spec };
@@ -156,10 +156,8 @@ fn submitted(
         queries::check_new(facts, caller, &bound)?;
         return Ok(Accepted { rules, spec, new_stream: None, new_writer: None });
     }
-    match room::check(facts, &spec.owner, bound.bytes) {
-        Ok(()) => Ok(Accepted { rules, spec, new_stream: bound.stream.clone(), new_writer }),
-        Err(message) => refuse(ErrorKind::BadInput, message),
-    }
+    room::check(facts, &spec.owner, bound.bytes)?;
+    Ok(Accepted { rules, spec, new_stream: bound.stream.clone(), new_writer })
 }
 
 /// The owner of a new job: the caller, or for an `INSERT` the table's owner, which the specification names.

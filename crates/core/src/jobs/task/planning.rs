@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cortado_engine::Budget;
 use cortado_engine::view::{EventColumn, View};
+use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::stream::SchemaFile;
 use cortado_protocol::{JobId, Rules, content_hash, frame};
@@ -69,21 +70,25 @@ impl Planning {
         PlanKey { job: self.job, text_hash: content_hash(&encoded), budget: self.budget }
     }
 
-    /// The error is a sentence for the user.
-    pub(crate) fn run(self) -> Result<Planned, String> {
+    /// Plans the text, or refuses it as bad input.
+    pub(crate) fn run(self) -> Result<Planned, ClientError> {
         match self.text {
             Text::Job(spec, rules) => {
                 BoundPlan::within(Arc::unwrap_or_clone(spec), rules, self.budget)
                     .map(|plan| Planned::Job(Arc::new(plan)))
-                    .map_err(|error| error.message)
             }
             Text::Schemas(plan, files, rules) => {
                 SchemaSet::compile_within(&plan, &files, rules, self.budget)
                     .map(|set| Planned::Schemas(Arc::new(set)))
-                    .map_err(|error| error.to_string())
+                    .map_err(bad_input)
             }
             Text::View(definition) => View::open_within(&definition, self.budget)
-                .map(|view| Planned::View(view.inputs().to_vec())),
+                .map(|view| Planned::View(view.inputs().to_vec()))
+                .map_err(bad_input),
         }
     }
+}
+
+fn bad_input(why: impl ToString) -> ClientError {
+    ClientError::new(ErrorKind::BadInput, why.to_string())
 }

@@ -73,7 +73,7 @@ fn a_new_node_in_a_cluster_that_still_runs_protocol_23_says_what_to_do_and_chang
         bench.wait(2);
         assert_eq!(bench.core.facts.members.live, ["b", "c"].map(node));
         assert_eq!(bench.told_in_force("b"), [23]);
-        let why = bench.core.facts.replicas_suffice().unwrap_err();
+        let why = bench.core.facts.replicas_suffice().unwrap_err().to_string();
         assert!(why.contains("finish its upgrade") && why.contains("stop all nodes"), "{why}");
     }
 }
@@ -143,7 +143,7 @@ fn a_node_with_another_w_than_most_takes_no_roles_and_acknowledges_nothing() {
     }
     assert_eq!(bench.core.facts.members.live, ["b", "c"].map(node));
     assert_ne!(bench.core.facts.coordinator(spec.job), node("a"));
-    let why = bench.core.facts.replicas_suffice().unwrap_err();
+    let why = bench.core.facts.replicas_suffice().unwrap_err().to_string();
     assert!(why.contains("min_copies = 2, and the cluster 3 and 3"), "{why}");
 }
 
