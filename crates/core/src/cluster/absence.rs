@@ -11,7 +11,7 @@ use cortado_protocol::{JobId, NodeId};
 
 use crate::cluster::placement::{Members, Placement, Placements};
 
-/// See the module's description.
+/// The members that are away, and expected back soon.
 #[derive(Default)]
 pub(crate) struct Absence {
     /// For each member that is away without having handed over: since when.

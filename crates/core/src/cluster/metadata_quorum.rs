@@ -48,7 +48,7 @@ impl Kept {
     }
 }
 
-/// See the module's description.
+/// The clients that wait until enough members have written a fact down.
 #[derive(Default)]
 pub(crate) struct Keeping {
     facts: BTreeMap<u64, Kept>,

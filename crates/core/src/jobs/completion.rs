@@ -25,7 +25,7 @@ const ASK_EVERY: Duration = Duration::from_secs(30);
 /// Jobs in one question.
 const JOBS_PER_QUESTION: usize = 1_000;
 
-/// See the module's description.
+/// The jobs about which this node asks whether they are done.
 #[derive(Default)]
 pub(crate) struct Completion {
     ask_at: Duration,

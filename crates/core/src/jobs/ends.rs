@@ -3,7 +3,7 @@
 /// Stands for an end that is not declared. It takes half the memory of an `Option`, and no table has so many batches.
 const OPEN: u64 = u64::MAX;
 
-/// See the module's description.
+/// The declared number of batches of each table.
 #[derive(Clone, Default)]
 pub(crate) struct Ends(Box<[u64]>);
 

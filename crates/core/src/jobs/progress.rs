@@ -46,7 +46,7 @@ pub(crate) struct StageProgress {
     pub(crate) workers: Vec<NodeId>,
 }
 
-/// See the module's description.
+/// How far a job is at one moment.
 #[derive(Clone, Debug)]
 pub(crate) struct Progress {
     /// Place in the queue: 0 runs.

@@ -36,7 +36,7 @@ struct Open {
     bytes: usize,
 }
 
-/// See the module's description.
+/// The requests of peers for entries that are being served.
 #[derive(Default)]
 pub(crate) struct Transfers {
     /// Fetches of each peer, the next one first.

@@ -29,7 +29,7 @@ struct Question {
     said: Said,
 }
 
-/// See the module's description.
+/// The owners that have confirmed their copies of a load.
 pub(crate) struct Copies {
     batches: TableBatches,
     questions: BTreeMap<Slot, BTreeMap<NodeId, Question>>,

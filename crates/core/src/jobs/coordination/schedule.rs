@@ -57,7 +57,7 @@ impl Attempt {
     }
 }
 
-/// See the module's description.
+/// The tasks of one job, and the nodes that have their outputs.
 pub(crate) struct Schedule {
     job: JobId,
     plan: Arc<BoundPlan>,

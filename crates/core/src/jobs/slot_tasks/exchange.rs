@@ -44,7 +44,7 @@ struct Attempt {
     resident: Resident,
 }
 
-/// See the module's description.
+/// The pieces that this node's tasks pull, and the outputs that it keeps.
 #[derive(Default)]
 pub(crate) struct Exchange {
     attempts: BTreeMap<WorkKey, Attempt>,

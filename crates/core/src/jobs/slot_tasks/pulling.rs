@@ -31,7 +31,7 @@ struct Piece {
     asked: Option<(Duration, Duration)>,
 }
 
-/// See the module's description.
+/// The pieces of one task that are on their way.
 pub(super) struct Pulling {
     stage: u8,
     partitions: SlotSet,

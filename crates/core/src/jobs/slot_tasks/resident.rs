@@ -7,7 +7,7 @@ use crate::jobs::task::Task;
 /// Bytes that one task evicts. Acknowledgements may wait for that task.
 const EVICT_BYTES: usize = 8 << 20;
 
-/// See the module's description.
+/// The blocks of one input or output that are in memory.
 #[derive(Default)]
 pub(super) struct Resident {
     blocks: Vec<Block>,

@@ -13,7 +13,7 @@ use crate::jobs::sources::{Lack, TableBatches, outrun};
 use crate::jobs::stream_source::StreamBatches;
 use crate::jobs::task::Task;
 
-/// See the module's description.
+/// A task of a stage that waits for its input.
 #[derive(Clone, Debug)]
 pub(super) struct StageTask {
     pub(super) plan: Arc<BoundPlan>,

@@ -20,7 +20,7 @@ use crate::storage::record::Located;
 
 type Visit<'v> = &'v mut dyn FnMut(Held<'_>) -> Result<(), FinalError>;
 
-/// See the module's description.
+/// The stored batches that one task reads.
 pub(super) struct LoggedBatches<'a> {
     pub(super) sources: &'a [(Source, Vec<Located>)],
     pub(super) partitions: SlotSet,

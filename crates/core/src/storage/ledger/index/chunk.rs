@@ -76,7 +76,7 @@ impl Held {
     }
 }
 
-/// See the module's description.
+/// The records of 64 consecutive numbers of an edge.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Chunk {
     /// The sets of slots that records of the chunk speak for: usually one.
