@@ -13,7 +13,7 @@ use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{BatchHeader, JobSpec};
 use cortado_protocol::peer::{Admission, PeerMessage, StreamAdmission, StreamNeeds};
 use cortado_protocol::rights::{Caller, Right};
-use cortado_protocol::stream::{SchemaFile, StreamHeader};
+use cortado_protocol::stream::StreamHeader;
 use cortado_protocol::{
     Edge, EntryKey, JobId, META_SLOT, Rules, SlotSet, client_key, frame, limits,
 };
@@ -26,6 +26,7 @@ use crate::jobs::purpose::{Mapping, Purpose};
 use crate::jobs::task::Task;
 use crate::outbox::Outbox;
 use crate::storage::ledger::index::JobIndex;
+use crate::streams::log::Sets;
 
 /// How long a batch waits for the coordinator's answer before the client has to send it again.
 const PATIENCE: Duration = Duration::from_secs(3);
@@ -43,9 +44,6 @@ struct Waiting {
     payload: Bytes,
     since: Duration,
 }
-
-/// Schema sets, as the coordinator sends them.
-pub(crate) type Sets = Vec<(u32, Vec<SchemaFile>)>;
 
 /// What a job's batches are mapped with.
 struct Known {

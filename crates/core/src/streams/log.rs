@@ -16,6 +16,9 @@ use super::view_log::ViewLog;
 /// The schema sets of a stream, by number.
 pub type StoredSets = BTreeMap<u32, Arc<StoredSet>>;
 
+/// Schema sets, as the coordinator sends them.
+pub(crate) type Sets = Vec<(u32, Vec<SchemaFile>)>;
+
 /// A schema set, as the job log has it.
 #[derive(Debug)]
 pub struct StoredSet {

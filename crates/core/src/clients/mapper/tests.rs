@@ -4,6 +4,7 @@ use cortado_protocol::client::BatchReply;
 use cortado_protocol::expiry::Forgotten;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::rights::Role;
+use cortado_protocol::stream::SchemaFile;
 use cortado_protocol::stream::StreamHeader;
 
 use super::*;

@@ -8,10 +8,10 @@ use cortado_protocol::{JobId, NodeId, Rules, frame};
 
 use super::round::Round;
 use super::{Coordination, Next};
-use crate::clients::mapper::Sets;
 use crate::facts::Facts;
 use crate::jobs::log::{BoundPlan, JobLog};
 use crate::outbox::Outbox;
+use crate::streams::log::Sets;
 
 /// Pause between two reports.
 const REPORT_EVERY: Duration = Duration::from_secs(1);
