@@ -9,8 +9,7 @@ use crate::modules::Tree;
 
 /// The components, as in the documentation of the core's root. `coordinator` lists all that the crate of that name can
 /// use, so its imports count for that crate.
-const COMPONENTS: [&str; 25] = [
-    "compat/listing",
+const COMPONENTS: [&str; 24] = [
     "tables/upkeep",
     "tables/waiting",
     "jobs/admission",
