@@ -1,4 +1,8 @@
 //! Builds a node from its parts, runs it, and shuts it down.
+//!
+//! The node serves nothing until it has read its log, because it could otherwise deny what it has
+//! acknowledged. If reading takes more than half a second, the node joins the membership meanwhile,
+//! and is shown as down and starting.
 
 use std::collections::VecDeque;
 use std::io;

@@ -11,6 +11,9 @@
 //! Each transaction contains the events of some batches and the publisher's new position. So a file
 //! can be continued after any interruption, and contains each event once. Rows are added only after
 //! the events that they include.
+//!
+//! Nodes keep no such file, because their logs already hold every event. `event_id` has no index,
+//! which would slow the writing.
 
 mod corrections;
 mod counts;

@@ -3,6 +3,10 @@
 //! A backup is an index, and the files of entries that it names. The name of such a file follows from its entries, which
 //! never change. So a backup copies only the files that the target lacks, also after an interruption. It writes its index
 //! last.
+//!
+//! A target has the entries in `data/HASH`, and the indexes in `backups/ID`, as JSON. A prune deletes indexes first.
+//! Entries are copied as they are, because a restored stream needs its ids and partial states, too. So for a stream, a
+//! restore is a change of coordinator.
 
 mod create;
 mod entries;

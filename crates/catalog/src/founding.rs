@@ -11,6 +11,22 @@
 //! ```
 //!
 //! Any member may be the founder, and each step can be repeated with a greater ballot. A timer only says when to try.
+//!
+//! An epoch begins in these cases:
+//!
+//! | case | who must answer | begins |
+//! |---|---|---|
+//! | no member has a catalog | all members | by itself; it adopts the loads, streams and views that the promises list |
+//! | the remaining voters are in every majority | all members | by itself, since no commit can be missing |
+//! | every member has started from a copy | all members | by itself, from the newest copy |
+//! | a majority of the voters is lost | any members | with `cortado recover` |
+//!
+//! A node on a new disk does not remember the members. So the first founding also needs as many nodes with the
+//! smallest `expected_nodes` as that setting says: added nodes expect more, and can't stand in for a first one.
+//! `cortado recover` overrides this.
+//!
+//! A catalog has a random id. Nodes with different ids never merge their catalogs, and serve no tables while they
+//! hear each other.
 
 use std::time::Duration;
 

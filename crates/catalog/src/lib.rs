@@ -13,6 +13,8 @@
 //! | `group` | the Raft group of one epoch: elections and replication |
 //! | `leader`, `voters` | confirmed reads, and the choice of voters |
 //! | `log` | the log and the state that it gives |
+//!
+//! Up to five members vote, and the others learn. A change takes effect once a majority and W disks have it.
 
 mod adoption;
 mod change;

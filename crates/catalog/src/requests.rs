@@ -1,4 +1,13 @@
 //! The reads and changes that wait at this node. Those that arrive while the leader is asked share the next question.
+//!
+//! A read sees every earlier change, without a clock: the node asks the leader for an index, a majority confirms that
+//! leader, and the node answers from its own replica.
+//!
+//! A voter that is in every majority, such as one of two, reads alone when no leader answers, since its log has every
+//! commit of its epoch. It leaves out the changes that it has proposed as the leader and not applied, because these
+//! have taken effect nowhere. It must show all others, because they may be acknowledged. So two voters can differ by
+//! a change that was under way when they were cut apart, or that a restarted leader finds in its log. A transaction
+//! that has read such a list begins again before it writes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -4,6 +4,10 @@
 //!
 //! A leader sends changes while it writes them, since it applies only what its own disk has (D. Ongaro, "Consensus:
 //! Bridging Theory and Practice", 2014, section 10.2.1). Reads wait for no such write, either.
+//!
+//! The file has the state and the entries that are not applied yet. So its size does not depend on its age, and a
+//! damaged record of the node's log costs no vote. Its two halves take the writes in turns; after damage, the other
+//! half counts as an old copy. A lone node writes two such files.
 
 use cortado_protocol::NodeId;
 use serde::{Deserialize, Serialize};

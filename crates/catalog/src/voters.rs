@@ -1,4 +1,8 @@
 //! Chooses the voters.
+//!
+//! A wiped or restored node is another voter, and begins as a learner. Its refill ends only after the old voter is
+//! replaced. Draining nodes give up their votes, but the last three (two if W is 1) only to replacements. So a cluster
+//! whose nodes all stop keeps its majority. A member that has left or is forgotten loses its vote.
 
 use std::collections::BTreeSet;
 

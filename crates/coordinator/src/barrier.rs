@@ -3,6 +3,9 @@
 //! An acknowledged batch has its summary on W disks, so any N − W + 1 members know of it. The members are asked twice,
 //! because a copy that is handed off meanwhile may be in no answer of one round. Queries that come at one time share
 //! their rounds.
+//!
+//! The silent members of one zone count as one. If a missing batch holds queries up for 2 s, its publisher is sealed,
+//! and the batches behind the gap count.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;

@@ -6,6 +6,9 @@
 //! [`dispute`] ends with a verdict in the job log. Until then the stream folds, publishes and answers nothing.
 //!
 //! A member that answers late holds nothing up for long. Links keep their order, so its answer comes before its folds.
+//!
+//! The content that alone can be on W disks gets the verdict, and all members drop the others. Without such a content,
+//! the stream is *disputed*. A publisher or a schema set is used only once W disks have its entry.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

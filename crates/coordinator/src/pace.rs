@@ -1,4 +1,6 @@
 //! Tells the members how far publishers of large batches may be ahead of the views.
+//!
+//! So a query has little to wait for at its read barrier.
 
 use std::time::Duration;
 

@@ -1,6 +1,9 @@
 //! A vacuum: a compaction that leaves no deleted value, and then a purge of the logs of all members.
 //!
 //! Only the coordinator's memory knows of it. The client repeats its request, so a new coordinator begins again.
+//!
+//! The compaction takes everything, and writes the views and the published rows again. In the purge, each member
+//! copies the live records out of the segments that have older ones.
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -8,6 +8,9 @@
 //!
 //! Invariant: the result depends on the input and the [`Plan`] only. Batches may be cut anywhere
 //! between records, mapped on any node and folded in any order, over any number of slots.
+//!
+//! Parsing and planning are the one exception to its purity: they run on a thread with a large stack, for which the
+//! call waits, unless the caller lends its own stack.
 
 pub mod blocks;
 mod completion;

@@ -3,6 +3,9 @@
 //! The delta has eight bytes of its identity, a byte for the codec, and the body. The body lists partition, length
 //! and content of each delta that is not empty. The identity is a hash of the body before compression, because a
 //! compressor does not promise equal bytes across versions.
+//!
+//! The codec is LZ4 if a sample of the body shrinks. Jobs with rules 0 or 1 store a delta in every slot instead,
+//! and run the same stages.
 
 use bytes::Bytes;
 use cortado_protocol::limits::ENTRY_BYTES;

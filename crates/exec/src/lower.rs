@@ -1,4 +1,6 @@
 //! Lowers a logical plan to a dataflow: puts exchanges where an operator needs rows together, and cuts the trees there.
+//!
+//! Rows change tasks by a hash of keys, as a broadcast, or as sorted lines for the coordinator's merge.
 
 mod aggregates;
 mod flow;

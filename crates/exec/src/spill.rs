@@ -5,6 +5,8 @@
 //! (`sort`), so no key is too frequent for them. The caller provides the files ([`Scratch`]).
 //!
 //! A file lives as long as a block in it, and nothing in it is needed after a crash.
+//!
+//! Spilling by hash partition would be faster, but it can't split a key that is too frequent.
 
 mod cursor;
 mod run;

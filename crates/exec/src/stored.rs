@@ -3,6 +3,8 @@
 //! The delta begins like a whole batch, with eight bytes of its identity and a byte for the codec. Then come the key of
 //! the table's owner in eight bytes, the length of the head in four, the head, and the columns. The head describes each
 //! column, with a hash of its bytes before compression. The identity is a hash of the owner and that description.
+//!
+//! A scan skips batches by the least and greatest values of their columns.
 
 pub mod cached;
 mod fixed_point;

@@ -4,6 +4,8 @@
 //! A step is about one visit of an expression's node, or a few bytes that the plan keeps. The thread that plans
 //! holds the counter. Once the budget is spent, code that can fail does so, and a rule of the
 //! optimizer returns early with any tree. [`run`] then discards the outcome, so a budget never changes a plan.
+//!
+//! Only a new text has a budget. One that a cluster has accepted has none, so it opens in every release.
 
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -1,4 +1,6 @@
 //! The live page: a document, a style sheet and modules, all of which are part of the program.
+//!
+//! It needs no library and no build.
 
 use std::sync::{Arc, LazyLock};
 

@@ -2,6 +2,10 @@
 //!
 //! The next segment is copied only when the caller has released the last one. Otherwise reports would pile up
 //! in memory, and copies on the disk, while the caller is busy.
+//!
+//! The log frees whole segments. It deletes a segment when none of its record groups is needed. If less than
+//! a quarter is needed, it first copies that part to its end, and the caller updates its index. After 5 s
+//! without appends, it copies up to eight bytes to free one.
 
 use std::time::{Duration, Instant};
 

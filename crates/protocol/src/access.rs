@@ -1,6 +1,8 @@
 //! The tokens for HTTP, and the revoked certificates and tokens: a list that all nodes share. Each node
 //! keeps it on disk and sends it to every node that it connects to. Two lists are merged, so the order
 //! in which nodes receive changes does not matter.
+//!
+//! Revocations are a list, because short-lived certificates would need an authority that is always online.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;

@@ -1,5 +1,8 @@
 //! The end of a job's life: an irreversible step, so a majority of the members has to agree. The
 //! core exchanges these messages and keeps the proof as a tombstone.
+//!
+//! The proof counts members, not zones, because it is a released format that every node checks by
+//! itself.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,8 @@
 //! Which members count, which of them may fail together, and so which copies are enough.
+//!
+//! Copies are enough if they are in W *failure domains*: zones if there are more than W, and otherwise members.
+//! Acknowledgements, handoff, drains and refills use that test. A reader uses its reverse: the silent members must not
+//! be enough.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

@@ -1,5 +1,9 @@
 //! A snapshot as the catalog has it: an object with the parts of its members. Its last part is the manifest, which
 //! describes the members. So the catalog grows only by the ids of parts, and a restore can give these other ids.
+//!
+//! A part stays while any object lists it. A snapshot shares the parts of tables, but copies events and views into new
+//! parts. These have finished values, which no later definition or release computes again, and they hold up no
+//! compaction or retirement.
 
 use std::ops::Range;
 

@@ -10,6 +10,10 @@
 //!
 //! Only additions, multiplications and divisions are made, in one order: all machines get the same
 //! bits.
+//!
+//! By "three standard deviations above the mean", one event after an hour without any would be an alert. Here,
+//! one event after 60 empty windows has a probability of 0.008, and three have 0.0000014. A test finds fewer
+//! than 10 alerts in 100,000 windows without anomalies, at 0.02 to 40 events a window.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -6,6 +6,10 @@
 //!
 //! Parts never change. If a later batch displaces or corrects an event of a part, the compaction of that batch writes
 //! the part again, without the values of deleted events.
+//!
+//! So compaction and retirement share one ballot, and the catalog is not on the path of a stream's data. Nodes keep
+//! what is below the floors for another 30 s, for running queries. Published rows and dead letters keep their places in
+//! their parts.
 
 mod archive;
 mod assembly;

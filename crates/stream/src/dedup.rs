@@ -11,6 +11,8 @@
 //!
 //! [`Dedup`] collects the [`History`] of each id of some batches. It finds the other events in the id index, or in
 //! their batches if the index lacks them.
+//!
+//! The id index is only a cache, in scratch files.
 
 mod filter;
 mod history;

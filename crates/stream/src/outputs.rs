@@ -1,4 +1,7 @@
 //! Output batches: what a coordinator publishes.
+//!
+//! The end of a stream lists the output batches that count. Readers skip the others, which a coordinator on the smaller
+//! side of a partition may have written.
 
 use bytes::Bytes;
 use cortado_protocol::Edge;

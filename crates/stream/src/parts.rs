@@ -6,6 +6,8 @@
 //!
 //! The coordinator writes a part when the one before it is durable. So the last part commits the round: nobody reads
 //! a round before its last part is there. The parts of a round that its coordinator never finished stay unread.
+//!
+//! A part has up to 2 MiB.
 
 use bytes::Bytes;
 use cortado_protocol::frame::{self, FrameError};

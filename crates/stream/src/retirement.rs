@@ -1,4 +1,10 @@
 //! Checkpoints: what is left of windows whose time of retention is over.
+//!
+//! Each checkpoint is identified by the time up to which it retires windows, because a promise must freeze these.
+//! With views, that identifying time may run ahead of what is retired.
+//!
+//! One edge, `Edge::past`, replaces all past coordinators whose rows are retired, also in cursors. That needs a
+//! promise of all members, with which each leaves the edge that it writes.
 
 use std::collections::BTreeSet;
 

@@ -5,6 +5,10 @@
 //!
 //! A part knows which of its events counted when it was written. So the first pass needs only those of its events whose
 //! ids the later batches have, and the second pass reads its typed columns.
+//!
+//! A query scans the batches of its cut, in the panes that its conditions allow. It must find as many events as the
+//! folds have counted in these panes. Open windows of a TOML plan have no such count, so there it must only find all
+//! batches.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -6,6 +6,10 @@
 //!
 //! A line may begin with a [`Target`] between two marks. In lane 0 each line does, and is a *correction* of that event:
 //! the new event follows, or nothing for a *tombstone*.
+//!
+//! A seal takes a silent or withdrawn statement back. An open statement holds retirement up: the promises of a
+//! retirement name the statements that opened before them. A later statement waits at the read barrier until those
+//! promises have their checkpoint, and so learns what is retired.
 
 use cortado_protocol::limits::NUMBERS;
 use serde::{Deserialize, Serialize};

@@ -4,6 +4,9 @@
 //! in a log-structured merge tree (O'Neil and others, Acta Informatica 33, 1996): sorted [`Run`]s that are never
 //! changed, only merged ([`Compaction`]). A row is the merge of all states of its key, so a late event adds one
 //! state, however large its window is. The [`Manifest`] names the runs, and the cut that they include.
+//!
+//! Panes are those of J. Li and others, SIGMOD Record 34(1), 2005. All views of a stream have one cut, so queries
+//! and published rows come from one computation.
 
 mod absorb;
 mod baseline;

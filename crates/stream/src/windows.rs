@@ -1,4 +1,11 @@
 //! The `[[windows]]` and `[[rollups]]` of a plan, as a layer on deduplication and on the engine's grouping.
+//!
+//! These windows are no views: they have their own rounds and checkpoints, which are released formats.
+//! Their mapper finds the keys while it validates an event, where a view parses the event again.
+//!
+//! Windows fold parts like batches. A window is due while its last revision has fewer events than it has. A
+//! new coordinator reads the last revisions from the parts with rows, so a checkpoint needs only one number
+//! for each window.
 
 mod request;
 mod shape;

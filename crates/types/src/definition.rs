@@ -1,6 +1,9 @@
 //! All that the engine knows about each type: its names, what stands for its values, and their texts.
 //!
 //! The order, the hash and the encoding of a value are those of the number or the bytes that stand for it.
+//!
+//! The bytes of arrays, JSON and intervals are in the order of their types, too. What tells equal values
+//! apart comes at their end.
 
 use std::ops::RangeInclusive;
 

@@ -1,6 +1,10 @@
 //! Decimal numbers whose point floats: the values of [`Type::Numeric`](crate::Type::Numeric) and of quotients.
 //!
 //! A column holds them as bytes that compare as the numbers do. So operators sort, hash and store them like texts.
+//!
+//! 38 digits and an exponent exceed 128 bits, hence the bytes. Equal numbers have equal bytes, so the digits that are
+//! printed belong to the type. Sums have any length until they are finished, and so do not depend on order. A decimal
+//! stays a mantissa, also through a division that always ends within its scale, such as `cents / 100`.
 
 pub mod sum;
 mod text;

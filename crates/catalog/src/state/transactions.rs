@@ -1,5 +1,9 @@
 //! Optimistic transactions: a commit takes effect if all that its transaction has read is unchanged. So the order of the
 //! log is a serial order (H. T. Kung, J. T. Robinson, ACM TODS 6(2), 1981).
+//!
+//! A commit names the tables that it has read. An insert reads only the *stripes* of its keys, which are 64 classes of
+//! their hashes. After two conflicts, a transaction reserves its tables. A commit names no disks: handoff and refills
+//! cover each block from its acknowledgement on, listed or not.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,8 @@
 //! Answers the requests that change a stream or a view in place.
+//!
+//! Publishers open and schemas change on one side of a partition only: the side that lacks fewer
+//! than W members. That side finds everything that was acknowledged, and no other side can
+//! acknowledge anything.
 
 use bytes::Bytes;
 use cortado_core::coordinator::{Answer, Facts, JobLog, NotReady, Outbox, StoredView};

@@ -1,4 +1,7 @@
 //! Takes in the rounds that were published, by this coordinator or another one.
+//!
+//! Two coordinators may publish a window with the same revision. Coordinators and readers compare the revisions
+//! first, and then the cuts. If the winning row lacks batches, the window is published again.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,7 @@
 //! Folds: of new batches, of panes with displaced events, and for new views.
+//!
+//! Nothing is subtracted. If an event displaces or corrects a counted one, its pane is voided and folded
+//! again, which works for every aggregate.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

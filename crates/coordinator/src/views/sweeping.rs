@@ -1,4 +1,8 @@
 //! Publishes the rows of views.
+//!
+//! After a sweep, the coordinator rests four times as long as the sweep took. So busy keys get fewer revisions,
+//! and do not delay the folds. A coordinator that finds rows of another one publishes again what has changed since
+//! their cuts parted.
 
 use std::time::Duration;
 

@@ -1,5 +1,10 @@
 //! Mapper: turns clients' batches into entries of deltas for replication. It first asks the job's
 //! coordinator for the job. The router calls it.
+//!
+//! The batches of a table take the slots in turn, and that slot is a batch's *home*. The client sends a batch to the
+//! least loaded owner of its home, which saves one copy on the network. The batch's summary, of about a hundred bytes
+//! and its rejected rows, also goes to the meta slot. So the coordinator answers `status`, `resume` and `rejects` from
+//! its own log.
 
 use std::collections::{BTreeMap, BTreeSet, btree_map};
 use std::sync::Arc;

@@ -1,5 +1,8 @@
 //! Placement: the owners of each slot, computed from this node's view. The router keeps it among
 //! the facts.
+//!
+//! Rendezvous hashing orders the members by a hash of member and key. With zones, the owners come from the
+//! zones in turn. The first owner of each key stays the same then, and so do the coordinators.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

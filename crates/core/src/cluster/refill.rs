@@ -15,6 +15,12 @@
 //!
 //! Without the first step, a mapper could count a lost copy together with one that is written after its holder's
 //! proof. A node asks itself, too: it may have the last copy of what a forgotten member had.
+//!
+//! The state files are the roster, the tokens, the promises and the tombstones; a drain hands over the same ones. A
+//! member answers the second step only when the receiver also has the entries of its own slots.
+//!
+//! A newly added node has acknowledged nothing. While a member is away, its refill ends once all but fewer than W
+//! members have answered the first step, and none knew another log of it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -12,6 +12,11 @@
 //! before its proof, or it has sent the map ahead of its confirmation, so that the writer has obeyed `next`. A reader with
 //! the old map needs the answer of such a member, too. So timers decide only when a change begins. A change can be
 //! cancelled at any time, because `current` holds throughout.
+//!
+//! The two steps are those of Raft's joint consensus. The state files have the promises and tombstones, so a returning
+//! member learns what was dropped before it takes roles. A node sends its map ahead of all other messages, so no
+//! confirmation has to be refused, and a map also reaches nodes that the catalog does not. A member that is out stays
+//! in the roster and in the gossip: the supervisor restarts it, and it finds its peers after a partition.
 
 mod planning;
 

@@ -9,6 +9,9 @@
 //! Jobs may be dropped while a node is away, perhaps together with all other owners. So the node asks each
 //! member that it meets, or that meets it again, which of its jobs were dropped. When another node moves a job here,
 //! that node may not know that it was dropped: then all members are asked.
+//!
+//! The specification, manifest, receipt, result and rejected rows stay until the job is dropped. A stream keeps all
+//! batches that it has not retired, so that its events can be read after its end.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

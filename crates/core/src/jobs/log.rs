@@ -1,5 +1,9 @@
 //! The log of one job, as far as this node has it: specification, ends, cancellation, manifest, and the
 //! time of the last sign of life.
+//!
+//! A result wins over a failure or a cancellation: one side of a partition may run out of scratch space
+//! while the other side finishes. These outcomes are different entries, so all nodes agree once they have
+//! both.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};

@@ -2,6 +2,9 @@
 //!
 //! A component that needs a plan asks here. If the plan is not ready, a task begins, and the component gets
 //! [`NotReady::Planning`]. When the task has ended, the router lets the components ask again.
+//!
+//! The author of a statement chooses how long its planning takes. So nodes plan jobs, views and schemas on four
+//! threads of their own, of which one serves only the plans that events wait for.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

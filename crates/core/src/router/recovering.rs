@@ -1,5 +1,21 @@
 //! Recovery: a member that may lack what it has acknowledged is *recovering*, and counts for no quorum. Otherwise a
 //! query or a seal could leave out an acknowledged batch whose other copy is away. These flows begin and end a recovery.
+//!
+//! Such a member stores and serves data, but counts as away, because its empty answer proves nothing. The state is on
+//! disk, so it outlasts restarts, and no timer ends it: only a refill does. Open quorums then begin again, so that no
+//! earlier answer counts.
+//!
+//! | cause | who notices |
+//! |---|---|
+//! | an empty data folder | the node; and its peers, which keep the id of its log |
+//! | a damaged record or a missing segment | the node |
+//! | a copied data folder | the node, by the inode and the creation time of a file |
+//! | an older image of the disk | a running peer that has heard a later count; otherwise only `--restored` tells |
+//! | a member is forgotten, or leaves before its refill | all remaining members, since any entry may lack a copy |
+//!
+//! While these members and those that are away are W together, a promise may be hidden. Streams with a retention then
+//! publish no rows, since the promise may retire windows. It may also seal a publisher. So a batch of events is
+//! acknowledged by W members that vouch for their disks or, while no promise can be hidden, by all its owners.
 
 use bytes::Bytes;
 use cortado_protocol::NodeId;

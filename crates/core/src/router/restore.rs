@@ -1,4 +1,6 @@
 //! Restores what an earlier process left: the files beside the log, and the log's records.
+//!
+//! Of two copies of a delta, the later one counts, since the earlier one may be damaged.
 
 use bytes::Bytes;
 use cortado_catalog::Replica;

@@ -12,6 +12,9 @@
 //! while it owned the slot, so before A's view changed. C sent its confirmation after that change,
 //! and before C's own view changed. A's confirmation counts at C only if it was sent after the change
 //! at C. So it would be older than itself. The same argument holds for longer circles.
+//!
+//! An offer has up to one interval for each batch, and names every unfinished job, even if the peer lacks only
+//! one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;

@@ -1,5 +1,8 @@
 //! The content of this node's log, and the entries on their way into it. An entry is answered after
 //! its fsync.
+//!
+//! Batches stay separate records until their job is done. Merging them earlier would read and write every delta once
+//! more, and save little: the index is small, and all these records are dropped at the end.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Range, RangeInclusive};

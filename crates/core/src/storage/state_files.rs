@@ -4,6 +4,10 @@
 //! The consequences of a change wait until the file is on disk. The shell gets a file once for all
 //! changes of one input, so a burst of changes costs one write. A large file is not even encoded while its
 //! last version is being written.
+//!
+//! Promises, tombstones, revocations and the roster are such files, and no records. The log drops a damaged
+//! record and waits for peers to replace it, but no peer knows what this node has promised. Tombstones are
+//! divided among 64 files, so a new one rewrites few others.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -2,6 +2,9 @@
 //!
 //! A part is garbage once it is unlisted and its version is closed, for then no later state lists it. It is deleted once
 //! nobody reads an earlier state that may have.
+//!
+//! So parts need no tombstones. An unlisted part from before a recovery of the catalog stays, because its commit may be
+//! lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,4 +1,13 @@
 //! Compares the logs of streams with their names in the catalog.
+//!
+//! A stream's log has its definition and those of its views, so that counting needs no catalog. The catalog only
+//! decides who has a name. The coordinator reports definitions, ends and drops, and finishes these steps if the
+//! client has died. It deletes a definition whose name was taken meanwhile, and a dropped stream that an absent
+//! member brings back. A stream takes no events before its report. A report without a reservation adopts a stream or
+//! a view, even beside a namesake, so a recovery of the catalog loses none.
+//!
+//! SQL finds names in the catalog. Posts and `cortado events` find the running stream of a name in the members'
+//! lists of jobs, and so go on without a majority.
 
 use cortado_catalog::{Change, Conflict};
 use cortado_protocol::JobId;

@@ -3,6 +3,11 @@
 //!
 //! A piece is a head and the sections of its partitions. The task that made the output is the author of the head, so
 //! the proof does not rely on the coordinator or on the network.
+//!
+//! The rows and the order-free hashes of the pieces must be those that their authors counted, and all pieces must go
+//! back to scans of the same batches. At the end, the coordinator compares those scans with the summaries of the
+//! batches. After a difference all stages begin again, and the third difference fails the job. The receipt has no
+//! rows of exchanges, because they depend on the choice of nodes.
 
 use std::collections::BTreeMap;
 

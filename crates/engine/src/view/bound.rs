@@ -1,5 +1,7 @@
 //! The bound plan of a view, which its definition stores as JSON. It fixes the types and operations of all expressions,
 //! and the order of the keys and aggregates in the stored states. So no later parser or binder changes a view.
+//!
+//! The coordinator binds the text once more before it accepts a view, so no node runs a plan that a client has made up.
 
 use cortado_exec::fold::Grouping;
 use cortado_exec::lower::lost_column;

@@ -1,6 +1,8 @@
 //! Exact histograms: how often a row of a view has each value. Percentiles and `DISTINCT` select their values from one.
 //!
 //! The bytes are the number of different values, and then each value with its count, in ascending order.
+//!
+//! A query sorts its rows instead, so the two check each other.
 
 use std::collections::BTreeMap;
 

@@ -6,6 +6,9 @@
 //!
 //! A row whose events are all retired shows its old value in place of an unknown one with the same name. That ends with
 //! the rows that were retired when the view first had that column: in later ones, a gap is null.
+//!
+//! A state stays on the shelf until another event of its row retires. Views take a wider type before their stream's
+//! column does.
 
 use std::collections::BTreeSet;
 use std::ops::Range;

@@ -2,6 +2,8 @@
 //!
 //! A function in a time zone is monotone only between two changes of the clocks. So its least value from some time on is
 //! the one at that time, or at one of the next changes.
+//!
+//! Sliding windows get a state each, instead of sharing panes. So every row is read in the same way.
 
 use std::rc::Rc;
 

@@ -1,5 +1,7 @@
 //! Aggregation in two halves. Before the exchange, a task combines all its rows into groups with partial states, so a
 //! query with few keys sends almost nothing. Behind it, each partition's groups are completed.
+//!
+//! A task does not combine its groups if a sample of the partitions hardly shrinks.
 
 use cortado_expr::Outcome;
 use cortado_protocol::Slot;

@@ -1,6 +1,9 @@
 //! The predicates that a scan applies itself: those of its filter, and the keys of the joins above it. Each reads only
 //! its own columns, and only the rows that have passed so far (Abadi et al., "Materialization Strategies in a
 //! Column-Oriented DBMS", ICDE 2007). Their order follows what they have dropped of earlier blocks.
+//!
+//! A scan filters before it decodes: it tests packed numbers where they lie, and a dictionary once for each entry. No
+//! such filter passes an operator that can fail.
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;

@@ -1,5 +1,8 @@
 //! A batch stores numerics as decimals if all of them fit the scale of their type. So a column of decimals becomes one
 //! of numerics without a change to its batches, and stays as it is while new values fit.
+//!
+//! A load computes numerics. A hidden column of truth values tells whether any of them did not fit, and only then does
+//! the table's type change.
 
 use cortado_types::batch::{Column, Values};
 use cortado_types::wire::Cell;

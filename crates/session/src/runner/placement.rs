@@ -3,6 +3,10 @@
 //! 1. this thread, for a plan that reads little and ends soon;
 //! 2. another thread of this process, for a while, if the nodes would first have to be sent rows;
 //! 3. the nodes, as a transient query, or as a job if it has files or writes.
+//!
+//! The first place takes a plan that reads at most 4 MiB, in one partition and without a file, and gives it up after 64
+//! chunks and 50 ms. The second gives it up after 5 s. The rows of a `COPY` stay in their session until then, packed
+//! like those of a temporary table.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,8 @@
 //! Every change of rows is a query whose result is a new part. This file writes these queries.
+//!
+//! A part is sorted by the table's key, and each block has the bounds of its columns. A *mask* is a part with the ids
+//! of deleted rows. A scan anti-joins the masks, so they spill and are proved like any input. Each row also keeps the
+//! id of the statement that has inserted it.
 
 use std::collections::BTreeMap;
 

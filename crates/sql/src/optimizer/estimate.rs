@@ -1,5 +1,8 @@
 //! Estimates the sizes of relations. Values are taken as uniform and independent, and an equality between two tables as
 //! one between a key and a foreign key.
+//!
+//! The estimates come from the numbers and types of columns, the numbers of rows and, for stored tables, the ranges of
+//! columns.
 
 use std::collections::BTreeMap;
 

@@ -3,6 +3,8 @@
 //! A subquery is a join below the operator that reads it. If it stands in a branch of `CASE`, or behind `AND`, `OR` or
 //! `coalesce`, the left side gets a column that says whether the row comes to that place. Each operator of the subquery
 //! that can fail gets a filter by this *guard*, so the subquery becomes a correlated one.
+//!
+//! Such a subquery reads the tables of its outer query once more.
 
 use std::collections::BTreeMap;
 

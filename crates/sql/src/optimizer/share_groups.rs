@@ -1,6 +1,9 @@
 //! Finds the aggregations that stand in a plan several times, such as those of a `WITH` query, so that each is computed once.
 //!
 //! The later ones become copies of the first, ids included, below a projection. So no rule may follow this one.
+//!
+//! That holds for aggregations of stored rows that read no window and no top. The rest of a `WITH` query is computed
+//! for each of its uses.
 
 use std::collections::BTreeMap;
 

@@ -7,6 +7,8 @@
 //!
 //! Its rows have places on [`Baseline::EDGE`], so a cursor can point into it. A batch is a range of keys, which
 //! segments of the longest run bound. A row's number is that of its key in the range.
+//!
+//! Publishing quiet rows again would send final rows to webhooks once more, and write whole views to the log.
 
 use cortado_engine::view::View;
 use cortado_protocol::Edge;

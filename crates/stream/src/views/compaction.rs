@@ -1,4 +1,6 @@
 //! Compaction: merges some runs into one, in steps of limited size.
+//!
+//! It joins older panes to days, and all retired panes to one.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

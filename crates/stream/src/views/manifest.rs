@@ -2,6 +2,10 @@
 //!
 //! It is a function of the cut's batches, so a coordinator writes it only now and then. Its successor takes any
 //! manifest since the last checkpoint, and folds the batches behind that one again.
+//!
+//! Two coordinators need not agree: either manifest is right. Each checkpoint has a manifest, because its events can't
+//! be folded again. A promise to retire bars the rows of all coordinators that lack the checkpoint, so a final row
+//! stays as it is.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;

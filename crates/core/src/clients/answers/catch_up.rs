@@ -1,5 +1,13 @@
 //! Catch-up: a coordinator whose job log may be incomplete fetches the missing entries from all
 //! members before it answers. [`Answers`] uses it.
+//!
+//! "Not found" needs proof. The coordinator denies that a job exists only if it sees a majority, the live members
+//! have answered, none of them holds any part of the job, and fewer than W members are away. Otherwise it answers
+//! "unavailable", and the client asks again. The answers "the job has not ended" and "there is no result" wait for
+//! the members, too.
+//!
+//! While W or more members are missing, a node that has returned answers no question about jobs for up to 5 s,
+//! because its log may be outdated.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

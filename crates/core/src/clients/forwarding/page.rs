@@ -3,6 +3,9 @@
 //! Each member sends its first jobs in id order. A member holds only some of the jobs, so its page reaches further
 //! than the first [`JOBS_PER_ANSWER`] of all. The merged page has all jobs up to the earliest end of a full page:
 //! otherwise the members would send most jobs several times, the more often the larger the cluster is.
+//!
+//! A list says if it may be short. A running stream in such a list can be used, but no name is denied or given to
+//! a new stream.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,8 @@
 //! Chooses the nodes of a stage's tasks, by the bytes of its partitions. A small stage gets one node.
+//!
+//! A stage takes one more node for each 512 KiB of its input, and a scan for each 8 MiB of batches. These shares
+//! grow if each task must pull from many nodes, or read a large broadcast. A small job stays on its coordinator,
+//! as far as that node owns the slots.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -4,6 +4,15 @@
 //! Nothing here is logged. The coordinator has it computed again if it is lost. Pieces and outputs share one budget of
 //! memory. While they take more than half of it, they move to scratch files and nothing is pulled. The other half is
 //! for the parts on their way.
+//!
+//! A task asks for 1 MiB at a time. An output of up to 16 KiB goes to the coordinator, so that a task pulls all of
+//! these from one node. A task ends early when its coordinator no longer names it: after a cancellation, or when
+//! another attempt was faster.
+//!
+//! With T tasks in a stage, at most one for each node and slot, an exchange costs a pull and an answer for each of up
+//! to T² pairs, and for each further MiB. Each byte travels at most once. A join sends the needed columns of both
+//! sides through an exchange, or those of a small side to all T tasks. A Bloom filter sends each task four bytes for
+//! each key.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,7 @@
 //! A task of a stage before it runs: what this node lacks for it, and its records.
+//!
+//! A task fetches the batches that its node does not own, such as those of the other table of a join. The node
+//! hands these copies off only after the task has begun.
 
 use std::sync::Arc;
 

@@ -2,6 +2,8 @@
 //!
 //! The plan of its job says what is left to do with the job's rows. The catalog keeps these rows, and takes one commit
 //! of them.
+//!
+//! Such a statement stays open in the catalog without a lease, until a commit closes it or its job expires.
 
 use cortado_engine::Plan;
 use cortado_engine::blocks::Written;
