@@ -68,7 +68,8 @@ pub(super) fn with_stand_in(answer: &Bytes) -> Option<Bytes> {
 
 #[cfg(test)]
 mod tests {
-    use cortado_protocol::stream::{Retirement, StreamStatus};
+    use cortado_protocol::stream::{Retirement, StreamRequest, StreamStatus};
+    use cortado_protocol::view::ViewRequest;
     use cortado_protocol::{JobId, PROTOCOL_VERSION};
 
     use super::*;
@@ -126,8 +127,9 @@ mod tests {
     #[test]
     fn an_unknown_request_gets_an_answer() {
         let unknown = frame::encode(&1_000_u32, &frame::to_postcard(&Protocols::ALL));
-        let newer = ClientRequest::Rules(JobId(1)).encode();
-        for (frame, speaks) in [(unknown, Protocols::ALL), (newer, Protocols::up_to(22))] {
+        let newer =
+            ClientRequest::Stream(JobId(1), StreamRequest::View(ViewRequest::Gaps)).encode();
+        for (frame, speaks) in [(unknown, Protocols::ALL), (newer, Protocols::up_to(24))] {
             let message = answer(&frame, speaks).unwrap_err().message;
             assert!(message.contains("does not know this request"), "{message}");
         }
