@@ -13,7 +13,7 @@ demo=${DEMO_DIR:-demo}
 cluster=$demo/cluster
 data=$demo/data
 results=$demo/results
-bin=${CARGO_TARGET_DIR:-target}/release
+bin=${CARGO_TARGET_DIR:-target}/debug
 kill_at=40    # per cent of the upload
 
 # Upload rate in bytes per second, slow enough to watch.
@@ -68,7 +68,8 @@ alive() { "$bin/cortado" "$@" nodes | awk '$2 == "alive" { print $3 }'; }
 heading 'Build'
 . scripts/toolchain.sh
 require_toolchain
-cargo build --release --bin cortado --bin cortado-node
+# With --workspace, the crates have the features that the tests need, so scripts/test.sh builds none of them again.
+cargo build --workspace --bin cortado --bin cortado-node
 echo "\`cortado\` in what follows is $bin/cortado"
 work=$(mktemp -d)
 mkdir -p "$demo"

@@ -1,25 +1,33 @@
 #!/usr/bin/env bash
-# Runs all checks that must pass before a change is merged: formatting, lints, documentation,
-# all tests, documentation examples, and a batch of simulated clusters. Needs cargo and a C
-# compiler; leaves no process behind. The last lines name each check that failed or was skipped.
+# Runs the checks that must pass before a change is merged, and leaves no process behind. The last lines name each check
+# that failed or was skipped.
 #
-#   scripts/test.sh
-#   scripts/test.sh --quick             without processes, containers and comparisons
+#   scripts/test.sh                     formatting, lints, documentation, the Rust tests and simulated clusters
+#   scripts/test.sh --outside           containers, the browser, S3, PostgreSQL's clients, comparisons with other engines
+#   scripts/test.sh --all               both
+#   scripts/test.sh --quick             the first without tests that start processes
 #   scripts/test.sh --fuzz              all checks, and then fuzzing: FUZZ_SECONDS (60) for each target
-#   scripts/test.sh --extras            only lints, documentation, simulation, and comparisons without a cluster
 #   SEEDS=0..10000 scripts/test.sh      more simulated clusters
 #
-# nextest, MinIO, linters and Python packages are installed below target/. With root, apt-get also installs the programs
-# that some tests ask, such as a browser; without root, these tests are skipped.
+# The first needs cargo, a C compiler and Python, and installs nextest and linters below target/. --outside also installs
+# MinIO and Python packages there. With root, it installs programs such as a browser with apt-get; without root, it
+# skips their tests.
 set -euo pipefail
-quick='' extras='' fuzz=''
+# --extras is for the script itself: it runs the checks that need no cluster beside those that do.
+inside=yes outside='' quick='' extras='' fuzz=''
+if [[ ${1:-} == --extras ]]; then
+    extras=yes
+    shift
+fi
+options=("$@")
 case $* in
 '') ;;
+--outside) inside='' outside=yes ;;
+--all) outside=yes ;;
 --quick) quick=yes ;;
---fuzz) fuzz=yes ;;
---extras) extras=yes ;;
+--fuzz) outside=yes fuzz=yes ;;
 *)
-    echo "unknown option $*; expected nothing, --quick, --fuzz or --extras" >&2
+    echo "unknown option $*; expected nothing, --outside, --all, --quick or --fuzz" >&2
     exit 2
     ;;
 esac
@@ -99,8 +107,8 @@ step_with() {
 # Most tests wait for processes. The extra steps run beside them, with what they leave of the processors: in a
 # session of their own, since the kernel shares time between sessions before it looks at priorities.
 begin_extras() {
-    setsid bash -c 'echo 19 2>/dev/null >/proc/self/autogroup; exec nice -n 19 scripts/test.sh --extras' \
-        >"$beside_log" 2>&1 </dev/null &
+    setsid bash -c 'echo 19 2>/dev/null >/proc/self/autogroup; exec nice -n 19 scripts/test.sh --extras "$@"' \
+        - "${options[@]}" >"$beside_log" 2>&1 </dev/null &
     beside=$!
 }
 
@@ -116,11 +124,13 @@ end_extras() {
 # ---- requirements -------------------------------------------------------------------------------
 
 . scripts/toolchain.sh
+[[ -z $outside ]] || command -v cc >/dev/null || install_packages gcc libc6-dev || true
 require_toolchain
 tools=$(realpath -m "${CARGO_TARGET_DIR:-target}/tools")
 PATH=$PATH:$tools/bin:$tools/minio/bin
+export PIP_NO_CACHE_DIR=1 MAMBA_ROOT_PREFIX=$tools/mamba CONDA_PKGS_DIRS=$tools/mamba/pkgs
 
-if [[ -z $extras ]]; then
+if [[ -n $outside && -z $extras ]]; then
     for component in fmt clippy; do
         cargo "$component" --version >/dev/null 2>&1 || rustup component add "${component/#fmt/rustfmt}" || true
     done
@@ -128,20 +138,15 @@ if [[ -z $extras ]]; then
     packages=()
     command -v shellcheck >/dev/null || command -v micromamba >/dev/null || packages+=(shellcheck)
     python3 -c 'import ensurepip' 2>/dev/null || packages+=(python3-venv)
-    if [[ -z $quick ]]; then
-        command -v curl >/dev/null || packages+=(curl)
-        command -v chromedriver >/dev/null || packages+=(chromium chromium-driver)
-        command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null ||
-            packages+=(postgresql)
-        command -v promtool >/dev/null || packages+=(prometheus)
-        command -v syslog-ng >/dev/null || packages+=(syslog-ng-core syslog-ng-mod-http)
-    fi
+    command -v curl >/dev/null || packages+=(curl)
+    command -v chromedriver >/dev/null || packages+=(chromium chromium-driver)
+    command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null ||
+        packages+=(postgresql)
+    command -v promtool >/dev/null || packages+=(prometheus)
+    command -v syslog-ng >/dev/null || packages+=(syslog-ng-core syslog-ng-mod-http)
     [[ ${#packages[@]} -eq 0 ]] || install_packages "${packages[@]}" ||
         echo "the checks that need these packages are skipped: ${packages[*]}"
-fi
-
-if [[ -z $quick$extras ]] && ! command -v minio >/dev/null; then
-    micromamba create -qy -p "$tools/minio" --override-channels -c conda-forge minio-server ||
+    command -v minio >/dev/null || micromamba create -qy -p "$tools/minio" --override-channels -c conda-forge minio-server ||
         echo "MinIO can't be installed without micromamba, so the tests of S3 are skipped"
 fi
 
@@ -156,13 +161,18 @@ fi
 
 # A test that skips itself passes, and nextest hides its output. The JUnit report has it.
 tests() {
+    # A test that needs a program of others has one of these in its name.
+    local filter=(outside:: revive::tests::docker::)
+    [[ -z $inside ]] || filter=(--skip "${filter[0]}" --skip "${filter[1]}")
+    [[ -z $inside || -z $outside ]] || filter=()
     if ! cargo nextest --version >/dev/null 2>&1; then
-        cargo test --workspace --no-fail-fast --lib --bins --tests -- --show-output
+        cargo test --workspace --no-fail-fast --lib --bins --tests -- --show-output "${filter[@]}"
         return
     fi
     local code=0 report=$scratch/junit.xml
     printf '[profile.default.junit]\npath = "%s"\nstore-success-output = true\n' "$report" >"$scratch/nextest.toml"
-    cargo nextest run --workspace --no-fail-fast --tool-config-file "cortado:$scratch/nextest.toml" || code=$?
+    cargo nextest run --workspace --no-fail-fast --tool-config-file "cortado:$scratch/nextest.toml" -- "${filter[@]}" ||
+        code=$?
     if [[ -f $report ]]; then
         awk -F'"' '
             /^ *<testcase name=/ { test = $2 }
@@ -239,6 +249,23 @@ dependencies() {
     return "$missing"
 }
 
+# features ARGUMENT...: the crates of a build, each with its features.
+features() {
+    cargo tree --prefix none --format '{p} [{f}]' "$@" | sed 's/ (\*)$//' | LC_ALL=C sort -u
+}
+
+# A crate is compiled again for other features. That must not happen from the demo to the tests, or from one program
+# to the other in `cargo install`.
+one_build() {
+    local in_tests in_programs
+    in_tests=$(LC_ALL=C comm -23 <(features --workspace -e normal,build) <(features --workspace -e normal,build,dev))
+    in_programs=$(LC_ALL=C comm -3 <(features -p cortado -e normal,build) <(features -p cortado-node -e normal,build) |
+        awk '{ crate = $1 " " $2; if (crate in seen) print seen[crate] "\n" $0; seen[crate] = $0 }')
+    [[ -z $in_tests ]] || printf 'a dev-dependency adds features to these; name it in tests/Cargo.toml:\n%s\n' "$in_tests"
+    [[ -z $in_programs ]] || printf 'the programs differ in these; see crates/features:\n%s\n' "$in_programs"
+    [[ -z $in_tests$in_programs ]]
+}
+
 locked() {
     cargo metadata --locked --format-version 1 >/dev/null
 }
@@ -259,38 +286,45 @@ lints() {
 
 if [[ -n $extras ]]; then
     step 'build' cargo build --workspace --bins --tests -q
-    # First a step that does not lock the folder of the build: the tests need the lock to begin.
-    step "simulation, seeds $seeds" "$bin/simulate" --seeds "$seeds"
-    lints
-    step 'documentation examples' cargo test --workspace --doc -q
-    step 'expressions against DuckDB' scripts/expressions.sh
-    step 'values against PostgreSQL and DuckDB' env VALUES_BIN="$bin" scripts/values.sh
-    step 'queries against DuckDB and PostgreSQL' scripts/queries.sh
-    step 'schemas against the JSON Schema test suite' scripts/schema_suite.sh
-    step 'dependencies' dependencies
+    if [[ -n $inside ]]; then
+        # First a step that does not lock the folder of the build: the tests need the lock to begin.
+        step "simulation, seeds $seeds" "$bin/simulate" --seeds "$seeds"
+        lints
+        step 'documentation examples' cargo test --workspace --doc -q
+        step 'dependencies' dependencies
+        step 'features' one_build
+    fi
+    if [[ -n $outside ]]; then
+        step 'expressions against DuckDB' scripts/expressions.sh
+        step 'values against PostgreSQL and DuckDB' env VALUES_BIN="$bin" scripts/values.sh
+        step 'queries against DuckDB and PostgreSQL' scripts/queries.sh
+        step 'schemas against the JSON Schema test suite' scripts/schema_suite.sh
+    fi
     step 'leftovers' no_leftovers
     summary
 fi
 step 'lock file' locked
-step_with cargo-fmt 'format' cargo fmt --all --check
+[[ -z $inside ]] || step_with cargo-fmt 'format' cargo fmt --all --check
 # With the tests, so that crates have the same features in both and are built once.
 step 'build' cargo build --workspace --bins --tests -q
-step 'structure' "$bin/structure" .
+[[ -z $inside ]] || step 'structure' "$bin/structure" .
 if [[ -n $quick ]]; then
     lints
     step 'tests without processes' quick_tests
     step 'simulation, seeds 0..100' "$bin/simulate" --seeds 0..100
-    skipped+=('processes, containers, documentation examples, comparisons, dependencies: --quick')
+    skipped+=('processes, documentation examples, dependencies: --quick')
     summary
 fi
 begin_extras
 step 'tests' tests
-# Clusters have timeouts, so they do not run at the low priority of the extra steps.
-step 'TPC-H against DuckDB' scripts/tpch.sh
-step_with python3 'a meter against Python' env EVENTS_BIN="$bin" DEMO_DIR="$scratch/meter" RATE=500 \
-    SECONDS_OF_EVENTS=10 scripts/events/run_meter.sh
-step 'PostgreSQL clients' env CLIENTS_BIN="$bin" scripts/clients.sh
-step 'HTTP as described' env OPENAPI_BIN="$bin" scripts/openapi.sh
+if [[ -n $outside ]]; then
+    # Clusters have timeouts, so they do not run at the low priority of the extra steps.
+    step 'TPC-H against DuckDB' scripts/tpch.sh
+    step_with python3 'a meter against Python' env EVENTS_BIN="$bin" DEMO_DIR="$scratch/meter" RATE=500 \
+        SECONDS_OF_EVENTS=10 scripts/events/run_meter.sh
+    step 'PostgreSQL clients' env CLIENTS_BIN="$bin" scripts/clients.sh
+    step 'HTTP as described' env OPENAPI_BIN="$bin" scripts/openapi.sh
+fi
 end_extras
 if [[ -n $fuzz ]]; then
     step "fuzzing of HTTP, $fuzz_seconds s" env OPENAPI_BIN="$bin" SECONDS_LONG="$fuzz_seconds" scripts/openapi.sh

@@ -16,7 +16,7 @@ require_toolchain() {
         echo 'Rust is missing. Install it from https://rustup.rs, which needs no root, and run this again.' >&2
         exit 1
     fi
-    if ! command -v cc >/dev/null && ! install_packages gcc libc6-dev; then
+    if ! command -v cc >/dev/null; then
         printf '%s\n' 'A C compiler (cc) is missing. Install one, and run this again:' \
             '  on Debian:     sudo apt-get install gcc libc6-dev' \
             '  without root:  micromamba create -n cc -c conda-forge c-compiler && micromamba activate cc' >&2

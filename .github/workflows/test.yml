@@ -14,7 +14,7 @@ jobs:
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
-      - run: scripts/test.sh
+      - run: scripts/test.sh --all
   client-on-macos:
     runs-on: macos-latest
     timeout-minutes: 30

@@ -204,50 +204,6 @@ fn unreadable_files_are_reported_and_harm_no_node() {
     wait_for("its end", 20, || (alice.job(&cut)?["state"] == "cancelled").then_some(()));
 }
 
-/// A client of the protocol by others (Python's tuspy), and curl.
-#[test]
-fn clients_that_others_have_written_upload_files() {
-    let cluster = Cluster::up(1);
-    let token = cluster.token("alice", "client");
-    let url = format!("http://{}/api/v1", cluster.http("node-1").addr());
-    let file = cluster.path("a.csv");
-    std::fs::write(&file, format!("k,v\n{}", "x,1\n".repeat(500_000))).unwrap();
-    let script = format!(
-        "from tusclient.client import TusClient\n\
-         client = TusClient('{url}/datasets/d', headers={{'Authorization': '{token}'}})\n\
-         client.uploader('{}', chunk_size=300_000, metadata={{'filename': 'tus/a.csv'}}).upload()\n",
-        path_text(&file)
-    );
-    let mut expected = 0;
-    if let Some(python) = Python::with(&["tuspy==1.1.0"]) {
-        assert_eq!(python.run(&script), "");
-        expected += 500_000;
-    }
-    let curl = |arguments: &[&str]| {
-        let header = format!("Authorization: {token}");
-        let mut command = Command::new("curl");
-        command.args(["-sS", "--fail-with-body", "-H", &header]).args(arguments).output()
-    };
-    match curl(&["-T", &path_text(&file), &format!("{url}/datasets/d/curl/a.csv")]) {
-        Err(error) => eprintln!("skipped: there is no curl: {error}"),
-        Ok(output) => {
-            assert!(output.status.success(), "{output:?}");
-            expected += 500_000;
-        }
-    }
-    if expected == 0 {
-        return;
-    }
-    let client = Client { http: cluster.http("node-1"), token: &token };
-    let answer = client.submit("dataset=d", &PLAN.replace("'*'", "'*/*.csv'"));
-    assert_eq!(answer.status, 201, "{answer:?}");
-    let submitted: Value = serde_json::from_str(&answer.body).unwrap();
-    let job = submitted["job"].as_str().unwrap();
-    wait_for("the job to be done", 60, || (client.job(job)?["state"] == "done").then_some(()));
-    let sums = client.send("GET", &format!("/api/v1/jobs/{job}/results/sums.csv"), &[], b"");
-    assert_eq!(sums.body, format!("k,v\nx,{expected}\n"));
-}
-
 const BYTES: (&str, &str) = ("Content-Type", "application/offset+octet-stream");
 
 #[test]
@@ -321,13 +277,61 @@ fn refusals_name_the_version_of_tus() {
     }
 }
 
-#[test]
-fn tuspy_resumes_its_own_upload_and_no_other() {
-    let Some(python) = Python::with(&["tuspy==1.1.0"]) else { return };
-    let cluster = Cluster::up(1);
-    let token = cluster.token("alice", "client");
-    let address = cluster.http("node-1").addr();
-    let printed = python.run(&format!(
+/// These need programs of others.
+mod outside {
+    use super::*;
+
+    /// A client of the protocol by others (Python's tuspy), and curl.
+    #[test]
+    fn clients_that_others_have_written_upload_files() {
+        let cluster = Cluster::up(1);
+        let token = cluster.token("alice", "client");
+        let url = format!("http://{}/api/v1", cluster.http("node-1").addr());
+        let file = cluster.path("a.csv");
+        std::fs::write(&file, format!("k,v\n{}", "x,1\n".repeat(500_000))).unwrap();
+        let script = format!(
+            "from tusclient.client import TusClient\n\
+         client = TusClient('{url}/datasets/d', headers={{'Authorization': '{token}'}})\n\
+         client.uploader('{}', chunk_size=300_000, metadata={{'filename': 'tus/a.csv'}}).upload()\n",
+            path_text(&file)
+        );
+        let mut expected = 0;
+        if let Some(python) = Python::with(&["tuspy==1.1.0"]) {
+            assert_eq!(python.run(&script), "");
+            expected += 500_000;
+        }
+        let curl = |arguments: &[&str]| {
+            let header = format!("Authorization: {token}");
+            let mut command = Command::new("curl");
+            command.args(["-sS", "--fail-with-body", "-H", &header]).args(arguments).output()
+        };
+        match curl(&["-T", &path_text(&file), &format!("{url}/datasets/d/curl/a.csv")]) {
+            Err(error) => eprintln!("skipped: there is no curl: {error}"),
+            Ok(output) => {
+                assert!(output.status.success(), "{output:?}");
+                expected += 500_000;
+            }
+        }
+        if expected == 0 {
+            return;
+        }
+        let client = Client { http: cluster.http("node-1"), token: &token };
+        let answer = client.submit("dataset=d", &PLAN.replace("'*'", "'*/*.csv'"));
+        assert_eq!(answer.status, 201, "{answer:?}");
+        let submitted: Value = serde_json::from_str(&answer.body).unwrap();
+        let job = submitted["job"].as_str().unwrap();
+        wait_for("the job to be done", 60, || (client.job(job)?["state"] == "done").then_some(()));
+        let sums = client.send("GET", &format!("/api/v1/jobs/{job}/results/sums.csv"), &[], b"");
+        assert_eq!(sums.body, format!("k,v\nx,{expected}\n"));
+    }
+
+    #[test]
+    fn tuspy_resumes_its_own_upload_and_no_other() {
+        let Some(python) = Python::with(&["tuspy==1.1.0"]) else { return };
+        let cluster = Cluster::up(1);
+        let token = cluster.token("alice", "client");
+        let address = cluster.http("node-1").addr();
+        let printed = python.run(&format!(
         r"
 import io
 from tusclient.client import TusClient
@@ -348,9 +352,10 @@ for text, upload in zip(texts, begun):
         print(error.status_code)
 "
     ));
-    assert_eq!(printed, "404\nfrom 8\n");
-    cluster.kill("node-1");
-    let files = files(&cluster.dir().join("node-1"));
-    let stored = files.iter().find(|(name, _)| name.ends_with("/d/a.csv")).unwrap();
-    assert_eq!(stored.1, b"k,v\ny,3\ny,4\n");
+        assert_eq!(printed, "404\nfrom 8\n");
+        cluster.kill("node-1");
+        let files = files(&cluster.dir().join("node-1"));
+        let stored = files.iter().find(|(name, _)| name.ends_with("/d/a.csv")).unwrap();
+        assert_eq!(stored.1, b"k,v\ny,3\ny,4\n");
+    }
 }

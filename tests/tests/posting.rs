@@ -5,7 +5,7 @@ mod answers;
 mod bench;
 mod bodies;
 mod identities;
-mod producers;
+mod outside;
 mod tokens;
 
 use std::time::{SystemTime, UNIX_EPOCH};

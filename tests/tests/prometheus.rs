@@ -165,25 +165,6 @@ fn every_alert_has_a_case_that_fires_and_one_that_does_not() {
     }
 }
 
-#[test]
-fn promtool_accepts_the_files_and_the_cases_hold() {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/prometheus");
-    if Command::new("promtool").arg("--version").output().is_err() {
-        println!("skipped: promtool is not installed: the files for Prometheus are not checked");
-        return;
-    }
-    for arguments in [
-        ["check", "rules", "alerts.yml"],
-        ["test", "rules", "alerts_test.yml"],
-        ["check", "config", "prometheus.yml"],
-    ] {
-        let output = Command::new("promtool").args(arguments).current_dir(folder).output().unwrap();
-        let said = [output.stdout, output.stderr].concat();
-        let said = String::from_utf8_lossy(&said);
-        assert!(output.status.success(), "promtool {}: {said}", arguments.join(" "));
-    }
-}
-
 /// A certificate that ends before any new one, and its end according to `openssl x509 -enddate`.
 const EARLY: &str = "
 -----BEGIN CERTIFICATE-----
@@ -199,33 +180,6 @@ asB5dBOha/Wt4vn3RAiAYunsZYRYwiEE
 const EARLY_END: u64 = 1_798_795_825;
 
 #[test]
-fn the_expiry_of_each_file_is_that_of_its_earliest_certificate_and_follows_sighup() {
-    let cluster = Cluster::up(1);
-    let folder = cluster.dir().join("node-1");
-    fs::copy(folder.join("node.pem"), folder.join("http.pem")).unwrap();
-    cluster.configure("node-1", "http_cert = \"http.pem\"\nhttp_key = \"node.key\"");
-    cluster.kill("node-1");
-    cluster.start("node-1");
-    let url = format!("https://{}/metrics", cluster.http("node-1").addr());
-    let expiry = |label: &str| {
-        let options = ["--silent", "--insecure", "--noproxy", "*", "--max-time", "10"];
-        let text = Command::new("curl").args(options).arg(&url).output().unwrap().stdout;
-        let text = String::from_utf8(text).unwrap();
-        let name =
-            format!("cortado_certificate_expiry_timestamp_seconds{{certificate=\"{label}\"}} ");
-        let value = text.lines().find_map(|line| line.strip_prefix(name.as_str()))?;
-        Some(value.parse::<f64>().unwrap() as u64)
-    };
-    for label in ["client_ca", "peer_ca", "http", "node"] {
-        assert!(wait_for(label, 30, || expiry(label)) > EARLY_END, "{label}");
-        let file = folder.join(format!("{}.pem", label.replace('_', "-")));
-        fs::write(&file, fs::read_to_string(&file).unwrap() + EARLY).unwrap();
-        assert!(cluster.process("node-1").unwrap().signal(Signal::HUP));
-        wait_for(label, 30, || (expiry(label) == Some(EARLY_END)).then_some(()));
-    }
-}
-
-#[test]
 fn with_no_drain_sigterm_stops_a_node_without_a_handoff() {
     let cluster = Cluster::up(3);
     cluster.kill("node-1");
@@ -235,4 +189,58 @@ fn with_no_drain_sigterm_stops_a_node_without_a_handoff() {
     cluster.await_end("node-1");
     let log = cluster.log("node-1");
     assert!(log.contains("stopped") && !log.contains("handed over"), "{log}");
+}
+
+/// These need programs of others.
+mod outside {
+    use super::*;
+
+    #[test]
+    fn promtool_accepts_the_files_and_the_cases_hold() {
+        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/prometheus");
+        if Command::new("promtool").arg("--version").output().is_err() {
+            println!(
+                "skipped: promtool is not installed: the files for Prometheus are not checked"
+            );
+            return;
+        }
+        for arguments in [
+            ["check", "rules", "alerts.yml"],
+            ["test", "rules", "alerts_test.yml"],
+            ["check", "config", "prometheus.yml"],
+        ] {
+            let output =
+                Command::new("promtool").args(arguments).current_dir(folder).output().unwrap();
+            let said = [output.stdout, output.stderr].concat();
+            let said = String::from_utf8_lossy(&said);
+            assert!(output.status.success(), "promtool {}: {said}", arguments.join(" "));
+        }
+    }
+
+    #[test]
+    fn the_expiry_of_each_file_is_that_of_its_earliest_certificate_and_follows_sighup() {
+        let cluster = Cluster::up(1);
+        let folder = cluster.dir().join("node-1");
+        fs::copy(folder.join("node.pem"), folder.join("http.pem")).unwrap();
+        cluster.configure("node-1", "http_cert = \"http.pem\"\nhttp_key = \"node.key\"");
+        cluster.kill("node-1");
+        cluster.start("node-1");
+        let url = format!("https://{}/metrics", cluster.http("node-1").addr());
+        let expiry = |label: &str| {
+            let options = ["--silent", "--insecure", "--noproxy", "*", "--max-time", "10"];
+            let text = Command::new("curl").args(options).arg(&url).output().unwrap().stdout;
+            let text = String::from_utf8(text).unwrap();
+            let name =
+                format!("cortado_certificate_expiry_timestamp_seconds{{certificate=\"{label}\"}} ");
+            let value = text.lines().find_map(|line| line.strip_prefix(name.as_str()))?;
+            Some(value.parse::<f64>().unwrap() as u64)
+        };
+        for label in ["client_ca", "peer_ca", "http", "node"] {
+            assert!(wait_for(label, 30, || expiry(label)) > EARLY_END, "{label}");
+            let file = folder.join(format!("{}.pem", label.replace('_', "-")));
+            fs::write(&file, fs::read_to_string(&file).unwrap() + EARLY).unwrap();
+            assert!(cluster.process("node-1").unwrap().signal(Signal::HUP));
+            wait_for(label, 30, || (expiry(label) == Some(EARLY_END)).then_some(()));
+        }
+    }
 }

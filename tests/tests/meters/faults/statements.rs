@@ -19,61 +19,6 @@ fn usage(options: &str) -> String {
 }
 
 #[test]
-fn inserts_on_both_sides_of_a_cut_count_exactly_if_they_are_acknowledged() {
-    if Command::new("psql").arg("--version").output().is_err() {
-        return eprintln!("skipped: psql is not installed");
-    }
-    let ids = "CREATE MATERIALIZED VIEW ids AS SELECT id, count(*) AS n FROM usage GROUP BY id";
-    let mut meter = Meter::on(Cluster::up_for_trouble(3), &[&usage("horizon = '1d'"), ids]);
-    let cut = meter.cluster.coordinator(&meter.job());
-    let members = meter.cluster.json(&["nodes"])["members"].take();
-    let member = members.as_array().unwrap().iter().find(|member| member["id"] == *cut).unwrap();
-    let (token, address) = (&meter.token["Bearer ".len()..], member["pg_addr"].as_str().unwrap());
-    let url = format!("postgresql://billing:{token}@{address}/cortado");
-    // These commit before their node has noticed the cut. The other side comes to use the same lanes.
-    let sessions = Vec::from_iter((0..8).map(|number| {
-        let psql = Cortado::of(Path::new("psql"), &["-X", "-v", "VERBOSITY=verbose", &url]);
-        let (running, mut input) = psql.within(170).piped();
-        writeln!(input, "BEGIN; INSERT INTO usage VALUES ('minority-{number}', now(), 1);")
-            .unwrap();
-        wait_for("the INSERT", 60, || running.stdout().contains("INSERT 0 1").then_some(()));
-        (format!("minority-{number}"), running, input)
-    }));
-    meter.cluster.chaos(&["partition", &cut, "--for", "10m"]);
-    let sessions = Vec::from_iter(sessions.into_iter().map(|(id, running, mut input)| {
-        writeln!(input, "COMMIT;").unwrap();
-        (id, running)
-    }));
-    meter.node = meter.cluster.others(&cut).remove(0);
-    wait_for("the majority to answer", 60, || {
-        (meter.ask("SELECT * FROM ids").status == 200).then_some(())
-    });
-    let mut expected = BTreeSet::from_iter((0..40).map(|number| format!("majority-{number}")));
-    for id in &expected {
-        assert_eq!(meter.ask(&format!("INSERT INTO usage VALUES ('{id}', now(), 1)")).status, 200);
-    }
-    meter.cluster.chaos(&["heal"]);
-    for (id, running) in sessions {
-        let ended = running.wait();
-        assert!(!ended.stderr.contains("08007"), "no lane was open: {}", ended.stderr);
-        expected.extend(ended.stdout.contains("COMMIT").then_some(id));
-    }
-    meter.cluster.await_members();
-
-    // With one node away, the others read their own copies.
-    for away in meter.cluster.others(&cut) {
-        meter.cluster.kill(&away);
-        for source in ["usage", "ids"] {
-            let found = meter.csv(&format!("SELECT id FROM {source}"));
-            assert_eq!(BTreeSet::from_iter(found), expected, "{source} without {away}");
-        }
-        meter.cluster.start(&away);
-        meter.cluster.await_members();
-    }
-    meter.events(&["check"]);
-}
-
-#[test]
 fn an_inserted_event_from_the_future_retires_only_what_the_present_does() {
     let meter = Meter::up(1, &[&usage("retention = '90d', future = '366d'"), TOTAL]);
     meter.csv(
@@ -114,4 +59,69 @@ fn an_update_that_runs_out_of_time_frees_its_lock() {
     });
     meter.csv("UPDATE usage SET n = n + 1");
     assert_eq!(meter.rows("SELECT * FROM total"), json!([[2]]));
+}
+
+/// These need programs of others.
+mod outside {
+    use super::*;
+
+    #[test]
+    fn inserts_on_both_sides_of_a_cut_count_exactly_if_they_are_acknowledged() {
+        if Command::new("psql").arg("--version").output().is_err() {
+            return eprintln!("skipped: psql is not installed");
+        }
+        let ids = "CREATE MATERIALIZED VIEW ids AS SELECT id, count(*) AS n FROM usage GROUP BY id";
+        let mut meter = Meter::on(Cluster::up_for_trouble(3), &[&usage("horizon = '1d'"), ids]);
+        let cut = meter.cluster.coordinator(&meter.job());
+        let members = meter.cluster.json(&["nodes"])["members"].take();
+        let member =
+            members.as_array().unwrap().iter().find(|member| member["id"] == *cut).unwrap();
+        let (token, address) =
+            (&meter.token["Bearer ".len()..], member["pg_addr"].as_str().unwrap());
+        let url = format!("postgresql://billing:{token}@{address}/cortado");
+        // These commit before their node has noticed the cut. The other side comes to use the same lanes.
+        let sessions = Vec::from_iter((0..8).map(|number| {
+            let psql = Cortado::of(Path::new("psql"), &["-X", "-v", "VERBOSITY=verbose", &url]);
+            let (running, mut input) = psql.within(170).piped();
+            writeln!(input, "BEGIN; INSERT INTO usage VALUES ('minority-{number}', now(), 1);")
+                .unwrap();
+            wait_for("the INSERT", 60, || running.stdout().contains("INSERT 0 1").then_some(()));
+            (format!("minority-{number}"), running, input)
+        }));
+        meter.cluster.chaos(&["partition", &cut, "--for", "10m"]);
+        let sessions = Vec::from_iter(sessions.into_iter().map(|(id, running, mut input)| {
+            writeln!(input, "COMMIT;").unwrap();
+            (id, running)
+        }));
+        meter.node = meter.cluster.others(&cut).remove(0);
+        wait_for("the majority to answer", 60, || {
+            (meter.ask("SELECT * FROM ids").status == 200).then_some(())
+        });
+        let mut expected = BTreeSet::from_iter((0..40).map(|number| format!("majority-{number}")));
+        for id in &expected {
+            assert_eq!(
+                meter.ask(&format!("INSERT INTO usage VALUES ('{id}', now(), 1)")).status,
+                200
+            );
+        }
+        meter.cluster.chaos(&["heal"]);
+        for (id, running) in sessions {
+            let ended = running.wait();
+            assert!(!ended.stderr.contains("08007"), "no lane was open: {}", ended.stderr);
+            expected.extend(ended.stdout.contains("COMMIT").then_some(id));
+        }
+        meter.cluster.await_members();
+
+        // With one node away, the others read their own copies.
+        for away in meter.cluster.others(&cut) {
+            meter.cluster.kill(&away);
+            for source in ["usage", "ids"] {
+                let found = meter.csv(&format!("SELECT id FROM {source}"));
+                assert_eq!(BTreeSet::from_iter(found), expected, "{source} without {away}");
+            }
+            meter.cluster.start(&away);
+            meter.cluster.await_members();
+        }
+        meter.events(&["check"]);
+    }
 }

@@ -34,7 +34,7 @@ fn troubles(cluster: &Containers) -> BTreeMap<String, Vec<Value>> {
 
 #[test]
 fn containers_live_on_while_the_engine_is_restarted() {
-    let test = "engine_restart::containers_live_on_while_the_engine_is_restarted";
+    let test = "outside::engine_restart::containers_live_on_while_the_engine_is_restarted";
     // The lookup of a name without an answer takes longer than a container may take to stop.
     let patient = ["timeout:30", "attempts:2"].as_slice();
     let settings = [("live-restore", true.into()), ("dns-opts", patient.into())];
@@ -74,7 +74,8 @@ fn containers_live_on_while_the_engine_is_restarted() {
 
 #[test]
 fn a_node_that_is_killed_while_the_engine_is_away_is_brought_back() {
-    let test = "engine_restart::a_node_that_is_killed_while_the_engine_is_away_is_brought_back";
+    let test =
+        "outside::engine_restart::a_node_that_is_killed_while_the_engine_is_away_is_brought_back";
     // The kernel serves the published ports, so clients notice nothing.
     let settings = [("live-restore", true.into()), ("userland-proxy", false.into())];
     let Some(mut engine) = OwnEngine::inside(test, &settings) else { return };
@@ -102,7 +103,8 @@ fn a_node_that_is_killed_while_the_engine_is_away_is_brought_back() {
 
 #[test]
 fn a_cluster_that_was_stopped_with_the_engine_goes_on_where_it_was() {
-    let test = "engine_restart::a_cluster_that_was_stopped_with_the_engine_goes_on_where_it_was";
+    let test =
+        "outside::engine_restart::a_cluster_that_was_stopped_with_the_engine_goes_on_where_it_was";
     let Some(mut engine) = OwnEngine::inside(test, &[]) else { return };
     let cluster = Containers::up(3).expect("there is an engine");
     let data = Coffee::new(Shape::MIDDLE);
