@@ -38,6 +38,7 @@ pub use cortado_exec::spill::{
     Block, MemoryScratch, Run, Scratch, ScratchError, ScratchFile, Space, Spool,
 };
 pub use cortado_exec::stored::cached::CachedBlock;
+pub use cortado_expr::CompileError;
 pub use cortado_expr::fuel::{Budget, STACK_BYTES, lend_stack};
 pub use cortado_formats::columns;
 pub use cortado_formats::schema::{
@@ -50,6 +51,7 @@ pub use cortado_types::calendar::{parse_date, parse_time, write_date, write_time
 pub use cortado_types::interval::Interval;
 pub use cortado_types::json::Json;
 pub use cortado_types::number::write_decimal;
+pub use cortado_types::time_format::FormatError;
 pub use cortado_types::wire::{Cell, DeltaError};
 pub use cortado_types::{
     CatalogObject, ColumnType, Field, Numeric, ObjectKind, Tally, TimeReader, Type, array, instant,

@@ -1,5 +1,6 @@
 //! Why the operators of a job give no result.
 
+use cortado_expr::CompileError;
 use cortado_types::budget::MapError;
 use cortado_types::wire::DeltaError;
 
@@ -80,4 +81,11 @@ pub enum FinalError {
     /// The receipt can't be read.
     #[error("the receipt can't be read: {0}")]
     Receipt(String),
+}
+
+/// A plan that was valid does not fit what it is to read.
+impl From<CompileError> for FinalError {
+    fn from(error: CompileError) -> Self {
+        Self::Query(error.message)
+    }
 }

@@ -11,6 +11,7 @@ mod recursion;
 mod selectivity;
 mod text_memory;
 
+use cortado_expr::CompileError;
 use cortado_expr::{NodeId, fuel};
 use cortado_logical::{
     ColumnId, Expansion, Logical, Output, Relation, Scalars, SortKey, Table, Top, Window,
@@ -30,7 +31,7 @@ pub fn lower(
     plan: &mut Logical,
     uploads: Uploads<'_>,
     marks_empty: bool,
-) -> Result<Dataflow, String> {
+) -> Result<Dataflow, CompileError> {
     let Logical { scalars, tables, outputs, shared, .. } = plan;
     let shared = shared.iter().map(|groups| (groups, None)).collect();
     let (dataflow, blooms, recursions) = Default::default();
@@ -48,7 +49,7 @@ pub fn lower_fragment(
     columns: Vec<ColumnId>,
     scalars: &mut Scalars,
     tables: &[Table],
-) -> Result<(Operator, Dataflow), String> {
+) -> Result<(Operator, Dataflow), CompileError> {
     let (dataflow, blooms, recursions, shared) = Default::default();
     let uploads = &|_| (Vec::new(), Mapped::Rows(Vec::new()));
     let mut lowering = Lowering { scalars, tables, uploads, dataflow, blooms, recursions, shared };
@@ -60,7 +61,7 @@ pub fn lower_fragment(
 }
 
 impl Lowering<'_> {
-    fn output(&mut self, output: &Output, marks_empty: bool) -> Result<usize, String> {
+    fn output(&mut self, output: &Output, marks_empty: bool) -> Result<usize, CompileError> {
         let Output { name, relation, select, order, offset, limit, is_unrounded, packing } = output;
         let needed =
             select.iter().map(|(_, column)| *column).chain(order.iter().map(|by| by.column));
@@ -81,7 +82,7 @@ impl Lowering<'_> {
                 flow.place(*column)?,
             ))
         };
-        let select = select.iter().map(field).collect::<Result<_, String>>()?;
+        let select = select.iter().map(field).collect::<Result<_, CompileError>>()?;
         let lines = Lines {
             name: name.clone(),
             select,
@@ -95,11 +96,11 @@ impl Lowering<'_> {
     }
 
     /// A relation with exactly these columns, by ascending ids.
-    fn exactly(&mut self, relation: &Relation, needed: &Needed) -> Result<Flow, String> {
+    fn exactly(&mut self, relation: &Relation, needed: &Needed) -> Result<Flow, CompileError> {
         self.lower(relation, needed)?.pick(self.scalars, needed.iter().copied().collect())
     }
 
-    fn lower(&mut self, relation: &Relation, needed: &Needed) -> Result<Flow, String> {
+    fn lower(&mut self, relation: &Relation, needed: &Needed) -> Result<Flow, CompileError> {
         fuel::check()?;
         if self.is_local() && relation.open_recursions().is_empty() {
             return self.kept(relation, needed);
@@ -166,7 +167,7 @@ impl Lowering<'_> {
         input: &Relation,
         mut expansion: Expansion,
         needed: &Needed,
-    ) -> Result<Flow, String> {
+    ) -> Result<Flow, CompileError> {
         let mut columns = Vec::from_iter(needed - &expansion.columns().collect());
         let mut projected = self.scalars.passed(columns.iter().copied());
         for argument in expansion.arguments() {
@@ -185,7 +186,7 @@ impl Lowering<'_> {
     }
 
     /// All columns take part, since they break ties.
-    fn window(&mut self, input: &Relation, window: &Window) -> Result<Flow, String> {
+    fn window(&mut self, input: &Relation, window: &Window) -> Result<Flow, CompileError> {
         let flow = self.exactly(input, &input.columns().into_iter().collect())?;
         let flow = self.exchanged(flow, &window.partition, Kind::Window)?;
         let (mut columns, mut calls) = (flow.columns.clone(), window.calls.clone());
@@ -204,7 +205,7 @@ impl Lowering<'_> {
     }
 
     /// Each task takes its own top before the exchange. All columns take part, since they break ties.
-    fn top(&mut self, input: &Relation, top: &Top) -> Result<Flow, String> {
+    fn top(&mut self, input: &Relation, top: &Top) -> Result<Flow, CompileError> {
         let flow = self.exactly(input, &input.columns().into_iter().collect())?;
         let (whole, columns) = (
             Top { per: flow.places(&top.per)?, by: placed(&flow, &top.by)?, ..*top },
@@ -219,6 +220,6 @@ impl Lowering<'_> {
 }
 
 /// An order by the places of its columns.
-fn placed(flow: &Flow, order: &[SortKey]) -> Result<Vec<SortKey>, String> {
+fn placed(flow: &Flow, order: &[SortKey]) -> Result<Vec<SortKey>, CompileError> {
     order.iter().map(|by| Ok(SortKey { column: flow.place(by.column)?, ..*by })).collect()
 }

@@ -11,6 +11,7 @@ use sqlparser::ast::{
 
 use crate::call::plain_arguments;
 use crate::compile::Compiler;
+use crate::error::CompileError;
 use crate::parse::parse_sql;
 use crate::program::{NodeId, average_type};
 
@@ -265,10 +266,10 @@ impl Aggregate {
 }
 
 /// Compiles an aggregate.
-pub fn parse_aggregate(compiler: &mut Compiler<'_>, text: &str) -> Result<Aggregate, String> {
+pub fn parse_aggregate(compiler: &mut Compiler<'_>, text: &str) -> Result<Aggregate, CompileError> {
     let expected =
         || format!("'{text}' is no aggregate; expected {} of one value", AggregateKind::names());
-    let Expr::Function(mut function) = parse_sql(text)? else { return Err(expected()) };
+    let Expr::Function(mut function) = parse_sql(text)? else { return Err(expected().into()) };
     let name = function.name.to_string().to_ascii_lowercase();
     let mut kind = AggregateKind::named(&name).ok_or_else(expected)?;
 
@@ -287,30 +288,35 @@ pub fn parse_aggregate(compiler: &mut Compiler<'_>, text: &str) -> Result<Aggreg
     }
     let order = if kind.is_ordered() { Some(row_order(compiler, &mut function)?) } else { None };
     let args = plain_arguments(&function)?;
-    let [arg] = args[..] else { return Err(expected()) };
+    let [arg] = args[..] else { return Err(expected().into()) };
     let node = compiler.value_of(arg)?;
     let input = compiler.program.ty(node);
     let rule = kind.rule();
     if rule.numbers_only && !input.ty.is_number() {
-        return Err(format!("'{text}': {:#} can't be added up; expected a number", input.ty));
+        return Err(format!("'{text}': {:#} can't be added up; expected a number", input.ty).into());
     }
     Ok(Aggregate::new(kind, node, order, input))
 }
 
 /// Takes the order out of a call, and compiles it.
-fn row_order(compiler: &mut Compiler<'_>, function: &mut Function) -> Result<RowOrder, String> {
+fn row_order(
+    compiler: &mut Compiler<'_>,
+    function: &mut Function,
+) -> Result<RowOrder, CompileError> {
     let text = function.to_string();
     let bad =
         || format!("'{text}' needs one order; expected for example 'first(x order by y desc)'");
-    let FunctionArguments::List(list) = &mut function.args else { return Err(bad()) };
+    let FunctionArguments::List(list) = &mut function.args else { return Err(bad().into()) };
     let Some(FunctionArgumentClause::OrderBy(orders)) = list.clauses.pop() else {
-        return Err(bad());
+        return Err(bad().into());
     };
-    let [OrderByExpr { expr, options, with_fill: None }] = &orders[..] else { return Err(bad()) };
+    let [OrderByExpr { expr, options, with_fill: None }] = &orders[..] else {
+        return Err(bad().into());
+    };
     let descending = match (&options.sort, options.nulls_first) {
         (None | Some(OrderBySort::Asc), None) => false,
         (Some(OrderBySort::Desc), None) => true,
-        (Some(OrderBySort::Using(_)), _) | (_, Some(_)) => return Err(bad()),
+        (Some(OrderBySort::Using(_)), _) | (_, Some(_)) => return Err(bad().into()),
     };
     let node = compiler.value_of(expr)?;
     Ok(RowOrder { node, ty: compiler.program.ty(node), descending })

@@ -7,9 +7,11 @@ use sqlparser::ast::{
     UnaryOperator, Value,
 };
 
+use crate::error::CompileError;
+
 /// The arguments of a plain call, without filters and the like.
-pub(crate) fn plain_arguments(function: &Function) -> Result<Vec<&Expr>, String> {
-    let bad = || format!("'{function}' is not a plain function call");
+pub(crate) fn plain_arguments(function: &Function) -> Result<Vec<&Expr>, CompileError> {
+    let bad = || CompileError::from(format!("'{function}' is not a plain function call"));
     if !has_only_arguments(function) {
         return Err(bad());
     }
@@ -54,21 +56,26 @@ pub fn argument_list(function: &Function) -> Option<&[FunctionArg]> {
 }
 
 /// Checks the number of arguments.
-pub(super) fn counted<T>(name: &str, args: &[T], least: usize, most: usize) -> Result<(), String> {
+pub(super) fn counted<T>(
+    name: &str,
+    args: &[T],
+    least: usize,
+    most: usize,
+) -> Result<(), CompileError> {
     let expected = match most - least {
         _ if (least..=most).contains(&args.len()) => return Ok(()),
         0 => format!("{least} argument{}", if least == 1 { "" } else { "s" }),
         1 => format!("{least} or {most} arguments"),
         _ => format!("{least} to {most} arguments"),
     };
-    Err(format!("'{name}' takes {expected}, found {}", args.len()))
+    Err(format!("'{name}' takes {expected}, found {}", args.len()).into())
 }
 
 /// The arguments of a function that takes `N`.
 pub(super) fn exactly<'e, const N: usize>(
     name: &str,
     args: &[&'e Expr],
-) -> Result<[&'e Expr; N], String> {
+) -> Result<[&'e Expr; N], CompileError> {
     optional::<N, 0>(name, args).map(|(needed, _)| needed)
 }
 
@@ -79,7 +86,7 @@ type Arguments<'e, const N: usize, const M: usize> = ([&'e Expr; N], [Option<&'e
 pub(super) fn optional<'e, const N: usize, const M: usize>(
     name: &str,
     args: &[&'e Expr],
-) -> Result<Arguments<'e, N, M>, String> {
+) -> Result<Arguments<'e, N, M>, CompileError> {
     counted(name, args, N, N + M)?;
     Ok((from_fn(|at| args[at]), from_fn(|at| args.get(N + at).copied())))
 }

@@ -30,6 +30,7 @@ use cortado_types::{ColumnType, Type};
 use sqlparser::ast::{BinaryOperator, Expr, UnaryOperator, Value};
 
 use crate::constant::Constant;
+use crate::error::CompileError;
 use crate::fuel;
 use crate::function::Function;
 use crate::parse::parse_sql;
@@ -47,7 +48,11 @@ pub struct Compiler<'a> {
 /// The parts of expressions that only a query knows: its columns, parameters, aggregates and subqueries.
 pub trait Names {
     /// The node of such a part; `None` leaves the expression to the compiler.
-    fn resolve(&mut self, program: &mut Program, expr: &Expr) -> Result<Option<NodeId>, String>;
+    fn resolve(
+        &mut self,
+        program: &mut Program,
+        expr: &Expr,
+    ) -> Result<Option<NodeId>, CompileError>;
 
     /// The functions that it knows, which an error can suggest.
     fn functions(&self) -> Vec<&'static str> {
@@ -58,7 +63,7 @@ pub trait Names {
     fn failed(&mut self, expr: &Expr);
 }
 
-pub type Compiled = Result<NodeId, String>;
+pub type Compiled = Result<NodeId, CompileError>;
 
 impl Compiler<'_> {
     /// Compiles a condition.
@@ -172,7 +177,8 @@ impl Compiler<'_> {
                     "unknown column '{name}'; the columns of '{}' are: {}",
                     self.table,
                     names.join(", ")
-                ))
+                )
+                .into())
             }
         }
     }
@@ -198,7 +204,7 @@ impl Compiler<'_> {
                 self.newer("null");
                 Ok(self.null(Type::Text))
             }
-            other => Err(format!("{other} is no literal; expected a number or a 'text'")),
+            other => Err(format!("{other} is no literal; expected a number or a 'text'").into()),
         }
     }
 
@@ -233,7 +239,7 @@ impl Compiler<'_> {
                 let op = Op::Arithmetic(Arithmetic::Subtract, zero, node);
                 Ok(self.node(op, ty, &[node], true))
             }
-            _ => Err(format!("'{op}' can't be applied to {:#}", self.ty(node))),
+            _ => Err(format!("'{op}' can't be applied to {:#}", self.ty(node)).into()),
         }
     }
 }

@@ -9,7 +9,7 @@
 
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::thread;
+use std::{io, thread};
 
 /// Enough for every expression: the parser refuses more than 64 levels, and one may take 100 KiB; an operator of a
 /// chain takes less than 20 KiB. Only the pages that are used take memory.
@@ -32,6 +32,23 @@ impl Budget {
     pub const ACCEPTED: Self = Self(u64::MAX);
 }
 
+/// Why parsing or planning has not come to its end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Stopped {
+    /// The budget is spent. That happens on every machine.
+    #[error(
+        "the query is too complex: parsing and planning have a limit of {} million steps; nest fewer calls, join \
+         fewer tables, or store a part with CREATE TABLE",
+        Budget::NEW.0 / 1_000_000
+    )]
+    TooComplex,
+    /// Another attempt may succeed.
+    #[error("the system refuses a thread: {0}")]
+    NoThread(io::ErrorKind),
+    #[error("expressions can't be parsed")]
+    Panicked,
+}
+
 /// Says that the calling thread has [`STACK_BYTES`] beyond its own needs, so that it parses and plans without another one.
 pub fn lend_stack() {
     HAS_STACK.set(true);
@@ -41,13 +58,13 @@ pub fn lend_stack() {
 ///
 /// # Errors
 /// If the budget is spent, the system refuses a thread, or `act` panics.
-pub fn run<T: Send>(budget: Budget, act: impl FnOnce() -> T + Send) -> Result<T, String> {
+pub fn run<T: Send>(budget: Budget, act: impl FnOnce() -> T + Send) -> Result<T, Stopped> {
     let metered = move || {
         LEFT.set(budget.0);
         let outcome = act();
         check().map(|()| outcome)
     };
-    let panicked = |_| "expressions can't be parsed".to_owned();
+    let panicked = |_| Stopped::Panicked;
     if HAS_STACK.replace(false) {
         let outcome = catch_unwind(AssertUnwindSafe(metered));
         LEFT.set(u64::MAX);
@@ -56,7 +73,7 @@ pub fn run<T: Send>(budget: Budget, act: impl FnOnce() -> T + Send) -> Result<T,
     }
     thread::scope(|scope| {
         let thread = thread::Builder::new().stack_size(STACK_BYTES).spawn_scoped(scope, metered);
-        let thread = thread.map_err(|error| format!("the system refuses a thread: {error}"))?;
+        let thread = thread.map_err(|error| Stopped::NoThread(error.kind()))?;
         thread.join().map_err(panicked)?
     })
 }
@@ -72,15 +89,8 @@ pub fn is_spent() -> bool {
 }
 
 /// Fails if the budget is spent.
-pub fn check() -> Result<(), String> {
-    if !is_spent() {
-        return Ok(());
-    }
-    Err(format!(
-        "the query is too complex: parsing and planning have a limit of {} million steps; nest fewer calls, join \
-         fewer tables, or store a part with CREATE TABLE",
-        Budget::NEW.0 / 1_000_000
-    ))
+pub fn check() -> Result<(), Stopped> {
+    if is_spent() { Err(Stopped::TooComplex) } else { Ok(()) }
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use cortado_types::wire::Cell;
 use hashbrown::HashSet;
 use regex::{Regex, RegexBuilder};
 
+use crate::error::CompileError;
 use crate::fuel;
 use crate::function::Function;
 use crate::pattern::Pattern;
@@ -93,7 +94,7 @@ fn folding_steps(pattern: &str) -> usize {
 }
 
 /// Compiles a regular expression, or says what is wrong with it.
-pub(super) fn regex(pattern: &str) -> Result<Regex, String> {
+pub(super) fn regex(pattern: &str) -> Result<Regex, CompileError> {
     fuel::spend(folding_steps(pattern));
     fuel::check()?;
     let within = |bytes: usize| {
@@ -104,11 +105,12 @@ pub(super) fn regex(pattern: &str) -> Result<Regex, String> {
     within(REGEX_BYTES / 16).or_else(|_| within(REGEX_BYTES)).map_err(|error| match error {
         // The lines before the last one repeat the pattern.
         regex::Error::Syntax(message) => {
-            message.lines().last().unwrap_or_default().trim_start_matches("error: ").to_owned()
+            message.lines().last().unwrap_or_default().trim_start_matches("error: ").into()
         }
         _ => format!(
             "it needs more than {} MiB; use fewer repetitions, or [a-z] in place of \\w",
             REGEX_BYTES >> 20
-        ),
+        )
+        .into(),
     })
 }

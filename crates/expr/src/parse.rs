@@ -8,6 +8,7 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
 
 use crate::dialect::{Metered, is_isnull};
+use crate::error::CompileError;
 
 /// Longest expression, in bytes.
 const EXPRESSION_BYTES: usize = 4_096;
@@ -16,9 +17,9 @@ const EXPRESSION_BYTES: usize = 4_096;
 const OPERATORS: usize = 2_048;
 
 /// Parses one expression. Call it within [`crate::fuel::run`].
-pub fn parse_sql(text: &str) -> Result<Expr, String> {
+pub fn parse_sql(text: &str) -> Result<Expr, CompileError> {
     if text.len() > EXPRESSION_BYTES {
-        return Err(format!("expression is longer than {EXPRESSION_BYTES} bytes"));
+        return Err(format!("expression is longer than {EXPRESSION_BYTES} bytes").into());
     }
     let message = |error: ParserError| match error {
         ParserError::TokenizerError(m) | ParserError::ParserError(m) => format!("bad SQL: {m}"),
@@ -29,7 +30,8 @@ pub fn parse_sql(text: &str) -> Result<Expr, String> {
     if operators > OPERATORS {
         return Err(format!(
             "expression has {operators} operators, at most {OPERATORS} can be read"
-        ));
+        )
+        .into());
     }
     let tokens: Vec<_> = tokens.into_iter().map(TokenWithSpan::wrap).collect();
     let dialect = Metered::new(&tokens, Language::V1);
@@ -37,7 +39,9 @@ pub fn parse_sql(text: &str) -> Result<Expr, String> {
     let expr = parser.parse_expr().map_err(message)?;
     match &parser.peek_token_ref().token {
         Token::EOF => Ok(expr),
-        other => Err(format!("bad SQL: expected the end of the expression, found '{other}'")),
+        other => {
+            Err(format!("bad SQL: expected the end of the expression, found '{other}'").into())
+        }
     }
 }
 

@@ -8,6 +8,8 @@ pub(crate) mod time;
 
 use memchr::memmem::Finder;
 
+use crate::error::CompileError;
+
 /// Most characters of a pattern. The time of a search grows with it.
 const CHARACTERS: usize = 256;
 
@@ -35,9 +37,9 @@ enum Piece {
 
 impl Pattern {
     /// Reads a pattern; the character after `escape` stands for itself.
-    pub(crate) fn new(text: &str, escape: Option<char>) -> Result<Self, String> {
+    pub(crate) fn new(text: &str, escape: Option<char>) -> Result<Self, CompileError> {
         if text.chars().count() > CHARACTERS {
-            return Err(format!("a pattern has at most {CHARACTERS} characters"));
+            return Err(format!("a pattern has at most {CHARACTERS} characters").into());
         }
         let mut parts = vec![Part::default()];
         let mut chars = text.chars();

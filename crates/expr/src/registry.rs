@@ -11,6 +11,7 @@ pub(crate) use self::entry::Form;
 use self::entry::{Entry, bound, kernel, syntax};
 use crate::call::exactly;
 use crate::compile::sets;
+use crate::error::CompileError;
 use crate::function::Side::{Both, End, Start};
 use crate::function::{Function, Rounding, Scalar};
 use crate::kernels::{dates, numbers, searches, texts};
@@ -172,9 +173,9 @@ impl From<Scalar> for String {
 }
 
 impl TryFrom<String> for Scalar {
-    type Error = String;
+    type Error = CompileError;
 
-    fn try_from(name: String) -> Result<Self, String> {
-        Self::named(&name).ok_or_else(|| format!("this release has no function '{name}'"))
+    fn try_from(name: String) -> Result<Self, CompileError> {
+        Self::named(&name).ok_or_else(|| format!("this release has no function '{name}'").into())
     }
 }

@@ -3,15 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use cortado_types::{Context, Settings, SqlState, Type};
+use cortado_types::{Context, Settings, Type};
 
 #[derive(Clone, Debug, Default)]
 pub struct Remarks {
     /// What the user may mean otherwise than it is read.
     pub warnings: BTreeSet<String>,
     pub corrections: BTreeSet<Correction>,
-    /// The code of the last error, if the kind of its expression does not tell it.
-    pub code: Option<SqlState>,
     /// By column, the node that computes its timestamps.
     pub times: BTreeMap<usize, usize>,
     /// Those of the text that is being compiled.

@@ -1,5 +1,7 @@
 //! Translates the patterns of `strftime` and of the first language's `to_char` into those of the library that writes times.
 
+use crate::error::CompileError;
+
 /// Longest pattern, in bytes.
 const PATTERN_BYTES: usize = 256;
 
@@ -38,7 +40,7 @@ const FIELDS: [(&str, &str); 24] = [
 ];
 
 /// Translates a pattern such as `%d/%m/%Y`.
-pub(super) fn of_strftime(pattern: &str) -> Result<String, String> {
+pub(super) fn of_strftime(pattern: &str) -> Result<String, CompileError> {
     translate(pattern, |rest| {
         if !rest.starts_with('%') {
             return Ok(None);
@@ -52,7 +54,7 @@ pub(super) fn of_strftime(pattern: &str) -> Result<String, String> {
 }
 
 /// Translates a pattern such as `DD/MM/YYYY`. Letters that stand for themselves are in double quotes.
-pub(super) fn of_to_char(pattern: &str) -> Result<String, String> {
+pub(super) fn of_to_char(pattern: &str) -> Result<String, CompileError> {
     translate(pattern, |rest| {
         if let Some((quoted, _)) = rest.strip_prefix('"').and_then(|rest| rest.split_once('"')) {
             return Ok(Some((quoted.len() + 2, quoted.replace('%', "%%"))));
@@ -107,10 +109,10 @@ pub(super) fn misread_field(pattern: &str) -> Option<&'static str> {
 /// `field` gives the length and the translation of the field at the start of a text, if there is one.
 fn translate(
     pattern: &str,
-    field: impl Fn(&str) -> Result<Option<(usize, String)>, String>,
-) -> Result<String, String> {
+    field: impl Fn(&str) -> Result<Option<(usize, String)>, CompileError>,
+) -> Result<String, CompileError> {
     if pattern.len() > PATTERN_BYTES {
-        return Err(format!("the pattern of a time has at most {PATTERN_BYTES} bytes"));
+        return Err(format!("the pattern of a time has at most {PATTERN_BYTES} bytes").into());
     }
     let (mut rest, mut translated) = (pattern, String::new());
     while let Some(first) = rest.chars().next() {

@@ -7,6 +7,7 @@ use jsonschema::PatternOptions;
 use serde_json::{Value, json};
 
 use crate::document::Documents;
+use crate::error::SchemaError;
 
 /// Steps for all schemas of a set. A step is about a byte of the validators.
 const STEPS: usize = 128 << 20;
@@ -30,7 +31,11 @@ pub(crate) struct Cost {
 
 impl Cost {
     /// Counts a file that is about to be compiled. Fails if the set has become too costly.
-    pub(crate) fn add<'v>(&mut self, file: &'v Value, files: Files<'_, 'v>) -> Result<(), String> {
+    pub(crate) fn add<'v>(
+        &mut self,
+        file: &'v Value,
+        files: Files<'_, 'v>,
+    ) -> Result<(), SchemaError> {
         let (mut open, mut patterns) = (vec![file], Vec::new());
         while let Some(value) = open.pop() {
             let mut checks = 0;
@@ -48,21 +53,17 @@ impl Cost {
         })
     }
 
-    fn spend(&mut self, steps: usize) -> Result<(), String> {
+    fn spend(&mut self, steps: usize) -> Result<(), SchemaError> {
         self.steps += steps;
         self.check()
     }
 
     /// Fails if the set has become too costly.
-    pub(crate) fn check(&self) -> Result<(), String> {
+    pub(crate) fn check(&self) -> Result<(), SchemaError> {
         if self.steps <= STEPS {
             return Ok(());
         }
-        Err(format!(
-            "the schemas are too complex: they have a limit of {} MiB when compiled; use fewer patterns, and maxLength \
-             in place of long repetitions",
-            STEPS >> 20
-        ))
+        Err(SchemaError::SetTooLarge { mib: STEPS >> 20 })
     }
 }
 
@@ -92,13 +93,10 @@ fn count_checks<'v>(
     files: Files<'_, 'v>,
     path: &mut Vec<&'v Value>,
     checks: &mut usize,
-) -> Result<(), String> {
+) -> Result<(), SchemaError> {
     *checks += 1;
     if *checks > SUBSCHEMAS || path.len() > DEPTH {
-        return Err(format!(
-            "the schema is too complex: the limit for one value is {SUBSCHEMAS} subschemas in {DEPTH} levels, with \
-             each use of a $ref"
-        ));
+        return Err(SchemaError::TooManyChecks { subschemas: SUBSCHEMAS, levels: DEPTH });
     }
     if !schema.is_object() || path.iter().any(|outer| std::ptr::eq(*outer, schema)) {
         return Ok(());

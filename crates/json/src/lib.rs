@@ -5,8 +5,10 @@
 
 mod cost;
 mod document;
+mod error;
 mod numbers;
 mod schema;
 
 pub use document::{Document, Node, Plain};
+pub use error::SchemaError;
 pub use schema::{Invalid, REASON_CHARS, Schema, SchemaFiles};

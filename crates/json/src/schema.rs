@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use crate::cost::Cost;
 use crate::document::{Documents, Node};
+use crate::error::SchemaError;
 
 /// Most characters of a reason.
 pub const REASON_CHARS: usize = 300;
@@ -55,11 +56,11 @@ impl SchemaFiles {
     ///
     /// # Errors
     /// If the files are [limited](Self::limited), and the text is no JSON or goes beyond the limit.
-    pub fn admit(&self, text: &str) -> Result<(), String> {
+    pub fn admit(&self, text: &str) -> Result<(), SchemaError> {
         if self.cost.is_some() { self.count(&parse(text)?) } else { Ok(()) }
     }
 
-    fn count(&self, file: &Value) -> Result<(), String> {
+    fn count(&self, file: &Value) -> Result<(), SchemaError> {
         let Some(cost) = &self.cost else { return Ok(()) };
         let files =
             |name: &str| self.files.get(name.trim_start_matches("./")).or_else(|| self.find(name));
@@ -94,8 +95,8 @@ impl Retrieve for SchemaFiles {
     }
 }
 
-fn parse(text: &str) -> Result<Value, String> {
-    serde_json::from_str(text).map_err(|problem| format!("not JSON: {problem}"))
+fn parse(text: &str) -> Result<Value, SchemaError> {
+    serde_json::from_str(text).map_err(|problem| SchemaError::NotJson(problem.to_string()))
 }
 
 impl Schema {
@@ -104,7 +105,7 @@ impl Schema {
     ///
     /// # Errors
     /// If the text is no JSON or no such schema: what is wrong with it.
-    pub fn compile(text: &str) -> Result<Self, String> {
+    pub fn compile(text: &str) -> Result<Self, SchemaError> {
         Self::build(jsonschema::options_for().with_draft(Draft::Draft202012), &parse(text)?)
     }
 
@@ -113,7 +114,7 @@ impl Schema {
     ///
     /// # Errors
     /// Like [`Schema::compile`].
-    pub fn compile_among(text: &str, files: &SchemaFiles) -> Result<Self, String> {
+    pub fn compile_among(text: &str, files: &SchemaFiles) -> Result<Self, SchemaError> {
         let schema = parse(text)?;
         let draft = match Draft::Draft202012.detect(&schema) {
             Draft::Unknown => Draft::Draft202012,
@@ -129,9 +130,9 @@ impl Schema {
         built
     }
 
-    fn build(options: Options<'_>, schema: &Value) -> Result<Self, String> {
+    fn build(options: Options<'_>, schema: &Value) -> Result<Self, SchemaError> {
         let built = options.should_validate_formats(true).build(schema);
-        built.map(Self).map_err(|problem| format!("not a JSON Schema: {problem}"))
+        built.map(Self).map_err(|problem| SchemaError::NotSchema(problem.to_string()))
     }
 
     /// Whether a value of a document is valid. This is faster than [`Schema::validate`], because it keeps no

@@ -1,5 +1,6 @@
 //! The literals and operators of PostgreSQL that the tokenizer cuts in two, or takes for something else.
 
+use cortado_expr::CompileError;
 use cortado_types::SqlState;
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
@@ -11,7 +12,7 @@ pub(crate) fn join_literals(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithS
     let mut joined: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
     for mut next in tokens {
         let span = next.span;
-        let wrong = |why: String| {
+        let wrong = |why: CompileError| {
             SqlError::new(format!("syntax error: {why}"), Place::of(span.start))
                 .coded(SqlState::SYNTAX)
         };
@@ -52,7 +53,7 @@ pub(crate) fn join_literals(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithS
 }
 
 /// Makes a token part of the one before it, if both are one literal.
-fn absorb(last: &mut TokenWithSpan, next: &TokenWithSpan) -> Result<bool, String> {
+fn absorb(last: &mut TokenWithSpan, next: &TokenWithSpan) -> Result<bool, CompileError> {
     match (&mut last.token, &next.token) {
         (Token::Number(digits, _), Token::Word(word))
             if last.span.end == next.span.start
@@ -63,7 +64,11 @@ fn absorb(last: &mut TokenWithSpan, next: &TokenWithSpan) -> Result<bool, String
                 ("0", Some(("b" | "B", rest))) => in_base(rest, 2)?,
                 ("0", Some(("o" | "O", rest))) => in_base(rest, 8)?,
                 ("0", Some(("X", rest))) => in_base(rest, 16)?,
-                _ => return Err(format!("{digits}{word} is no number; write AS before a name")),
+                _ => {
+                    return Err(
+                        format!("{digits}{word} is no number; write AS before a name").into()
+                    );
+                }
             };
         }
         (
@@ -73,7 +78,7 @@ fn absorb(last: &mut TokenWithSpan, next: &TokenWithSpan) -> Result<bool, String
         (Token::EscapedStringLiteral(_), Token::SingleQuotedString(more))
             if more.contains('\\') =>
         {
-            return Err("join texts that have escapes with ||".to_owned());
+            return Err("join texts that have escapes with ||".into());
         }
         (
             Token::SingleQuotedString(text) | Token::EscapedStringLiteral(text),
@@ -158,7 +163,7 @@ fn split_name(before: &mut [TokenWithSpan], operand: &Token) {
     name.value.pop();
 }
 
-fn in_base(digits: &str, base: u32) -> Result<Token, String> {
+fn in_base(digits: &str, base: u32) -> Result<Token, CompileError> {
     let number = u128::from_str_radix(&digits.replace('_', ""), base);
     let number = number.map_err(|_| format!("'{digits}' is no number of base {base}"))?;
     Ok(Token::Number(number.to_string(), false))

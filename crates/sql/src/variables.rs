@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use cortado_expr::CompileError;
 use cortado_types::zoned::TimeZone;
 use cortado_types::{Dialect, Settings};
 
@@ -121,7 +122,7 @@ impl Assigned {
     ///
     /// # Errors
     /// A sentence that says what is expected.
-    pub fn new(name: &str, value: Option<&str>) -> Result<Self, String> {
+    pub fn new(name: &str, value: Option<&str>) -> Result<Self, CompileError> {
         let variable = VARIABLES.iter().find(|of| of.name.eq_ignore_ascii_case(name));
         let Variable { name, default, check } = variable.ok_or_else(|| format!("the setting '{name}' is not supported; SHOW ALL lists statement_timeout and the others"))?;
         let value = value

@@ -1,5 +1,6 @@
 //! What `CREATE STREAM` and `ALTER STREAM` make: a plan, and the files of a schema set. And the way back.
 
+use cortado_engine::CompileError;
 use cortado_engine::sql::{NewStream, Parameter, Setting, StreamChange, StreamColumn, quoted};
 use cortado_engine::view::EventColumn;
 use cortado_protocol::stream::SchemaFile;
@@ -36,7 +37,7 @@ struct Written<'w> {
 ///
 /// # Errors
 /// A sentence that says what is wrong with the statement.
-pub fn plan_of(new: &NewStream) -> Result<String, String> {
+pub fn plan_of(new: &NewStream) -> Result<String, CompileError> {
     let (mut stream, mut time) = (Table::new(), Table::new());
     for Setting { key, value, .. } in &new.options {
         let (table, name, value) = match key.as_str() {
@@ -45,21 +46,22 @@ pub fn plan_of(new: &NewStream) -> Result<String, String> {
             "time.zone" | "zone" => (&mut time, "zone", text(key, value)?),
             "time.arrival" | "arrival" => match value {
                 Parameter::Bool(arrival) => (&mut time, "arrival", Value::Boolean(*arrival)),
-                _ => return Err(format!("the option '{key}' is true or false")),
+                _ => return Err(format!("the option '{key}' is true or false").into()),
             },
             "id" if new.primary_key.is_empty() && *value == Parameter::Bool(false) => continue,
-            "id" => return Err("name the columns of the id in PRIMARY KEY (…)".to_owned()),
+            "id" => return Err("name the columns of the id in PRIMARY KEY (…)".into()),
             key if TEXTS.contains(&key) => (&mut stream, key, text(key, value)?),
             key if SIZES.contains(&key) => (&mut stream, key, size(key, value)?.into()),
             _ => {
                 let known = [&TEXTS[..], &SIZES].concat().join(", ");
                 return Err(format!(
                     "a stream has no option '{key}': expected time, arrival, {known}"
-                ));
+                )
+                .into());
             }
         };
         if table.insert(name.to_owned(), value).is_some() {
-            return Err(format!("the option '{key}' is given twice"));
+            return Err(format!("the option '{key}' is given twice").into());
         }
     }
     let columns: Vec<_> = new.columns.iter().map(table_of).collect();
@@ -67,7 +69,7 @@ pub fn plan_of(new: &NewStream) -> Result<String, String> {
         name.clone_from(&columns[place_of(&columns, name)?].name);
     } else if time.get("arrival") != Some(&Value::Boolean(true)) {
         return Err("the stream needs the time of its events: add WITH (time = 'COLUMN') for a timestamp column, \
-                    and arrival = true if that column is to get the time of arrival".to_owned());
+                    and arrival = true if that column is to get the time of arrival".into());
     }
     let id = if new.primary_key.is_empty() { false.into() } else { new.primary_key.clone().into() };
     stream.extend([("id".to_owned(), id), ("time".to_owned(), Value::Table(time))]);
@@ -150,9 +152,9 @@ pub fn alter(
     change: &StreamChange,
     views: &[(&str, &[EventColumn])],
     horizon_from_ms: i64,
-) -> Result<Vec<SchemaFile>, String> {
+) -> Result<Vec<SchemaFile>, CompileError> {
     if !plan.has_columns() {
-        return Err("the stream has no columns: its plan counts in [[windows]]".to_owned());
+        return Err("the stream has no columns: its plan counts in [[windows]]".into());
     }
     let old = plan.columns_in(files)?;
     let mut file = old.to_file();
@@ -163,7 +165,9 @@ pub fn alter(
             let dropped = tables.remove(place_of(tables, name)?);
             let path = dropped.path.unwrap_or(dropped.name);
             if plan.id_fields().iter().any(|field| field.name() == path) {
-                return Err(format!("the column '{name}' is in the primary key, and must stay"));
+                return Err(
+                    format!("the column '{name}' is in the primary key, and must stay").into()
+                );
             }
         }
         StreamChange::Retype { column, ty, format, zone } => {
@@ -190,7 +194,8 @@ pub fn alter(
                         return Err(format!(
                             "the option '{key}' can't change; quota_bytes, {} can",
                             CHANGING.join(", ")
-                        ));
+                        )
+                        .into());
                     }
                 };
                 let changed = file.options.get_or_insert_default();
@@ -216,7 +221,7 @@ pub fn alter(
                 "the view '{view}' reads the column '{}': first replace the view by one that does not, with CREATE OR \
                  REPLACE MATERIALIZED VIEW, or drop it",
                 lost.name
-            ));
+            ).into());
         }
     }
     let schemas = files.iter().filter(|file| file.name != SchemaSet::COLUMNS_FILE).cloned();
@@ -229,25 +234,27 @@ fn table_of(column: &StreamColumn) -> ColumnTable {
     ColumnTable { name, ty, path, required: not_null, format, zone }
 }
 
-fn place_of(columns: &[ColumnTable], name: &str) -> Result<usize, String> {
+fn place_of(columns: &[ColumnTable], name: &str) -> Result<usize, CompileError> {
     columns.iter().position(|column| column.name.eq_ignore_ascii_case(name)).ok_or_else(|| {
         let names: Vec<_> = columns.iter().map(|column| column.name.as_str()).collect();
-        format!("the stream has no column '{name}': it has {}", names.join(", "))
+        format!("the stream has no column '{name}': it has {}", names.join(", ")).into()
     })
 }
 
-fn text(key: &str, value: &Parameter) -> Result<Value, String> {
+fn text(key: &str, value: &Parameter) -> Result<Value, CompileError> {
     match value {
         Parameter::Text(text) => Ok(text.as_str().into()),
-        _ => Err(format!("the option '{key}' is a text in single quotes")),
+        _ => Err(format!("the option '{key}' is a text in single quotes").into()),
     }
 }
 
-fn size(key: &str, value: &Parameter) -> Result<i64, String> {
+fn size(key: &str, value: &Parameter) -> Result<i64, CompileError> {
     let bytes = match value {
         Parameter::Number(digits) | Parameter::Text(digits) => digits.replace('_', "").parse().ok(),
         _ => None,
     };
     let bytes = bytes.filter(|bytes| *bytes > 0);
-    bytes.ok_or_else(|| format!("the option '{key}' is a number of bytes, such as 1000000000"))
+    bytes.ok_or_else(|| {
+        format!("the option '{key}' is a number of bytes, such as 1000000000").into()
+    })
 }

@@ -1,5 +1,6 @@
 //! Decodes stored events into the engine's columns.
 
+use cortado_engine::CompileError;
 use cortado_engine::view::{EventChunk, EventColumn, EventRows, Value, ValueReader};
 use cortado_engine::{DeltaError, Type};
 use cortado_json::{Document, Node};
@@ -98,7 +99,7 @@ impl<'c> Decoder<'c> {
     ///
     /// # Errors
     /// If the stream lacks one of them, or can't read it with the wanted type.
-    pub fn new(columns: &'c Columns, wanted: &[EventColumn]) -> Result<Self, String> {
+    pub fn new(columns: &'c Columns, wanted: &[EventColumn]) -> Result<Self, CompileError> {
         let input = |wanted: &EventColumn| {
             let is_time = columns.time() == Some(&wanted.name);
             let marked = wanted.name.strip_prefix(MARKER).and_then(|name| columns.get(name));
@@ -120,7 +121,7 @@ impl<'c> Decoder<'c> {
             .iter()
             .filter(|of| place(of).is_none())
             .map(input)
-            .collect::<Result<_, String>>()?;
+            .collect::<Result<_, CompileError>>()?;
         let (hidden, rows) = (wanted.iter().filter_map(place).collect(), EventRows::new(&wanted));
         Ok(Self { inputs, hidden, rows, misfits: Vec::new(), spare: Document::exact() })
     }

@@ -30,10 +30,39 @@ enum Place {
     Below(String),
 }
 
-impl FromStr for Destination {
-    type Err = String;
+/// A text that is no entry of the list.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "'{0}' is no destination: expected hooks.example.com, *.example.com, 10.1.2.3:8080 or 10.0.0.0/8"
+)]
+pub struct InvalidDestination(String);
 
-    fn from_str(text: &str) -> Result<Self, String> {
+/// Why a webhook may not go to a host. The text says who can allow it, and does not name the host's address.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Forbidden {
+    /// The address is not public, and no admin has named it.
+    #[error(
+        "{host} is a loopback, private or link-local address, which only an admin's plan may name; an operator can list \
+         its network in webhook_allow"
+    )]
+    NotPublic {
+        /// The host as the webhook names it.
+        host: String,
+    },
+    /// The operator's list lacks it.
+    #[error("{host}:{port} is not in webhook_allow of the nodes: ask their operator")]
+    NotListed {
+        /// The host as the webhook names it.
+        host: String,
+        /// Its port.
+        port: u16,
+    },
+}
+
+impl FromStr for Destination {
+    type Err = InvalidDestination;
+
+    fn from_str(text: &str) -> Result<Self, InvalidDestination> {
         let network = |network: IpNet, port| Ok(Self { place: Place::Network(network), port });
         if let Ok(address) = text.parse::<SocketAddr>() {
             return network(address.ip().into(), Some(address.port()));
@@ -47,10 +76,7 @@ impl FromStr for Destination {
         let name = normal(host.strip_prefix("*.").unwrap_or(host));
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
         if name.is_empty() || !name.bytes().all(is_plain) {
-            return Err(format!(
-                "'{text}' is no destination: expected hooks.example.com, *.example.com, 10.1.2.3:8080 or \
-                 10.0.0.0/8"
-            ));
+            return Err(InvalidDestination(text.to_owned()));
         }
         let place = if host.starts_with('*') {
             Place::Below(format!(".{name}"))
@@ -62,9 +88,9 @@ impl FromStr for Destination {
 }
 
 impl TryFrom<String> for Destination {
-    type Error = String;
+    type Error = InvalidDestination;
 
-    fn try_from(text: String) -> Result<Self, String> {
+    fn try_from(text: String) -> Result<Self, InvalidDestination> {
         text.parse()
     }
 }
@@ -80,8 +106,8 @@ impl Destinations {
     /// started the stream.
     ///
     /// # Errors
-    /// A sentence that says who can allow it. It does not name the address.
-    pub fn check(&self, host: &str, address: SocketAddr, is_admins: bool) -> Result<(), String> {
+    /// If the webhook may not go there.
+    pub fn check(&self, host: &str, address: SocketAddr, is_admins: bool) -> Result<(), Forbidden> {
         let ip = address.ip().to_canonical();
         let mut places = self.places(address.port());
         if places.any(|place| matches!(place, Place::Network(network) if network.contains(&ip))) {
@@ -91,17 +117,19 @@ impl Destinations {
         if is_admins || is_public(ip) {
             return Ok(());
         }
-        Err(format!(
-            "{host} is a loopback, private or link-local address, which only an admin's plan may name; an \
-             operator can list its network in webhook_allow"
-        ))
+        Err(Forbidden::NotPublic { host: host.to_owned() })
     }
 
     /// Checks a host as far as that is possible without resolving its name.
     ///
     /// # Errors
     /// Like [`Destinations::check`].
-    pub fn check_unresolved(&self, host: &str, port: u16, is_admins: bool) -> Result<(), String> {
+    pub fn check_unresolved(
+        &self,
+        host: &str,
+        port: u16,
+        is_admins: bool,
+    ) -> Result<(), Forbidden> {
         let has_networks = self.places(port).any(|place| matches!(place, Place::Network(_)));
         match host.parse::<IpAddr>() {
             Ok(ip) => self.check(host, (ip, port).into(), is_admins),
@@ -114,7 +142,7 @@ impl Destinations {
     }
 
     /// Checks that the list names a host, if there is a list.
-    fn check_name(&self, host: &str, port: u16) -> Result<(), String> {
+    fn check_name(&self, host: &str, port: u16) -> Result<(), Forbidden> {
         let name = normal(host);
         let names = |place: &Place| match place {
             Place::Host(allowed) => name == *allowed,
@@ -124,7 +152,7 @@ impl Destinations {
         if self.0.is_none() || self.places(port).any(names) {
             return Ok(());
         }
-        Err(format!("{host}:{port} is not in webhook_allow of the nodes: ask their operator"))
+        Err(Forbidden::NotListed { host: host.to_owned(), port })
     }
 
     fn places(&self, port: u16) -> impl Iterator<Item = &Place> {

@@ -68,7 +68,7 @@ pub use defect::Defect;
 pub use delivery::{failed_row, for_readers, key_of, key_of_view};
 pub use delta::block::ReadBytes;
 pub use delta::{delta_identity, events_of_part, stored_events};
-pub use destinations::{Destination, Destinations};
+pub use destinations::{Destination, Destinations, Forbidden, InvalidDestination};
 pub use fence::Fence;
 pub use fold::{Deltas, Worker};
 pub use glance::{Claimed, glance};

@@ -21,6 +21,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+use cortado_engine::CompileError;
 use cortado_protocol::Rules;
 
 use check::{
@@ -145,12 +146,12 @@ impl StreamPlan {
         })?;
         let Document { name, stream, schemas, columns, windows, rollups, alerts, audit, webhooks } =
             document;
-        let place = |span: Range<usize>| move |message: String| at(span.start, message);
+        let place = |span: Range<usize>| move |error: CompileError| at(span.start, error.message);
         let here = place(stream.span());
         let stream = stream.into_inner();
         let has_columns = !columns.is_empty();
         if rules == Rules::V1 && (has_columns || stream.quota_bytes.is_some()) {
-            return Err(here(identity::needs_upgrade("a stream with columns or a quota")));
+            return Err(here(identity::needs_upgrade("a stream with columns or a quota").into()));
         }
         let column = |table: toml::Spanned<ColumnTable>| {
             let here = place(table.span());
@@ -164,7 +165,7 @@ impl StreamPlan {
         let columns = Columns::new(columns, time_column).map_err(here)?;
         columns.check_rules(rules).map_err(here)?;
         let events_at = stream.events_at.as_deref().map(|name| match rules {
-            Rules::V1 => Err(identity::needs_upgrade("'events_at'")),
+            Rules::V1 => Err(identity::needs_upgrade("'events_at'").into()),
             _ => Field::parse(name),
         });
         let events_at = events_at.transpose().map_err(here)?;

@@ -64,7 +64,7 @@ pub fn scan_slot(
     deltas: &dyn Fn(VisitDelta<'_>) -> Result<(), FinalError>,
     emit: &mut dyn FnMut(EventChunk) -> Result<(), FinalError>,
 ) -> Result<(), FinalError> {
-    let mut decoder = Decoder::new(scan.columns, scan.wanted).map_err(FinalError::Query)?;
+    let mut decoder = Decoder::new(scan.columns, scan.wanted)?;
     let repeats = repeats(scan, deltas)?;
     deltas(&mut |batch, delta| {
         scan.scratch.between()?;
@@ -155,8 +155,7 @@ fn decode(
     wanted: &[EventColumn],
     rows: &[u32],
 ) -> Result<EventChunk, FinalError> {
-    let (mut decoder, mut rows) =
-        (Decoder::new(scan.columns, wanted).map_err(FinalError::Query)?, rows.iter().peekable());
+    let (mut decoder, mut rows) = (Decoder::new(scan.columns, wanted)?, rows.iter().peekable());
     events.for_each_of(facts, |fact, line| match rows.next_if_eq(&&fact.position) {
         Some(_) => decoder.push_fact(0, fact, line),
         None => Ok(()),

@@ -84,15 +84,10 @@ impl SchemaSet {
         let fits =
             |columns: &Columns| plan.has_columns() && columns.time() == plan.columns().time();
         if !set.columns.as_ref().is_none_or(fits) {
-            return Err(error(
-                Self::COLUMNS_FILE,
-                "these are the columns of another stream".into(),
-            ));
+            return Err(error(Self::COLUMNS_FILE, "these are the columns of another stream"));
         }
         match plan.envelope().filter(|name| !set.schemas.contains_key(*name)) {
-            Some(name) => {
-                Err(error(name, "the plan names it as the envelope: it is missing".into()))
-            }
+            Some(name) => Err(error(name, "the plan names it as the envelope: it is missing")),
             None => Ok(set),
         }
     }
@@ -125,7 +120,7 @@ impl SchemaSet {
             };
             let schema = schema.map_err(|message| error(name, message))?;
             if set.schemas.insert(name.clone(), schema).is_some() {
-                return Err(error(name, "there are two files of this name".to_owned()));
+                return Err(error(name, "there are two files of this name"));
             }
         }
         Ok(set)
@@ -195,8 +190,8 @@ impl SchemaSet {
     }
 }
 
-fn error(file: &str, message: String) -> SchemaError {
-    SchemaError { file: file.to_owned(), message }
+fn error(file: &str, message: impl ToString) -> SchemaError {
+    SchemaError { file: file.to_owned(), message: message.to_string() }
 }
 
 /// The name of the schema file of an event's payload.

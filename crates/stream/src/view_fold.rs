@@ -58,7 +58,7 @@ pub fn fold_views(
             read.push(input.clone());
         }
     }
-    let decoder = Decoder::new(columns, &read).map_err(FinalError::Query)?;
+    let decoder = Decoder::new(columns, &read)?;
     let folders = views.iter().map(|view| folder_of(view, columns)).collect();
     let reads_spelling = read
         .iter()

@@ -3,6 +3,7 @@
 use jiff::tz::TimeZone;
 
 use crate::calendar::{self, NANOS_PER_DAY};
+use crate::column_type::Type;
 use crate::decimal::{self, MAX_DIGITS};
 use crate::instant::{self, Clock, Days};
 use crate::number::Spelling;
@@ -56,20 +57,47 @@ const MONTHS: [&[u8]; 12] = [
     b"november",
     b"december",
 ];
-/// Why a zone is refused.
-pub const ONLY_LOCAL_TIMES: &str = "only a timestamp that is no Unix time has a zone";
 /// Longest pattern, in bytes.
 const PATTERN_BYTES: usize = 100;
 const DIRECTIVES: &str = "%Y %y %m %b %B %d %H %I %p %M %S %f %z %F %T %R %%";
 
+/// Why values can't be read with a type, a format and a zone.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum FormatError {
+    #[error("a format has at most {PATTERN_BYTES} bytes")]
+    TooLong,
+    #[error("'{0}' has a directive that is not known; expected {DIRECTIVES}")]
+    UnknownDirective(String),
+    #[error(
+        "'{0}' does not give a day; expected unix, unix_ms, or a pattern with year, month and day such as \
+         '%d/%m/%Y %H:%M'"
+    )]
+    NoDay(String),
+    #[error("'{0}' gives a time of day; expected the format of a date")]
+    TimeInDate(String),
+    #[error("'{0}' needs both %I and %p, or %H")]
+    HalfDay(String),
+    #[error("'{0}' is no time zone; expected a name such as 'Europe/Madrid'")]
+    UnknownZone(String),
+    #[error("only a timestamp that is no Unix time has a zone")]
+    ZoneWithoutLocalTime,
+    #[error(
+        "'{0}' is no type of a stream's column; expected int, numeric, decimal(DIGITS, SCALE), double, boolean, uuid, \
+         text, jsonb, date or timestamp"
+    )]
+    UnknownType(String),
+    #[error("a column of type {0:#} has no format")]
+    FormatWithoutTime(Type),
+}
+
 impl TimeFormat {
     /// Reads the format of a column of times or, with `date`, of days.
-    pub fn parse(text: &str, date: bool) -> Result<Self, String> {
+    pub fn parse(text: &str, date: bool) -> Result<Self, FormatError> {
         match text {
             "unix" => return Ok(Self::Unix { scale: 0 }),
             "unix_ms" => return Ok(Self::Unix { scale: 3 }),
             _ if text.len() > PATTERN_BYTES => {
-                return Err(format!("a format has at most {PATTERN_BYTES} bytes"));
+                return Err(FormatError::TooLong);
             }
             _ => {}
         }
@@ -77,9 +105,8 @@ impl TimeFormat {
         let mut bytes = text.bytes();
         while let Some(byte) = bytes.next() {
             match byte {
-                b'%' => directive(bytes.next(), &mut items).ok_or_else(|| {
-                    format!("'{text}' has a directive that is not known; expected {DIRECTIVES}")
-                })?,
+                b'%' => directive(bytes.next(), &mut items)
+                    .ok_or_else(|| FormatError::UnknownDirective(text.to_owned()))?,
                 b' ' => items.push(Item::Blank),
                 byte => items.push(Item::Byte(byte)),
             }
@@ -87,29 +114,24 @@ impl TimeFormat {
         let has = |any: &[Item]| items.iter().any(|item| any.contains(item));
         let day = has(&[Item::Year, Item::ShortYear]) && has(&[Item::Month, Item::MonthName]);
         if !day || !has(&[Item::Day]) {
-            return Err(format!(
-                "'{text}' does not give a day; expected unix, unix_ms, or a pattern with year, month and \
-                 day such as '%d/%m/%Y %H:%M'"
-            ));
+            return Err(FormatError::NoDay(text.to_owned()));
         }
         let clock = [Item::Hour, Item::HalfDayHour, Item::Minute, Item::Second, Item::Offset];
         if date && has(&clock) {
-            return Err(format!("'{text}' gives a time of day; expected the format of a date"));
+            return Err(FormatError::TimeInDate(text.to_owned()));
         }
         if has(&[Item::HalfDayHour]) != has(&[Item::Noon]) {
-            return Err(format!("'{text}' needs both %I and %p, or %H"));
+            return Err(FormatError::HalfDay(text.to_owned()));
         }
         Ok(Self::Pattern(items))
     }
 
     /// The zone with this name, for times of this format.
-    pub fn zone(&self, name: &str) -> Result<TimeZone, String> {
+    pub fn zone(&self, name: &str) -> Result<TimeZone, FormatError> {
         if matches!(self, Self::Unix { .. }) {
-            return Err(ONLY_LOCAL_TIMES.to_owned());
+            return Err(FormatError::ZoneWithoutLocalTime);
         }
-        TimeZone::get(name).map_err(|_| {
-            format!("'{name}' is no time zone; expected a name such as 'Europe/Madrid'")
-        })
+        TimeZone::get(name).map_err(|_| FormatError::UnknownZone(name.to_owned()))
     }
 
     /// Reads a time; `days` remembers the day of the field before. A time without an offset is one of

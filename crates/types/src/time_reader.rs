@@ -3,6 +3,7 @@
 use jiff::tz::TimeZone;
 
 use crate::instant::{self, Days};
+use crate::time_format::FormatError;
 use crate::time_format::TimeFormat;
 
 /// A format of times, and the zone of those without an offset.
@@ -17,7 +18,7 @@ impl TimeReader {
     ///
     /// # Errors
     /// A sentence that says what is wrong with them.
-    pub fn new(format: Option<&str>, zone: Option<&str>) -> Result<Self, String> {
+    pub fn new(format: Option<&str>, zone: Option<&str>) -> Result<Self, FormatError> {
         let format = format.map_or(Ok(TimeFormat::Iso), |text| TimeFormat::parse(text, false))?;
         let zone = zone.map(|name| format.zone(name)).transpose()?;
         Ok(Self { format, zone })

@@ -6,7 +6,7 @@ use crate::column_type::{ColumnType, MAX_SCALE, Type};
 use crate::instant::Days;
 use crate::number::Spelling;
 use crate::numeric::Numeric;
-use crate::time_format::{ONLY_LOCAL_TIMES, TimeFormat};
+use crate::time_format::{FormatError, TimeFormat};
 use crate::value::Value;
 use crate::wire::check_text;
 use crate::{decimal, float};
@@ -26,7 +26,11 @@ impl ValueReader {
     ///
     /// # Errors
     /// A sentence that says what is wrong with them.
-    pub fn new(spelling: &str, format: Option<&str>, zone: Option<&str>) -> Result<Self, String> {
+    pub fn new(
+        spelling: &str,
+        format: Option<&str>,
+        zone: Option<&str>,
+    ) -> Result<Self, FormatError> {
         let Some((ColumnType { ty, nullable: false }, digits)) = ColumnType::parse(spelling)
             .filter(|(of, _)| !of.ty.is_numeric() || spelling == "numeric")
             .or_else(|| {
@@ -34,20 +38,17 @@ impl ValueReader {
                     .then_some((ColumnType { ty: Type::Json, nullable: false }, None))
             })
         else {
-            return Err(format!(
-                "'{spelling}' is no type of a stream's column; expected int, numeric, decimal(DIGITS, SCALE), double, \
-                 boolean, uuid, text, jsonb, date or timestamp"
-            ));
+            return Err(FormatError::UnknownType(spelling.to_owned()));
         };
         let format = match (format, ty) {
             (None, _) => TimeFormat::Iso,
             (Some(format), Type::Date | Type::Timestamp) => {
                 TimeFormat::parse(format, ty == Type::Date)?
             }
-            (Some(_), _) => return Err(format!("a column of type {ty:#} has no format")),
+            (Some(_), _) => return Err(FormatError::FormatWithoutTime(ty)),
         };
         if zone.is_some() && ty != Type::Timestamp {
-            return Err(ONLY_LOCAL_TIMES.to_owned());
+            return Err(FormatError::ZoneWithoutLocalTime);
         }
         let zone = zone.map(|name| format.zone(name)).transpose()?;
         Ok(Self { ty, digits: digits.unwrap_or(MAX_SCALE), format, zone })

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use cortado_exec::dataflow::{Dataflow, Scan, Source};
 use cortado_exec::fold::Grouping;
 use cortado_exec::lower::{Mapped, lower};
+use cortado_expr::CompileError;
 use cortado_expr::Program;
 use cortado_formats::schema::TableSchema;
 use cortado_logical::{Logical, Relation, StoredTable, StreamTable, Table, Upload, ViewTable};
@@ -83,7 +84,7 @@ impl Compiled {
         mut self,
         tables: &[TableSchema],
         mut plan: Logical,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, CompileError> {
         for output in &plan.outputs {
             let ty = |column| ColumnType { ty: plan.scalars.column_type(column), nullable: true };
             let columns =
@@ -145,7 +146,7 @@ impl Compiled {
 pub(super) fn check_output<'t>(
     name: &str,
     mut taken: impl Iterator<Item = &'t str>,
-) -> Result<(), String> {
+) -> Result<(), CompileError> {
     let plain = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-');
     let problem =
         if name.is_empty() || name.len() > 100 || name.starts_with('.') || !name.bytes().all(plain)
@@ -158,5 +159,5 @@ pub(super) fn check_output<'t>(
         } else {
             return Ok(());
         };
-    Err(format!("'{name}' {problem}"))
+    Err(format!("'{name}' {problem}").into())
 }

@@ -1,5 +1,6 @@
 //! Makes the logical plan of the queries of a TOML plan.
 
+use cortado_expr::CompileError;
 use cortado_expr::Program;
 use cortado_formats::schema::TableSchema;
 use cortado_logical::{
@@ -14,7 +15,7 @@ pub(super) fn complete(
     mut compiled: Compiled,
     tables: &[TableSchema],
     queries: &[Query],
-) -> Result<Compiled, String> {
+) -> Result<Compiled, CompileError> {
     let havings = queries.iter().filter_map(|query| Some(&query.having.as_ref()?.program));
     compiled.needs_rules_2 =
         compiled.programs.iter().chain(havings).find_map(Program::needs_rules_2).map(str::to_owned);

@@ -1,5 +1,6 @@
 //! The state of the parser while it reads the queries of a plan.
 
+use cortado_expr::CompileError;
 use cortado_expr::{Compiler, Program};
 use cortado_formats::schema::TableSchema;
 use cortado_formats::schema::document::Source;
@@ -24,8 +25,8 @@ pub(super) type Columns = Vec<(String, ColumnType)>;
 pub(super) fn with_names<T>(
     compiler: &mut Compiler<'_>,
     text: &str,
-    compile: impl Fn(&mut Compiler<'_>, &str) -> Result<T, String>,
-) -> Result<T, String> {
+    compile: impl Fn(&mut Compiler<'_>, &str) -> Result<T, CompileError>,
+) -> Result<T, CompileError> {
     compile(compiler, text).or_else(|error| {
         let quoted = names::quoted(text, compiler.columns.iter().map(|(name, _)| name.as_str()));
         compile(compiler, &quoted.ok_or(error)?)

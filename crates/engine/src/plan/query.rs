@@ -1,5 +1,6 @@
 //! Parses the queries of a plan.
 
+use cortado_expr::CompileError;
 use cortado_expr::{Aggregate, Compiler, NodeId, Outcome, Program, parse_aggregate};
 use cortado_formats::schema::document::{Located, Source, Table, Value};
 use cortado_formats::schema::{PlanError, TableSchema};
@@ -44,7 +45,7 @@ impl<'a> QueryParser<'a> {
         &mut self,
         table: usize,
         text: &Located,
-        compile: impl Fn(&mut Compiler<'_>, &str) -> Result<T, String>,
+        compile: impl Fn(&mut Compiler<'_>, &str) -> Result<T, CompileError>,
     ) -> Result<T, PlanError> {
         let schema = &self.tables[table];
         let columns: Columns =

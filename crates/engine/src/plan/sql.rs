@@ -1,5 +1,6 @@
 //! Plans of SQL. Their text is JSON with the queries and with what they name, and each node plans them again.
 
+use cortado_expr::CompileError;
 use cortado_expr::fuel::{self, Budget};
 use cortado_expr::{Aggregate, AggregateKind};
 use cortado_logical::{Logical, Output, Relation, SortKey, Table, Upload};
@@ -64,9 +65,9 @@ pub(crate) fn write(
     Ok((planned, text))
 }
 
-pub(super) fn read(text: &str, budget: Budget) -> Result<Planned, String> {
+pub(super) fn read(text: &str, budget: Budget) -> Result<Planned, CompileError> {
     if text.len() > TEXT_BYTES {
-        return Err(format!("a plan of SQL has at most {TEXT_BYTES} bytes"));
+        return Err(format!("a plan of SQL has at most {TEXT_BYTES} bytes").into());
     }
     let Text { sql, name, work, catalog } =
         serde_json::from_str(text).map_err(|error| error.to_string())?;
@@ -83,7 +84,7 @@ pub fn work_in(text: &str) -> Option<Work> {
     serde_json::from_str(text).ok().map(|Text { work, .. }| work)
 }
 
-fn wrong(message: String) -> Unprepared {
+fn wrong(message: impl ToString) -> Unprepared {
     SqlError::new(message, None).into()
 }
 

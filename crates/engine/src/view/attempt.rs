@@ -109,7 +109,7 @@ impl<'v> Attempt<'v> {
             (_, [input]) => {
                 return self.make(input, events).and_then(|input| self.step(does, input));
             }
-            _ => return Err(FinalError::Spec(lost_column())),
+            _ => return Err(FinalError::Spec(lost_column().message)),
         }
         Ok(Made { chunks, event: None })
     }
@@ -189,7 +189,7 @@ impl<'v> Attempt<'v> {
     }
 
     fn apply(&mut self, does: &Does, chunk: &Chunk, emit: Emit<'_>) -> Result<(), FinalError> {
-        let lost = || FinalError::Spec(lost_column());
+        let lost = || FinalError::Spec(lost_column().message);
         match does {
             _ if chunk.rows == 0 => Ok(()),
             Does::Pick(_, kept) => emit(chunk.pick(kept)),

@@ -6,6 +6,7 @@
 use cortado_exec::fold::Grouping;
 use cortado_exec::lower::lost_column;
 use cortado_exec::operators::expressions::Expressions;
+use cortado_expr::CompileError;
 use cortado_expr::{Aggregate, NodeId};
 use cortado_logical::{ColumnId, Logical, Output, Relation, Scalars, Table};
 use cortado_protocol::Rules;
@@ -43,7 +44,7 @@ pub(super) struct Halves {
 }
 
 /// The error for a query that no view can maintain.
-pub(super) fn refusal(message: String, query: &Query) -> Unprepared {
+pub(super) fn refusal(message: impl ToString, query: &Query) -> Unprepared {
     SqlError::new(message, query.place).coded(SqlState::UNSUPPORTED).into()
 }
 
@@ -62,7 +63,7 @@ impl BoundView {
         }
     }
 
-    fn of(Logical { mut scalars, tables, mut outputs, .. }: Logical) -> Result<Self, String> {
+    fn of(Logical { mut scalars, tables, mut outputs, .. }: Logical) -> Result<Self, CompileError> {
         let output = outputs.pop().ok_or_else(lost_column)?;
         let (place, stream) = rules::stream_of(&tables)?;
         let field =
@@ -92,15 +93,15 @@ impl BoundView {
     }
 
     /// Reads a plan that a binder has made. It does not check the plan.
-    pub(super) fn from_json(json: &str) -> Result<Self, String> {
+    pub(super) fn from_json(json: &str) -> Result<Self, CompileError> {
         let mut reader = serde_json::Deserializer::from_str(json);
         reader.disable_recursion_limit();
         Self::deserialize(&mut reader)
-            .map_err(|error| format!("the view's plan can't be read: {error}"))
+            .map_err(|error| format!("the view's plan can't be read: {error}").into())
     }
 
     /// What its scans read.
-    pub(super) fn tables(&self, catalog: &Catalog) -> Result<Vec<Table>, String> {
+    pub(super) fn tables(&self, catalog: &Catalog) -> Result<Vec<Table>, CompileError> {
         let table = |name| {
             let stream = || catalog.streams.get(name).cloned().map(Table::Stream);
             catalog
@@ -116,7 +117,7 @@ impl BoundView {
 }
 
 impl Halves {
-    fn of(output: Output, scalars: &mut Scalars) -> Result<Self, String> {
+    fn of(output: Output, scalars: &mut Scalars) -> Result<Self, CompileError> {
         let Output { mut relation, select, offset, limit, .. } = output;
         rules::check_limit(offset, limit)?;
         let mut results: Vec<_> = select.iter().map(|(_, column)| scalars.read(*column)).collect();
@@ -141,7 +142,7 @@ impl Halves {
             };
         }
         let Relation::Aggregate { input, keys, mut aggregates } = relation else {
-            return Err(rules::not_on_top(&relation));
+            return Err(rules::not_on_top(&relation).into());
         };
         let read = scalars.columns_of(results.iter().chain(&having).copied());
         aggregates.retain(|(id, _)| read.contains(id));
@@ -166,19 +167,19 @@ impl Halves {
     }
 
     /// For each key, its place among the results.
-    pub(super) fn selected_keys(&self, scalars: &Scalars) -> Result<Vec<usize>, String> {
+    pub(super) fn selected_keys(&self, scalars: &Scalars) -> Result<Vec<usize>, CompileError> {
         let place = |(id, key): &(ColumnId, NodeId)| {
             let is_key = |node: &NodeId| node == key || scalars.as_column(*node) == Some(*id);
             self.results.iter().position(is_key).ok_or_else(|| {
                 let key = scalars.program.shown(*key, &|column| scalars.name(column));
-                format!("the view groups by {key} but does not select it, so its rows can't be told apart; select it")
+                format!("the view groups by {key} but does not select it, so its rows can't be told apart; select it").into()
             })
         };
         self.keys.iter().map(place).collect()
     }
 
     /// The selected expressions and the conditions, over the keys and aggregates.
-    pub(super) fn results(&self, scalars: &Scalars) -> Result<[Expressions; 2], String> {
+    pub(super) fn results(&self, scalars: &Scalars) -> Result<[Expressions; 2], CompileError> {
         let groups =
             self.keys.iter().map(|(id, _)| *id).chain(self.aggregates.iter().map(|(id, _)| *id));
         let groups = Vec::from_iter(groups);
@@ -191,7 +192,7 @@ impl Halves {
     pub(super) fn into_rows(
         self,
         scalars: &mut Scalars,
-    ) -> Result<(Relation, Expressions, Grouping), String> {
+    ) -> Result<(Relation, Expressions, Grouping), CompileError> {
         let mut nodes: Vec<_> = self.keys.iter().map(|(_, node)| *node).collect();
         let keys =
             nodes.iter().map(|node| ColumnType { ty: scalars.ty(*node), nullable: true }).collect();

@@ -5,6 +5,7 @@ use std::sync::OnceLock;
 use bytes::Bytes;
 use cortado_exec::error::FinalError;
 use cortado_exec::operators::expressions::Expressions;
+use cortado_expr::CompileError;
 use cortado_expr::fuel::{self, Budget};
 use cortado_expr::{Aggregate, AggregateKind, Arithmetic, Function, Op};
 use cortado_logical::ViewTable;
@@ -34,7 +35,7 @@ impl View {
     ///
     /// # Errors
     /// A sentence that says why the bytes are no view.
-    pub fn open(definition: &Bytes) -> Result<Self, String> {
+    pub fn open(definition: &Bytes) -> Result<Self, CompileError> {
         Self::open_within(definition, Budget::ACCEPTED)
     }
 
@@ -43,12 +44,12 @@ impl View {
     ///
     /// # Errors
     /// Like [`View::open`].
-    pub fn open_within(definition: &Bytes, budget: Budget) -> Result<Self, String> {
+    pub fn open_within(definition: &Bytes, budget: Budget) -> Result<Self, CompileError> {
         let definition = Definition::decode(definition)?;
         let catalog = definition.catalog();
         let bind = || {
             BoundView::new(&Query::new(&definition.query), &catalog)
-                .map_err(|error| error.to_string())
+                .map_err(|error| error.to_string().into())
         };
         let bound = || match &definition.plan {
             None => bind(),
@@ -56,7 +57,7 @@ impl View {
                 BoundView::from_json(plan)
             }
             Some(_) => {
-                Err("the view's plan is not that of its query: use one release for all".to_owned())
+                Err("the view's plan is not that of its query: use one release for all".into())
             }
         };
         let plan = fuel::run(budget, || ViewPlan::new(bound()?, &catalog))??;
@@ -69,16 +70,16 @@ impl View {
     ///
     /// # Errors
     /// A sentence that says what to do.
-    pub fn check_rules(definition: &[u8], rules: Rules) -> Result<(), String> {
+    pub fn check_rules(definition: &[u8], rules: Rules) -> Result<(), CompileError> {
         let is_known = Definition::language_of(definition)? <= Language::of(rules);
-        if is_known { Ok(()) } else { Err(Rules::V3.needed_by("this version of a view")) }
+        if is_known { Ok(()) } else { Err(Rules::V3.needed_by("this version of a view").into()) }
     }
 
     /// The definition of the same query and the same copies of tables, for a stream in which a column has this type.
     ///
     /// # Errors
     /// A sentence that says why the query can't take the type.
-    pub fn with_input(&self, input: &Field) -> Result<Bytes, String> {
+    pub fn with_input(&self, input: &Field) -> Result<Bytes, CompileError> {
         let mut definition = self.definition.clone();
         let columns = definition.columns.iter_mut();
         columns.filter(|column| column.name == input.name).for_each(|column| column.ty = input.ty);
@@ -86,7 +87,7 @@ impl View {
         let bound = fuel::run(Budget::NEW, || BoundView::new(&query, &catalog))?;
         let plan = bound.map_err(|error| error.to_string())?.to_json();
         definition.plan = definition.plan.and(Some(plan));
-        definition.encode().ok_or_else(|| "its definition would be too large".to_owned())
+        definition.encode().ok_or_else(|| "its definition would be too large".into())
     }
 
     /// What its version of SQL does with its query, and a new view would not: `rounds each quotient …`.

@@ -6,6 +6,7 @@
 use bytes::Bytes;
 use cortado_exec::chunk::EventChunk;
 use cortado_exec::error::FinalError;
+use cortado_expr::CompileError;
 use cortado_logical::{StoredColumn, StoredTable, StreamTable};
 use cortado_protocol::frame;
 use cortado_sql::Catalog;
@@ -63,7 +64,7 @@ impl Definition {
         })
     }
 
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, String> {
+    pub(super) fn decode(bytes: &[u8]) -> Result<Self, CompileError> {
         let language = Self::language_of(bytes)?;
         let read = || {
             let (len, block) = bytes.get(1..)?.split_first_chunk()?;
@@ -83,12 +84,12 @@ impl Definition {
             };
             definition.ok().filter(Self::has_known_types)
         };
-        read().ok_or_else(|| "the view's definition is damaged".to_owned())
+        read().ok_or_else(|| "the view's definition is damaged".into())
     }
 
-    pub(super) fn language_of(bytes: &[u8]) -> Result<Language, String> {
+    pub(super) fn language_of(bytes: &[u8]) -> Result<Language, CompileError> {
         let version = bytes.first().map_or(1, |version| u32::from(*version));
-        Language::numbered(version).ok_or_else(|| format!("the view's definition has version {version}, which this release can't read: use one release for all"))
+        Language::numbered(version).ok_or_else(|| format!("the view's definition has version {version}, which this release can't read: use one release for all").into())
     }
 
     pub(super) fn language(&self) -> Language {

@@ -5,6 +5,7 @@ use std::io::BufRead;
 
 use bytes::Bytes;
 use cortado_exec::chunk::Builder;
+use cortado_expr::CompileError;
 use cortado_expr::fuel::{self, Budget};
 
 use cortado_logical::Table;
@@ -113,10 +114,10 @@ impl Draft {
         self.encode(results).map_err(|message| SqlError::new(message, None))
     }
 
-    fn encode(mut self, results: Vec<impl BufRead>) -> Result<Bytes, String> {
+    fn encode(mut self, results: Vec<impl BufRead>) -> Result<Bytes, CompileError> {
         let tables = self.definition.copies().count();
         if results.len() != tables {
-            return Err(format!("the view needs the rows of {tables} tables"));
+            return Err(format!("the view needs the rows of {tables} tables").into());
         }
         for (table, result) in self.definition.tables.iter_mut().zip(results) {
             table.rows = freeze(table, result)
@@ -131,14 +132,14 @@ impl Draft {
     }
 }
 
-fn freeze(table: &Frozen, result: impl BufRead) -> Result<Encoded, String> {
+fn freeze(table: &Frozen, result: impl BufRead) -> Result<Encoded, CompileError> {
     let mut rows = Builder::new(&table.kept);
     for chunk in ResultChunks::new(result, table.kept.iter().map(|column| column.ty))
         .map_err(|error| error.to_string())?
     {
         rows.append(&chunk.map_err(|error| error.to_string())?);
         if rows.rows() > TABLE_ROWS || rows.bytes() > BODY_BYTES {
-            return Err(too_large());
+            return Err(too_large().into());
         }
     }
     Ok(Encoded::of(&rows.take()))

@@ -8,6 +8,7 @@ use cortado_exec::dataflow::{Dataflow, Operator};
 use cortado_exec::fold::Grouping;
 use cortado_exec::lower::{lost_column, lower_fragment};
 use cortado_exec::operators::expressions::Expressions;
+use cortado_expr::CompileError;
 use cortado_expr::Op;
 use cortado_expr::{Aggregate, NodeId};
 use cortado_logical::{ColumnId, Relation, Scalars, Side, StreamTable, Table};
@@ -56,7 +57,7 @@ pub(super) struct ViewPlan {
 
 impl ViewPlan {
     /// Call it within [`cortado_expr::fuel::run`].
-    pub(super) fn new(bound: BoundView, catalog: &Catalog) -> Result<Self, String> {
+    pub(super) fn new(bound: BoundView, catalog: &Catalog) -> Result<Self, CompileError> {
         let tables = bound.tables(catalog)?;
         let BoundView { mut scalars, columns, halves, time, .. } = bound;
         let (scalars, (place, stream)) = (&mut scalars, rules::stream_of(&tables)?);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use cortado_expr::CompileError;
 use cortado_logical::{JoinKind, Relation, StreamTable, Table};
 use cortado_sql::{Place, Query, SqlError, syntax};
 use cortado_types::{Field, Language};
@@ -38,42 +39,43 @@ pub(super) fn check_text(query: &Query, language: Language) -> Result<(), SqlErr
 }
 
 /// Checks that a query keeps all its rows.
-pub(super) fn check_limit(offset: u64, limit: Option<u64>) -> Result<(), String> {
-    if offset > 0 || limit.is_some() { Err(ORDER.to_owned()) } else { Ok(()) }
+pub(super) fn check_limit(offset: u64, limit: Option<u64>) -> Result<(), CompileError> {
+    if offset > 0 || limit.is_some() { Err(ORDER.to_owned().into()) } else { Ok(()) }
 }
 
 /// The only stream among the tables, and its place.
-pub(super) fn stream_of(tables: &[Table]) -> Result<(usize, StreamTable), String> {
+pub(super) fn stream_of(tables: &[Table]) -> Result<(usize, StreamTable), CompileError> {
     let mut found = None;
     for (at, table) in tables.iter().enumerate() {
         match table {
             Table::Stored(_) => {}
             Table::Stream(stream) if found.is_none() => found = Some((at, stream.clone())),
-            Table::Stream(_) => return Err(TWICE.to_owned()),
+            Table::Stream(_) => return Err(TWICE.to_owned().into()),
             Table::View(view) => {
                 return Err(format!(
                     "a view can't read the view '{}', whose rows change; read its stream",
                     view.name
-                ));
+                )
+                .into());
             }
         }
     }
     found.ok_or_else(|| {
         "a view reads a stream, and this query names none; CREATE TABLE … AS keeps its result"
-            .to_owned()
+            .into()
     })
 }
 
-pub(super) fn check_names(columns: &[Field]) -> Result<(), String> {
+pub(super) fn check_names(columns: &[Field]) -> Result<(), CompileError> {
     let mut seen = BTreeSet::new();
     for Field { name, .. } in columns {
         if RESERVED.contains(&name.as_str()) {
             return Err(format!(
                 "a view can't have a column '{name}', since its published rows use that name; rename it with AS"
-            ));
+            ).into());
         }
         if !seen.insert(name) {
-            return Err(format!("two columns are named '{name}'; rename one with AS"));
+            return Err(format!("two columns are named '{name}'; rename one with AS").into());
         }
     }
     Ok(())
@@ -101,11 +103,11 @@ pub(super) fn scans(relation: &Relation, stream: usize) -> usize {
 }
 
 /// Checks that the operators below the aggregation take each event by itself.
-pub(super) fn check_rows(relation: &Relation, stream: usize) -> Result<(), String> {
+pub(super) fn check_rows(relation: &Relation, stream: usize) -> Result<(), CompileError> {
     let has_events = |relation| scans(relation, stream) > 0;
     let mut open = vec![relation];
     if scans(relation, stream) != 1 {
-        return Err(TWICE.to_owned());
+        return Err(TWICE.to_owned().into());
     }
     while let Some(relation) = open.pop() {
         open.extend(relation.inputs());
@@ -119,7 +121,7 @@ pub(super) fn check_rows(relation: &Relation, stream: usize) -> Result<(), Strin
             Relation::Top { .. } => ORDER,
             Relation::Aggregate { .. } => "a view groups its events once; make a view of the inner groups, and aggregate them in the query that reads it",
             _ => "a view can't add other rows to its events; write UNION in the query that reads the view",
-        }.to_owned());
+        }.to_owned().into());
     }
     Ok(())
 }

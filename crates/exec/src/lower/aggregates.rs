@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cortado_expr::CompileError;
 use cortado_expr::{Aggregate, Function, NodeId, Op, fuel};
 use cortado_logical::{ColumnId, Relation, Set};
 use cortado_types::{ColumnType, Type};
@@ -28,7 +29,7 @@ impl Lowering<'_> {
         &mut self,
         relation: &Relation,
         needed: &Needed,
-    ) -> Result<Flow, String> {
+    ) -> Result<Flow, CompileError> {
         let Relation::Aggregate { input, keys, aggregates } = relation else {
             return Err(lost_column());
         };
@@ -62,7 +63,7 @@ impl Lowering<'_> {
         input: &Relation,
         keys: &[NodeId],
         aggregates: &[Aggregate],
-    ) -> Result<(usize, Arc<Grouping>), String> {
+    ) -> Result<(usize, Arc<Grouping>), CompileError> {
         let unrepeated = self.unrepeated(input, keys, aggregates);
         let (input, own) = unrepeated.as_ref().map_or((input, keys), |of| (of.input, &of.keys));
         let (flow, finest, expressions) = self.grouped(input, own, aggregates)?;
@@ -83,7 +84,7 @@ impl Lowering<'_> {
         input: &Relation,
         keys: &[NodeId],
         aggregates: &[Aggregate],
-    ) -> Result<(Flow, Grouping, Expressions), String> {
+    ) -> Result<(Flow, Grouping, Expressions), CompileError> {
         let nodes = Vec::from_iter(
             keys.iter().copied().chain(aggregates.iter().flat_map(Aggregate::arguments)),
         );

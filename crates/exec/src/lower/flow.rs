@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cortado_expr::CompileError;
 use cortado_logical::{ColumnId, Scalars};
 
 use crate::dataflow::{Dataflow, Does, Fragment, Kind, Operator, Scan, Sends, Step};
@@ -39,11 +40,11 @@ impl Reads {
     }
 
     /// Checks the limits for a fragment of this stage.
-    pub(super) fn check(&self, stage: u8) -> Result<(), String> {
+    pub(super) fn check(&self, stage: u8) -> Result<(), CompileError> {
         if stage >= STAGES || self.depth > DEPTH {
             return Err(format!(
                 "a query has at most {STAGES} stages of {DEPTH} steps each: store a part of it as a table first"
-            ));
+            ).into());
         }
         Ok(())
     }
@@ -71,16 +72,20 @@ impl Flow {
         Self::new(scalars, columns, does(Box::new(self.operator)), self.reads)
     }
 
-    pub(super) fn place(&self, column: ColumnId) -> Result<usize, String> {
+    pub(super) fn place(&self, column: ColumnId) -> Result<usize, CompileError> {
         self.columns.iter().position(|other| *other == column).ok_or_else(lost_column)
     }
 
-    pub(super) fn places(&self, columns: &[ColumnId]) -> Result<Vec<usize>, String> {
+    pub(super) fn places(&self, columns: &[ColumnId]) -> Result<Vec<usize>, CompileError> {
         columns.iter().map(|column| self.place(*column)).collect()
     }
 
     /// Exactly these columns.
-    pub(super) fn pick(self, scalars: &Scalars, columns: Vec<ColumnId>) -> Result<Self, String> {
+    pub(super) fn pick(
+        self,
+        scalars: &Scalars,
+        columns: Vec<ColumnId>,
+    ) -> Result<Self, CompileError> {
         if self.columns == columns {
             return Ok(self);
         }
@@ -89,8 +94,8 @@ impl Flow {
     }
 }
 
-pub fn lost_column() -> String {
-    "the planner has lost a column of this query: please report the query as a fault".to_owned()
+pub fn lost_column() -> CompileError {
+    "the planner has lost a column of this query: please report the query as a fault".into()
 }
 
 impl Dataflow {
@@ -100,7 +105,11 @@ impl Dataflow {
     }
 
     /// Adds a fragment to the first stage that has all its input, and returns its exchange.
-    pub(super) fn add_fragment(&mut self, sends: Sends, reads: Reads) -> Result<usize, String> {
+    pub(super) fn add_fragment(
+        &mut self,
+        sends: Sends,
+        reads: Reads,
+    ) -> Result<usize, CompileError> {
         let after = reads.exchanges.iter().map(|(exchange, _)| self.fragments[*exchange].stage + 1);
         let stage = after.max().unwrap_or(0);
         reads.check(stage)?;

@@ -1,5 +1,6 @@
 //! Lowers joins and their Bloom filters.
 
+use cortado_expr::CompileError;
 use cortado_logical::{ColumnId, Join, JoinKind, Relation, Side};
 
 use super::flow::{Flow, Reads, lost_column};
@@ -15,7 +16,7 @@ enum Arrival {
 }
 
 impl Lowering<'_> {
-    pub(super) fn join(&mut self, join: &Join, needed: &Needed) -> Result<Flow, String> {
+    pub(super) fn join(&mut self, join: &Join, needed: &Needed) -> Result<Flow, CompileError> {
         if join.is_dependent {
             return Err(lost_column());
         }
@@ -23,7 +24,7 @@ impl Lowering<'_> {
         let mut lower = |side| {
             let (flow, input) = self.side(join, side, [needed, &tested])?;
             let columns = flow.columns.clone();
-            Ok::<_, String>((self.arrival(join, side, flow, &input.keys)?, columns, input))
+            Ok::<_, CompileError>((self.arrival(join, side, flow, &input.keys)?, columns, input))
         };
         // A Bloom filter is made before it is read.
         let first = join.bloom.map_or(Side::Left, |(side, _)| side);
@@ -76,7 +77,7 @@ impl Lowering<'_> {
         side: Side,
         flow: Flow,
         keys: &[usize],
-    ) -> Result<Arrival, String> {
+    ) -> Result<Arrival, CompileError> {
         if self.is_local() {
             return Ok(Arrival::Stay(Box::new(flow)));
         }
@@ -101,7 +102,7 @@ impl Lowering<'_> {
         join: &Join,
         side: Side,
         [needed, tested]: [&Needed; 2],
-    ) -> Result<(Flow, Input), String> {
+    ) -> Result<(Flow, Input), CompileError> {
         let relation = if side == Side::Left { &join.left } else { &join.right };
         let own: Needed = relation.columns().into_iter().collect();
         let kept =
@@ -139,7 +140,7 @@ impl Lowering<'_> {
         input: &Relation,
         (number, keys): (usize, &[ColumnId]),
         needed: &Needed,
-    ) -> Result<Flow, String> {
+    ) -> Result<Flow, CompileError> {
         let mut flow = self.lower(input, &needed.iter().chain(keys).copied().collect())?;
         let exchange = self.blooms.remove(&number).ok_or_else(lost_column)?;
         let (keys, columns) = (flow.places(keys)?, flow.columns.clone());

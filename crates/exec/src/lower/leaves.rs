@@ -3,6 +3,7 @@
 use std::mem::discriminant;
 use std::sync::Arc;
 
+use cortado_expr::CompileError;
 use cortado_expr::NodeId;
 use cortado_logical::{ColumnId, Table, Upload};
 use cortado_protocol::client_key;
@@ -58,7 +59,7 @@ impl Lowering<'_> {
         upload: Upload,
         all: &[(ColumnId, usize)],
         needed: &Needed,
-    ) -> Result<Flow, String> {
+    ) -> Result<Flow, CompileError> {
         let (scans, mapped) = (self.uploads)(upload);
         let scans: Vec<_> = scans.into_iter().map(|scan| self.dataflow.add_scan(scan)).collect();
         let (ids, mut places): (Vec<_>, Vec<_>) =

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cortado_expr::CompileError;
 use cortado_expr::NodeId;
 use cortado_logical::{ColumnId, Relation, Scalars, Table, Upload};
 use cortado_types::ColumnType;
@@ -49,7 +50,7 @@ impl Lowering<'_> {
         &self,
         nodes: &[NodeId],
         columns: &[ColumnId],
-    ) -> Result<Expressions, String> {
+    ) -> Result<Expressions, CompileError> {
         Expressions::new(self.scalars, nodes, columns).ok_or_else(lost_column)
     }
 
@@ -58,7 +59,7 @@ impl Lowering<'_> {
         &self,
         flow: Flow,
         columns: &[(ColumnId, NodeId)],
-    ) -> Result<Flow, String> {
+    ) -> Result<Flow, CompileError> {
         let (mut ids, mut kept, mut computed, mut nodes) =
             (Vec::new(), Vec::new(), Vec::new(), Vec::new());
         for (id, node) in columns {
@@ -80,7 +81,7 @@ impl Lowering<'_> {
     }
 
     /// Ends a fragment: its rows go to the partitions of their values in these columns.
-    pub(super) fn hashed(&mut self, flow: Flow, by: &[ColumnId]) -> Result<usize, String> {
+    pub(super) fn hashed(&mut self, flow: Flow, by: &[ColumnId]) -> Result<usize, CompileError> {
         let by = flow.places(by)?;
         self.dataflow.add_fragment(Sends::Hashed(flow.operator, by), flow.reads)
     }
@@ -91,7 +92,7 @@ impl Lowering<'_> {
         flow: Flow,
         by: &[ColumnId],
         kind: Kind,
-    ) -> Result<Flow, String> {
+    ) -> Result<Flow, CompileError> {
         if self.is_local() {
             return Ok(flow);
         }

@@ -1,6 +1,7 @@
 //! Lowers a recursion. All tasks compute the parts that are the same in each round, once, and send their rows to the
 //! one task that computes the rest.
 
+use cortado_expr::CompileError;
 use cortado_logical::{ColumnId, Recursion, Relation};
 
 use super::flow::{Flow, Reads, lost_column};
@@ -9,7 +10,7 @@ use crate::dataflow::{Does, Kind};
 use crate::operators::recursion::Rounds;
 
 impl Lowering<'_> {
-    pub(super) fn recursion(&mut self, recursion: &Recursion) -> Result<Flow, String> {
+    pub(super) fn recursion(&mut self, recursion: &Recursion) -> Result<Flow, CompileError> {
         let Recursion { number, name, columns, round, inputs, is_distinct } = recursion;
         self.recursions.push((*number, columns.clone()));
         let [start, step] = inputs.each_ref().map(|(input, own)| {
@@ -27,7 +28,7 @@ impl Lowering<'_> {
         &self,
         number: usize,
         columns: &[(ColumnId, usize)],
-    ) -> Result<Flow, String> {
+    ) -> Result<Flow, CompileError> {
         let (_, all) =
             self.recursions.iter().rfind(|(of, _)| *of == number).ok_or_else(lost_column)?;
         let (ids, places) = columns.iter().copied().unzip();
@@ -36,7 +37,11 @@ impl Lowering<'_> {
     }
 
     /// A part that is the same in each round.
-    pub(super) fn kept(&mut self, relation: &Relation, needed: &Needed) -> Result<Flow, String> {
+    pub(super) fn kept(
+        &mut self,
+        relation: &Relation,
+        needed: &Needed,
+    ) -> Result<Flow, CompileError> {
         let around = std::mem::take(&mut self.recursions);
         let flow = self.exactly(relation, needed)?;
         self.recursions = around;

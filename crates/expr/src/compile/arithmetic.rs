@@ -4,6 +4,7 @@ use cortado_types::{Choice, MAX_SCALE, Type, number};
 
 use super::arrays::unbounded;
 use super::{Compiled, Compiler};
+use crate::error::CompileError;
 use crate::program::{Arithmetic, NodeId, Op, quotient_scale};
 use crate::remarks::Correction;
 
@@ -13,7 +14,12 @@ const FIXED_SCALE: u8 = 24;
 impl Compiler<'_> {
     /// Gives two values one type: the same scale to numbers, and to a text literal or a bare null the type of the
     /// other side.
-    pub fn unify(&mut self, l: NodeId, r: NodeId, verb: &str) -> Result<(NodeId, NodeId), String> {
+    pub fn unify(
+        &mut self,
+        l: NodeId,
+        r: NodeId,
+        verb: &str,
+    ) -> Result<(NodeId, NodeId), CompileError> {
         let (l, r) = self.adapted(l, r);
         let (lt, rt) = (self.ty(l), self.ty(r));
         let mismatch = || format!("{lt:#} can't be {verb} with {rt:#}");
@@ -33,7 +39,7 @@ impl Compiler<'_> {
         if let Some(ty) = self.common_compound([l, r]) {
             let mut coerce = |node| {
                 self.coerce(verb, node, ty)
-                    .map_err(|why| if self.is_untyped(node) { why } else { mismatch() })
+                    .map_err(|why| if self.is_untyped(node) { why } else { mismatch().into() })
             };
             return Ok((coerce(l)?, coerce(r)?));
         }
@@ -43,7 +49,7 @@ impl Compiler<'_> {
         if let Some(l) = self.literal_as(l, rt)? {
             return Ok((l, r));
         }
-        Err(mismatch())
+        Err(mismatch().into())
     }
 
     /// The type in which an array or an oid meets another value.
@@ -97,7 +103,7 @@ impl Compiler<'_> {
                 (self.rescale(l, scale)?, self.rescale(r, scale)?, typed(scale))
             }
             Arithmetic::Multiply if ls + rs > MAX_SCALE => {
-                return Err(format!("product has more than {MAX_SCALE} fractional digits"));
+                return Err(format!("product has more than {MAX_SCALE} fractional digits").into());
             }
             Arithmetic::Multiply => (l, r, typed(ls + rs)),
             Arithmetic::Divide => (l, r, Type::Decimal(quotient_scale(ls, rs))),

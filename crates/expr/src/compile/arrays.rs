@@ -42,7 +42,7 @@ impl Compiler<'_> {
         }?;
         if chain.len() > 1 && self.ty(root).element().is_some() {
             return Err(
-                "arrays have one dimension; put the first subscript into parentheses".to_owned()
+                "arrays have one dimension; put the first subscript into parentheses".into()
             );
         }
         chain.iter().try_fold(root, |node, step| self.step(node, step))
@@ -82,7 +82,7 @@ impl Compiler<'_> {
             }
             (ty, _) => Err(format!(
                 "{step} can't be applied to {ty:#}; use substring for a part of a text, and -> for a member of jsonb"
-            )),
+            ).into()),
         }
     }
 
@@ -140,7 +140,7 @@ impl Compiler<'_> {
                 let one = self.like(text, pattern, None, ignores_case).map(|node| self.negate_if(is_negated, node))?;
                 Ok(self.node(Op::Or(any, one), Type::Bool, &[any, one], false))
             }),
-            _ => Err("LIKE ANY is not supported with such a list; write its patterns as ARRAY['a%', 'b%']".to_owned()),
+            _ => Err("LIKE ANY is not supported with such a list; write its patterns as ARRAY['a%', 'b%']".into()),
         }
     }
 }

@@ -28,11 +28,11 @@ impl Compiler<'_> {
             .filter(|_| self.program.is_corrected())
             .unwrap_or(name);
         if VOLATILE.split(' ').any(|volatile| volatile == name) {
-            return Err(self.volatile(name));
+            return Err(Self::volatile(name));
         }
         let is_known = || !self.is_query() || Scalar::named(name).is_some();
         let args = plain_arguments(call)
-            .map_err(|why| if is_known() { why } else { self.unknown(name) })?;
+            .map_err(|why| if is_known() { why } else { self.unknown(name).into() })?;
         if unit::part(name).is_none() && !OF_RULES_1.split(' ').any(|known| known == name) {
             self.newer(name);
         }
@@ -41,9 +41,9 @@ impl Compiler<'_> {
             // Parts also have plurals and short names.
             None if unit::part(name).is_some() => self.extract(name, exactly::<1>(name, &args)?[0]),
             None if AggregateKind::named(name).is_some() => {
-                Err(format!("'{name}' belongs into 'aggregates'"))
+                Err(format!("'{name}' belongs into 'aggregates'").into())
             }
-            None => Err(self.unknown(name)),
+            None => Err(self.unknown(name).into()),
         }
     }
 
@@ -66,7 +66,8 @@ impl Compiler<'_> {
             Form::Syntax => {
                 return Err(format!(
                     "'{name}' has a syntax of its own; see docs/reference/functions.md"
-                ));
+                )
+                .into());
             }
         };
         counted(name, args, takes.len() - usize::from(entry.default.is_some()), takes.len())?;
@@ -88,7 +89,7 @@ impl Compiler<'_> {
         };
         match self.ty(node) {
             ty if ty == wanted => Ok(node),
-            ty => Err(format!("'{name}' can't be applied to {ty:#}; expected {wanted:#}")),
+            ty => Err(format!("'{name}' can't be applied to {ty:#}; expected {wanted:#}").into()),
         }
     }
 

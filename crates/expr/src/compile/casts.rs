@@ -2,12 +2,13 @@
 
 use cortado_types::decimal::MAX_DIGITS;
 use cortado_types::wire::Cell;
-use cortado_types::{Choice, ColumnType, Element, SqlState, Type, calendar};
+use cortado_types::{Choice, ColumnType, Element, Type, calendar};
 use sqlparser::ast::{DataType, Expr, TimezoneInfo, TypedString};
 
 use super::choices::is_null;
 use super::type_names::{Declared, is_of_rules_1, is_of_rules_2, plain_name};
 use super::{Compiled, Compiler};
+use crate::error::CompileError;
 use crate::function::{Function, Rounding};
 use crate::program::{Comparison, NodeId, Op};
 use crate::remarks::Correction;
@@ -50,7 +51,7 @@ impl Compiler<'_> {
         self.convert_to(node, ty, declared, lenient)
     }
 
-    fn target(&mut self, ty: &DataType) -> Result<(Type, Declared), String> {
+    fn target(&mut self, ty: &DataType) -> Result<(Type, Declared), CompileError> {
         let name = ty.to_string().to_lowercase();
         if !is_of_rules_1(&name) {
             self.newer(&name);
@@ -63,14 +64,11 @@ impl Compiler<'_> {
             Some((Type::LocalTimestamp, declared)) if !self.program.is_corrected() => {
                 Ok((Type::Timestamp, declared))
             }
-            None if name.contains("serial") => {
-                self.program.remarks.code = Some(SqlState::UNSUPPORTED);
-                Err(format!(
-                    "{ty} is not supported, since there are no sequences; use bigint or uuid, and give each row its id"
-                ))
-            }
+            None if name.contains("serial") => Err(CompileError::unsupported(format!(
+                "{ty} is not supported, since there are no sequences; use bigint or uuid, and give each row its id"
+            ))),
             target => target.ok_or_else(|| {
-                format!("'{ty}' is no type that a value can be cast to; expected {TYPES}")
+                format!("'{ty}' is no type that a value can be cast to; expected {TYPES}").into()
             }),
         }
     }
@@ -175,7 +173,7 @@ impl Compiler<'_> {
             return Ok(node);
         }
         if !known && from != to {
-            return Err(format!("{from:#} can't be cast to {to:#}"));
+            return Err(format!("{from:#} can't be cast to {to:#}").into());
         }
         // A number with fewer fractional digits is rounded first.
         let node = match (from.scale(), to.scale()) {
@@ -210,7 +208,8 @@ impl Compiler<'_> {
             return Err(format!(
                 "{from:#} can't be cast to {to:#}{}",
                 if to == Type::Json { "; use to_jsonb" } else { "" }
-            ));
+            )
+            .into());
         }
         Ok(self.converted(node, to, digits, lenient))
     }

@@ -5,6 +5,7 @@ use cortado_types::{ColumnType, Type};
 use sqlparser::ast::{CaseWhen, Expr, Value};
 
 use super::{Compiled, Compiler};
+use crate::error::CompileError;
 use crate::function::Function;
 use crate::program::{Comparison, NodeId, Op};
 
@@ -53,7 +54,7 @@ impl Compiler<'_> {
     }
 
     /// Compiles values of which one is chosen, so that all get one type. A missing one is null.
-    fn alternatives(&mut self, values: &[Option<&Expr>]) -> Result<Vec<NodeId>, String> {
+    fn alternatives(&mut self, values: &[Option<&Expr>]) -> Result<Vec<NodeId>, CompileError> {
         let mut nodes = Vec::new();
         for value in values {
             nodes.push(match value {

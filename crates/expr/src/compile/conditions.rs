@@ -6,6 +6,7 @@ use cortado_types::{ColumnType, Type, instant, number};
 use sqlparser::ast::{BinaryOperator, Expr};
 
 use super::{Compiled, Compiler};
+use crate::error::CompileError;
 use crate::function::Function;
 use crate::program::{Comparison, NodeId, Op};
 
@@ -31,7 +32,7 @@ impl Compiler<'_> {
         let node = self.adapt(node, Type::Bool);
         match self.ty(node) {
             Type::Bool => Ok(node),
-            ty => Err(format!("'{expr}' is {ty:#}; expected a condition")),
+            ty => Err(format!("'{expr}' is {ty:#}; expected a condition").into()),
         }
     }
 
@@ -45,7 +46,11 @@ impl Compiler<'_> {
     }
 
     /// Two values of one representation, which are in the same order as these.
-    fn comparable(&mut self, left: NodeId, right: NodeId) -> Result<(NodeId, NodeId), String> {
+    fn comparable(
+        &mut self,
+        left: NodeId,
+        right: NodeId,
+    ) -> Result<(NodeId, NodeId), CompileError> {
         let (left, right) = self.adapted(left, right);
         let (left, right) = (self.as_day_beside(left, right), self.as_day_beside(right, left));
         match (self.ty(left).scale(), self.ty(right).scale()) {
@@ -132,7 +137,7 @@ impl Compiler<'_> {
                 tests.push(self.call(Function::In, Type::Bool, &items, false));
             }
         }
-        self.tree(Op::Or, tests).ok_or_else(|| "'in' has an empty list".to_owned())
+        self.tree(Op::Or, tests).ok_or_else(|| "'in' has an empty list".into())
     }
 
     /// A query's tests form a tree of little depth, and a TOML plan's a chain.

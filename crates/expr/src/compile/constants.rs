@@ -10,6 +10,7 @@ use sqlparser::ast::Expr;
 use super::{Compiled, Compiler};
 use crate::call::{text_literal, whole_literal};
 use crate::constant::Constant;
+use crate::error::CompileError;
 use crate::program::{NodeId, Op};
 
 impl Compiler<'_> {
@@ -60,7 +61,7 @@ impl Compiler<'_> {
         &mut self,
         node: NodeId,
         wanted: Type,
-    ) -> Result<Option<NodeId>, String> {
+    ) -> Result<Option<NodeId>, CompileError> {
         let node = self.in_iso(node, wanted);
         let (&Op::Text(start, end), Type::Text) = (&self.program.nodes[node].op, self.ty(node))
         else {
@@ -73,10 +74,12 @@ impl Compiler<'_> {
         let Some((value, example)) = wanted.literal(&text) else { return Ok(None) };
         let value = value.ok_or_else(|| {
             let is_time = !matches!(wanted, Type::Bool | Type::Uuid);
-            self.program.remarks.code =
-                Some(if is_time { SqlState::INVALID_TIME } else { SqlState::INVALID_TEXT });
+            let code = if is_time { SqlState::INVALID_TIME } else { SqlState::INVALID_TEXT };
             let text = String::from_utf8_lossy(&text);
-            format!("'{text}' is not a {wanted:#}; expected for example '{example}'")
+            CompileError::coded(
+                code,
+                format!("'{text}' is not a {wanted:#}; expected for example '{example}'"),
+            )
         })?;
         if wanted == Type::Timestamp && self.program.remarks.settings.zone.is_some() {
             return self.convert(node, wanted).map(Some);
@@ -119,8 +122,13 @@ impl Compiler<'_> {
                 }
                 _ => (SqlState::INVALID_TEXT, "a name"),
             };
-            self.program.remarks.code = Some(code);
-            format!("'{:.80}' is no {wanted:#}; expected {expected}", String::from_utf8_lossy(text))
+            CompileError::coded(
+                code,
+                format!(
+                    "'{:.80}' is no {wanted:#}; expected {expected}",
+                    String::from_utf8_lossy(text)
+                ),
+            )
         })?;
         Ok(self.constant(Some(value.cell()), wanted))
     }
@@ -130,7 +138,7 @@ impl Compiler<'_> {
         &mut self,
         expr: &Expr,
         wanted: Type,
-    ) -> Result<Option<(Constant, Type)>, String> {
+    ) -> Result<Option<(Constant, Type)>, CompileError> {
         self.newer("a constant in the place of a literal");
         let node = self.expression(expr)?;
         let node = self.infer(node, wanted);
@@ -141,7 +149,11 @@ impl Compiler<'_> {
     }
 
     /// A text that is the same for all rows, or `None` for a null. `what` is its role.
-    pub(crate) fn known_text(&mut self, expr: &Expr, what: &str) -> Result<Option<String>, String> {
+    pub(crate) fn known_text(
+        &mut self,
+        expr: &Expr,
+        what: &str,
+    ) -> Result<Option<String>, CompileError> {
         if let Some(text) = text_literal(expr) {
             return Ok(Some(text.to_owned()));
         }
@@ -150,12 +162,17 @@ impl Compiler<'_> {
             Some((Constant::Null, _)) => Ok(None),
             _ => Err(format!(
                 "'{expr}' is no {what}; expected a 'text' that is the same for all rows"
-            )),
+            )
+            .into()),
         }
     }
 
     /// A whole number that is the same for all rows, or `None` for a null. `name` is the function that needs it.
-    pub(super) fn known_whole(&mut self, expr: &Expr, name: &str) -> Result<Option<i64>, String> {
+    pub(super) fn known_whole(
+        &mut self,
+        expr: &Expr,
+        name: &str,
+    ) -> Result<Option<i64>, CompileError> {
         if let Some(number) = whole_literal(expr) {
             return Ok(Some(number));
         }
@@ -164,7 +181,8 @@ impl Compiler<'_> {
             Some((Constant::Null, _)) => Ok(None),
             _ => Err(format!(
                 "'{name}' needs a whole number that is the same for all rows, not '{expr}'"
-            )),
+            )
+            .into()),
         }
     }
 }

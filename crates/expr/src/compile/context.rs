@@ -5,24 +5,24 @@ use sqlparser::ast::Expr;
 
 use super::{Compiled, Compiler};
 use crate::call::{exactly, whole_literal};
+use crate::error::CompileError;
 use crate::program::Op;
 
 impl Compiler<'_> {
-    pub(super) fn context(&mut self, name: &str) -> Result<Context, String> {
+    pub(super) fn context(&mut self, name: &str) -> Result<Context, CompileError> {
         self.program.remarks.context.clone().filter(|_| self.program.is_corrected()).ok_or_else(
             || {
                 self.program.remarks.needs_context = self.program.is_corrected();
-                self.volatile(name)
+                Self::volatile(name)
             },
         )
     }
 
     /// The error for a function whose result would differ between nodes and between attempts.
-    pub(super) fn volatile(&mut self, name: &str) -> String {
-        self.program.remarks.code = Some(SqlState::UNSUPPORTED);
-        format!(
+    pub(super) fn volatile(name: &str) -> CompileError {
+        CompileError::unsupported(format!(
             "'{name}' is not supported, because a result must be the same whenever it is computed; write the value, or pass it as a parameter"
-        )
+        ))
     }
 
     pub(crate) fn now(&mut self, name: &str, args: &[&Expr], ty: Type) -> Compiled {
@@ -60,8 +60,9 @@ impl Compiler<'_> {
             .known_text(value, "value")?
             .is_some_and(|value| self.text_literal(&value) != current)
         {
-            self.program.remarks.code = Some(SqlState::UNSUPPORTED);
-            return Err(format!("'{name}' can't change a setting; use SET"));
+            return Err(CompileError::unsupported(format!(
+                "'{name}' can't change a setting; use SET"
+            )));
         }
         Ok(current)
     }
@@ -72,8 +73,10 @@ impl Compiler<'_> {
         };
         let value =
             self.context(name)?.variables.remove(&wanted.to_lowercase()).ok_or_else(|| {
-                self.program.remarks.code = Some(SqlState::UNDEFINED_OBJECT);
-                format!("there is no setting '{wanted}'; SHOW ALL lists them")
+                CompileError::coded(
+                    SqlState::UNDEFINED_OBJECT,
+                    format!("there is no setting '{wanted}'; SHOW ALL lists them"),
+                )
             })?;
         Ok(self.text_literal(&value))
     }

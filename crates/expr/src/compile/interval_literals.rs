@@ -7,6 +7,7 @@ use sqlparser::ast::{
 
 use super::{Compiled, Compiler};
 use crate::constant::Constant;
+use crate::error::CompileError;
 use crate::function::{Interval, Unit};
 use crate::program::NodeId;
 use crate::unit;
@@ -25,7 +26,7 @@ impl Compiler<'_> {
         left: &Expr,
         op: &BinaryOperator,
         right: &Expr,
-    ) -> Result<Option<NodeId>, String> {
+    ) -> Result<Option<NodeId>, CompileError> {
         let (time, interval) = match op {
             _ if self.program.is_corrected() => return Ok(None),
             BinaryOperator::Plus if is_interval(left) => (right, self.interval(left)?),
@@ -43,7 +44,7 @@ impl Compiler<'_> {
     }
 
     /// Reads an interval, or a text that stands for one; `None` for a null.
-    pub(super) fn interval(&mut self, expr: &Expr) -> Result<Option<Interval>, String> {
+    pub(super) fn interval(&mut self, expr: &Expr) -> Result<Option<Interval>, CompileError> {
         let wrong = || {
             format!(
                 "'{expr}' is not supported; expected an interval that is the same for all rows, such as interval \
@@ -58,7 +59,7 @@ impl Compiler<'_> {
                 last_field: None,
                 fractional_seconds_precision: None,
             }) => (&**value, leading_field.as_ref()),
-            Expr::Interval(_) => return Err(wrong()),
+            Expr::Interval(_) => return Err(wrong().into()),
             other if self.program.is_corrected() => (other, None),
             // Stored plans and views of the first language may have a precision and a format here, which do nothing.
             Expr::Nested(inner)
@@ -85,7 +86,7 @@ impl Compiler<'_> {
                 Some((Constant::Null, _)) => return Ok(None),
                 Some((Constant::Text(text), Type::Text)) => text,
                 Some((Constant::Number(number), Type::Int)) => number.to_string(),
-                _ => return Err(wrong()),
+                _ => return Err(wrong().into()),
             }
         };
         let text = text.trim_matches('\'');
@@ -101,10 +102,7 @@ impl Compiler<'_> {
             }
             _ => unit::interval(text, unit),
         };
-        interval.map(Some).ok_or_else(|| {
-            self.program.remarks.code = Some(SqlState::INVALID_TIME);
-            wrong()
-        })
+        interval.map(Some).ok_or_else(|| CompileError::coded(SqlState::INVALID_TIME, wrong()))
     }
 }
 

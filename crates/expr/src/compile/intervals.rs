@@ -9,6 +9,7 @@ use super::rows::row_fields;
 use super::{Compiled, Compiler};
 use crate::call::argument_list;
 use crate::call::optional;
+use crate::error::CompileError;
 use crate::function::{ClockPart, Function, Unit};
 use crate::program::Arithmetic::{self, Add, Divide, Multiply, Subtract};
 use crate::program::NodeId;
@@ -24,7 +25,7 @@ impl Compiler<'_> {
         op: Arithmetic,
         l: NodeId,
         r: NodeId,
-    ) -> Result<Option<NodeId>, String> {
+    ) -> Result<Option<NodeId>, CompileError> {
         if !self.program.is_corrected() {
             return Ok(None);
         }
@@ -100,7 +101,8 @@ impl Compiler<'_> {
             _ => {
                 return Err(format!(
                     "an interval has no part '{name}'; its length in seconds is its epoch"
-                ));
+                )
+                .into());
             }
         };
         let name = self.text_literal(name);
@@ -133,7 +135,7 @@ impl Compiler<'_> {
             )
         };
         let (Some(args), None, None) = (argument_list(call), &call.filter, &call.over) else {
-            return Err(wrong());
+            return Err(wrong().into());
         };
         let mut given = [None; UNITS.len()];
         for (at, arg) in args.iter().enumerate() {
@@ -142,7 +144,7 @@ impl Compiler<'_> {
                 FunctionArg::Named { name, arg: FunctionArgExpr::Expr(expr), operator: _ } => {
                     (UNITS.iter().position(|unit| name.value.eq_ignore_ascii_case(unit)), expr)
                 }
-                _ => return Err(wrong()),
+                _ => return Err(wrong().into()),
             };
             *at.and_then(|at| given.get_mut(at)).filter(|own| own.is_none()).ok_or_else(wrong)? =
                 Some(self.expression(expr)?);
@@ -158,7 +160,8 @@ impl Compiler<'_> {
             let [start, end] = self.arguments(&row_fields(span).unwrap_or_default())?[..] else {
                 return Err(format!(
                     "{span} is no span of time; expected (start, end) or (start, interval)"
-                ));
+                )
+                .into());
             };
             ends.extend([
                 start,

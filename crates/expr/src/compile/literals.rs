@@ -33,7 +33,7 @@ impl Compiler<'_> {
         let (number, ty) = match exact {
             Ok((number, 0)) if i64::try_from(number).is_ok() => (number, Type::Int),
             Ok((number, scale)) => (number, Type::Decimal(scale)),
-            Err(message) if exponent.is_empty() => return Err(message),
+            Err(message) if exponent.is_empty() => return Err(message.into()),
             Err(_) => {
                 let number = float::parse(text.as_bytes(), Spelling::PLAIN);
                 let number = number.map_err(|_| format!("{text} is beyond the range of double"))?;
@@ -51,7 +51,7 @@ impl Compiler<'_> {
         }
         let Some(scale) = ty.scale() else {
             let message = format!("{ty:#} can't be turned into double; expected a number");
-            return if ty == Type::Float { Ok(node) } else { Err(message) };
+            return if ty == Type::Float { Ok(node) } else { Err(message.into()) };
         };
         if let Op::Number(number) = self.program.nodes[node].op
             && let Some(packed) = float::pack(float::nearest(number, scale))

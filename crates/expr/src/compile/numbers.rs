@@ -6,6 +6,7 @@ use sqlparser::ast::{CeilFloorKind, DateTimeField, Expr};
 use super::{Compiled, Compiler};
 use crate::call::{optional, whole_literal};
 use crate::constant::Constant;
+use crate::error::CompileError;
 use crate::function::{FloatFunction, Function, Rounding};
 use crate::program::{Arithmetic, NodeId, Op};
 
@@ -15,7 +16,7 @@ impl Compiler<'_> {
         let node = self.any_number(arg)?;
         match self.ty(node) {
             ty if ty.is_number() => Ok(node),
-            ty => Err(format!("'{name}' can't be applied to {ty:#}; expected a number")),
+            ty => Err(format!("'{name}' can't be applied to {ty:#}; expected a number").into()),
         }
     }
 
@@ -49,7 +50,8 @@ impl Compiler<'_> {
 
     /// Compiles `x ^ y`.
     pub(crate) fn raised(&mut self, base: &Expr, exponent: &Expr) -> Compiled {
-        self.only_in_sql("operator '^'").map_err(|why| why + "; write power(x, y)")?;
+        self.only_in_sql("operator '^'")
+            .map_err(|why| CompileError::unsupported(format!("{why}; write power(x, y)")))?;
         let (base, exponent) = (self.numeric("power", base)?, self.numeric("power", exponent)?);
         if !matches!(self.ty(base), Type::Int | Type::Float)
             && self.ty(exponent) == Type::Int
@@ -153,7 +155,7 @@ impl Compiler<'_> {
     ) -> Compiled {
         let name = if rounding == Rounding::Floor { "floor" } else { "ceil" };
         if *kind != CeilFloorKind::DateTimeField(DateTimeField::NoDateTime) {
-            return Err(format!("'{name}' takes 1 argument"));
+            return Err(format!("'{name}' takes 1 argument").into());
         }
         let node = self.numeric(name, value)?;
         let node = self.divisible(node);
@@ -204,7 +206,7 @@ impl Compiler<'_> {
         let power = |exponent: i64| u8::try_from(exponent).ok().and_then(number::power_of_ten);
         let by = digits.checked_neg().and_then(|more| power(more.checked_add(scale.into())?));
         let (Some(by), Some(times)) = (by, power((-digits).max(0))) else {
-            return Err(beyond());
+            return Err(beyond().into());
         };
         let ty = match self.ty(node) {
             Type::Int => Type::Int,

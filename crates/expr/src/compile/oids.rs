@@ -6,6 +6,7 @@ use sqlparser::ast::Expr;
 
 use super::{Compiled, Compiler};
 use crate::call::optional;
+use crate::error::CompileError;
 use crate::program::{NodeId, Op};
 
 /// Whether a name without its schema finds the object.
@@ -33,10 +34,10 @@ impl Compiler<'_> {
         &mut self,
         name: &str,
         kind: ObjectKind,
-    ) -> Result<Vec<(i64, CatalogObject)>, String> {
+    ) -> Result<Vec<(i64, CatalogObject)>, CompileError> {
         let Some(objects) = self.context(name)?.objects else {
             self.program.remarks.needs_context = true;
-            return Err(self.volatile(name));
+            return Err(Self::volatile(name));
         };
         Ok(objects.into_iter().filter(|(_, of)| of.kind == kind).collect())
     }
@@ -100,12 +101,12 @@ impl Compiler<'_> {
                     "there is no '{}' for {ty}; to_{ty} gives null for such a name",
                     String::from_utf8_lossy(name)
                 );
-                self.program.remarks.code = Some(if ty == "regclass" {
+                let code = if ty == "regclass" {
                     SqlState::UNDEFINED_TABLE
                 } else {
                     SqlState::UNDEFINED_OBJECT
-                });
-                Err(message)
+                };
+                Err(CompileError::coded(code, message))
             }
             (Some(_), _) => Ok(found),
             (None, _) => self

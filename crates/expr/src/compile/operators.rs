@@ -113,7 +113,7 @@ impl Compiler<'_> {
             _ => {
                 return Err(format!(
                     "operator '{sign}' is not supported; docs/reference/functions.md lists all operators"
-                ));
+                ).into());
             }
         };
         self.invoke_as(sign, name, &[l, r])

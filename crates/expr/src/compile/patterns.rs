@@ -9,6 +9,7 @@ use super::{Compiled, Compiler};
 use crate::call::{optional, text_literal};
 use crate::case::lower_char;
 use crate::constant::Constant;
+use crate::error::CompileError;
 use crate::function::{Function, RegexUse};
 use crate::matcher;
 use crate::pattern::Pattern;
@@ -113,7 +114,8 @@ impl Compiler<'_> {
         if name == "regexp_matches" && self.program.has(Choice::Functions) {
             return Err(
                 "PostgreSQL's regexp_matches is not supported; write regexp_like or regexp_match"
-                    .to_owned(),
+                    .to_owned()
+                    .into(),
             );
         }
         let ([text, pattern], [flags]) = optional(name, args)?;
@@ -155,7 +157,7 @@ impl Compiler<'_> {
         pattern: &Expr,
         flags: Option<&Expr>,
         full: bool,
-    ) -> Result<Option<Checked>, String> {
+    ) -> Result<Option<Checked>, CompileError> {
         let pattern = self.known_text(pattern, "regular expression")?;
         let flags =
             flags.map_or(Ok(Some(String::new())), |of| self.known_text(of, "list of flags"))?;
@@ -186,16 +188,22 @@ impl Compiler<'_> {
         if self.program.regexes() > REGEXES {
             return Err(format!(
                 "a query has at most {REGEXES} regular expressions; join some with |"
-            ));
+            )
+            .into());
         }
         Ok(call)
     }
 }
 
 /// Checks a regular expression, and writes its flags into it.
-fn check(program: &mut Program, written: &str, flags: &str, full: bool) -> Result<Checked, String> {
+fn check(
+    program: &mut Program,
+    written: &str,
+    flags: &str,
+    full: bool,
+) -> Result<Checked, CompileError> {
     if written.len() > REGEX_BYTES {
-        return Err(format!("a regular expression has at most {REGEX_BYTES} bytes"));
+        return Err(format!("a regular expression has at most {REGEX_BYTES} bytes").into());
     }
     let mut pattern = if program.has(Choice::Functions) { "(?s)" } else { "" }.to_owned();
     for flag in flags.chars() {
@@ -207,7 +215,8 @@ fn check(program: &mut Program, written: &str, flags: &str, full: bool) -> Resul
             _ => {
                 return Err(format!(
                     "'{flag}' is no flag of a regular expression; expected i, c, s or g"
-                ));
+                )
+                .into());
             }
         });
     }

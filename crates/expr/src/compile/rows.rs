@@ -5,6 +5,7 @@ use sqlparser::ast::Expr;
 
 use super::{Compiled, Compiler};
 use crate::call::plain_arguments;
+use crate::error::CompileError;
 use crate::program::{Comparison, NodeId, Op};
 
 /// The fields of `(a, b)` or `ROW(a, b)`.
@@ -19,7 +20,7 @@ pub fn row_fields(expr: &Expr) -> Option<Vec<&Expr>> {
     }
 }
 
-fn pairs<'e>(left: &'e Expr, right: &'e Expr) -> Result<Vec<(&'e Expr, &'e Expr)>, String> {
+fn pairs<'e>(left: &'e Expr, right: &'e Expr) -> Result<Vec<(&'e Expr, &'e Expr)>, CompileError> {
     let both = row_fields(left).zip(row_fields(right)).filter(|(l, r)| l.len() == r.len());
     let (l, r) = both.ok_or_else(|| {
         format!("{left} can't be compared with {right}; expected two rows with equally many values")
@@ -29,7 +30,7 @@ fn pairs<'e>(left: &'e Expr, right: &'e Expr) -> Result<Vec<(&'e Expr, &'e Expr)
 
 impl Compiler<'_> {
     /// Compiles a test of a row; `None` for any other expression.
-    pub(super) fn row_test(&mut self, whole: &Expr) -> Result<Option<NodeId>, String> {
+    pub(super) fn row_test(&mut self, whole: &Expr) -> Result<Option<NodeId>, CompileError> {
         let (Expr::IsNull(row)
         | Expr::IsNotNull(row)
         | Expr::IsDistinctFrom(row, _)
@@ -84,7 +85,7 @@ impl Compiler<'_> {
                     .map(|is_equal| self.choose(is_equal, rest, own))?,
             });
         }
-        rest.ok_or_else(|| "a row needs at least one value".to_owned())
+        rest.ok_or_else(|| "a row needs at least one value".into())
     }
 
     fn combined<T>(
@@ -94,6 +95,6 @@ impl Compiler<'_> {
         test: impl Fn(&mut Self, T) -> Compiled,
     ) -> Compiled {
         let tests = all.into_iter().map(|one| test(self, one)).collect::<Result<_, _>>()?;
-        self.tree(op, tests).ok_or_else(|| "a row or a list needs at least one value".to_owned())
+        self.tree(op, tests).ok_or_else(|| "a row or a list needs at least one value".into())
     }
 }

@@ -4,6 +4,7 @@ use cortado_types::Type::{self, LocalTimestamp, Timestamp};
 use cortado_types::interval::Interval;
 
 use super::Compiler;
+use crate::error::CompileError;
 use crate::function::Function;
 use crate::program::{NodeId, Op};
 
@@ -41,7 +42,7 @@ impl Compiler<'_> {
     }
 
     /// A time that is moved by an interval. The length of months and days depends on the zone.
-    pub(super) fn moved_by(&mut self, time: NodeId, by: Interval) -> Result<NodeId, String> {
+    pub(super) fn moved_by(&mut self, time: NodeId, by: Interval) -> Result<NodeId, CompileError> {
         let is_zoned = self.program.remarks.settings.zone.is_some() && self.ty(time) == Timestamp;
         if !is_zoned || (by.months, by.days) == (0, 0) {
             return Ok(self.call(Function::Shift(by), self.ty(time), &[time], true));

@@ -3,6 +3,7 @@
 use sqlparser::ast::Expr;
 
 use super::Compiler;
+use crate::error::CompileError;
 use crate::matcher::Extra;
 use crate::program::NodeId;
 
@@ -45,7 +46,7 @@ impl Compiler<'_> {
         &mut self,
         name: &str,
         args: &[&Expr],
-    ) -> Result<Vec<(&'static str, NodeId)>, String> {
+    ) -> Result<Vec<(&'static str, NodeId)>, CompileError> {
         if name == SPLIT {
             return Ok(vec![(
                 SPLIT,
@@ -61,7 +62,7 @@ impl Compiler<'_> {
             }
             [] => Err(format!(
                 "'{name}' takes arrays; cast a text, as in '{{1,2}}'::int[], and use jsonb_array_elements for jsonb"
-            )),
+            ).into()),
             columns => columns
                 .iter()
                 .map(|(column, function)| Ok((*column, self.invoke_as(name, function, &nodes)?)))

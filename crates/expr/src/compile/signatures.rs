@@ -1,28 +1,28 @@
 //! Fits the arguments of a call to its [signature](crate::signature).
 
 use cortado_types::wire::Cell;
-use cortado_types::{ColumnType, SqlState, Type, array};
+use cortado_types::{ColumnType, Type, array};
 use sqlparser::ast::Expr;
 
 use super::{Compiled, Compiler};
 use crate::call::counted;
+use crate::error::CompileError;
 use crate::function::{Function, Scalar};
 use crate::program::{Node, NodeId, Op};
 use crate::signature::Param;
 
 impl Compiler<'_> {
     /// Refuses a construct that older nodes and TOML plans do not know.
-    pub(super) fn only_in_sql(&mut self, construct: &str) -> Result<(), String> {
+    pub(super) fn only_in_sql(&mut self, construct: &str) -> Result<(), CompileError> {
         if self.program.is_corrected() {
             return Ok(());
         }
-        self.program.remarks.code = Some(SqlState::UNSUPPORTED);
-        Err(format!(
+        Err(CompileError::unsupported(format!(
             "{construct} is not supported in a TOML plan, or while the cluster has nodes of an older release"
-        ))
+        )))
     }
 
-    pub(crate) fn arguments(&mut self, args: &[&Expr]) -> Result<Vec<NodeId>, String> {
+    pub(crate) fn arguments(&mut self, args: &[&Expr]) -> Result<Vec<NodeId>, CompileError> {
         args.iter().map(|arg| self.expression(arg)).collect()
     }
 
@@ -74,7 +74,7 @@ impl Compiler<'_> {
     }
 
     /// The one type of the items in a call.
-    fn item_type(&mut self, pairs: &[(NodeId, Param)]) -> Result<Type, String> {
+    fn item_type(&mut self, pairs: &[(NodeId, Param)]) -> Result<Type, CompileError> {
         let mut items = Vec::new();
         for &(node, param) in pairs {
             match param {
@@ -103,7 +103,7 @@ impl Compiler<'_> {
     }
 
     /// The type that holds all these values.
-    pub fn common_type(&mut self, nodes: &[NodeId]) -> Result<Type, String> {
+    pub fn common_type(&mut self, nodes: &[NodeId]) -> Result<Type, CompileError> {
         let Some(&(mut widest)) = nodes.iter().find(|node| !self.is_untyped(**node)) else {
             return Ok(Type::Text);
         };
@@ -130,7 +130,7 @@ impl Compiler<'_> {
             None => is_implicit(from, to) || self.is_untyped(node),
         };
         if from != to && !fits {
-            return Err(format!("'{name}' can't be applied to {from:#}; expected {to:#}"));
+            return Err(format!("'{name}' can't be applied to {from:#}; expected {to:#}").into());
         }
         if (from, to) == (Type::Numeric(0), Type::Int) {
             return self.whole_number(name, node);

@@ -1,11 +1,12 @@
 //! Compiles what SQL writes with words of its own, such as `is`, `in`, `case`, `cast`, `like` and `extract`.
 
-use cortado_types::{Choice, SqlState};
+use cortado_types::Choice;
 use sqlparser::ast::{Array, CastKind, Expr, ObjectName};
 
 use super::texts::side;
 use super::{Compiled, Compiler};
 use crate::call::text_literal;
+use crate::error::CompileError;
 use crate::function::Rounding;
 use crate::remarks::Correction;
 
@@ -44,7 +45,7 @@ impl Compiler<'_> {
                     None => self.matched_part(expr, from),
                     Some(_) => Err(format!(
                         "substring with the pattern {from} and an escape is not supported; write regexp_substr"
-                    )),
+                    ).into()),
                 }
             }
             Expr::Overlay { expr, overlay_what, overlay_from, overlay_for } => {
@@ -56,7 +57,7 @@ impl Compiler<'_> {
             Expr::Trim { trim_where, trim_what, expr, trim_characters } => {
                 let characters = match trim_characters.as_deref() {
                     Some([characters]) => Some(characters),
-                    Some(_) => return Err("'trim' takes 1 or 2 arguments".to_owned()),
+                    Some(_) => return Err("'trim' takes 1 or 2 arguments".into()),
                     None => trim_what.as_deref(),
                 };
                 self.trim("trim", side(trim_where.as_ref()), expr, characters)
@@ -82,7 +83,7 @@ impl Compiler<'_> {
             Expr::Interval(interval) => Err(format!(
                 "'{interval}' stands alone; an interval is added to a date or timestamp, or taken from it; for a \
                  number of days that differs between rows, write date + days"
-            )),
+            ).into()),
             other => self.row_test(other)?.map_or_else(|| self.test(other), Ok),
         }
     }
@@ -113,10 +114,7 @@ impl Compiler<'_> {
             Expr::ILike { negated, any: false, expr, pattern, escape_char } => {
                 (*negated, self.like(expr, pattern, escape_char.as_deref(), true)?)
             }
-            other => {
-                self.program.remarks.code = Some(SqlState::UNSUPPORTED);
-                return Err(unsupported(other));
-            }
+            other => return Err(CompileError::unsupported(unsupported(other))),
         };
         Ok(self.negate_if(negated, node))
     }

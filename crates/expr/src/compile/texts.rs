@@ -7,6 +7,7 @@ use sqlparser::ast::{BinaryOperator, Expr, TrimWhereField};
 
 use super::{Compiled, Compiler};
 use crate::call::{optional, text_literal};
+use crate::error::CompileError;
 use crate::function::{Function, Side};
 use crate::program::{Arithmetic, Comparison, NodeId, Op};
 
@@ -22,7 +23,8 @@ impl Compiler<'_> {
             Type::Text => Ok(node),
             ty => Err(format!(
                 "'{name}' can't be applied to {ty:#}; expected a text, as in cast({expr} as text)"
-            )),
+            )
+            .into()),
         }
     }
 
@@ -36,7 +38,7 @@ impl Compiler<'_> {
                 self.newer("a decimal in the place of an int");
                 self.whole_number(name, node)
             }
-            ty => Err(format!("'{name}' takes whole numbers here, and '{expr}' is {ty:#}")),
+            ty => Err(format!("'{name}' takes whole numbers here, and '{expr}' is {ty:#}").into()),
         }
     }
 
@@ -79,7 +81,7 @@ impl Compiler<'_> {
     }
 
     /// Lets a negative start lie before the text, where the kernel would count from its end.
-    fn clamp_start(&mut self, range: &mut [NodeId]) -> Result<(), String> {
+    fn clamp_start(&mut self, range: &mut [NodeId]) -> Result<(), CompileError> {
         let (from, zero) = (range[0], self.program.apply(Op::Number(0), Type::Int));
         let is_before = self.compare(Comparison::Less, from, zero)?;
         range[0] = self.choose(is_before, zero, from);
@@ -124,7 +126,7 @@ impl Compiler<'_> {
             nodes.push(self.or_empty(node));
         }
         if nodes.is_empty() {
-            return Err("'concat' takes at least 1 argument, found 0".to_owned());
+            return Err("'concat' takes at least 1 argument, found 0".into());
         }
         Ok(self.one_text(&nodes))
     }
@@ -132,7 +134,7 @@ impl Compiler<'_> {
     /// Compiles `concat_ws(separator, a, b, …)`, which leaves out nulls.
     pub(crate) fn separated(&mut self, args: &[&Expr]) -> Compiled {
         let [separator, values @ ..] = args else {
-            return Err("'concat_ws' takes at least 1 argument, found 0".to_owned());
+            return Err("'concat_ws' takes at least 1 argument, found 0".into());
         };
         // Each value gets a separator before it, and the first separator is cut off.
         let separator = self.text("concat_ws", separator)?;

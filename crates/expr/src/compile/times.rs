@@ -8,6 +8,7 @@ use sqlparser::ast::Expr;
 
 use super::{Compiled, Compiler};
 use crate::call::{exactly, optional};
+use crate::error::CompileError;
 use crate::function::{ClockPart, Function, Interval, Rounding, Unit};
 use crate::program::{Arithmetic, DatePart, NodeId, Op};
 use crate::remarks::Correction;
@@ -28,7 +29,8 @@ impl Compiler<'_> {
         let part = unit::part(name)
             .ok_or_else(|| format!("there is no part '{name}' of a time; expected {PARTS}"))?;
         let node = self.argument(from, Timestamp)?;
-        let wrong = |ty| Err(format!("'{name}' can't be applied to {ty:#}; expected a timestamp"));
+        let wrong =
+            |ty| Err(format!("'{name}' can't be applied to {ty:#}; expected a timestamp").into());
         match (part, self.ty(node)) {
             (_, Type::Interval) | (Part::Epoch, Type::Time) => self.interval_part(name, part, node),
             (Part::Date(part), Date | Timestamp | LocalTimestamp) => {
@@ -87,7 +89,9 @@ impl Compiler<'_> {
             ("time", Timestamp | LocalTimestamp) => {
                 Ok(self.node(Op::TimeOf(node), Type::Time, &[node], false))
             }
-            (_, ty) => Err(format!("'{name}' can't be applied to {ty:#}; expected a timestamp")),
+            (_, ty) => {
+                Err(format!("'{name}' can't be applied to {ty:#}; expected a timestamp").into())
+            }
         }
     }
 
@@ -138,7 +142,10 @@ impl Compiler<'_> {
     fn checked_moment(&mut self, name: &str, node: NodeId, convert: FromDate<Self>) -> Compiled {
         match self.ty(node) {
             Date | Timestamp | LocalTimestamp => Ok(convert(self, node)),
-            ty => Err(format!("'{name}' can't be applied to {ty:#}; expected a date or timestamp")),
+            ty => {
+                Err(format!("'{name}' can't be applied to {ty:#}; expected a date or timestamp")
+                    .into())
+            }
         }
     }
 
@@ -167,7 +174,7 @@ impl Compiler<'_> {
             let Some(zone) = self.zone(zone)? else { return Ok(self.null(Timestamp)) };
             if matches!(self.program.nodes[node].op, Op::Call(Function::InZone, _)) {
                 return Err(
-                    "'date_trunc' with a zone takes a time in UTC; name the zone once".to_owned()
+                    "'date_trunc' with a zone takes a time in UTC; name the zone once".into()
                 );
             }
             let operands = [
@@ -188,7 +195,7 @@ impl Compiler<'_> {
         if unit == Unit::Week {
             let message = "'date_diff' can't count weeks, which databases count in different ways; \
                            expected for example date_diff('day', start, end) / 7";
-            return Err(message.to_owned());
+            return Err(message.to_owned().into());
         }
         let start = self.moment("date_diff", start)?;
         let end = self.moment("date_diff", end)?;
@@ -217,11 +224,14 @@ impl Compiler<'_> {
                 return Err(
                     "the difference of timestamps needs a unit, as in date_diff('second', \
                             start, end)"
-                        .to_owned(),
+                        .to_owned()
+                        .into(),
                 );
             }
             (_, l, r) => {
-                return Err(format!("{l:#} and {r:#} can't be calculated with; expected numbers"));
+                return Err(
+                    format!("{l:#} and {r:#} can't be calculated with; expected numbers").into()
+                );
             }
         };
         let op = Op::Call(Function::AddDays, [day, days].into());
@@ -248,13 +258,13 @@ impl Compiler<'_> {
     }
 
     /// The nanoseconds of the width of a bin; `None` for a null.
-    pub fn width(&mut self, name: &str, width: &Expr) -> Result<Option<i128>, String> {
+    pub fn width(&mut self, name: &str, width: &Expr) -> Result<Option<i128>, CompileError> {
         let Some(interval) = self.interval(width)? else { return Ok(None) };
         let nanos = i128::from(interval.days) * i128::from(NANOS_PER_DAY) + interval.nanos;
         if interval.months != 0 || nanos <= 0 {
             return Err(format!(
                 "'{name}' needs a width above 0 without months or years, not {width}; for months use date_trunc"
-            ));
+            ).into());
         }
         Ok(Some(nanos))
     }
@@ -328,8 +338,9 @@ impl Compiler<'_> {
     }
 
     /// `None` for a null.
-    fn known_unit(&mut self, expr: &Expr) -> Result<Option<Unit>, String> {
-        let wrong = || format!("{expr} is no unit of time; expected one of the texts {UNITS}");
+    fn known_unit(&mut self, expr: &Expr) -> Result<Option<Unit>, CompileError> {
+        let wrong =
+            || format!("{expr} is no unit of time; expected one of the texts {UNITS}").into();
         self.known_text(expr, "unit of time")?
             .map(|name| unit::unit(&name).ok_or_else(wrong))
             .transpose()

@@ -5,6 +5,8 @@ use cortado_types::{Choice, Settings, Type};
 use serde::{Deserialize, Serialize};
 use sqlparser::ast::{ArrayElemTypeDef, CharacterLength, DataType, ExactNumberInfo};
 
+use crate::error::CompileError;
+
 /// The names that rules 1 know, beside decimals with their digits and their scale.
 const OF_RULES_1: &str = "int,integer,bigint,int8,int64,text,varchar,string,float64,float8,double,double precision,\
                           bool,boolean,date,timestamp,datetime,time";
@@ -119,10 +121,10 @@ pub(super) fn is_of_rules_1(name: &str) -> bool {
 }
 
 /// The type of a stream's column, as plans spell it. The times of events are instants.
-pub fn spelling_of(name: &DataType) -> Result<String, String> {
+pub fn spelling_of(name: &DataType) -> Result<String, CompileError> {
     match Declared::of(name) {
         Some((_, Declared::Length(_))) => {
-            Err(format!("the length in {name} is not supported; write text"))
+            Err(format!("the length in {name} is not supported; write text").into())
         }
         Some((ty, digits @ Declared::Digits(_))) => Ok(digits.name(ty)),
         Some((Type::LocalTimestamp, _)) => Ok(Type::Timestamp.to_string()),

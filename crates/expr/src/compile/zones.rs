@@ -6,6 +6,7 @@ use cortado_types::{Choice, Type};
 use sqlparser::ast::{DataType, Expr, TimezoneInfo, TypedString};
 
 use super::{Compiled, Compiler};
+use crate::error::CompileError;
 use crate::function::Function;
 use crate::program::{NodeId, Op};
 use crate::remarks::Correction;
@@ -34,7 +35,8 @@ impl Compiler<'_> {
             ty => {
                 return Err(format!(
                     "'at time zone' can't be applied to {ty:#}; expected a timestamp"
-                ));
+                )
+                .into());
             }
         };
         let warning = self.doubt(written, time, zone);
@@ -43,7 +45,7 @@ impl Compiler<'_> {
     }
 
     /// Compiles the name of a zone; `None` for a null.
-    pub(super) fn zone(&mut self, expr: &Expr) -> Result<Option<NodeId>, String> {
+    pub(super) fn zone(&mut self, expr: &Expr) -> Result<Option<NodeId>, CompileError> {
         if !self.program.is_corrected() {
             return Ok(self.known_zone(expr)?.map(|name| self.text_literal(&name)));
         }
@@ -56,9 +58,9 @@ impl Compiler<'_> {
         Ok(Some(node))
     }
 
-    fn known_zone(&mut self, expr: &Expr) -> Result<Option<String>, String> {
+    fn known_zone(&mut self, expr: &Expr) -> Result<Option<String>, CompileError> {
         self.known_text(expr, "time zone")?
-            .map(|name| TimeFormat::Iso.zone(&name).map(|_| name))
+            .map(|name| TimeFormat::Iso.zone(&name).map(|_| name).map_err(Into::into))
             .transpose()
     }
 
@@ -67,7 +69,7 @@ impl Compiler<'_> {
         if matches!(self.program.nodes[time].op, Op::Call(Function::InZone, _)) {
             return Err("'at time zone' takes a time in UTC, and this is a local one; say it once, and give \
                         the column a `zone` if its times are local"
-                .to_owned());
+                .to_owned().into());
         }
         // It is not computed now, so that a second `at time zone` finds it.
         Ok(self.program.add(

@@ -2,6 +2,8 @@
 
 use std::cell::RefCell;
 
+use crate::error::CompileError;
+
 /// Longest pattern, in bytes.
 const PATTERN_BYTES: usize = 256;
 
@@ -17,9 +19,9 @@ pub(super) enum Piece<F> {
 pub(super) fn split<F>(
     mut rest: &str,
     field: impl Fn(&mut &str) -> Option<F>,
-) -> Result<Vec<Piece<F>>, String> {
+) -> Result<Vec<Piece<F>>, CompileError> {
     if rest.len() > PATTERN_BYTES {
-        return Err(format!("a pattern has at most {PATTERN_BYTES} bytes"));
+        return Err(format!("a pattern has at most {PATTERN_BYTES} bytes").into());
     }
     let (mut pieces, mut is_quoted) = (Vec::new(), false);
     loop {
@@ -103,12 +105,12 @@ pub(super) fn roman(mut number: usize) -> String {
 
 /// Parses a text again only if it is not that of the last row.
 pub(super) struct Latest<P> {
-    parse: fn(&str) -> Result<P, String>,
+    parse: fn(&str) -> Result<P, CompileError>,
     last: RefCell<Option<(String, Option<P>)>>,
 }
 
 impl<P> Latest<P> {
-    pub(super) fn new(parse: fn(&str) -> Result<P, String>) -> Self {
+    pub(super) fn new(parse: fn(&str) -> Result<P, CompileError>) -> Self {
         Self { parse, last: RefCell::new(None) }
     }
 

@@ -1,7 +1,9 @@
 //! Translates the patterns of `SIMILAR TO`.
 
+use crate::error::CompileError;
+
 /// The regular expression that means the same, if it is matched with a whole text.
-pub(crate) fn to_regex(pattern: &str, escape: Option<char>) -> Result<String, String> {
+pub(crate) fn to_regex(pattern: &str, escape: Option<char>) -> Result<String, CompileError> {
     let (mut regex, mut rest, mut brackets) = (String::new(), pattern.chars(), 0_usize);
     while let Some(character) = rest.next() {
         match character {
@@ -13,7 +15,7 @@ pub(crate) fn to_regex(pattern: &str, escape: Option<char>) -> Result<String, St
                 _ => {
                     return Err(format!(
                         "'{pattern}' has an escape that is not supported; expected a sign, d, s or w behind it"
-                    ));
+                    ).into());
                 }
             },
             '[' | ']' => {

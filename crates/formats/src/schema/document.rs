@@ -19,10 +19,10 @@ pub struct PlanError {
 pub struct Source<'a>(pub &'a str);
 
 impl Source<'_> {
-    pub fn error(self, offset: usize, message: impl Into<String>) -> PlanError {
+    pub fn error(self, offset: usize, message: impl ToString) -> PlanError {
         let before = &self.0.as_bytes()[..offset.min(self.0.len())];
         let line = 1 + memchr::memchr_iter(b'\n', before).count();
-        PlanError { line, message: message.into() }
+        PlanError { line, message: message.to_string() }
     }
 }
 
@@ -95,7 +95,7 @@ impl<'a> Table<'a> {
     }
 
     /// An error of the whole table.
-    pub(crate) fn error(&self, message: impl Into<String>) -> PlanError {
+    pub(crate) fn error(&self, message: impl ToString) -> PlanError {
         self.source.error(self.offset, message)
     }
 
@@ -120,7 +120,7 @@ impl<'a> Value<'a> {
         self.value.span().start
     }
 
-    pub fn error(&self, message: impl Into<String>) -> PlanError {
+    pub fn error(&self, message: impl ToString) -> PlanError {
         self.source.error(self.offset(), message)
     }
 

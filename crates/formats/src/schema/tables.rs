@@ -5,7 +5,7 @@ use std::sync::Arc;
 use cortado_protocol::limits::TABLES;
 use cortado_types::decimal::{self, MAX_DIGITS};
 use cortado_types::number::Spelling;
-use cortado_types::time_format::{ONLY_LOCAL_TIMES, TimeFormat};
+use cortado_types::time_format::{FormatError, TimeFormat};
 use cortado_types::{ColumnType, Type, float};
 use jiff::tz::TimeZone;
 
@@ -283,7 +283,9 @@ pub(super) fn column(
     };
     let zone = match zone {
         None => None,
-        Some(zone) if ty.ty != Type::Timestamp => return Err(zone.error(ONLY_LOCAL_TIMES)),
+        Some(zone) if ty.ty != Type::Timestamp => {
+            return Err(zone.error(FormatError::ZoneWithoutLocalTime));
+        }
         Some(zone) => Some(time.zone(&zone.text()?.text).map_err(|message| zone.error(message))?),
     };
     Ok(ColumnSchema {

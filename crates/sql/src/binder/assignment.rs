@@ -1,5 +1,6 @@
 //! Converts a value for the column of a table. A declared scale rounds, and any other gives way.
 
+use cortado_expr::CompileError;
 use cortado_expr::{Comparison, Compiled, Correction, Declared, Function, NodeId, Op};
 use cortado_logical::{Misfit, StoredColumn};
 use cortado_types::Type;
@@ -16,7 +17,7 @@ impl Binder<'_> {
         node: NodeId,
         column: &StoredColumn,
         began_empty: bool,
-    ) -> Result<Assigned, String> {
+    ) -> Result<Assigned, CompileError> {
         let (from, to) = (self.ty(node), column.ty);
         if !self.is_corrected() {
             return Ok((self.converted(node, to)?, None));

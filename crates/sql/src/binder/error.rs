@@ -15,16 +15,16 @@ const LISTED: usize = 20;
 
 pub(super) type Binding<T> = Result<T, Unprepared>;
 
-pub(super) fn wrong(message: impl Into<String>, at: Span) -> Unprepared {
+pub(super) fn wrong(message: impl ToString, at: Span) -> Unprepared {
     coded(SqlState::INVALID_STATEMENT, message, at)
 }
 
-pub(super) fn coded(code: SqlState, message: impl Into<String>, at: Span) -> Unprepared {
+pub(super) fn coded(code: SqlState, message: impl ToString, at: Span) -> Unprepared {
     SqlError::new(message, Place::of(at.start)).coded(code).into()
 }
 
 /// Values have types that do not fit each other, or their place.
-pub(super) fn mismatch(message: impl Into<String>, at: Span) -> Unprepared {
+pub(super) fn mismatch(message: impl ToString, at: Span) -> Unprepared {
     coded(SqlState::TYPE_MISMATCH, message, at)
 }
 

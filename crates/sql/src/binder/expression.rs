@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::mem;
 
+use cortado_expr::CompileError;
 use cortado_expr::{Compiler, Correction, Names, NodeId, Op, Program, fuel};
 use cortado_logical::{ColumnId, SortKey};
 use cortado_types::{SqlState, Type};
@@ -74,7 +75,7 @@ pub(super) struct Block<'b, 'c> {
     pub(super) calls: usize,
     /// The columns that are named where only keys may be, if there are groups.
     pub(super) bare: Vec<Read>,
-    /// What went wrong below the compiler, whose errors are only texts.
+    /// What went wrong in the binder while the compiler had called it.
     failure: Option<Unprepared>,
     failed_at: Option<Place>,
     failed_as: Option<SqlState>,
@@ -116,7 +117,7 @@ impl<'b, 'c> Block<'b, 'c> {
     /// Runs a compiler that knows the names of this block.
     pub(super) fn compile<T>(
         &mut self,
-        run: impl FnOnce(&mut Compiler<'_>) -> Result<T, String>,
+        run: impl FnOnce(&mut Compiler<'_>) -> Result<T, CompileError>,
     ) -> Binding<T> {
         let mut program = mem::take(&mut self.binder.plan.scalars.program);
         let names: Option<&mut dyn Names> = Some(self);
@@ -126,17 +127,11 @@ impl<'b, 'c> Block<'b, 'c> {
             return Err(Unprepared::NeedsContext);
         }
         let (failure, place) = (self.failure.take(), self.failed_at.take());
-        let code = self
-            .binder
-            .plan
-            .scalars
-            .program
-            .remarks
-            .code
-            .take()
-            .or(self.failed_as.take())
-            .unwrap_or(SqlState::LIMIT);
-        node.map_err(|message| failure.unwrap_or_else(|| SqlError { message, place, code }.into()))
+        let code_of_construct = self.failed_as.take().unwrap_or(SqlState::LIMIT);
+        node.map_err(|CompileError { message, code }| {
+            let code = code.unwrap_or(code_of_construct);
+            failure.unwrap_or_else(|| SqlError { message, place, code }.into())
+        })
     }
 
     pub(super) fn condition(&mut self, expr: &Expr) -> Binding<NodeId> {
@@ -367,11 +362,15 @@ impl Binder<'_> {
 }
 
 impl Names for Block<'_, '_> {
-    fn resolve(&mut self, program: &mut Program, expr: &Expr) -> Result<Option<NodeId>, String> {
+    fn resolve(
+        &mut self,
+        program: &mut Program,
+        expr: &Expr,
+    ) -> Result<Option<NodeId>, CompileError> {
         mem::swap(program, &mut self.binder.plan.scalars.program);
         let node = self.own(expr);
         mem::swap(program, &mut self.binder.plan.scalars.program);
-        node.map_err(|failure| self.failure.insert(failure).to_string())
+        node.map_err(|failure| self.failure.insert(failure).to_string().into())
     }
 
     fn functions(&self) -> Vec<&'static str> {

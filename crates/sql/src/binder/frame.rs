@@ -1,5 +1,6 @@
 //! Binds an `OVER` clause: named windows, partitions, orders and frames.
 
+use cortado_expr::CompileError;
 use cortado_logical::{Bound, Frame, FrameUnit, SortKey};
 use cortado_types::wire::Cell;
 use cortado_types::{Choice, Numeric, Type};
@@ -133,7 +134,7 @@ impl Block<'_, '_> {
     }
 
     /// Makes the keys comparable, and gives the bounds of `RANGE` their type: a date that is moved by hours is a timestamp.
-    fn widen(&mut self, Over { order, frame, .. }: &mut Over) -> Result<(), String> {
+    fn widen(&mut self, Over { order, frame, .. }: &mut Over) -> Result<(), CompileError> {
         if !matches!((frame.start, frame.end), (Bound::Value(_), _) | (_, Bound::Value(_))) {
             order
                 .iter_mut()
@@ -148,7 +149,8 @@ impl Block<'_, '_> {
         if ty == Type::Time {
             return Err(
                 "RANGE with a distance is not supported over a time of day; order by x::interval"
-                    .to_owned(),
+                    .to_owned()
+                    .into(),
             );
         }
         for node in nodes {

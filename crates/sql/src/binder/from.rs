@@ -1,5 +1,6 @@
 //! Binds a `FROM` clause: files, tables, subqueries and joins.
 
+use cortado_expr::CompileError;
 use cortado_expr::{Comparison, NodeId, Op, fuel};
 use cortado_logical::{ColumnId, Files, JoinKind, Relation, SortKey, Table, ViewTable};
 use cortado_types::{ColumnType, Settings, Type};
@@ -402,7 +403,7 @@ impl Binder<'_> {
         source: &mut Source,
         shared: &[(String, [ColumnId; 2])],
         side: Option<usize>,
-    ) -> Result<(), String> {
+    ) -> Result<(), CompileError> {
         let (mut merged, mut computed) = (Vec::new(), Vec::new());
         for (name, pair) in shared {
             for entry in &mut source.scope.0 {

@@ -1,5 +1,6 @@
 //! Builds the expressions that the binder adds, and gives values one type.
 
+use cortado_expr::CompileError;
 use cortado_expr::{Compiled, Compiler, NodeId, Op};
 use cortado_logical::ColumnId;
 use cortado_types::{Choice, Type};
@@ -46,7 +47,7 @@ impl Binder<'_> {
     }
 
     /// The type that holds all these values.
-    pub(super) fn common_type(&mut self, nodes: &[NodeId]) -> Result<Type, String> {
+    pub(super) fn common_type(&mut self, nodes: &[NodeId]) -> Result<Type, CompileError> {
         self.compiler().common_type(nodes)
     }
 

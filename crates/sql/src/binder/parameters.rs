@@ -1,5 +1,6 @@
 //! Parses a query with the values of its parameters.
 
+use cortado_expr::CompileError;
 use cortado_expr::{NodeId, fuel};
 use cortado_types::SqlState;
 use sqlparser::ast::{Query, Value, ValueWithSpan};
@@ -56,19 +57,23 @@ impl Binder<'_> {
     }
 }
 
-fn literal(name: &str, parameters: &[Parameter]) -> Result<Token, String> {
+fn literal(name: &str, parameters: &[Parameter]) -> Result<Token, CompileError> {
     let index = place_of(name)
         .ok_or_else(|| format!("{name} is no parameter; expected $1, $2 and so on"))?;
     let is_number = |text: &str| {
         text.parse::<f64>().is_ok() && text.chars().all(|c| "0123456789+-.eE".contains(c))
     };
     match parameters.get(index) {
-        None => Err(format!("parameter {name} has no value; {} are given", parameters.len())),
+        None => {
+            Err(format!("parameter {name} has no value; {} are given", parameters.len()).into())
+        }
         Some(Parameter::Typed(..) | Parameter::Open) => Ok(Token::Placeholder(name.to_owned())),
         Some(Parameter::Null) => Ok(Token::make_keyword("NULL")),
         Some(Parameter::Bool(value)) => Ok(Token::make_keyword(&value.to_string())),
         Some(Parameter::Text(text)) => Ok(Token::SingleQuotedString(text.clone())),
         Some(Parameter::Number(text)) if is_number(text) => Ok(Token::Number(text.clone(), false)),
-        Some(Parameter::Number(text)) => Err(format!("parameter {name} is no number: '{text}'")),
+        Some(Parameter::Number(text)) => {
+            Err(format!("parameter {name} is no number: '{text}'").into())
+        }
     }
 }

@@ -1,5 +1,6 @@
 //! Binds the queries of `WITH RECURSIVE`.
 
+use cortado_expr::CompileError;
 use cortado_logical::{ColumnId, JoinKind, Recursion, Relation, SortKey};
 use cortado_types::Type;
 use sqlparser::ast::{Cte, Ident, Query, SetExpr, SetOperator, SetQuantifier};
@@ -134,7 +135,7 @@ impl Binder<'_> {
         rows: Rows,
         fields: &Fields,
         is_distinct: bool,
-    ) -> Result<(Relation, Vec<ColumnId>), String> {
+    ) -> Result<(Relation, Vec<ColumnId>), CompileError> {
         let mut values = Vec::new();
         for (column, (name, ty)) in rows.columns.iter().zip(fields) {
             let value = self.value_of(column);

@@ -1,5 +1,6 @@
 //! Binds calls of set-returning functions.
 
+use cortado_expr::CompileError;
 use cortado_expr::{NodeId, is_set_function};
 use cortado_logical::Set;
 use cortado_types::{SqlState, Type};
@@ -112,16 +113,18 @@ impl Block<'_, '_> {
             return Ok(None);
         }
         self.joins.extend(joins);
-        let fail = |why| coded(SqlState::UNDEFINED_FUNCTION, format!("'{SERIES}': {why}"), call.at);
+        let fail = |why: CompileError| {
+            coded(SqlState::UNDEFINED_FUNCTION, format!("'{SERIES}': {why}"), call.at)
+        };
         let one = binder.constant(1, Type::Int);
         let mut arguments = match nodes[..] {
             [start, end] => [start, end, one],
             [start, end, step] => [start, end, step],
-            _ => return Err(fail("expected a start, an end, and perhaps a step".to_owned())),
+            _ => return Err(fail("expected a start, an end, and perhaps a step".into())),
         };
         let ty = match binder.common_type(&[&nodes[..], &[one]].concat()).map_err(fail)? {
             Type::Float => {
-                return Err(fail("floats are not exact; cast them to numeric".to_owned()));
+                return Err(fail("floats are not exact; cast them to numeric".into()));
             }
             ty => ty,
         };

@@ -1,5 +1,6 @@
 //! Binds `VALUES`, `UNION`, `INTERSECT` and `EXCEPT`.
 
+use cortado_expr::CompileError;
 use cortado_expr::{AggregateKind, NodeId, Op};
 use cortado_logical::{ColumnId, Frame, Relation, Window, WindowCall, WindowFunction};
 use cortado_types::Type;
@@ -90,7 +91,7 @@ impl Binder<'_> {
         &mut self,
         names: impl Iterator<Item = String>,
         rows: &mut [Vec<NodeId>],
-    ) -> Result<Vec<Column>, String> {
+    ) -> Result<Vec<Column>, CompileError> {
         let mut columns = Vec::new();
         for (at, name) in names.enumerate() {
             let nodes: Vec<_> = rows.iter().map(|row| row[at]).collect();

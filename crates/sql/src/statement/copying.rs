@@ -1,5 +1,6 @@
 //! Reads `COPY`.
 
+use cortado_expr::CompileError;
 use sqlparser::keywords::Keyword::{AS, FROM, TO, WITH};
 use sqlparser::tokenizer::Token;
 
@@ -84,11 +85,11 @@ impl Reader<'_> {
                 _ => (name, self.word_or_text()),
             });
         }
-        options_of(given).map_err(|why| Problem::Unsupported(why, at))
+        options_of(given).map_err(|why| Problem::Unsupported(why.message, at))
     }
 }
 
-fn options_of(mut given: Vec<(String, String)>) -> Result<CopyOptions, String> {
+fn options_of(mut given: Vec<(String, String)>) -> Result<CopyOptions, CompileError> {
     let mut options = CopyOptions::of(CopyFormat::Text);
     given.sort_by_key(|(name, _)| (name != "format", name == "escape"));
     for (name, value) in given {
@@ -112,7 +113,7 @@ fn options_of(mut given: Vec<(String, String)>) -> Result<CopyOptions, String> {
             _ => {
                 return Err(format!(
                     "{name} '{value}' is not supported in this COPY; expected FORMAT, HEADER, DELIMITER, NULL, QUOTE or ESCAPE"
-                ));
+                ).into());
             }
         }
     }
@@ -122,6 +123,6 @@ fn options_of(mut given: Vec<(String, String)>) -> Result<CopyOptions, String> {
             .bytes()
             .any(|byte| [options.delimiter, options.quote, b'\r', b'\n'].contains(&byte));
     is_clear.then_some(options).ok_or_else(|| {
-        "DELIMITER, QUOTE and NULL must differ from each other, and from a line break".to_owned()
+        "DELIMITER, QUOTE and NULL must differ from each other, and from a line break".into()
     })
 }

@@ -61,7 +61,7 @@ impl Reader<'_> {
         } else {
             self.parser.parse_identifier()?.value
         };
-        Assigned::new(&name, None).map_err(|why| Problem::Unsupported(why, at))
+        Assigned::new(&name, None).map_err(|why| Problem::Unsupported(why.message, at))
     }
 
     fn assigned(&mut self) -> Result<Assigned, Problem> {
@@ -80,7 +80,7 @@ impl Reader<'_> {
                 ));
             }
             return Assigned::new("transaction_isolation", None)
-                .map_err(|why| Problem::Other(why, at));
+                .map_err(|why| Problem::Other(why.message, at));
         }
         let reset = self.variable()?;
         if !(is_zone || self.takes(&[TO])) {
@@ -91,7 +91,7 @@ impl Reader<'_> {
         }
         let (at, value) =
             (self.here(), self.several(|reader| Ok(reader.word_or_text()))?.join(", "));
-        Assigned::new(reset.name, Some(&value)).map_err(|why| Problem::Other(why, at))
+        Assigned::new(reset.name, Some(&value)).map_err(|why| Problem::Other(why.message, at))
     }
 
     /// The next token, without its quotes.

@@ -163,7 +163,7 @@ impl Reader<'_> {
             }
         }
         ValueReader::new(&column.ty, column.format.as_deref(), column.zone.as_deref())
-            .map_err(wrong)?;
+            .map_err(|error| wrong(error.into()))?;
         Ok((column, is_key))
     }
 

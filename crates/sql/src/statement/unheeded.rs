@@ -23,7 +23,7 @@ use crate::syntax;
 const MICROSECOND_DIGITS: u32 = 6;
 const NANOSECOND_DIGITS: u32 = 9;
 
-fn refusal(message: impl Into<String>, at: &TokenWithSpan) -> SqlError {
+fn refusal(message: impl ToString, at: &TokenWithSpan) -> SqlError {
     SqlError::new(message, Place::of(at.span.start)).coded(SqlState::UNSUPPORTED)
 }
 

@@ -198,8 +198,7 @@ fn typed_chunks(
     if typed.is_empty() {
         return Ok(None);
     }
-    let (mut decoder, mut chunks) =
-        (Decoder::new(columns, typed).map_err(FinalError::Query)?, Vec::new());
+    let (mut decoder, mut chunks) = (Decoder::new(columns, typed)?, Vec::new());
     for (number, row) in (1..).zip(rows) {
         let mut is_spelled = key.is_none();
         decoder.push_inspected(0, &row.fact, &row.line, |event| {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cortado_engine::CompileError;
 use cortado_engine::Type;
 use cortado_engine::view::{EventColumn, Value, ValueReader};
 use cortado_json::Node;
@@ -53,15 +54,16 @@ pub struct Column {
 }
 
 impl Column {
-    pub(super) fn new(table: ColumnTable) -> Result<Self, String> {
+    pub(super) fn new(table: ColumnTable) -> Result<Self, CompileError> {
         let ColumnTable { name, ty, path, format, zone, .. } = &table;
         if !(1..=NAME_BYTES).contains(&name.len()) {
-            return Err(format!("the name of a column has 1 to {NAME_BYTES} bytes"));
+            return Err(format!("the name of a column has 1 to {NAME_BYTES} bytes").into());
         }
-        let of_column = |message| format!("column '{name}': {message}");
+        let of_column = |error: CompileError| format!("column '{name}': {error}");
         let field = path.as_deref().map_or_else(|| Ok(Field::of_key(name)), Field::parse);
         let field = field.map_err(of_column)?;
-        let reader = ValueReader::new(ty, format.as_deref(), zone.as_deref()).map_err(of_column)?;
+        let reader = ValueReader::new(ty, format.as_deref(), zone.as_deref())
+            .map_err(|error| of_column(error.into()))?;
         Ok(Self { table, field, reader })
     }
 
@@ -186,19 +188,20 @@ pub struct Columns {
 }
 
 impl Columns {
-    pub(super) fn new(all: Vec<Column>, time: Option<usize>) -> Result<Self, String> {
+    pub(super) fn new(all: Vec<Column>, time: Option<usize>) -> Result<Self, CompileError> {
         if all.len() > COLUMNS {
-            return Err(format!("a stream has at most {COLUMNS} columns"));
+            return Err(format!("a stream has at most {COLUMNS} columns").into());
         }
         for (at, column) in all.iter().enumerate() {
             let name = column.name();
             if all[..at].iter().any(|other| other.name().eq_ignore_ascii_case(name)) {
-                return Err(format!("the column '{name}' is there already"));
+                return Err(format!("the column '{name}' is there already").into());
             }
             if time == Some(at) && column.ty() != Type::Timestamp {
                 return Err(format!(
                     "the column '{name}' has the time of events: make it a timestamp"
-                ));
+                )
+                .into());
             }
         }
         Ok(Self { all: all.into(), time, quota_bytes: None, options: None })
@@ -209,7 +212,7 @@ impl Columns {
     /// # Errors
     /// A sentence that says what is wrong.
     pub fn parse(text: &str) -> Result<Self, String> {
-        Self::of_file(toml::from_str(text).map_err(|error| error.message().to_owned())?)
+        Ok(Self::of_file(toml::from_str(text).map_err(|error| error.message().to_owned())?)?)
     }
 
     /// The columns as TOML, with all that is needed to decode events.
@@ -220,9 +223,9 @@ impl Columns {
 
     pub(crate) fn of_file(
         ColumnsFile { time, quota_bytes, columns, options }: ColumnsFile,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, CompileError> {
         if columns.is_empty() {
-            return Err("a stream needs at least one column".to_owned());
+            return Err("a stream needs at least one column".into());
         }
         let time = time.map(|name| {
             let place = columns.iter().position(|column| column.name == name);
@@ -248,15 +251,15 @@ impl Columns {
     }
 
     /// Checks that all nodes with these rules know the types.
-    pub(crate) fn check_rules(&self, rules: Rules) -> Result<(), String> {
+    pub(crate) fn check_rules(&self, rules: Rules) -> Result<(), CompileError> {
         if rules < Rules::V3 && self.options.is_some() {
-            return Err(Rules::V3.needed_by("a change of this option"));
+            return Err(Rules::V3.needed_by("a change of this option").into());
         }
         if rules < Rules::V3 && self.iter().any(|column| column.ty() == Type::Json) {
-            return Err(Rules::V3.needed_by("jsonb"));
+            return Err(Rules::V3.needed_by("jsonb").into());
         }
         let is_known = rules >= Rules::V3 || !self.iter().any(|column| column.ty().is_numeric());
-        if is_known { Ok(()) } else { Err(Rules::V3.needed_by("numeric without digits")) }
+        if is_known { Ok(()) } else { Err(Rules::V3.needed_by("numeric without digits").into()) }
     }
 
     /// The columns, in order.
@@ -308,10 +311,15 @@ impl Columns {
     }
 
     /// The column that a view or a query was compiled for.
-    pub(crate) fn input(&self, EventColumn { name, ty }: &EventColumn) -> Result<&Column, String> {
+    pub(crate) fn input(
+        &self,
+        EventColumn { name, ty }: &EventColumn,
+    ) -> Result<&Column, CompileError> {
         let found =
             self.get(name).filter(|column| column.ty() == *ty || column.is_narrower_than(*ty));
-        found.ok_or_else(|| format!("the stream has no column '{name}' of type {ty} any more"))
+        found.ok_or_else(|| {
+            format!("the stream has no column '{name}' of type {ty} any more").into()
+        })
     }
 
     /// Checks that other columns may replace these: stored events are read with the newest ones.

@@ -1,5 +1,6 @@
 //! Where events have their times.
 
+use cortado_engine::CompileError;
 use cortado_engine::TimeReader;
 use cortado_json::Plain;
 use cortado_protocol::Rules;
@@ -37,13 +38,13 @@ const TIME_FORMS: &str = "'time' names a field, or is { field = \"…\", format 
                           { arrival = true }";
 
 impl TimeTable {
-    fn new(time: &Value, rules: Rules) -> Result<Self, String> {
+    fn new(time: &Value, rules: Rules) -> Result<Self, CompileError> {
         match time {
             Value::String(name) => {
                 Ok(Self { field: Some(name.clone()), format: None, zone: None, arrival: false })
             }
-            _ if rules == Rules::V1 => Err(needs_upgrade("this form of 'time'")),
-            table => table.clone().try_into().map_err(|_| TIME_FORMS.to_owned()),
+            _ if rules == Rules::V1 => Err(needs_upgrade("this form of 'time'").into()),
+            table => table.clone().try_into().map_err(|_| TIME_FORMS.into()),
         }
     }
 }
@@ -54,7 +55,7 @@ impl EventTime {
         time: &Value,
         columns: &mut [Column],
         rules: Rules,
-    ) -> Result<(Self, Option<usize>), String> {
+    ) -> Result<(Self, Option<usize>), CompileError> {
         match TimeTable::new(time, rules)? {
             TimeTable { field: None, format: None, zone: None, arrival: true } => {
                 Ok((Self::Arrival, None))
@@ -74,11 +75,15 @@ impl EventTime {
                 let field = Field::under(&name, rules, Reading::Key)?;
                 Ok((Self::in_field(field, format, zone.as_deref())?, None))
             }
-            _ => Err(TIME_FORMS.to_owned()),
+            _ => Err(TIME_FORMS.into()),
         }
     }
 
-    fn in_field(field: Field, format: Option<String>, zone: Option<&str>) -> Result<Self, String> {
+    fn in_field(
+        field: Field,
+        format: Option<String>,
+        zone: Option<&str>,
+    ) -> Result<Self, CompileError> {
         let reader = TimeReader::new(format.as_deref(), zone)?;
         Ok(Self::Field { field, format, reader })
     }
@@ -122,10 +127,14 @@ impl EventTime {
 }
 
 /// The format or the zone of times, which `time` or its column may name.
-fn agreed(of_time: Option<String>, of_column: Option<String>) -> Result<Option<String>, String> {
+fn agreed(
+    of_time: Option<String>,
+    of_column: Option<String>,
+) -> Result<Option<String>, CompileError> {
     match (of_time, of_column) {
         (Some(one), Some(other)) if one != other => {
-            Err(format!("'time' says '{one}', and its column says '{other}': keep one of them"))
+            Err(format!("'time' says '{one}', and its column says '{other}': keep one of them")
+                .into())
         }
         (of_time, of_column) => Ok(of_time.or(of_column)),
     }

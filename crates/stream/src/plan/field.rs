@@ -1,5 +1,6 @@
 //! Fields of events, as a plan names them: paths with dots, in which a key with a dot is quoted.
 
+use cortado_engine::CompileError;
 use cortado_json::{Node, Plain};
 use cortado_protocol::Rules;
 use serde_json::Value;
@@ -64,7 +65,7 @@ pub(super) enum Reading {
 
 impl Field {
     /// Reads a path such as `resource."service.name"`. A quote in a quoted key is doubled.
-    pub(crate) fn parse(name: &str) -> Result<Self, String> {
+    pub(crate) fn parse(name: &str) -> Result<Self, CompileError> {
         let wrong = || {
             format!(
                 "'{name}' is no field: expected keys with dots between them, such as data.model; a key that \
@@ -80,10 +81,10 @@ impl Field {
                         "'{name}' is a function, and this plan only counts events: expected the name of a \
                          field. If events have such a key, quote it: '\"{text}\"'. For sums, use CREATE STREAM and \
                          CREATE MATERIALIZED VIEW in `cortado sql`"
-                    ));
+                    ).into());
                 }
                 None => match text.split_at(text.find('.').unwrap_or(text.len())) {
-                    ("", _) => return Err(wrong()),
+                    ("", _) => return Err(wrong().into()),
                     (key, after) => (key.to_owned(), after),
                 },
             };
@@ -104,7 +105,11 @@ impl Field {
 
     /// The field of a plan with these rules. A stream that began with rules 1 keeps the reading that it had:
     /// `of_rules_1`.
-    pub(super) fn under(name: &str, rules: Rules, of_rules_1: Reading) -> Result<Self, String> {
+    pub(super) fn under(
+        name: &str,
+        rules: Rules,
+        of_rules_1: Reading,
+    ) -> Result<Self, CompileError> {
         if rules > Rules::V1 {
             return Self::parse(name);
         }

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::fmt::Write;
 
+use cortado_engine::CompileError;
 use cortado_engine::Type;
 use cortado_engine::view::ValueReader;
 use cortado_json::{Node, Plain};
@@ -37,7 +38,7 @@ pub(crate) struct EventId {
 
 impl EventId {
     /// Reads the key `id`. A column stands for its path.
-    pub(super) fn new(id: &Value, columns: &[Column], rules: Rules) -> Result<Self, String> {
+    pub(super) fn new(id: &Value, columns: &[Column], rules: Rules) -> Result<Self, CompileError> {
         let expected = || {
             format!(
                 "'id' names a field, or a list of 1 to {ID_FIELDS} fields; id = false says that events have none"
@@ -69,10 +70,10 @@ impl EventId {
         };
         let names = match id {
             Value::String(_) => std::slice::from_ref(id),
-            _ if rules == Rules::V1 => return Err(needs_upgrade("this form of 'id'")),
+            _ if rules == Rules::V1 => return Err(needs_upgrade("this form of 'id'").into()),
             Value::Boolean(false) => &[],
             Value::Array(names) if (1..=ID_FIELDS).contains(&names.len()) => names,
-            _ => return Err(expected()),
+            _ => return Err(expected().into()),
         };
         let (fields, readers) = names.iter().map(field).collect::<Result<_, String>>()?;
         Ok(Self { fields, readers, began: rules })

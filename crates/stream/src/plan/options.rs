@@ -1,5 +1,6 @@
 //! The options of `[stream]` that `ALTER STREAM` has changed. A schema set has them, beside its columns.
 
+use cortado_engine::CompileError;
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
@@ -27,17 +28,18 @@ pub(crate) struct Options {
 
 impl Options {
     /// Reads the spans that each batch needs.
-    pub(super) fn checked(mut self) -> Result<Self, String> {
+    pub(super) fn checked(mut self) -> Result<Self, CompileError> {
         if let Some(key) = self.changed.keys().find(|key| !CHANGING.contains(&key.as_str())) {
             return Err(format!(
                 "the option '{key}' can't change; quota_bytes, {} can",
                 CHANGING.join(", ")
-            ));
+            )
+            .into());
         }
         let span = |key| self.changed.get(key).and_then(Value::as_str).map(parse_span).transpose();
         self.future_ms = span("future")?;
         if self.horizons.iter().any(|(_, ms)| !(0..1 << 44).contains(ms)) {
-            return Err("'horizon' is too long".to_owned());
+            return Err("'horizon' is too long".into());
         }
         Ok(self)
     }

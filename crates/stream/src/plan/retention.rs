@@ -6,6 +6,8 @@ use super::panes;
 use super::parts::{AlertRule, Window};
 use super::span::{parse_span, span_ms};
 
+use cortado_engine::CompileError;
+
 /// Number of steps in which a time of retention advances.
 const STEPS: i64 = 8;
 /// The same for a limit of bytes: the last step decides how much is retired at once.
@@ -28,7 +30,7 @@ impl Retention {
         stream: &StreamTable,
         windows: &mut Vec<Window>,
         alerts: &[AlertRule],
-    ) -> Result<Self, String> {
+    ) -> Result<Self, CompileError> {
         let has_panes = windows.is_empty();
         let read = |text: &str| if has_panes { parse_span(text) } else { span_ms(text, 0) };
         let span = |text: &Option<String>| text.as_deref().map(read).transpose();
@@ -39,14 +41,14 @@ impl Retention {
         if has_panes {
             windows.push(panes::pane(stream.pane.as_deref(), step_ms)?);
         } else if stream.pane.is_some() {
-            return Err("'pane' is for streams with [[columns]]".to_owned());
+            return Err("'pane' is for streams with [[columns]]".into());
         }
         let least_ms = least_retention(lateness_ms, (windows, alerts));
         if let Some(retention_ms) = retention_ms {
             check_retention(retention_ms, least_ms)?;
         } else if stream.retention_bytes.is_some() {
             return Err(
-                "'retention_bytes' says when less is kept than 'retention': name both".to_owned()
+                "'retention_bytes' says when less is kept than 'retention': name both".into()
             );
         }
         let asked_ms = span(&stream.horizon)?;

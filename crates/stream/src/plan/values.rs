@@ -31,7 +31,8 @@ impl<'c> Assigner<'c> {
             if all.iter().any(|(other, ..)| other.name() == column.name()) {
                 return Err(format!("the column '{name}' is named twice"));
             }
-            all.push((column, *ty, ValueReader::new(&column.table.ty, None, None)?));
+            let reader = ValueReader::new(&column.table.ty, None, None);
+            all.push((column, *ty, reader.map_err(|error| error.to_string())?));
         }
         Ok(Self { columns: all })
     }

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use cortado_engine::CompileError;
 use cortado_protocol::Rules;
 use data_encoding::BASE64;
 use serde::Deserialize;
@@ -122,11 +123,11 @@ impl Webhook {
         if table.insert("output".to_owned(), name.into()).is_some() {
             return Err("the webhook of a view has no 'output': it gets the view's rows".to_owned());
         }
-        Self::new(table.try_into().map_err(sentence)?, Rules::V2)
+        Ok(Self::new(table.try_into().map_err(sentence)?, Rules::V2)?)
     }
 
     /// Checks a webhook of a plan with these rules.
-    pub(super) fn new(table: WebhookTable, rules: Rules) -> Result<Self, String> {
+    pub(super) fn new(table: WebhookTable, rules: Rules) -> Result<Self, CompileError> {
         let WebhookTable { output, webhook: url, secret, headers, retry, first, longest, attempts } =
             table;
         let is_plain = url.len() <= URL_BYTES && url.bytes().all(|byte| byte.is_ascii_graphic());
@@ -135,14 +136,14 @@ impl Webhook {
             return Err(format!(
                 "'webhook' is no URL: expected http://HOST:PORT/PATH or https://…, without a user name, in up \
                  to {URL_BYTES} bytes"
-            ));
+            ).into());
         }
         if rules == Rules::V1 && (secret.is_some() || !headers.is_empty()) {
-            return Err(needs_upgrade("a webhook with 'secret' or 'headers'"));
+            return Err(needs_upgrade("a webhook with 'secret' or 'headers'").into());
         }
         let key = secret.map(|secret| key_of(&secret)).transpose()?;
         if headers.len() > HEADERS {
-            return Err(format!("'headers' names up to {HEADERS} headers"));
+            return Err(format!("'headers' names up to {HEADERS} headers").into());
         }
         let headers = headers.into_iter().map(|(name, value)| header(name, value));
         let headers = headers.collect::<Result<_, _>>()?;
@@ -152,7 +153,8 @@ impl Webhook {
         if longest_ms < first_ms || !(1..=ATTEMPTS).contains(&attempts) {
             return Err(format!(
                 "'longest' is at least as long as 'first', and 'attempts' is 1 to {ATTEMPTS}"
-            ));
+            )
+            .into());
         }
         let retry = retry.unwrap_or_default();
         Ok(Self { output, url, attempts, key, headers, retry, first_ms, longest_ms })
@@ -230,7 +232,7 @@ pub(crate) fn without_path(url: &str) -> String {
     }
 }
 
-fn key_of(secret: &str) -> Result<Vec<u8>, String> {
+fn key_of(secret: &str) -> Result<Vec<u8>, CompileError> {
     let key = secret.strip_prefix(KEY_PREFIX).and_then(|key| BASE64.decode(key.as_bytes()).ok());
     key.filter(|key| KEY_BYTES.contains(&key.len())).ok_or_else(|| {
         let (least, most) = (KEY_BYTES.start(), KEY_BYTES.end());
@@ -238,22 +240,24 @@ fn key_of(secret: &str) -> Result<Vec<u8>, String> {
             "'secret' is {KEY_PREFIX} and {least} to {most} bytes in Base64: \
              echo {KEY_PREFIX}$(openssl rand -base64 32)"
         )
+        .into()
     })
 }
 
-fn header(name: String, value: String) -> Result<(String, String), String> {
+fn header(name: String, value: String) -> Result<(String, String), CompileError> {
     let is_token = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     if name.is_empty() || name.len() > 100 || !name.bytes().all(is_token) {
-        return Err(format!("'{name}' is no header: expected letters, digits, -, _ and ."));
+        return Err(format!("'{name}' is no header: expected letters, digits, -, _ and .").into());
     }
     if OWN_HEADERS.contains(&name.to_ascii_lowercase().as_str()) {
-        return Err(format!("nodes set the header '{name}' themselves"));
+        return Err(format!("nodes set the header '{name}' themselves").into());
     }
     if value.len() > URL_BYTES || !value.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic())
     {
         return Err(format!(
             "the header '{name}' has up to {URL_BYTES} printable ASCII characters"
-        ));
+        )
+        .into());
     }
     Ok((name, value))
 }

@@ -41,7 +41,7 @@ impl<'v> Partials<'v> {
     pub fn new(view: &'v View, columns: &'v Columns) -> Result<Self, FinalError> {
         Ok(Self {
             view,
-            decoder: Decoder::new(columns, view.inputs()).map_err(FinalError::Query)?,
+            decoder: Decoder::new(columns, view.inputs())?,
             folder: view.folder()?,
             events: 0,
             by_key: HashMap::new(),

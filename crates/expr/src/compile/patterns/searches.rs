@@ -31,7 +31,7 @@ impl Compiler<'_> {
         let kernel = Scalar::named(kernel).expect("the registry has it");
         match self.regex(args[1], flags, false)? {
             None => Ok(self.null(kernel.gives())),
-            Some(regex) if regex.all => Err(format!("'{name}' does not take the flag g")),
+            Some(regex) if regex.all => Err(format!("'{name}' does not take the flag g").into()),
             Some(regex) => self.regex_call(RegexUse::By(kernel), text, &regex, &numbers),
         }
     }
@@ -56,7 +56,7 @@ impl Compiler<'_> {
             return Ok(self.null(Type::Bool));
         };
         if escape.chars().count() > 1 {
-            return Err(format!("'{escape}' is no escape; expected one character"));
+            return Err(format!("'{escape}' is no escape; expected one character").into());
         }
         let pattern = similar::to_regex(&pattern, escape.chars().next())?;
         let regex = check(self.program, &pattern, "s", true)?;

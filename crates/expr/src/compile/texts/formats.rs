@@ -6,6 +6,7 @@ use sqlparser::ast::Expr;
 
 use crate::call::{exactly, optional};
 use crate::compile::{Compiled, Compiler};
+use crate::error::CompileError;
 use crate::kernels::texts::template;
 use crate::pattern::{number, time};
 use crate::program::{NodeId, Op};
@@ -39,7 +40,8 @@ impl Compiler<'_> {
             ty => {
                 return Err(format!(
                     "'{name}' can't be applied to {ty:#}; expected a number or a time"
-                ));
+                )
+                .into());
             }
         };
         let pattern = self.pattern(name, pattern, time::Layout::parse_for_spans)?;
@@ -77,11 +79,11 @@ impl Compiler<'_> {
         &mut self,
         name: &str,
         pattern: &Expr,
-        check: impl Fn(&str) -> Result<T, String>,
+        check: impl Fn(&str) -> Result<T, CompileError>,
     ) -> Compiled {
         let node = self.text(name, pattern)?;
         let checked = self.written_text(node).map(|text| check(&text)).transpose();
-        checked.inspect_err(|_| self.program.remarks.code = Some(SqlState::INVALID_ARGUMENT))?;
+        checked.map_err(|error| CompileError::coded(SqlState::INVALID_ARGUMENT, error.message))?;
         Ok(node)
     }
 

@@ -1,6 +1,7 @@
 //! The templates of `format`, whose holes are `%[place$][-][width]kind`.
 
 use super::{RESULT_BYTES, quotes};
+use crate::error::CompileError;
 use crate::kernels::rowwise::{Computed, Row, value};
 
 enum Piece<'t> {
@@ -38,7 +39,7 @@ impl<'t> Pieces<'t> {
         digits.parse().ok().inspect(|_| self.rest = rest)
     }
 
-    fn hole(&mut self) -> Result<Hole, String> {
+    fn hole(&mut self) -> Result<Hole, CompileError> {
         let start = self.rest;
         let place = self.number().filter(|_| self.skips("$")).unwrap_or_else(|| {
             self.rest = start;
@@ -50,7 +51,7 @@ impl<'t> Pieces<'t> {
              or one such as %2$-10s; for digits use to_char",
         )?;
         if !(1..=self.values).contains(&place) {
-            return Err(format!("'format' has no value {place} for its template"));
+            return Err(format!("'format' has no value {place} for its template").into());
         }
         (self.rest, self.last_place) = (&self.rest[1..], place);
         Ok(Hole { place, is_left, width, kind })
@@ -58,7 +59,7 @@ impl<'t> Pieces<'t> {
 }
 
 impl<'t> Iterator for Pieces<'t> {
-    type Item = Result<Piece<'t>, String>;
+    type Item = Result<Piece<'t>, CompileError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         if self.skips("%") {
@@ -72,7 +73,7 @@ impl<'t> Iterator for Pieces<'t> {
 }
 
 /// Says what is wrong with a template for so many values.
-pub(crate) fn check(template: &str, values: usize) -> Result<(), String> {
+pub(crate) fn check(template: &str, values: usize) -> Result<(), CompileError> {
     Pieces::new(template, values).try_for_each(|piece| piece.map(drop))
 }
 

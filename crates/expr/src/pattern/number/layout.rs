@@ -1,5 +1,6 @@
 //! Parses the pattern of a number.
 
+use crate::error::CompileError;
 use crate::pattern::picture::{self, Case, Piece};
 
 #[derive(Clone, Copy, PartialEq)]
@@ -63,7 +64,7 @@ impl Field {
 }
 
 impl Layout {
-    pub(crate) fn parse(pattern: &str) -> Result<Self, String> {
+    pub(crate) fn parse(pattern: &str) -> Result<Self, CompileError> {
         let pieces = picture::split(pattern, |rest| {
             FIELDS.iter().find_map(|(name, field)| Some((*field, picture::take_name(rest, name)?)))
         })?;
@@ -79,14 +80,15 @@ impl Layout {
             Some(defect) => Err(format!(
                 "the pattern '{pattern}' {defect}; expected for example 'FM9,990.00 \"USD\"', with \
                  words in double quotes"
-            )),
+            )
+            .into()),
         }
     }
 
-    pub(crate) fn parse_for_reading(pattern: &str) -> Result<Self, String> {
+    pub(crate) fn parse_for_reading(pattern: &str) -> Result<Self, CompileError> {
         let layout = Self::parse(pattern)?;
         if layout.has(Field::Roman) {
-            return Err("reading Roman numerals is not supported".to_owned());
+            return Err("reading Roman numerals is not supported".into());
         }
         Ok(layout)
     }

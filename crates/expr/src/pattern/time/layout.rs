@@ -1,6 +1,7 @@
 //! Parses the pattern of a time.
 
 use self::Kind::*;
+use crate::error::CompileError;
 use crate::pattern::picture::{self, Case, Piece, take_name};
 
 const MONTHS: &str =
@@ -136,16 +137,16 @@ impl Field {
 pub(crate) struct Layout(pub(super) Vec<Piece<Field>>);
 
 impl Layout {
-    pub(crate) fn parse(pattern: &str) -> Result<Self, String> {
+    pub(crate) fn parse(pattern: &str) -> Result<Self, CompileError> {
         picture::split(pattern, Field::take).map(Self)
     }
 
     /// For intervals and times of day.
-    pub(crate) fn parse_for_spans(pattern: &str) -> Result<Self, String> {
+    pub(crate) fn parse_for_spans(pattern: &str) -> Result<Self, CompileError> {
         Self::parse(pattern)?.with_clock_and(&[Year, Month, Day], "an interval or a time of day")
     }
 
-    pub(crate) fn parse_for_reading(pattern: &str) -> Result<Self, String> {
+    pub(crate) fn parse_for_reading(pattern: &str) -> Result<Self, CompileError> {
         let of_months = [Year, Month, MonthName, Day, DayOfYear, Weekday];
         let of_weeks = [IsoYear, IsoWeek, IsoWeekday];
         let others = [WeekdayName, Quarter, OffsetHours, OffsetMinutes];
@@ -153,7 +154,9 @@ impl Layout {
         let layout = Self::parse(pattern)?.with_clock_and(&known, "reading a time")?;
         let has = |kinds: &[Kind]| layout.fields().any(|field| kinds.contains(&field.kind));
         if has(&of_months) && has(&of_weeks) {
-            return Err(format!("'{pattern}' mixes two calendars; write IW and ID only with IYYY"));
+            return Err(
+                format!("'{pattern}' mixes two calendars; write IW and ID only with IYYY").into()
+            );
         }
         Ok(layout)
     }
@@ -163,13 +166,14 @@ impl Layout {
     }
 
     /// Refuses all fields but these, and those of the clock.
-    fn with_clock_and(self, kinds: &[Kind], purpose: &str) -> Result<Self, String> {
+    fn with_clock_and(self, kinds: &[Kind], purpose: &str) -> Result<Self, CompileError> {
         let clock = [Meridiem, Hour, HourOfTwelve, Minute, Second, SecondOfDay, Fraction, Fixed];
         let is_other = |of: &&Field| !kinds.contains(&of.kind) && !clock.contains(&of.kind);
         if let Some(Field { name, .. }) = self.fields().find(is_other) {
             return Err(format!(
                 "the field {name} is not supported for {purpose}; words need double quotes"
-            ));
+            )
+            .into());
         }
         Ok(self)
     }

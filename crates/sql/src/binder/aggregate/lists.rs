@@ -107,7 +107,8 @@ impl Block<'_, '_> {
         if let Some(ty) = types.into_iter().find(|ty| *ty != Type::Text) {
             return Err(format!(
                 "'string_agg' can't be applied to {ty:#}; expected a text, as in x::text"
-            ));
+            )
+            .into());
         }
         let scalars = &mut self.binder.plan.scalars;
         let is_null = scalars.logic(Op::IsNull(text));

@@ -1,0 +1,57 @@
+//! Why a text can't be compiled.
+
+use cortado_types::SqlState;
+use cortado_types::time_format::FormatError;
+
+use crate::fuel::Stopped;
+
+/// Why an expression or a plan can't be compiled.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
+pub struct CompileError {
+    /// What is wrong, and what to do.
+    pub message: String,
+    /// The kind of mistake. Without one, the construct that has failed tells it: a cast, a call, a definition.
+    pub code: Option<SqlState>,
+}
+
+impl CompileError {
+    pub fn coded(code: SqlState, message: impl Into<String>) -> Self {
+        Self { message: message.into(), code: Some(code) }
+    }
+
+    pub fn unsupported(message: impl Into<String>) -> Self {
+        Self::coded(SqlState::UNSUPPORTED, message)
+    }
+}
+
+impl From<String> for CompileError {
+    fn from(message: String) -> Self {
+        Self { message, code: None }
+    }
+}
+
+impl From<&str> for CompileError {
+    fn from(message: &str) -> Self {
+        message.to_owned().into()
+    }
+}
+
+/// For the functions of the released library whose errors are texts.
+impl From<CompileError> for String {
+    fn from(error: CompileError) -> Self {
+        error.message
+    }
+}
+
+impl From<FormatError> for CompileError {
+    fn from(error: FormatError) -> Self {
+        error.to_string().into()
+    }
+}
+
+impl From<Stopped> for CompileError {
+    fn from(stopped: Stopped) -> Self {
+        stopped.to_string().into()
+    }
+}
