@@ -308,7 +308,7 @@ pub enum PeerMessage {
         /// From then on, the receiver accepts only publishers with this generation or a later one.
         generation: u32,
     },
-    /// Answer to [`PeerMessage::Retire`]. From protocol 23 on, the tail has the requested time if the receiver had
+    /// Answer to [`PeerMessage::Retire`]. The tail has the requested time if the receiver had
     /// not promised as much before.
     Retiring {
         /// The stream.
@@ -333,7 +333,7 @@ pub enum PeerMessage {
     },
     /// From a stream's coordinator to every known member: a publisher is gone and has to be sealed. The
     /// receiver writes that down, takes no new batch of it from then on, and answers with
-    /// [`PeerMessage::Frozen`]. From protocol 23 on, the tail has the coordinator's ballot, and at last the seal
+    /// [`PeerMessage::Frozen`]. The tail has the coordinator's ballot, and at last the seal
     /// that it proposes.
     Freeze {
         /// The stream.
@@ -345,7 +345,7 @@ pub enum PeerMessage {
         /// The answer repeats it.
         round: u64,
     },
-    /// Answer to [`PeerMessage::Freeze`]. From protocol 23 on, the tail has the receiver's vote.
+    /// Answer to [`PeerMessage::Freeze`]. The tail has the receiver's vote.
     Frozen {
         /// The stream.
         job: JobId,
@@ -430,7 +430,7 @@ pub enum PeerMessage {
     /// changed.
     Access(Access),
     /// From a mapper to the job's coordinator: asks for the job's specification and admission,
-    /// because a client has sent batches. From protocol 23 on, the tail has the [`StreamNeeds`] of a stream.
+    /// because a client has sent batches. The tail has the [`StreamNeeds`] of a stream.
     JobWanted {
         /// The job.
         job: JobId,

@@ -438,7 +438,7 @@ pub struct StreamStatus {
     /// Why the stream does not advance, if it does not. It travels in [`StreamStatus::tail`].
     #[serde(skip)]
     pub stall: Option<Stall>,
-    /// It travels in the tail, too; `None` after the end, and from a coordinator that speaks protocol 23.
+    /// It travels in the tail, too; `None` after the end.
     #[serde(skip)]
     pub lateness: Option<Lateness>,
 }

@@ -13,7 +13,6 @@
 //! assert_eq!(insert.head(), LoadId::new("sales", 2, 0));
 //! ```
 
-use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use crate::job::{JobState, ListedJob};
@@ -105,7 +104,7 @@ impl JobId {
     }
 }
 
-/// The loads that have one name.
+/// The loads that have one name. Only the library's conversion to an [`Object`](crate::catalog::Object) still takes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TableState {
     /// The table's name.
@@ -127,40 +126,6 @@ impl TableState {
     pub fn exists(&self) -> bool {
         self.head.state == JobState::Done
     }
-}
-
-/// The state of each name that has a head in a list of jobs, ordered by name. Of several heads, one that is done
-/// counts, then one that can still get done, then the newest.
-#[must_use]
-pub fn states(jobs: &[ListedJob]) -> Vec<TableState> {
-    let mut names: BTreeMap<&str, BTreeMap<LoadId, &ListedJob>> = BTreeMap::new();
-    for job in jobs {
-        if let Some(id) = LoadId::of(job.job).filter(|id| id.is_of(&job.plan)) {
-            names.entry(&job.plan).or_default().insert(id, job);
-        }
-    }
-    names.values().filter_map(state).collect()
-}
-
-fn state(loads: &BTreeMap<LoadId, &ListedJob>) -> Option<TableState> {
-    let is_done = |job: &ListedJob| job.state == JobState::Done;
-    let heads = loads.iter().filter(|(id, _)| id.is_head());
-    let (head_id, head) = heads.max_by_key(|(_, job)| (is_done(job), !job.state.is_final()))?;
-    let mut state = TableState {
-        name: head.plan.clone(),
-        owner: head.owner.clone(),
-        head: (*head).clone(),
-        loads: Vec::new(),
-        others: Vec::new(),
-    };
-    for (id, job) in loads {
-        if is_done(head) && is_done(job) && id.head() == *head_id && job.owner == head.owner {
-            state.loads.push(job.job);
-        } else if id != head_id {
-            state.others.push(job.job);
-        }
-    }
-    Some(state)
 }
 
 #[cfg(test)]
@@ -186,39 +151,5 @@ mod tests {
             prop_assert_eq!(first.cmp(&second), first.job().cmp(&second.job()));
             prop_assert!(LoadId::all().contains(&first.job()));
         }
-    }
-
-    fn load(name: &str, (generation, number): (u16, u32), state: JobState) -> ListedJob {
-        let job = LoadId::new(name, generation, number).job();
-        let (owner, coordinator) = ("me".to_owned(), "a".parse().unwrap());
-        ListedJob { job, owner, plan: name.to_owned(), is_stream: false, state, coordinator }
-    }
-
-    #[test]
-    fn a_table_has_the_done_loads_of_its_generation_and_owner() {
-        let jobs = [
-            load("t", (0, 5), JobState::Done),
-            load("t", (1, 0), JobState::Done),
-            load("t", (1, 3), JobState::Uploading),
-            ListedJob { owner: "you".to_owned(), ..load("t", (1, 4), JobState::Done) },
-            load("t", (1, 9), JobState::Done),
-            load("t", (2, 0), JobState::Cancelled),
-        ];
-        let [table] = &states(&jobs)[..] else { panic!("one table") };
-        assert!(table.exists());
-        assert_eq!(table.loads, [1, 4].map(|at| jobs[at].job));
-        assert_eq!(table.others, [0, 2, 3, 5].map(|at| jobs[at].job));
-    }
-
-    #[test]
-    fn a_table_exists_only_while_its_head_is_done() {
-        let jobs = [
-            load("dropped", (0, 1), JobState::Done),
-            load("new", (0, 0), JobState::Finishing),
-            load("new", (0, 1), JobState::Done),
-        ];
-        let [table] = &states(&jobs)[..] else { panic!("one name with a head") };
-        assert_eq!((table.name.as_str(), table.exists()), ("new", false));
-        assert_eq!((&table.loads[..], &table.others[..]), (&[][..], &[jobs[2].job][..]));
     }
 }

@@ -188,8 +188,7 @@ pub struct Tolerance {
 }
 
 impl Tolerance {
-    /// Reads the tail of [`ClientResponse::Cluster`](crate::client::ClientResponse::Cluster); `None` for a node of
-    /// protocol 23.
+    /// Reads the tail of [`ClientResponse::Cluster`](crate::client::ClientResponse::Cluster); `None` if it has none.
     #[must_use]
     pub fn decode(tail: &[u8]) -> Option<Self> {
         Some(
