@@ -9,14 +9,11 @@ use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::version::Protocols;
-use cortado_protocol::{Edge, META_SLOT, OLDEST_PROTOCOL, Rules, frame};
+use cortado_protocol::{Edge, META_SLOT, Rules, frame};
 
 use crate::event::Event;
-use crate::versions::Upgraded;
+use crate::versions::{OLD, Upgraded};
 use crate::world::World;
-
-/// The versions of a node before the upgrade.
-pub(crate) const OLD: Protocols = Protocols::up_to(OLDEST_PROTOCOL);
 
 impl World {
     /// The versions of a node that is set up now: the old ones until the upgrade is over.

@@ -2,7 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cortado_protocol::{JobId, Rules};
+use cortado_protocol::version::Protocols;
+use cortado_protocol::{JobId, OLDEST_PROTOCOL, Rules};
+
+/// The versions of a node before an upgrade.
+pub(crate) const OLD: Protocols = Protocols::up_to(OLDEST_PROTOCOL);
 
 /// What a run has seen of versions.
 #[derive(Debug, Default, PartialEq, Eq)]

@@ -30,8 +30,7 @@ use crate::node::{DiskCopy, SimNode, SimRecords};
 use crate::scenario::{Fault, Outcome, Scenario, Spilling};
 use crate::sql::{History, Journal, Session, Writer};
 use crate::stream::{Analyst, Clock, Feed, Progress, SimPublisher, StreamOwner, Webhook};
-use crate::upgrade;
-use crate::versions::Upgraded;
+use crate::versions::{OLD, Upgraded};
 
 /// A simulated cluster with its clients.
 pub struct World {
@@ -229,7 +228,7 @@ impl World {
         if scenario.publishers > 0 {
             clients.extend(of_stream(seed, &scenario, job(clients.len())));
         }
-        let protocols = if scenario.upgrade.is_some() { upgrade::OLD } else { Protocols::ALL };
+        let protocols = if scenario.upgrade.is_some() { OLD } else { Protocols::ALL };
         Self {
             now: Duration::ZERO,
             rng,
