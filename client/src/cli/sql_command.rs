@@ -84,7 +84,8 @@ pub(super) async fn run(
         }
     };
     let session = session
-        .beginning_with([Assigned::new("dialect", Some(&dialect)).map_err(Error::BadInput)?]);
+        .beginning_with([Assigned::new("dialect", Some(&dialect))
+            .map_err(|error| Error::BadInput(error.message))?]);
     let session =
         if script.is_none() { session.open_ended() } else { session.idempotent(idempotency_key) };
     let signals = Signals::catch()?;

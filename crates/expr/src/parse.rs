@@ -82,6 +82,6 @@ mod tests {
             assert!(nested(open, close, 40).is_ok(), "{open}");
             assert!(nested(open, close, 300).is_err(), "{open}");
         }
-        assert_eq!(nested("(", ")", 100).unwrap_err(), "expression is nested too deeply");
+        assert_eq!(nested("(", ")", 100).unwrap_err(), "expression is nested too deeply".into());
     }
 }

@@ -148,7 +148,7 @@ fn read_startup(
         .chain(parameters.iter().map(|(name, value)| (&**name, &**value)));
     let variables = [("dialect", "postgres")].into_iter().chain(given).map(|(name, value)| {
         Assigned::new(name, Some(value))
-            .map_err(|why| Failure::new(SqlState::INVALID_ARGUMENT, why))
+            .map_err(|why| Failure::new(SqlState::INVALID_ARGUMENT, why.message))
     });
     Ok((user, variables.collect::<Result<_, _>>()?))
 }

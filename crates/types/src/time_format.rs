@@ -366,7 +366,7 @@ mod tests {
             ("rfc", false, "does not give a day"),
         ] {
             let message = TimeFormat::parse(format, date).unwrap_err();
-            assert!(message.contains(expected), "{format}: {message}");
+            assert!(message.to_string().contains(expected), "{format}: {message}");
         }
     }
 }

@@ -26,7 +26,7 @@ pub(super) fn check_definition(
 ) -> Result<(), NotReady> {
     let log = &facts.jobs[job];
     check(facts, log, spec)?;
-    View::check_rules(&spec.definition, Rules::V3).map_err(bad_input)?;
+    View::check_rules(&spec.definition, Rules::V3).map_err(|error| bad_input(error.message))?;
     let inputs = facts.plans.view_inputs(out, job, &spec.definition, Budget::NEW)?;
     let columns = log.stream().columns(&stream.plan).map_err(ClientError::from)?;
     // An older node reads a column only as its own type.

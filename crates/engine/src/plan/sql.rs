@@ -194,7 +194,7 @@ mod tests {
                 write("q", &Work::Reports(vec![("q.csv".to_owned(), query)]), &catalog).unwrap();
             let within = |steps| {
                 read(&text, Budget(steps))
-                    .inspect_err(|why| assert!(why.contains("steps"), "{steps}: {why}"))
+                    .inspect_err(|why| assert!(why.message.contains("steps"), "{steps}: {why}"))
                     .ok()
             };
             let (first, _) = (0..).step_by(23).find_map(within).unwrap();

@@ -57,7 +57,7 @@ fn damaged_bytes_are_errors() {
         bytes[at] ^= 3;
         View::open(&bytes.into())
     };
-    assert!(View::open(&Bytes::from_static(&[3])).unwrap_err().contains("version 3"));
+    assert!(View::open(&Bytes::from_static(&[3])).unwrap_err().message.contains("version 3"));
     // Some changes give another valid view.
     assert!(
         (0..DEFINITION.len()).filter(|at| changed(*at).is_err()).count() > DEFINITION.len() / 2
@@ -73,7 +73,10 @@ fn the_stored_plan_decides_and_a_new_one_must_be_that_of_its_text() {
     let changed = [&definition[..1], &lz4_flex::compress_prepend_size(&body)].concat().into();
     assert_eq!(folded(&changed).rows(), "n\n-293\n");
     assert!(
-        View::open_within(&changed, Budget::NEW).unwrap_err().contains("not that of its query")
+        View::open_within(&changed, Budget::NEW)
+            .unwrap_err()
+            .message
+            .contains("not that of its query")
     );
 }
 

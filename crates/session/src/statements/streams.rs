@@ -42,7 +42,8 @@ pub(super) async fn create_stream(
     statement: &sql::NewStream,
 ) -> Result<Answer, Error> {
     let name = &statement.name;
-    let text = cortado_stream::plan_of(statement).map_err(Error::BadInput)?;
+    let text =
+        cortado_stream::plan_of(statement).map_err(|error| Error::BadInput(error.message))?;
     let (port, directory) = txn.streams().await?;
     let is_interrupted = match directory.stream(name) {
         Some(stream) => streams::status(&*port, stream.job()).await?.schema_set.is_none(),
@@ -108,8 +109,10 @@ pub(super) async fn alter_stream(
     }
     if let StreamChange::Retype { column, .. } = change {
         let files = cortado_stream::alter(&schema.plan, &schema.files, change, &[], i64::MIN);
-        let columns =
-            files.and_then(|files| schema.plan.columns_in(&files)).map_err(Error::BadInput)?;
+        let columns = files
+            .map_err(String::from)
+            .and_then(|files| schema.plan.columns_in(&files))
+            .map_err(Error::BadInput)?;
         let retyped = columns.typed().into_iter().find(|new| new.name.eq_ignore_ascii_case(column));
         if let Some(wider) = retyped.filter(|new| new.ty.is_number()) {
             widen_views(txn, cx, &mut views, &wider).await?;
@@ -124,7 +127,7 @@ pub(super) async fn alter_stream(
     let has_horizon = matches!(change, StreamChange::Set(options) if options.iter().any(|option| option.key == "horizon"));
     let from_ms = if has_horizon { time_after_all(txn, runner, cx, name).await? } else { i64::MIN };
     let files = cortado_stream::alter(&schema.plan, &schema.files, change, &readers, from_ms)
-        .map_err(Error::BadInput)?;
+        .map_err(|error| Error::BadInput(error.message))?;
     let columns = schema.plan.columns_in(&files).map_err(Error::BadInput)?;
     let typed = columns.typed();
     if typed != schema.columns.typed() {

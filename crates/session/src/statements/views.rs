@@ -70,7 +70,8 @@ pub(super) async fn create_view(
     cx.warn_all(draft.warnings());
 
     let definition = define_view(txn, runner, cx, draft).await?;
-    let joined = View::open(&definition).map_err(Error::BadInput)?.joined_tables();
+    let joined =
+        View::open(&definition).map_err(|error| Error::BadInput(error.message))?.joined_tables();
     let spec = ViewSpec { definition, ..spec };
     free_name(txn, &name).await?;
     if let Err(error) = requests::record(&*port, stream.job(), ViewRequest::Create(spec)).await {

@@ -188,7 +188,8 @@ impl NamedView {
                 Some(_) => return Err(Error::unexpected()),
                 None => return Ok(None),
             };
-        let view = View::open(&definition).map_err(|why| unreadable("view", &self.name(), &why))?;
+        let view = View::open(&definition)
+            .map_err(|why| unreadable("view", &self.name(), &why.message))?;
         Ok(Some(Arc::new(OpenView { stream, id, view, bytes: definition.len() })))
     }
 }

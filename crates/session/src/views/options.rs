@@ -104,7 +104,7 @@ fn text(setting: &Setting) -> Result<&str, SqlError> {
 }
 
 fn span(setting: &Setting) -> Result<i64, SqlError> {
-    parse_span(text(setting)?).map_err(|why| mistake(setting, &why))
+    parse_span(text(setting)?).map_err(|why| mistake(setting, &why.message))
 }
 
 fn count(setting: &Setting) -> Result<u32, SqlError> {

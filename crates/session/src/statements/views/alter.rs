@@ -85,7 +85,7 @@ pub(super) async fn replace_view(
     }
     cx.warn_all(draft.warnings());
     let definition = define_view(txn, runner, cx, draft).await?;
-    let view = View::open(&definition).map_err(Error::BadInput)?;
+    let view = View::open(&definition).map_err(|error| Error::BadInput(error.message))?;
     check_readers(txn, runner.planner(), cx, old.named.name_id(), NewColumns::OfView(&view))
         .await?;
     install_successor(txn, cx, &old, Successor { options, definition, forgotten: Vec::new() })

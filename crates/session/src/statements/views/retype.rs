@@ -38,7 +38,7 @@ pub(crate) async fn widen_views(
                 "can follow it once all nodes speak protocol 25; see `cortado nodes`",
             ));
         }
-        let unfit = |why: String| refusal(&format!("can't take the new type: {why}"));
+        let unfit = |why| refusal(&format!("can't take the new type: {why}"));
         let definition = old.view.with_input(column).map_err(unfit)?;
         let new = View::open(&definition).map_err(unfit)?;
         let keeps_history = Heir::new(&old.view, &new)

@@ -57,7 +57,7 @@ pub(super) async fn install_successor(
 ) -> Result<(), Error> {
     let (port, job) = (Arc::clone(&txn.remote()?.port), named.stream.job());
     let new = (!definition.is_empty()).then(|| View::open(&definition));
-    let new = new.transpose().map_err(Error::BadInput)?;
+    let new = new.transpose().map_err(|error| Error::BadInput(error.message))?;
     let heir = Heir::new(&old.view, new.as_ref().unwrap_or(&old.view));
     if let Some(heir) = heir.as_ref().filter(|_| new.is_some())
         && (!heir.has_same_spelling_of_keys()
