@@ -398,7 +398,8 @@ fn a_stream_ends_only_after_all_members_were_asked_for_other_publishers() {
     have_no_more(&mut bench);
     bench.facts.now += RETRY_AFTER;
     let Next::Replicate(last) = bench.next_step() else { panic!("the last batch is written") };
-    let batch = OutputBatch::decode(&last.delta(cortado_protocol::META_SLOT).unwrap()).unwrap();
+    let bytes = last.delta(META_SLOT).unwrap();
+    let batch = cortado_stream::OutputEntry::decode(&bytes).unwrap().batch;
     assert_eq!(batch.end, Some(vec![(last.head.key.edge, 1)]));
 
     // A member that comes after the question was not asked.
