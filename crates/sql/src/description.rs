@@ -47,7 +47,7 @@ pub fn describe(work: &Work, catalog: &Catalog) -> Result<Description, Unprepare
             .collect(),
     };
     fuel::run(Budget::NEW, || bind(work, catalog).map(|(plan, _)| described(plan)))
-        .map_err(|why| SqlError::new(why, None))?
+        .map_err(|stopped| SqlError::new(stopped.to_string(), None))?
 }
 
 fn declared(plan: &Logical) -> BTreeMap<usize, Declared> {

@@ -48,8 +48,8 @@ pub struct SqlError {
 
 impl SqlError {
     /// An error, at a place of the statement if that is known.
-    pub fn new(message: impl ToString, place: Option<Place>) -> Self {
-        Self { message: message.to_string(), place, code: SqlState::INVALID_STATEMENT }
+    pub fn new(message: impl Into<String>, place: Option<Place>) -> Self {
+        Self { message: message.into(), place, code: SqlState::INVALID_STATEMENT }
     }
 
     /// The same error with this code.

@@ -297,7 +297,7 @@ pub fn parse(script: &str) -> Result<Vec<Statement>, SqlError> {
             syntax::query(tokens, Language::default()).and(heeded)
         };
         fuel::run(Budget::NEW, check)
-            .map_err(|message| SqlError::new(message, None))?
+            .map_err(|stopped| SqlError::new(stopped.to_string(), None))?
             .map_err(|error| piece.placed(error))?;
     }
     let parse = || {
@@ -307,7 +307,7 @@ pub fn parse(script: &str) -> Result<Vec<Statement>, SqlError> {
         let statements = tokens.split(|token| token.token == Token::SemiColon);
         statements.filter_map(|tokens| script.statement(tokens).transpose()).collect()
     };
-    fuel::run(Budget::NEW, parse).map_err(|message| SqlError::new(message, None))?
+    fuel::run(Budget::NEW, parse).map_err(|stopped| SqlError::new(stopped.to_string(), None))?
 }
 
 /// A script, and where its lines begin.

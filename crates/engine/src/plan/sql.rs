@@ -85,7 +85,7 @@ pub fn work_in(text: &str) -> Option<Work> {
 }
 
 fn wrong(message: impl ToString) -> Unprepared {
-    SqlError::new(message, None).into()
+    SqlError::new(message.to_string(), None).into()
 }
 
 /// The plan, and the part of the catalog that the queries name.

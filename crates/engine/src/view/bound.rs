@@ -45,7 +45,7 @@ pub(super) struct Halves {
 
 /// The error for a query that no view can maintain.
 pub(super) fn refusal(message: impl ToString, query: &Query) -> Unprepared {
-    SqlError::new(message, query.place).coded(SqlState::UNSUPPORTED).into()
+    SqlError::new(message.to_string(), query.place).coded(SqlState::UNSUPPORTED).into()
 }
 
 impl BoundView {

@@ -20,7 +20,7 @@ pub(super) fn wrong(message: impl ToString, at: Span) -> Unprepared {
 }
 
 pub(super) fn coded(code: SqlState, message: impl ToString, at: Span) -> Unprepared {
-    SqlError::new(message, Place::of(at.start)).coded(code).into()
+    SqlError::new(message.to_string(), Place::of(at.start)).coded(code).into()
 }
 
 /// Values have types that do not fit each other, or their place.

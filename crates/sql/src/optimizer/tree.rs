@@ -11,7 +11,7 @@ pub(super) type Columns = BTreeSet<ColumnId>;
 
 /// Fails if the budget of steps is spent.
 pub(super) fn check_fuel() -> Result<(), SqlError> {
-    fuel::check().map_err(|message| SqlError::new(message, None))
+    fuel::check().map_err(|stopped| SqlError::new(stopped.to_string(), None))
 }
 
 pub(super) fn columns(relation: &Relation) -> Columns {

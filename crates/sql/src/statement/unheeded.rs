@@ -24,7 +24,7 @@ const MICROSECOND_DIGITS: u32 = 6;
 const NANOSECOND_DIGITS: u32 = 9;
 
 fn refusal(message: impl ToString, at: &TokenWithSpan) -> SqlError {
-    SqlError::new(message, Place::of(at.span.start)).coded(SqlState::UNSUPPORTED)
+    SqlError::new(message.to_string(), Place::of(at.span.start)).coded(SqlState::UNSUPPORTED)
 }
 
 fn is_significant(placed: &TokenWithSpan) -> bool {
