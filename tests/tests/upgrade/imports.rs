@@ -24,13 +24,15 @@ pub(super) fn an_interrupted_publisher_goes_on(cluster: &Released) {
 /// Today's program maps the third batch again, and node-3 compares the outcome with its old copy. The
 /// other disks are full until then: otherwise they would fetch that copy, and the batch would not be sent.
 pub(super) fn a_batch_that_is_sent_again_agrees_with_its_old_copy(cluster: &Released) {
-    for node in ["node-1", "node-2"] {
-        cluster.start(node);
-    }
+    // Each disk fills while its node is alone. Together they would compact, and a log that has just written takes some
+    // more bytes before it looks at the free space again.
+    cluster.start("node-1");
+    cluster.chaos(&["disk-full", "node-1", "--for", "10m"]);
+    cluster.pause("node-1");
+    cluster.start("node-2");
+    cluster.chaos(&["disk-full", "node-2", "--for", "10m"]);
+    cluster.resume("node-1");
     assert_as_it_was(cluster, STREAM);
-    for node in ["node-1", "node-2"] {
-        cluster.chaos(&["disk-full", node, "--for", "10m"]);
-    }
     cluster.start_all();
     let mut publisher = publish(cluster);
     wait_for("the publisher to wait for the full disks", 30, || {
