@@ -67,17 +67,24 @@ pub fn last_words(text: String) {
     }
 }
 
-/// Parses a filter. Released filters name HTTP `cortado_node::http`, so what they say about that module, or about the
-/// whole daemon, holds for `cortado_http` too.
+/// The crates that released filters know as modules: the crate around the module, its path, and the crate itself.
+const MODULES_AS_CRATES: [(&str, &str, &str); 2] = [
+    ("cortado_node", "::http", "cortado_http"),
+    ("cortado_core", "::streams::coordinator", "cortado_coordinator"),
+];
+
+/// Parses a filter. What it says about one of these modules, or about the crate around it, holds for its crate too.
 fn parse_filter(text: &str) -> Option<EnvFilter> {
-    let for_http = text.split(',').filter_map(|directive| {
-        let rest = directive.strip_prefix("cortado_node")?;
-        let rest = rest.strip_prefix("::http").or((!rest.starts_with(':')).then_some(rest))?;
-        // A directive with a comma in its brackets is not whole here.
-        format!("cortado_http{rest}").parse::<Directive>().ok()
+    let for_crates = text.split(',').flat_map(|directive| {
+        MODULES_AS_CRATES.iter().filter_map(move |(outer, module, name)| {
+            let rest = directive.strip_prefix(outer)?;
+            let rest = rest.strip_prefix(module).or((!rest.starts_with(':')).then_some(rest))?;
+            // A directive with a comma in its brackets is not whole here.
+            format!("{name}{rest}").parse::<Directive>().ok()
+        })
     });
     // Of two directives with one target the later one holds.
-    let added: String = for_http.map(|directive| format!("{directive},")).collect();
+    let added: String = for_crates.map(|directive| format!("{directive},")).collect();
     format!("{added}{text}").parse().ok()
 }
 
@@ -164,5 +171,11 @@ mod tests {
             let filter = parse_filter(text).unwrap().to_string();
             assert_eq!(filter.split(',').find(|it| it.starts_with("cortado_http")), expected);
         }
+    }
+
+    #[test]
+    fn a_filter_for_the_core_holds_for_the_coordinator() {
+        let filter = parse_filter("info,cortado_core=debug").unwrap().to_string();
+        assert!(filter.split(',').any(|directive| directive == "cortado_coordinator=debug"));
     }
 }

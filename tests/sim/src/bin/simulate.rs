@@ -143,7 +143,7 @@ fn main() -> ExitCode {
     name_seeds_in_panics(flags.clone());
     if flags.trace {
         let level = tracing_subscriber::EnvFilter::new(
-            "sim=trace,cortado_catalog=debug,cortado_core=debug",
+            "sim=trace,cortado_catalog=debug,cortado_coordinator=debug,cortado_core=debug",
         );
         let lines = tracing_subscriber::fmt().with_env_filter(level).without_time();
         lines.with_writer(std::io::stderr).init();
