@@ -89,7 +89,11 @@ pub(crate) async fn last_rows(
     let (mut rows, mut cursor) = (LastRows::default(), Cursor::default());
     loop {
         let answer = stream::rows(cluster, job, name, cursor.clone()).await?;
-        answer.rows.iter().try_for_each(|row| rows.add(row)).map_err(Error::Incomplete)?;
+        answer
+            .rows
+            .iter()
+            .try_for_each(|row| rows.add(row))
+            .map_err(|error| Error::Incomplete(error.to_string()))?;
         if std::mem::replace(&mut cursor, answer.cursor) == cursor || cursor.reaches(&end) {
             return Ok(rows);
         }

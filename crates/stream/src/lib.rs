@@ -79,8 +79,8 @@ pub use outputs::{Attachment, OutputBatch, OutputRow, PublishedWindow};
 pub use packed_rows::PackedRows;
 pub use parts::{EncodedRound, OutputEntry, Part, ROW_OVERHEAD};
 pub use plan::{
-    Assigner, Column, Columns, DEAD_PROCESSING, Field, Json, PlanError, Retry, StreamPlan, Webhook,
-    WindowKey, parse_span, span_text, without_secrets,
+    Assigner, Column, Columns, DEAD_PROCESSING, Field, Json, PlanError, Retry, StreamPlan,
+    ValueError, Webhook, WindowKey, parse_span, span_text, without_secrets,
 };
 pub use publish::{Fresh, Known, Made, Mismatch, Touch, publish};
 pub use reason::Reason;

@@ -40,7 +40,7 @@ pub(crate) use parts::{AlertRule, DEAD_VALIDATION, Payload, Piece, Rollup, Windo
 use retention::Retention;
 use span::span_ms;
 pub use span::{parse_span, span_text};
-pub use values::Assigner;
+pub use values::{Assigner, ValueError};
 pub(crate) use webhook::without_path;
 pub use webhook::{Retry, Webhook, without_secrets};
 

@@ -13,5 +13,5 @@ mod tests;
 
 pub use comparison::{Extent, RecountedView, Verdict};
 pub use events::{Deduplicated, KeptEvents};
-pub use last_rows::LastRows;
+pub use last_rows::{LastRows, NoViewRow};
 pub use partials::Partials;

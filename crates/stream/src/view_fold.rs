@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use cortado_engine::view::{Folder, View};
-use cortado_engine::{FinalError, Scratch};
+use cortado_engine::{CompileError, FinalError, Scratch};
 use cortado_protocol::{Slot, frame};
 
 use crate::batch_set::contains;
@@ -77,10 +77,19 @@ pub fn fold_views(
     worker.fold(&input, sink)
 }
 
-/// A view that can't be computed at all fails for each event, and so does not stop the others.
-fn folder_of<'v>(view: &'v View, columns: &Columns) -> Result<Folder<'v>, String> {
+/// Why a view can't be computed at all. It then fails for each event, and so does not stop the others.
+#[derive(Debug, thiserror::Error)]
+enum Unfoldable {
+    /// The stream lacks a column that it reads.
+    #[error(transparent)]
+    Input(#[from] CompileError),
+    #[error(transparent)]
+    Query(#[from] FinalError),
+}
+
+fn folder_of<'v>(view: &'v View, columns: &Columns) -> Result<Folder<'v>, Unfoldable> {
     view.inputs().iter().try_for_each(|input| columns.input(input).map(drop))?;
-    view.folder().map_err(|error| error.to_string())
+    Ok(view.folder()?)
 }
 
 struct Views<'v> {
@@ -89,7 +98,7 @@ struct Views<'v> {
     reads_spelling: bool,
     has_one_horizon: bool,
     views: &'v [&'v View],
-    folders: Vec<Result<Folder<'v>, String>>,
+    folders: Vec<Result<Folder<'v>, Unfoldable>>,
     /// Of the columns that any view reads.
     decoder: Decoder<'v>,
     scratch: &'v dyn Scratch,
@@ -193,7 +202,7 @@ impl Views<'_> {
             for (folder, of_view) in self.folders.iter().zip(&mut state.folded.views) {
                 if let (Err(error), Effect::Adds) = (folder, effect) {
                     *of_view.failed.entry(pane).or_default() += 1;
-                    of_view.error.get_or_insert_with(|| error.clone());
+                    of_view.error.get_or_insert_with(|| error.to_string());
                 }
             }
             self.decoder.push(pane, fact.at_ms, line)?;

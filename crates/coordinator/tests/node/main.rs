@@ -51,6 +51,12 @@ struct Single {
     plannings: Option<Vec<(u64, Box<Task>)>>,
 }
 
+/// A batch is to be sent again.
+#[derive(Debug, PartialEq)]
+struct Retry {
+    reason: String,
+}
+
 impl Single {
     /// `keys` are further keys of the plan's `[stream]`, and `streams` is the memory for all streams.
     fn new(keys: &str, streams: usize) -> Self {
@@ -151,7 +157,7 @@ impl Single {
 
     /// Sends events in one second of event time, each with its own key, and lets a second pass. Returns why the
     /// batch is to be sent again, if it is.
-    fn send(&mut self, publisher: &str, second: i64, events: u64) -> Result<(), String> {
+    fn send(&mut self, publisher: &str, second: i64, events: u64) -> Result<(), Retry> {
         let (number, at) = (self.next, time_text(second * 1_000));
         let line =
             |n| format!("{{\"i\":\"{number}-{n}\",\"t\":\"{at}\",\"g\":\"key {number}-{n}\"}}\n");
@@ -170,7 +176,7 @@ impl Single {
         self.wait(1);
         match self.outcome.take() {
             Some(BatchOutcome::Durable { .. }) => self.next += 1,
-            Some(BatchOutcome::Retry { reason }) => return Err(reason),
+            Some(BatchOutcome::Retry { reason }) => return Err(Retry { reason }),
             other => panic!("{other:?}"),
         }
         Ok(())
@@ -181,7 +187,10 @@ impl Single {
 fn a_publisher_that_was_never_opened_gets_no_batch_stored() {
     let mut single = Single::new("", 1 << 30);
     let records = single.records.len();
-    assert_eq!(single.send("q", 0, 1), Err("the batch's publisher was not opened".to_owned()));
+    assert_eq!(
+        single.send("q", 0, 1),
+        Err(Retry { reason: "the batch's publisher was not opened".to_owned() })
+    );
     assert_eq!(single.records.len(), records);
     assert_eq!(single.send("p", 0, 1), Ok(()));
 }
@@ -203,7 +212,7 @@ fn the_memory_of_a_stream_with_retention_does_not_grow_with_the_keys_that_it_has
 #[test]
 fn a_stream_that_has_used_up_its_memory_takes_no_events_and_publishes_those_that_it_took() {
     let mut single = Single::new("", 200_000);
-    let refusal = (0..100).find_map(|second| single.send("p", second, 200).err()).unwrap();
+    let refusal = (0..100).find_map(|second| single.send("p", second, 200).err()).unwrap().reason;
     assert!(refusal.contains("raise memory_mib"), "{refusal}");
     assert!(single.core.parts().1.bytes() < 400_000);
     single.wait(15);
@@ -226,7 +235,7 @@ fn a_stream_that_has_crashed_two_nodes_keeps_its_data_and_waits_until_it_is_resu
     assert_eq!((status.events.open, status.stall.unwrap().cause), (5, StallCause::Suspended));
     // With this batch the mapper learns of the suspension.
     single.send("p", 1, 0).unwrap();
-    assert!(single.send("p", 1, 5).unwrap_err().contains("cortado events resume"));
+    assert!(single.send("p", 1, 5).unwrap_err().reason.contains("cortado events resume"));
 
     single.tell(StreamRequest::Resume);
     single.wait(3);

@@ -15,7 +15,7 @@ use cortado_protocol::Rules;
 use cortado_protocol::limits::{EVENT_BYTES, EVENTS_BATCH_BYTES, EVENTS_PER_BATCH};
 use cortado_sdk::publisher::now_ms;
 use cortado_stream::statement::Target;
-use cortado_stream::{Assigner, SchemaSet, check_inserted, hidden_columns, parse_time};
+use cortado_stream::{Assigner, SchemaSet, ValueError, check_inserted, hidden_columns, parse_time};
 
 use crate::rows::Rows;
 use crate::views::named::StreamSchema;
@@ -58,7 +58,7 @@ enum BadRow {
     NoTarget,
     /// A value does not fit its column.
     #[error("{0}")]
-    Misfit(String),
+    Misfit(ValueError),
     /// A post of the event would be a dead letter.
     #[error("{reason}{}", if path.is_empty() { String::new() } else { format!(" (at {path})") })]
     Invalid { reason: String, path: String },
@@ -199,7 +199,7 @@ impl<'s> Writer<'s> {
             .position(|(name, _)| time.is_some_and(|time| time.eq_ignore_ascii_case(name)));
         arrival.into_iter().for_each(|at| _ = wanted.remove(at));
         let assigner = Assigner::new(&schema.columns, &wanted)
-            .map_err(|why| Error::coded(SqlState::UNDEFINED_COLUMN, why))?;
+            .map_err(|why| Error::coded(SqlState::UNDEFINED_COLUMN, why.message))?;
         Ok(Self { schema, schemas, form, assigner, arrival, zone, local })
     }
 

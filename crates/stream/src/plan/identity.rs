@@ -59,7 +59,8 @@ impl EventId {
                 {
                     Err(format!(
                         "the column '{name}' can't be part of an id: ids are texts or integers"
-                    ))
+                    )
+                    .into())
                 }
                 Some(column) => Ok((
                     column.field.clone(),
@@ -75,7 +76,7 @@ impl EventId {
             Value::Array(names) if (1..=ID_FIELDS).contains(&names.len()) => names,
             _ => return Err(expected().into()),
         };
-        let (fields, readers) = names.iter().map(field).collect::<Result<_, String>>()?;
+        let (fields, readers) = names.iter().map(field).collect::<Result<_, CompileError>>()?;
         Ok(Self { fields, readers, began: rules })
     }
 

@@ -1,7 +1,7 @@
 //! Writes the values of an `INSERT` or an `UPDATE` into the JSON of an event, so that its columns read them back.
 
 use cortado_engine::view::{Value, ValueReader};
-use cortado_engine::{Json, Type};
+use cortado_engine::{CompileError, Json, Type};
 use cortado_json::{Document, Node};
 use cortado_protocol::Rules;
 use jiff::Timestamp;
@@ -16,6 +16,34 @@ pub struct Assigner<'c> {
     columns: Vec<(&'c Column, Type, ValueReader)>,
 }
 
+/// Why an event can't have the values that a statement gives it. `column` is the name of a column, and `ty` its type.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the fields")]
+pub enum ValueError {
+    /// The event is no JSON.
+    #[error(transparent)]
+    NotJson(#[from] serde_json::Error),
+    /// An assigned value does not fit its column.
+    #[error(
+        "the value '{value:.80}' does not fit the column '{column}' of type {ty}; round it or cast it"
+    )]
+    Misfit { value: String, column: String, ty: String },
+    /// A required column is assigned null.
+    #[error("the column '{column}' requires a value")]
+    Null { column: String },
+    /// A column would read another value than it was assigned.
+    #[error(
+        "the column '{column}' would not read its value back, because of its format or of another column with its path"
+    )]
+    NotReadBack { column: String },
+    /// An update changes the JSON at a column's path, so that it does not fit.
+    #[error("the value {json:.80} at {path} does not fit the column '{column}' of type {ty}")]
+    MisfitAt { json: String, path: String, column: String, ty: String },
+    /// An update removes the value at the path of a required column.
+    #[error("the column '{column}' requires a value at {path}")]
+    NullAt { column: String, path: String },
+}
+
 /// A path, and the JSON that belongs there.
 type Member<'m> = (&'m [String], &'m str);
 
@@ -24,12 +52,12 @@ impl<'c> Assigner<'c> {
     ///
     /// # Errors
     /// If the stream lacks one of them, or one is named twice.
-    pub fn new(columns: &'c Columns, wanted: &[(&str, Type)]) -> Result<Self, String> {
+    pub fn new(columns: &'c Columns, wanted: &[(&str, Type)]) -> Result<Self, CompileError> {
         let mut all: Vec<(&Column, _, _)> = Vec::new();
         for (name, ty) in wanted {
             let column = columns.find(name)?;
             if all.iter().any(|(other, ..)| other.name() == column.name()) {
-                return Err(format!("the column '{name}' is named twice"));
+                return Err(format!("the column '{name}' is named twice").into());
             }
             let reader = ValueReader::new(&column.table.ty, None, None);
             all.push((column, *ty, reader.map_err(|error| error.to_string())?));
@@ -45,20 +73,15 @@ impl<'c> Assigner<'c> {
         &self,
         old: &[u8],
         values: impl Iterator<Item = Option<&'v [u8]>>,
-    ) -> Result<Vec<u8>, String> {
+    ) -> Result<Vec<u8>, ValueError> {
         let (mut document, mut event) = (Document::exact(), Vec::new());
-        let old = document.read(old).map_err(|error| error.to_string())?;
+        let old = document.read(old)?;
         let mut assigned = Vec::new();
         for ((column, ty, reader), text) in self.columns.iter().zip(values) {
-            let misfit = || {
-                let (shown, name, ty) = (
-                    String::from_utf8_lossy(text.unwrap_or_default()),
-                    column.name(),
-                    column.spelling(),
-                );
-                format!(
-                    "the value '{shown:.80}' does not fit the column '{name}' of type {ty}; round it or cast it"
-                )
+            let misfit = || ValueError::Misfit {
+                value: String::from_utf8_lossy(text.unwrap_or_default()).into_owned(),
+                column: column.name().to_owned(),
+                ty: column.spelling().to_owned(),
             };
             let read = |text| {
                 let may_have_format = *ty == Type::Text || ty.is_number();
@@ -69,7 +92,7 @@ impl<'c> Assigner<'c> {
             let value =
                 if value == Value::Spelled(Type::Json, b"null") { Value::Null } else { value };
             if value == Value::Null && column.table.required {
-                return Err(format!("the column '{}' requires a value", column.name()));
+                return Err(ValueError::Null { column: column.name().to_owned() });
             }
             // A key with dots is read before a path.
             let path = match old.get(column.field.name()) {
@@ -87,17 +110,14 @@ impl<'c> Assigner<'c> {
             &mut event,
         );
         let (mut document, mut buffer) = (Document::exact(), Vec::new());
-        let new = document.read(&event).map_err(|error| error.to_string())?;
+        let new = document.read(&event)?;
         match assigned.iter().find(|(column, value, ..)| {
             column
                 .read(new, &mut buffer)
                 .is_none_or(|read| read.cell(&mut Vec::new()) != value.cell(&mut Vec::new()))
         }) {
             None => Ok(event.clone()),
-            Some((column, ..)) => Err(format!(
-                "the column '{}' would not read its value back, because of its format or of another column with its path",
-                column.name()
-            )),
+            Some((column, ..)) => Err(ValueError::NotReadBack { column: column.name().to_owned() }),
         }
     }
 }
@@ -107,12 +127,12 @@ impl Columns {
     /// A value that stays need not fit, since its column may be newer than the event.
     ///
     /// # Errors
-    /// A sentence that names the column.
-    pub fn check_update(&self, old: &[u8], new: &[u8]) -> Result<(), String> {
+    /// If a changed value does not fit its column.
+    pub fn check_update(&self, old: &[u8], new: &[u8]) -> Result<(), ValueError> {
         let (mut before, mut after, mut buffer) =
             (Document::exact(), Document::exact(), Vec::new());
-        let old = before.read(old).map_err(|error| error.to_string())?;
-        let new = after.read(new).map_err(|error| error.to_string())?;
+        let old = before.read(old)?;
+        let new = after.read(new)?;
         for column in self.iter() {
             let is_missing = match column.read(new, &mut buffer) {
                 Some(Value::Null) if column.is_required() => true,
@@ -123,12 +143,11 @@ impl Columns {
             if was == is {
                 continue;
             }
-            let (name, path, ty) = (column.name(), column.path(), column.spelling());
+            let (path, ty) = (column.path().to_owned(), column.spelling().to_owned());
+            let column = column.name().to_owned();
             return Err(match is.filter(|_| !is_missing) {
-                None => format!("the column '{name}' requires a value at {path}"),
-                Some(json) => format!(
-                    "the value {json:.80} at {path} does not fit the column '{name}' of type {ty}"
-                ),
+                None => ValueError::NullAt { column, path },
+                Some(json) => ValueError::MisfitAt { json, path, column, ty },
             });
         }
         Ok(())

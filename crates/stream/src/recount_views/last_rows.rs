@@ -18,7 +18,12 @@ pub(super) struct Last {
     pub(super) is_baseline: bool,
 }
 
-/// See the module's description.
+/// A row of the output that no view has published.
+#[derive(Debug, thiserror::Error)]
+#[error("a row of a view can't be read: {0:.200}")]
+pub struct NoViewRow(String);
+
+/// For each key of a view, the published row that holds.
 #[derive(Default)]
 pub struct LastRows {
     pub(super) by_key: HashMap<Box<str>, Last>,
@@ -31,9 +36,8 @@ impl LastRows {
     ///
     /// # Errors
     /// If it is no row of a view.
-    pub fn add(&mut self, row: &Row) -> Result<(), String> {
-        let parsed = ViewRow::parse(&row.json)
-            .ok_or_else(|| format!("a row of a view can't be read: {:.200}", row.json))?;
+    pub fn add(&mut self, row: &Row) -> Result<(), NoViewRow> {
+        let parsed = ViewRow::parse(&row.json).ok_or_else(|| NoViewRow(row.json.clone()))?;
         let is_baseline = row.edge == Baseline::EDGE;
         let is_newer = self.by_key.get(&*parsed.key).is_none_or(|last| {
             // A row of the baseline stands in for published ones that a vacuum has removed. It hides no wrong one.

@@ -1,12 +1,12 @@
 //! Definitions of columns, and the values that events get.
 
-use cortado_engine::MemoryScratch;
+use cortado_engine::{CompileError, MemoryScratch};
 use cortado_protocol::Rules;
 use cortado_stream::{StreamPlan, Webhook, parse_span};
 
 use crate::stream::Stream;
 
-fn with(columns: &str, options: &str) -> Result<Stream, String> {
+fn with(columns: &str, options: &str) -> Result<Stream, CompileError> {
     Stream::create(&format!("(t timestamp, {columns}) WITH (time = 't' {options})"))
 }
 
@@ -108,7 +108,7 @@ fn a_change_that_would_lose_values_or_break_a_view_is_refused() {
         ("SET (quota_bytes = 0)", "number of bytes"),
     ] {
         let error = stream.alter(change, &[&view]).unwrap_err();
-        assert!(error.contains(part), "{change}: {error}");
+        assert!(error.message.contains(part), "{change}: {error}");
     }
     assert_eq!(stream.alter("ALTER COLUMN p TYPE decimal(18, 2)", &[&view]), Ok(()));
 }
@@ -146,7 +146,7 @@ fn a_mistake_in_a_definition_is_explained() {
         (with("v text", ", retention = '1d', horizon = '2d'"), "longer than 'retention'"),
     ] {
         let error = created.err().unwrap();
-        assert!(error.contains(part), "{error}");
+        assert!(error.message.contains(part), "{error}");
     }
     let text = "name = 's'\n[stream]\nid = 'i'\ntime = 't'\n[[columns]]\nname = 't'\ntype = 'when'";
     assert_eq!(StreamPlan::parse(text).unwrap_err().line, 5);

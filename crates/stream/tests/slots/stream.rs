@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use cortado_engine::Scratch;
 use cortado_engine::sql::{Catalog, Statement, StreamTable, parse};
 use cortado_engine::view::{Draft, View};
+use cortado_engine::{CompileError, Scratch};
 use cortado_protocol::stream::{SchemaFile, StreamHeader};
 use cortado_protocol::{Rules, Slot, SlotSet};
 use cortado_stream::rekey::Rekeying;
@@ -37,7 +37,7 @@ fn statement(sql: &str) -> Statement {
 
 impl Stream {
     /// The stream `s`.
-    pub(crate) fn create(definition: &str) -> Result<Self, String> {
+    pub(crate) fn create(definition: &str) -> Result<Self, CompileError> {
         let Statement::CreateStream(new) = statement(&format!("CREATE STREAM s {definition}"))
         else {
             unreachable!()
@@ -53,7 +53,7 @@ impl Stream {
         })
     }
 
-    pub(crate) fn alter(&mut self, change: &str, views: &[&View]) -> Result<(), String> {
+    pub(crate) fn alter(&mut self, change: &str, views: &[&View]) -> Result<(), CompileError> {
         let Statement::AlterStream { change, .. } = statement(&format!("ALTER STREAM s {change}"))
         else {
             unreachable!()
