@@ -14,6 +14,18 @@ const AHEAD: usize = 128;
 /// Bytes beyond which no more rows are read ahead.
 const AHEAD_BYTES: usize = 4 << 20;
 
+/// What keeps rows from a webhook.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Hindrance {
+    #[error("paused since the restore: `cortado events resume` lets it go on")]
+    Paused,
+    #[error("{0} batches of rows were retired before delivery")]
+    Retired(u64),
+    /// An attempt has failed, for this reason.
+    #[error("{0}")]
+    NotTaken(String),
+}
+
 /// A row that is to be delivered.
 pub(super) struct Sending {
     pub(super) row: Row,
@@ -52,7 +64,7 @@ pub(super) struct Delivery {
     pub(super) is_news: bool,
     pub(super) delivered: u64,
     pub(super) failed: u64,
-    pub(super) error: Option<String>,
+    pub(super) error: Option<Hindrance>,
 }
 
 /// The deliveries of a stream.
@@ -144,7 +156,7 @@ impl Delivery {
             &self.webhook,
             &sending.row,
             sending.failed,
-            self.error.as_deref().unwrap_or_default(),
+            &self.error.as_ref().map(Hindrance::to_string).unwrap_or_default(),
         )
     }
 
@@ -190,7 +202,7 @@ impl Deliveries {
             delivered: delivery.delivered,
             failed: delivery.failed,
             waiting: delivery.open().count() as u64,
-            error: delivery.error.clone(),
+            error: delivery.error.as_ref().map(Hindrance::to_string),
         };
         self.all.iter().map(status).collect()
     }

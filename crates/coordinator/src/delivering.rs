@@ -14,7 +14,7 @@ use cortado_protocol::stream::{Place, Row, StreamResponse};
 use cortado_protocol::{Coverage, Edge, JobId, Rules, content_hash};
 use cortado_stream::OutputBatch;
 
-use super::deliveries::{Deliveries, Delivery, Sending};
+use super::deliveries::{Deliveries, Delivery, Hindrance, Sending};
 use super::stream::Stream;
 use super::{Streams, reading, requests};
 
@@ -32,9 +32,6 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(3_600);
 const HALTED_PAUSE: Duration = Duration::from_secs(1);
 /// A cancelled stream gives a webhook up when one row has failed so often.
 const HALTED_ATTEMPTS: u32 = 4;
-
-/// What the status says of a webhook that waits.
-const PAUSED: &str = "paused since the restore: `cortado events resume` lets it go on";
 
 impl Stream {
     /// Begins and ends deliveries, so that each webhook of the plan and of the views has one.
@@ -100,9 +97,9 @@ impl Stream {
                 delivery.ahead.advance(past, floor, 0);
             }
             if is_paused {
-                (delivery.error, delivery.is_gone) = (Some(PAUSED.to_owned()), is_halted);
+                (delivery.error, delivery.is_gone) = (Some(Hindrance::Paused), is_halted);
             } else {
-                delivery.error.take_if(|error| error == PAUSED);
+                delivery.error.take_if(|error| matches!(error, Hindrance::Paused));
             }
             if is_halted {
                 let latest = facts.now + HALTED_PAUSE;
@@ -194,8 +191,7 @@ impl Streams {
             if gone > 0 {
                 let output = &delivery.webhook.output;
                 tracing::warn!(%job, output, gone, "batches of rows were retired before delivery");
-                delivery.error =
-                    Some(format!("{gone} batches of rows were retired before delivery"));
+                delivery.error = Some(Hindrance::Retired(gone));
             }
             delivery.pieces.add(rows, &cursor);
             delivery.pieces.take().into_iter().for_each(|row| delivery.push(row, false));
@@ -278,7 +274,7 @@ impl Streams {
             let paused_until = facts.now + pause.unwrap_or_default().min(LONGEST_PAUSE);
             delivery.paused_until = delivery.paused_until.max(paused_until);
             if !delivery.is_gone {
-                (delivery.error, delivery.is_gone) = (Some(why), is_gone);
+                (delivery.error, delivery.is_gone) = (Some(Hindrance::NotTaken(why)), is_gone);
             }
             if is_last {
                 letters.push(delivery.give_up(at));

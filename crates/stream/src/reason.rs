@@ -41,7 +41,9 @@ impl Reason {
     #[must_use]
     pub fn of(letters: &DeadLetters) -> Vec<Self> {
         match letters {
-            DeadLetters::Explained(letters) => letters.iter().map(Self::of_sentence).collect(),
+            DeadLetters::Explained(letters) => {
+                letters.iter().map(Self::decode_stored_sentence).collect()
+            }
             DeadLetters::Coded(letters) => {
                 letters.iter().map(|letter| Self::of_code(&letter.defect)).collect()
             }
@@ -63,9 +65,9 @@ impl Reason {
         }
     }
 
-    /// A reason from a JSON Schema begins with a value or with one of its keywords, so it begins like none of
-    /// the others.
-    fn of_sentence(letter: &DeadLetter) -> Self {
+    /// Summaries of rules 1 store a sentence and no code, so only this decoder reads the words of a reason. One from a
+    /// JSON Schema begins with a value or with one of its keywords, so it begins like none of the others.
+    fn decode_stored_sentence(letter: &DeadLetter) -> Self {
         let begins = |text: &str| letter.reason.starts_with(text);
         match letter.kind {
             Kind::Processing => Self::Field,

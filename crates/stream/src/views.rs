@@ -15,6 +15,7 @@ mod compaction;
 mod cursor;
 mod digests;
 mod error;
+mod failure;
 mod fences;
 mod folded;
 mod heritage;

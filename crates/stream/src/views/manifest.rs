@@ -18,8 +18,8 @@ use serde::{Deserialize, Serialize};
 use super::absorb::Absorbed;
 use super::compaction::{Aging, Compaction, Heritage, Legacy};
 use super::digests::Digests;
-use super::folded::Counts;
-use super::folded::StatementCounts;
+use super::failure::Failure;
+use super::folded::{Counts, StatementCounts};
 use super::run::{Run, Void};
 use super::sweep::Progress;
 use super::tree::Tree;
@@ -304,7 +304,8 @@ impl Manifest {
             tree.begin_compaction(inputs, true, (self.progress.stamp, until_ms), aging);
         }
         // It may quote a deleted value.
-        tree.error.iter_mut().for_each(|error| error.truncate(end_before_values(error)));
+        tree.error =
+            tree.error.take().map(|error| Failure::decode(&error).without_values().to_owned());
         true
     }
 
@@ -517,32 +518,6 @@ impl Manifest {
             published,
             failed,
             error,
-        }
-    }
-}
-
-/// Where the values in the error of an expression begin: at the first quote, or behind the words that introduce the row.
-fn end_before_values(error: &str) -> usize {
-    const VERDICT: &str = "'t be computed";
-    let quote = error.find('\'').unwrap_or(error.len());
-    if error[quote..].starts_with(VERDICT) { quote + VERDICT.len() } else { quote }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::end_before_values;
-
-    #[test]
-    fn an_error_loses_its_values_and_no_half_of_a_word() {
-        for (error, kept) in [
-            (
-                "10 / n can't be computed where n = 0: it divides by zero",
-                "10 / n can't be computed",
-            ),
-            ("10 / n can't be computed", "10 / n can't be computed"),
-            ("no number: 'acme'", "no number: "),
-        ] {
-            assert_eq!(&error[..end_before_values(error)], kept);
         }
     }
 }
