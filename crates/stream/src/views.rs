@@ -20,6 +20,7 @@ mod fences;
 mod folded;
 mod heritage;
 mod manifest;
+mod manifest_format;
 mod page;
 mod revisions;
 mod rows;

@@ -17,9 +17,24 @@ pub(super) struct Inherited {
     pub(super) unknown: BTreeSet<usize>,
     /// The values of the columns, in the encoding of deltas, if some of them can't be computed again.
     pub(super) row: Option<Vec<u8>>,
-    /// It follows the other fields, unless it is empty. Nodes before protocol 25 refuse such a state.
-    #[serde(skip)]
+    /// It is empty before protocol 25 is in force.
     pub(super) shelf: Shelf,
+}
+
+/// The stored forms of [`Inherited`], by the protocol that brought them. The later one is the earlier one and a shelf, so
+/// the length tells them apart, and nodes before protocol 25 refuse it.
+#[derive(Serialize)]
+#[serde(untagged)]
+enum Format {
+    V24(InheritedV24),
+    V25(Inherited),
+}
+
+/// What a row without a shelf has inherited.
+#[derive(Serialize, Deserialize)]
+struct InheritedV24 {
+    unknown: BTreeSet<usize>,
+    row: Option<Vec<u8>>,
 }
 
 /// What a row keeps for later definitions. It covers exactly the retired events that the row had when it was inherited,
@@ -55,14 +70,25 @@ impl Inherited {
         *self == Self::default()
     }
 
-    pub(super) fn encode(&self, out: &mut Vec<u8>) {
-        if !self.is_empty() {
-            out.extend_from_slice(&frame::to_postcard_with_tail(self, &self.shelf));
+    /// Appends it in the oldest format that holds it.
+    pub(super) fn encode(self, out: &mut Vec<u8>) {
+        if self.is_empty() {
+            return;
         }
+        let stored = match self.shelf == Shelf::default() {
+            true => Format::V24(InheritedV24 { unknown: self.unknown, row: self.row }),
+            false => Format::V25(self),
+        };
+        out.extend_from_slice(&frame::to_postcard(&stored));
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, DeltaError> {
-        let read = frame::with_optional_tail(bytes).map(|(rest, shelf)| Self { shelf, ..rest });
-        read.ok().filter(|read| !read.is_empty()).ok_or(DeltaError::Malformed("trailing bytes"))
+        let read = match frame::from_postcard(bytes) {
+            Ok(InheritedV24 { unknown, row }) => {
+                Some(Self { unknown, row, shelf: Shelf::default() })
+            }
+            Err(_) => frame::from_postcard::<Self>(bytes).ok(),
+        };
+        read.filter(|read| !read.is_empty()).ok_or(DeltaError::Malformed("trailing bytes"))
     }
 }

@@ -20,10 +20,10 @@ use super::compaction::{Aging, Compaction, Heritage, Legacy};
 use super::digests::Digests;
 use super::failure::Failure;
 use super::folded::{Counts, StatementCounts};
+use super::manifest_format::{FieldsV24, FieldsV25, Format};
 use super::run::{Run, Void};
 use super::sweep::Progress;
-use super::tree::Tree;
-use super::tree::{History, Stage};
+use super::tree::{History, Stage, Tree};
 use crate::batch_set;
 use crate::compressed::Compressed;
 use crate::cut::Cut;
@@ -55,10 +55,10 @@ pub struct Manifest {
     coarse_before_ms: Option<i64>,
     /// Its cut and progress when it was last written.
     history: VecDeque<(Cut, Progress)>,
-    /// It is stored behind the other fields.
+    /// What statements have done to the events. It is stored from protocol 24 on.
     #[serde(skip)]
     pub statements: StatementCounts,
-    /// How often a view has forgotten retired events. It is stored there, too.
+    /// How often a view has forgotten retired events. It is stored from protocol 24 on.
     #[serde(skip)]
     forgettings: u64,
 }
@@ -81,23 +81,20 @@ pub struct Refold {
 /// Gives the batches of a manifest's cut that have events in some panes.
 type BatchesOf<'b> = &'b dyn Fn(&BTreeSet<i64>) -> BatchSet;
 
-/// What is stored behind a manifest: from protocol 24 on, and from protocol 25 on.
-type Tail = ((StatementCounts, u64, BTreeMap<ViewId, History>), BTreeMap<ViewId, Lineage>);
-
 impl Manifest {
     /// Its stored form.
     #[must_use]
     pub fn pack(&self) -> Compressed {
         let histories = self.trees.iter().filter(|(_, tree)| tree.history != History::default());
-        let histories =
-            BTreeMap::from_iter(histories.map(|(view, tree)| (*view, tree.history.clone())));
+        let histories = histories.map(|(view, tree)| (*view, tree.history.clone())).collect();
         let lineages = self.trees.iter().filter(|(_, tree)| tree.lineage != Lineage::default());
-        let lineages = BTreeMap::from_iter(lineages.map(|(view, tree)| (*view, &tree.lineage)));
-        let tail = (self.statements.clone(), self.forgettings, histories);
-        match lineages.is_empty() {
-            true => Compressed::with_tail(self, &tail),
-            false => Compressed::of(&(self, tail, lineages)),
-        }
+        let lineages = lineages.map(|(view, tree)| (*view, tree.lineage.clone())).collect();
+        let v24 = FieldsV24 {
+            statements: self.statements.clone(),
+            forgettings: self.forgettings,
+            histories,
+        };
+        Compressed::of(&(self, Format::oldest_for(FieldsV25 { v24, lineages })))
     }
 
     /// Reads what [`Manifest::pack`] has made.
@@ -106,10 +103,10 @@ impl Manifest {
     /// If it is no manifest.
     pub fn unpack(packed: &Compressed) -> Result<Self, frame::FrameError> {
         let bytes = packed.bytes()?;
-        let (mut manifest, tail): (Self, _) = postcard::take_from_bytes(&bytes)
+        let (mut manifest, rest): (Self, _) = postcard::take_from_bytes(&bytes)
             .map_err(|_| frame::FrameError::Malformed("not a manifest"))?;
-        let ((statements, forgettings, mut histories), mut lineages): Tail =
-            if tail.is_empty() { Tail::default() } else { frame::with_optional_tail(tail)? };
+        let FieldsV25 { v24, mut lineages } = Format::decode(rest)?.into_newest();
+        let FieldsV24 { statements, forgettings, mut histories } = v24;
         for (view, tree) in &mut manifest.trees {
             tree.history = histories.remove(view).unwrap_or_default();
             tree.lineage = lineages.remove(view).unwrap_or_default();

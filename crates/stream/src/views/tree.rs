@@ -44,10 +44,10 @@ pub struct Tree {
     /// The sweep.
     #[serde(skip)]
     pub sweep: Option<Sweep>,
-    /// It is stored behind the manifest.
+    /// It is stored in [`FieldsV24`](super::manifest_format::FieldsV24).
     #[serde(skip)]
     pub(super) history: History,
-    /// It is stored behind all histories. It is empty before protocol 25.
+    /// It is stored in [`FieldsV25`](super::manifest_format::FieldsV25), and empty before protocol 25.
     #[serde(skip)]
     pub(super) lineage: Lineage,
     /// Whether this coordinator has told its readers of the keys that end with it.
