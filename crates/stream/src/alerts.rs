@@ -24,7 +24,8 @@ use crate::cut::Cut;
 use crate::event::SEPARATOR;
 use crate::outputs::OutputRow;
 use crate::plan::{AlertRule, StreamPlan, WindowKey};
-use crate::rows::{window_head, with_keys};
+use crate::row_id::with_keys;
+use crate::rows::window_head;
 use crate::sums::Tally;
 use crate::time::time_text;
 

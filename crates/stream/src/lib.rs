@@ -40,6 +40,7 @@ mod recount;
 pub mod recount_views;
 pub mod rekey;
 mod retirement;
+mod row_id;
 mod rows;
 mod scan;
 mod schema;

@@ -13,7 +13,7 @@ use toml::Value;
 use super::columns::{Column, named};
 use super::field::{Field, Reading};
 use crate::defect::Defect;
-use crate::rows::push_segment;
+use crate::row_id::push_segment;
 
 /// Longest id of an event, or part of one, in bytes.
 const ID_BYTES: usize = 256;

@@ -19,7 +19,7 @@ use serde_json::Value;
 use super::error::TreeError;
 use super::rows::Rows;
 use crate::cut::Cut;
-use crate::rows::with_keys;
+use crate::row_id::with_keys;
 
 /// The states of a row, in their order. A row may change its state without a new batch.
 const STATES: [&str; 3] = ["open", "closed", "final"];
