@@ -6,9 +6,9 @@ use cortado_protocol::stream::{Place, Row};
 use cortado_protocol::wide_hash;
 use serde_json::{Map, Value};
 
+use crate::letter_rows::shortened;
 use crate::outputs::OutputRow;
 use crate::plan::{DEAD_PROCESSING, DEAD_VALIDATION, Webhook, without_path};
-use crate::publish::shortened;
 
 /// The idempotency key of a row: equal rows have equal keys, whichever coordinator published them.
 /// `None` if the row is not sent, because it reports a failed delivery.

@@ -10,9 +10,10 @@ use cortado_protocol::{Edge, META_SLOT, Slot};
 use crate::compaction::Contents;
 use crate::cut::Cut;
 use crate::delta::events_of_part;
+use crate::letter_rows::{dead_row, shortened};
+use crate::mismatch::Mismatch;
 use crate::outputs::OutputRow;
 use crate::plan::{DEAD_VALIDATION, StreamPlan};
-use crate::publish::{Mismatch, dead_row, shortened};
 use crate::retirement::LateBatch;
 use crate::time::time_text;
 

@@ -28,8 +28,10 @@ mod fence;
 mod fold;
 mod glance;
 mod late;
+mod letter_rows;
 mod letters;
 mod map;
+mod mismatch;
 mod outputs;
 mod packed_rows;
 mod parts;
@@ -76,6 +78,7 @@ pub use glance::{Claimed, glance};
 pub use late::{LateEvents, TOO_LATE, late_rows};
 pub use letters::{CodedLetter, DeadLetter, DeadLetters, Kind};
 pub use map::{check_inserted, dead_letters, is_valid, map_events, valid_event};
+pub use mismatch::Mismatch;
 pub use outputs::{Attachment, OutputBatch, OutputRow, PublishedWindow};
 pub use packed_rows::PackedRows;
 pub use parts::{EncodedRound, OutputEntry, Part, ROW_OVERHEAD};
@@ -83,7 +86,7 @@ pub use plan::{
     Assigner, Column, Columns, DEAD_PROCESSING, Field, Json, PlanError, Retry, StreamPlan,
     ValueError, Webhook, WindowKey, parse_span, span_text, without_secrets,
 };
-pub use publish::{Fresh, Known, Made, Mismatch, Touch, publish};
+pub use publish::{Fresh, Known, Made, Touch, publish};
 pub use reason::Reason;
 pub use recount::{Comparison, Difference, NotValid, Recount, Recounted, RowAt, metric_ids};
 pub use retirement::{Checkpoint, GoneOutput, GoneSource, GoneSpan, LateBatch, Over};

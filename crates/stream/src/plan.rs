@@ -397,6 +397,20 @@ impl StreamPlan {
         (self.0.horizon_ms / ID_SPANS / every).max(1).saturating_mul(every)
     }
 
+    /// The span of ids that starts then, in milliseconds since the Unix epoch.
+    #[must_use]
+    pub fn id_span(&self, start_ms: i64) -> Range<i64> {
+        start_ms..start_ms.saturating_add(self.id_span_ms())
+    }
+
+    /// Where the spans start that have times of a range.
+    pub fn id_spans(&self, range: Range<i64>) -> impl Iterator<Item = i64> {
+        let every = self.id_span_ms();
+        let first = start_of(range.start, every);
+        std::iter::successors(Some(first), move |at| at.checked_add(every))
+            .take_while(move |at| *at < range.end)
+    }
+
     /// The length of the plan's shortest windows, in milliseconds.
     pub(crate) fn shortest_ms(&self) -> i64 {
         self.0.windows.iter().map(|window| window.every_ms).min().unwrap_or(1)

@@ -7,23 +7,22 @@ use bytes::Bytes;
 use cortado_protocol::backup::Jumps;
 use cortado_protocol::stream::{Place, StreamHeader};
 use cortado_protocol::{Edge, Slot};
-use serde_json::{Map, Value, json};
+use serde_json::json;
 
 use crate::alerts::{Recent, alerts, group_key};
 use crate::cut::Cut;
+use crate::letter_rows::{conflict_row, dead_row, shortened};
 use crate::letters::DeadLetter;
+use crate::mismatch::Mismatch;
 use crate::outputs::{OutputBatch, OutputRow, PublishedWindow};
-use crate::plan::{DEAD_VALIDATION, StreamPlan, WindowKey};
+use crate::plan::{StreamPlan, WindowKey};
 use crate::rows::{stats_of, window_head};
 use crate::statement::{Record, STATEMENTS};
 use crate::sums::{Span, Sum};
 use crate::text_list::listed;
 use crate::time::time_text;
-use crate::totals::{Conflict, Total, totals};
+use crate::totals::{Total, totals};
 use crate::windows::Wanted;
-
-/// Most characters of a dead letter's text in its row.
-const RAW_CHARS: usize = 512;
 
 /// A batch that is included for the first time.
 #[derive(Clone, Debug)]
@@ -79,22 +78,6 @@ pub struct Touch {
     pub later: WindowKey,
     /// The batches with the new events.
     pub batches: Cut,
-}
-
-/// Why nothing is published.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Mismatch {
-    /// A slot's part can't be read.
-    #[error("the part of a slot can't be read")]
-    Part,
-    /// The events of a window are not those of its batches.
-    #[error("a window has {found} events, and its batches say {valid}")]
-    Events {
-        /// Events that count, copies and contradictions.
-        found: u64,
-        /// Number of its events by the summaries of the batches.
-        valid: u64,
-    },
 }
 
 /// Makes the rows of a round.
@@ -215,11 +198,6 @@ fn letter_row(
     OutputRow::new(letter.kind.output(), row)
 }
 
-/// The text of a dead letter in its row.
-pub(crate) fn shortened(raw: &[u8]) -> String {
-    String::from_utf8_lossy(raw).chars().take(RAW_CHARS).collect()
-}
-
 /// The affected windows, with the windows that affect them.
 fn touches(wanted: &Wanted, totals: &[Total<'_>]) -> Vec<Touch> {
     let mut all: BTreeMap<(WindowKey, WindowKey), Cut> = BTreeMap::new();
@@ -250,22 +228,4 @@ fn window_row(
         row.insert("event_ids".into(), json!(ids));
     }
     OutputRow::new(&window.output, row)
-}
-
-pub(crate) fn dead_row(cut: &Cut, origin: Place, reason: &str) -> Map<String, Value> {
-    let mut row = Map::new();
-    row.insert("dead_id".into(), origin.to_text().into());
-    row.insert("reason".into(), reason.into());
-    row.insert("batch".into(), origin.batch.into());
-    row.insert("position".into(), origin.position.into());
-    row.insert("cut".into(), cut.hash_text().into());
-    row
-}
-
-pub(crate) fn conflict_row(cut: &Cut, conflict: &Conflict) -> OutputRow {
-    let reason = "conflict: an event with this id and other content counts";
-    let mut row = dead_row(cut, conflict.origin, reason);
-    row.insert("event_id".into(), conflict.id.as_str().into());
-    row.insert("counts".into(), conflict.counts.to_text().into());
-    OutputRow::new(DEAD_VALIDATION, row)
 }

@@ -4,11 +4,11 @@ use std::hash::Hash;
 
 use bytes::Bytes;
 use cortado_protocol::frame;
-use cortado_protocol::stream::Place;
 use hashbrown::HashMap;
 use serde::{Deserialize, Serialize};
 
 use crate::cut::Cut;
+use crate::letter_rows::Conflict;
 use crate::plan::WindowKey;
 use crate::text_list::TextList;
 
@@ -32,17 +32,6 @@ pub(crate) struct WindowPart<'p, T> {
     /// Later windows that may contain an event with an id that is new in this one, and the batches
     /// with the new events.
     pub(crate) touches: Vec<(WindowKey, Cut)>,
-}
-
-/// An event with the id of another one, and other content.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Conflict {
-    pub(crate) origin: Place,
-    pub(crate) id: String,
-    /// The event that counts.
-    pub(crate) counts: Place,
-    /// Whether the last revision of the window did not include it.
-    pub(crate) is_news: bool,
 }
 
 /// Several parts in one window.

@@ -15,8 +15,8 @@ use super::letters::{KeptLetter, Letters};
 use super::packing::{NewBlock, Packed, PartTerms};
 use crate::compressed::Compressed;
 use crate::letters::DeadLetter;
+use crate::mismatch::Mismatch;
 use crate::plan::{StreamPlan, WindowKey};
-use crate::publish::Mismatch;
 use crate::summary::Summary;
 
 /// The meta slot of a part with events.

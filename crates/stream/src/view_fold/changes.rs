@@ -1,8 +1,8 @@
 //! What a folded event changes: its own outcome, and the outcomes of the older events that it precedes.
 
 use crate::dedup::{History, Outcome, Role, Sighting};
+use crate::letter_rows::Conflict;
 use crate::plan::StreamPlan;
-use crate::totals::Conflict;
 use crate::views::{Folded, Scope};
 
 /// What an event does to the views.

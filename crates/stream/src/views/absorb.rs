@@ -16,9 +16,9 @@ use super::run::Run;
 use super::scan::Group;
 use super::segment::SegmentWriter;
 use crate::cut::Cut;
+use crate::letter_rows::Conflict;
+use crate::letter_rows::conflict_row;
 use crate::outputs::OutputRow;
-use crate::publish::conflict_row;
-use crate::totals::Conflict;
 
 /// What a fold changes.
 #[derive(Debug, Default)]

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::compaction::PartTerms;
 use crate::cut::Cut;
-use crate::totals::Conflict;
+use crate::letter_rows::Conflict;
 
 /// The request for a fold. Its answer depends on the request and the batches alone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -11,9 +11,10 @@ use super::texts::EventTexts;
 use crate::cut::Cut;
 use crate::dedup::{Dedup, History, Outcome, Seen, Sighting};
 use crate::event::{SEPARATOR, Standing};
+use crate::letter_rows::Conflict;
 use crate::plan::{StreamPlan, WindowKey};
 use crate::text_list::TextList;
-use crate::totals::{Conflict, WindowPart};
+use crate::totals::WindowPart;
 
 /// The output and the part of its rows that a path stands for; `None` if it stands for a metric.
 #[must_use]

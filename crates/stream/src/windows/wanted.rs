@@ -1,7 +1,5 @@
 //! The request of a round to the slots.
 
-use std::ops::Range;
-
 use cortado_protocol::stream::Place;
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge};
@@ -9,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::batch_set::extend;
 use crate::cut::Cut;
-use crate::plan::{StreamPlan, WindowKey, start_of};
+use crate::plan::WindowKey;
 
 /// The windows to fold, and where to look for their ids.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -37,26 +35,10 @@ pub struct WantedWindow {
 /// A span of event time in which ids are looked for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IdSpan {
-    /// Where it starts, in milliseconds since the Unix epoch: see [`StreamPlan::id_span`].
+    /// Where it starts, in milliseconds since the Unix epoch: see [`StreamPlan::id_span`](crate::StreamPlan::id_span).
     pub start_ms: i64,
     /// The batches that have events in it, of each edge in order.
     pub batches: Vec<(Edge, Coverage)>,
-}
-
-impl StreamPlan {
-    /// The span of ids that starts then, in milliseconds since the Unix epoch.
-    #[must_use]
-    pub fn id_span(&self, start_ms: i64) -> Range<i64> {
-        start_ms..start_ms.saturating_add(self.id_span_ms())
-    }
-
-    /// Where the spans start that have times of a range.
-    pub fn id_spans(&self, range: Range<i64>) -> impl Iterator<Item = i64> {
-        let every = self.id_span_ms();
-        let first = start_of(range.start, every);
-        std::iter::successors(Some(first), move |at| at.checked_add(every))
-            .take_while(move |at| *at < range.end)
-    }
 }
 
 impl WantedWindow {
