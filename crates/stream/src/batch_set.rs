@@ -6,7 +6,8 @@ use cortado_protocol::{Coverage, Edge};
 /// The edge and the number of a batch.
 pub type Batch = (Edge, u64);
 
-pub(crate) fn contains(set: &BatchSet, (edge, number): Batch) -> bool {
+/// Whether a set has a batch.
+pub fn contains(set: &BatchSet, (edge, number): Batch) -> bool {
     set.get(&edge).is_some_and(|numbers| numbers.contains(number))
 }
 

@@ -21,5 +21,4 @@ pub use archive::{Archive, RowFilter};
 pub use assembly::{Assembled, Assembly, Contents, Sent};
 pub use directory::{Compacted, Holds, NewPart, PartInfo};
 pub use letters::{KeptLetter, Letters};
-pub(crate) use packing::Packing;
-pub use packing::PartTerms;
+pub use packing::{PartTerms, pack_events};

@@ -32,7 +32,7 @@ pub(crate) fn decompress(frame: &[u8], most: usize) -> Option<Vec<u8>> {
 
 /// A frame of zstd.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Compressed(pub(crate) Bytes);
+pub struct Compressed(pub Bytes);
 
 impl Compressed {
     /// Encodes and compresses a value.
@@ -40,7 +40,8 @@ impl Compressed {
         Self::of_bytes(&frame::to_postcard(value))
     }
 
-    pub(crate) fn of_bytes(plain: &[u8]) -> Self {
+    /// Compresses bytes.
+    pub fn of_bytes(plain: &[u8]) -> Self {
         Self(compress(plain).into_boxed_slice().into())
     }
 
@@ -67,7 +68,8 @@ impl Compressed {
         frame::with_optional_tail(&self.bytes()?)
     }
 
-    pub(crate) fn bytes(&self) -> Result<Vec<u8>, FrameError> {
+    /// The bytes before compression.
+    pub fn bytes(&self) -> Result<Vec<u8>, FrameError> {
         let len = zstd::zstd_safe::get_frame_content_size(&self.0).ok().flatten();
         len.filter(|len| *len <= PLAIN_BYTES)
             .and_then(|len| decompress(&self.0, len as usize))

@@ -66,11 +66,13 @@ pub fn layout_of(plan: &StreamPlan, columns: &Columns) -> u64 {
 }
 
 /// A stored value that does not fit its column.
-pub(crate) struct Misfit<'c> {
+pub struct Misfit<'c> {
     /// The number of its event in the chunk.
-    pub(crate) event: usize,
-    pub(crate) pane: i64,
-    pub(crate) column: &'c Column,
+    pub event: usize,
+    /// The start of that event's pane.
+    pub pane: i64,
+    /// The column.
+    pub column: &'c Column,
 }
 
 /// Collects some columns of events. A value that does not fit is null: its event is older than the column.
@@ -200,7 +202,7 @@ impl<'c> Decoder<'c> {
     }
 
     /// The same, and the values that became null, in the order of their events.
-    pub(crate) fn take_with_misfits(&mut self) -> (EventChunk, Vec<Misfit<'c>>) {
+    pub fn take_with_misfits(&mut self) -> (EventChunk, Vec<Misfit<'c>>) {
         (self.rows.take(), std::mem::take(&mut self.misfits))
     }
 }

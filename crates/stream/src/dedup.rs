@@ -22,8 +22,8 @@ mod run;
 mod sighting;
 mod slot_ids;
 
-pub(crate) use history::{History, Outcome, Role, Seen};
-pub(crate) use operator::Dedup;
+pub use history::{History, Outcome, Role, Seen};
+pub use operator::Dedup;
 pub(crate) use run::{Run, merged};
-pub(crate) use sighting::Sighting;
+pub use sighting::Sighting;
 pub use slot_ids::SlotIds;

@@ -20,7 +20,8 @@ use block::Block;
 use packed::{MARK, Packed};
 use terms::Terms;
 
-pub(crate) const BAD_FACTS: DeltaError = DeltaError::Malformed("facts of events");
+/// The facts in a delta are not what they should be.
+pub const BAD_FACTS: DeltaError = DeltaError::Malformed("facts of events");
 const BAD_LINES: DeltaError = DeltaError::Malformed("lines of events");
 
 /// A new delta.
@@ -75,7 +76,7 @@ pub fn delta_identity(delta: &[u8]) -> Option<u64> {
 }
 
 /// A delta that is being read.
-pub(crate) struct Delta<'d>(Form<'d>);
+pub struct Delta<'d>(Form<'d>);
 
 enum Form<'d> {
     Empty,
@@ -92,7 +93,7 @@ impl Block<'_> {
 
 impl<'d> Delta<'d> {
     /// Decompresses the facts, but not the lines.
-    pub(crate) fn open(bytes: &'d [u8]) -> Result<Self, DeltaError> {
+    pub fn open(bytes: &'d [u8]) -> Result<Self, DeltaError> {
         Ok(Self(match bytes {
             [] => Form::Empty,
             _ if Block::is_one(bytes) => {
@@ -131,7 +132,7 @@ impl<'d> Delta<'d> {
     }
 
     /// Visits each event, with its line as it was sent.
-    pub(crate) fn for_each<E: From<DeltaError>>(
+    pub fn for_each<E: From<DeltaError>>(
         &self,
         visit: impl FnMut(&Fact<'_>, &[u8]) -> Result<(), E>,
     ) -> Result<(), E> {

@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 
 /// The facts of an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Fact<'a> {
+pub struct Fact<'a> {
     pub(crate) id: &'a str,
     /// Its time, in milliseconds since the Unix epoch.
-    pub(crate) at_ms: i64,
+    pub at_ms: i64,
     /// A hash of its content, which does not depend on the order of its fields and the space
     /// between them.
     pub(crate) content: u64,
@@ -19,14 +19,14 @@ pub(crate) struct Fact<'a> {
     pub(crate) position: u32,
     /// For each field by which a window groups, window by window: the number of the event's text.
     /// These are places in [`Facts::numbers`], like `paths`.
-    pub(crate) keys: Range<usize>,
+    pub keys: Range<usize>,
     /// The counts of the plan's roll-ups to which it adds one: numbers of the texts of paths.
-    pub(crate) paths: Range<usize>,
+    pub paths: Range<usize>,
     pub(crate) spelling: Spelling,
     /// Its horizon in milliseconds, unless that is the one with which the stream began.
     pub(crate) horizon_ms: Option<i64>,
     /// What a part knows of it. Its `position` is then its row there.
-    pub(crate) kept: Option<Kept>,
+    pub kept: Option<Kept>,
 }
 
 impl<'a> Fact<'a> {
@@ -48,17 +48,20 @@ impl<'a> Fact<'a> {
 
 /// An event in a part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Kept {
+pub struct Kept {
     pub(crate) id: u128,
     /// Where it was sent.
     pub(crate) place: Place,
-    pub(crate) standing: Standing,
+    /// Its outcome when the part was written.
+    pub standing: Standing,
 }
 
 /// The outcome of an event when its part was written. Later events can only move it down this list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum Standing {
+pub enum Standing {
+    /// It counts.
     Counts,
+    /// It is a duplicate or a conflict.
     Repeats,
     /// It is deleted or retired. The part has its hashes and its time, which still keep retries from counting.
     Erased,
@@ -85,13 +88,15 @@ impl Spelling {
 
 /// Separates the parts of a path. If a text by which the plan counts contains it, the event is a dead
 /// letter.
-pub(crate) const SEPARATOR: char = '\u{1f}';
+pub const SEPARATOR: char = '\u{1f}';
 
 /// The facts of a slot's events.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Facts<'a> {
-    pub(crate) texts: Vec<&'a str>,
-    pub(crate) facts: Vec<Fact<'a>>,
+pub struct Facts<'a> {
+    /// The different texts by which they are counted.
+    pub texts: Vec<&'a str>,
+    /// The facts of each event.
+    pub facts: Vec<Fact<'a>>,
     /// Numbers of texts, of all events: lists of their own would be two allocations for each event.
-    pub(crate) numbers: Vec<u32>,
+    pub numbers: Vec<u32>,
 }

@@ -61,19 +61,21 @@ pub struct Worker<'w> {
 }
 
 /// Which events a fold is about.
-pub(crate) struct Input<'i> {
+pub struct Input<'i> {
     /// The batches with the folded events.
-    pub(crate) batches: &'i BatchSet,
+    pub batches: &'i BatchSet,
     /// These, and the batches with their context.
-    pub(crate) near: &'i BatchSet,
-    pub(crate) role: &'i dyn Fn(&Sighting) -> Role,
-    /// The horizon with which the stream began, and whether all events have that one.
-    pub(crate) horizon_ms: i64,
-    pub(crate) has_one_horizon: bool,
+    pub near: &'i BatchSet,
+    /// What an event is to the fold.
+    pub role: &'i dyn Fn(&Sighting) -> Role,
+    /// The horizon with which the stream began, in milliseconds.
+    pub horizon_ms: i64,
+    /// Whether all events have that one.
+    pub has_one_horizon: bool,
 }
 
 /// What takes the deduplicated events.
-pub(crate) trait Sink {
+pub trait Sink {
     /// What it keeps of one slot.
     type State: Default;
 
@@ -112,7 +114,7 @@ impl<'w> Worker<'w> {
     }
 
     /// The answer of each slot.
-    pub(crate) fn fold<S: Sink>(
+    pub fn fold<S: Sink>(
         mut self,
         input: &Input<'_>,
         mut sink: S,

@@ -13,21 +13,24 @@ const RAW_CHARS: usize = 512;
 
 /// An event with the id of another one, and other content.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Conflict {
-    pub(crate) origin: Place,
-    pub(crate) id: String,
+pub struct Conflict {
+    /// Where it was sent.
+    pub origin: Place,
+    /// Its id.
+    pub id: String,
     /// The event that counts.
-    pub(crate) counts: Place,
+    pub counts: Place,
     /// Whether the last revision of the window did not include it.
-    pub(crate) is_news: bool,
+    pub is_news: bool,
 }
 
 /// The text of a dead letter in its row.
-pub(crate) fn shortened(raw: &[u8]) -> String {
+pub fn shortened(raw: &[u8]) -> String {
     String::from_utf8_lossy(raw).chars().take(RAW_CHARS).collect()
 }
 
-pub(crate) fn dead_row(cut: &Cut, origin: Place, reason: &str) -> Map<String, Value> {
+/// The fields that the rows of all dead letters have.
+pub fn dead_row(cut: &Cut, origin: Place, reason: &str) -> Map<String, Value> {
     let mut row = Map::new();
     row.insert("dead_id".into(), origin.to_text().into());
     row.insert("reason".into(), reason.into());
@@ -37,7 +40,8 @@ pub(crate) fn dead_row(cut: &Cut, origin: Place, reason: &str) -> Map<String, Va
     row
 }
 
-pub(crate) fn conflict_row(cut: &Cut, conflict: &Conflict) -> OutputRow {
+/// The row of a conflict.
+pub fn conflict_row(cut: &Cut, conflict: &Conflict) -> OutputRow {
     let reason = "conflict: an event with this id and other content counts";
     let mut row = dead_row(cut, conflict.origin, reason);
     row.insert("event_id".into(), conflict.id.as_str().into());

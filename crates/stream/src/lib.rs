@@ -43,7 +43,7 @@ pub mod recount_views;
 pub mod rekey;
 mod retirement;
 mod row_id;
-mod rows;
+pub mod rows;
 mod scan;
 mod schema;
 pub mod statement;
@@ -65,17 +65,19 @@ pub use compressed::Compressed;
 pub use counting::Counting;
 pub use cut::Cut;
 pub use ddl::{alter, plan_of, slots_of_stream, statement_of, with_options};
-pub use decoder::{Decoder, hidden_columns, implied_columns, layout_of, misfit_marker};
-pub use dedup::SlotIds;
+pub use decoder::{Decoder, Misfit, hidden_columns, implied_columns, layout_of, misfit_marker};
+pub use dedup::{Dedup, History, Outcome, Role, Seen, Sighting, SlotIds};
 pub use defect::Defect;
 pub use delivery::{failed_row, for_readers, key_of, key_of_view};
 pub use delta::block::ReadBytes;
-pub use delta::{delta_identity, events_of_part, stored_events};
+pub use delta::{BAD_FACTS, Delta, delta_identity, events_of_part, stored_events};
 pub use destinations::{Destination, Destinations, Forbidden, InvalidDestination};
+pub use event::{Fact, Facts, Kept, SEPARATOR, Standing};
 pub use fence::Fence;
-pub use fold::{Deltas, Worker};
+pub use fold::{Deltas, Input, Sink, Worker};
 pub use glance::{Claimed, glance};
 pub use late::{LateEvents, TOO_LATE, late_rows};
+pub use letter_rows::{Conflict, conflict_row, dead_row, shortened};
 pub use letters::{CodedLetter, DeadLetter, DeadLetters, Kind};
 pub use map::{check_inserted, dead_letters, is_valid, map_events, valid_event};
 pub use mismatch::Mismatch;
@@ -83,19 +85,21 @@ pub use outputs::{Attachment, OutputBatch, OutputRow, PublishedWindow};
 pub use packed_rows::PackedRows;
 pub use parts::{EncodedRound, OutputEntry, Part, ROW_OVERHEAD};
 pub use plan::{
-    Assigner, Column, Columns, DEAD_PROCESSING, Field, Json, PlanError, Retry, StreamPlan,
-    ValueError, Webhook, WindowKey, parse_span, span_text, without_secrets,
+    AlertRule, Assigner, Column, Columns, DEAD_PROCESSING, Field, Json, PlanError, Retry, Rollup,
+    StreamPlan, ValueError, Webhook, Window, WindowKey, parse_span, span_text, start_of,
+    without_secrets,
 };
 pub use publish::{Fresh, Known, Made, Touch, publish};
 pub use reason::Reason;
 pub use recount::{Comparison, Difference, NotValid, Recount, Recounted, RowAt, metric_ids};
 pub use retirement::{Checkpoint, GoneOutput, GoneSource, GoneSpan, LateBatch, Over};
+pub use row_id::with_keys;
 pub use scan::{Scan, VisitBlock, VisitDelta, scan_slot};
 pub use schema::{SchemaError, SchemaSet};
 pub use summary::{Summary, WindowCount};
 pub use sums::{Span, Tally};
 pub use tag::tag;
-pub use texts::SharedTexts;
+pub use texts::{Interned, SharedTexts, Texts};
 pub use time::{parse_time, time_text};
 pub use view_fold::fold_views;
 pub use view_row::ViewRow;

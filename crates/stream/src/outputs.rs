@@ -112,7 +112,8 @@ pub struct OutputRow {
 }
 
 impl OutputRow {
-    pub(crate) fn new(output: &str, row: Map<String, Value>) -> Self {
+    /// A row with these fields.
+    pub fn new(output: &str, row: Map<String, Value>) -> Self {
         // A map with texts as keys always has JSON.
         Self { output: output.to_owned(), json: serde_json::to_string(&row).unwrap_or_default() }
     }

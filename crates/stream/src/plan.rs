@@ -35,8 +35,8 @@ use field::Reading;
 pub use field::{Field, Json};
 pub(crate) use identity::EventId;
 pub(crate) use options::{CHANGING, UNLIMITED};
-pub use parts::DEAD_PROCESSING;
-pub(crate) use parts::{AlertRule, DEAD_VALIDATION, Payload, Piece, Rollup, Window, start_of};
+pub use parts::{AlertRule, DEAD_PROCESSING, Rollup, Window, start_of};
+pub(crate) use parts::{DEAD_VALIDATION, Payload, Piece};
 use retention::Retention;
 use span::span_ms;
 pub use span::{parse_span, span_text};
@@ -392,7 +392,7 @@ impl StreamPlan {
 
     /// The length of a span in which ids are looked for, in milliseconds: a multiple of the length of
     /// windows of the plan's first kind.
-    pub(crate) fn id_span_ms(&self) -> i64 {
+    pub fn id_span_ms(&self) -> i64 {
         let every = self.0.windows[0].every_ms;
         (self.0.horizon_ms / ID_SPANS / every).max(1).saturating_mul(every)
     }
@@ -492,11 +492,13 @@ impl StreamPlan {
         self.0.payload.as_ref()
     }
 
-    pub(crate) fn windows(&self) -> &[Window] {
+    /// The kinds of windows, in the order of the plan.
+    pub fn windows(&self) -> &[Window] {
         &self.0.windows
     }
 
-    pub(crate) fn rollups(&self) -> &[Rollup] {
+    /// The roll-ups, in the order of the plan.
+    pub fn rollups(&self) -> &[Rollup] {
         &self.0.rollups
     }
 
@@ -559,7 +561,7 @@ impl StreamPlan {
     }
 
     /// The alerts over windows of a kind.
-    pub(crate) fn alerts_of(&self, kind: u16) -> impl Iterator<Item = &AlertRule> {
+    pub fn alerts_of(&self, kind: u16) -> impl Iterator<Item = &AlertRule> {
         self.0.alerts.iter().filter(move |rule| rule.kind == kind)
     }
 

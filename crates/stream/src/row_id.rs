@@ -1,7 +1,7 @@
 //! Ids that consist of several keys: those of rows, and the compound ids of events.
 
 /// The start of an id, and behind it the keys with slashes between them.
-pub(crate) fn with_keys(mut id: String, keys: &[impl AsRef<str>]) -> String {
+pub fn with_keys(mut id: String, keys: &[impl AsRef<str>]) -> String {
     for (number, key) in (1..).zip(keys) {
         push_segment(&mut id, key.as_ref(), number == keys.len());
     }

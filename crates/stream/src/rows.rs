@@ -8,12 +8,7 @@ use crate::row_id::with_keys;
 use crate::time::time_text;
 
 /// The first fields of a row about a window.
-pub(crate) fn window_head(
-    window: &Window,
-    start_ms: i64,
-    cut: &Cut,
-    revision: u64,
-) -> Map<String, Value> {
+pub fn window_head(window: &Window, start_ms: i64, cut: &Cut, revision: u64) -> Map<String, Value> {
     let mut row = Map::new();
     row.insert("window_start".into(), time_text(start_ms).into());
     row.insert("window_end".into(), time_text(start_ms.saturating_add(window.every_ms)).into());
@@ -23,9 +18,7 @@ pub(crate) fn window_head(
 }
 
 /// Counts by texts, as nested objects.
-pub(crate) fn stats_of<'k, K: AsRef<str> + 'k>(
-    counts: impl Iterator<Item = (&'k [K], u64)>,
-) -> Value {
+pub fn stats_of<'k, K: AsRef<str> + 'k>(counts: impl Iterator<Item = (&'k [K], u64)>) -> Value {
     let mut stats = Map::new();
     for (key, count) in counts {
         let Some((last, outer)) = key.split_last() else { continue };
@@ -42,7 +35,7 @@ pub(crate) fn stats_of<'k, K: AsRef<str> + 'k>(
 
 /// Adds a count to the parts of a roll-up's row. `rest` is the part of a path behind the texts of the
 /// row. A part's own path comes before those of its metrics.
-pub(crate) fn tell<'t>(
+pub fn tell<'t>(
     rollup: &Rollup,
     parts: &mut Map<String, Value>,
     mut rest: impl Iterator<Item = &'t str>,
@@ -73,7 +66,7 @@ pub(crate) fn tell<'t>(
 }
 
 /// The id of a metric: the same for all its revisions.
-pub(crate) fn metric_id(rollup: &Rollup, start_ms: i64, texts: &[impl AsRef<str>]) -> String {
+pub fn metric_id(rollup: &Rollup, start_ms: i64, texts: &[impl AsRef<str>]) -> String {
     with_keys(format!("{}/{}/", rollup.output, span_text(start_ms, rollup.every_ms)), texts)
 }
 
@@ -84,12 +77,13 @@ fn rate(count: u64, all: u64) -> Value {
     json!(share as f64 / 10_000.0)
 }
 
-pub(crate) fn is_days(every_ms: i64) -> bool {
+/// Whether a length is a number of whole days.
+pub fn is_days(every_ms: i64) -> bool {
     every_ms % (24 * 3_600_000) == 0
 }
 
 /// The start of a span: a date, if spans are whole days.
-pub(crate) fn span_text(start_ms: i64, every_ms: i64) -> String {
+pub fn span_text(start_ms: i64, every_ms: i64) -> String {
     let text = time_text(start_ms);
     let date = text.split('T').next().unwrap_or_default();
     if is_days(every_ms) { date.to_owned() } else { text }

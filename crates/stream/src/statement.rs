@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 /// No JSON has this byte.
 const MARK: u8 = 0x1e;
 /// The content of a tombstone.
-pub(crate) const TOMBSTONE: u64 = 0;
+pub const TOMBSTONE: u64 = 0;
 /// The output with a row for each statement.
 pub const STATEMENTS: &str = "audit.statements";
 /// The number of the empty batch that asks the coordinator to seal a statement now. No other batch can have it.

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use hashbrown::{HashMap, HashSet};
 
 /// A list of different texts.
-pub(crate) type Texts = Interned<str>;
+pub type Texts = Interned<str>;
 
 /// Values in the order of their first use. A value's number is its place.
 #[derive(Debug)]
-pub(crate) struct Interned<T: ?Sized> {
+pub struct Interned<T: ?Sized> {
     all: Vec<Arc<T>>,
     numbers: HashMap<Arc<T>, u32>,
     bytes: usize,
@@ -27,7 +27,7 @@ impl<T: ?Sized> Default for Interned<T> {
 
 impl<T: Hash + Eq + ?Sized> Interned<T> {
     /// The number of a value.
-    pub(crate) fn number<'v>(&mut self, value: &'v T) -> u32
+    pub fn number<'v>(&mut self, value: &'v T) -> u32
     where
         Arc<T>: From<&'v T>,
     {
@@ -42,17 +42,17 @@ impl<T: Hash + Eq + ?Sized> Interned<T> {
     }
 
     /// The value with a number that [`Interned::number`] gave.
-    pub(crate) fn value(&self, number: u32) -> &T {
+    pub fn value(&self, number: u32) -> &T {
         &self.all[number as usize]
     }
 
     /// All values, in the order of their numbers.
-    pub(crate) fn all(&self) -> impl Iterator<Item = &T> {
+    pub fn all(&self) -> impl Iterator<Item = &T> {
         self.all.iter().map(|value| &**value)
     }
 
     /// Estimated bytes of memory that it takes.
-    pub(crate) fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         self.bytes
     }
 }

@@ -11,7 +11,7 @@ use cortado_engine::{CompileError, FinalError, Scratch};
 use cortado_protocol::{Slot, frame};
 
 use crate::batch_set::contains;
-use crate::compaction::Packing;
+use crate::compaction::pack_events;
 use crate::decoder::{Decoder, Misfit};
 use crate::dedup::{Dedup, Role, Sighting};
 use crate::delta::Delta;
@@ -50,7 +50,7 @@ pub fn fold_views(
     let input =
         Input { batches, near, role: &role, horizon_ms: plan.horizon_ms(), has_one_horizon };
     if let Scope::Compact(terms) = scope {
-        return worker.fold(&input, Packing { plan, columns, terms });
+        return pack_events(plan, columns, terms, &input, worker);
     }
     let mut read = Vec::new();
     for input in views.iter().flat_map(|view| view.inputs()) {
@@ -60,10 +60,8 @@ pub fn fold_views(
     }
     let decoder = Decoder::new(columns, &read)?;
     let folders = views.iter().map(|view| folder_of(view, columns)).collect();
-    let reads_spelling = read
-        .iter()
-        .filter_map(|of| columns.get(&of.name))
-        .any(|of| plan.event_id().is_spelled_in(of));
+    let reads_spelling =
+        read.iter().filter_map(|of| columns.get(&of.name)).any(|of| of.spells_key(plan));
     let sink = Views {
         plan,
         scope,

@@ -10,7 +10,7 @@ use cortado_engine::view::EventColumn;
 use cortado_protocol::limits::ENTRY_BYTES;
 use cortado_protocol::stream::LetterFilter;
 use cortado_protocol::stream::Place;
-use cortado_protocol::{Edge, frame};
+use cortado_protocol::{Edge, Slot, frame};
 use serde::{Deserialize, Serialize};
 
 use super::letters;
@@ -18,7 +18,7 @@ use crate::decoder::stored_columns;
 use crate::dedup::{Dedup, Outcome, Role, Sighting};
 use crate::delta::{Delta, block};
 use crate::event::{Facts, Kept, Standing};
-use crate::fold::Sink;
+use crate::fold::{Input, Sink, Worker};
 use crate::plan::{Columns, StreamPlan, start_of};
 use crate::statement::TOMBSTONE;
 
@@ -64,15 +64,29 @@ pub(super) struct NewBlock {
     pub(super) batches: BTreeMap<Edge, Range<u64>>,
 }
 
+/// Packs the events of a fold: for each slot its blocks, which an [`Assembly`](super::Assembly) takes.
+///
+/// # Errors
+/// If a batch can't be read.
+pub fn pack_events(
+    plan: &StreamPlan,
+    columns: &Columns,
+    terms: &PartTerms,
+    input: &Input<'_>,
+    worker: Worker<'_>,
+) -> Result<Vec<(Slot, Bytes)>, FinalError> {
+    worker.fold(input, Packing { plan, columns, terms })
+}
+
 /// The sink of a fold that makes blocks.
-pub(crate) struct Packing<'p> {
-    pub(crate) plan: &'p StreamPlan,
-    pub(crate) columns: &'p Columns,
-    pub(crate) terms: &'p PartTerms,
+struct Packing<'p> {
+    plan: &'p StreamPlan,
+    columns: &'p Columns,
+    terms: &'p PartTerms,
 }
 
 #[derive(Default)]
-pub(crate) struct SlotState {
+struct SlotState {
     /// The deltas of the group, and the number of their events.
     group: Vec<Vec<u8>>,
     events: usize,

@@ -4,7 +4,7 @@ use super::sighting::Sighting;
 
 /// What an event is to a fold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Role {
+pub enum Role {
     /// The fold is about it.
     Folded,
     /// It may precede or follow a folded one.
@@ -15,9 +15,11 @@ pub(crate) enum Role {
 
 /// An event in a history.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Seen {
-    pub(crate) event: Sighting,
-    pub(crate) role: Role,
+pub struct Seen {
+    /// The event.
+    pub event: Sighting,
+    /// What it is to the fold.
+    pub role: Role,
     /// Its number among the events that were added to the operator, or [`Seen::FOUND`].
     pub(super) number: u32,
 }
@@ -26,16 +28,19 @@ impl Seen {
     pub(super) const FOUND: u32 = u32::MAX;
 
     /// Its number, if it is folded and in a batch that was added to the operator.
-    pub(crate) fn subject(&self) -> Option<usize> {
+    pub fn subject(&self) -> Option<usize> {
         (self.role == Role::Folded && self.number != Self::FOUND).then_some(self.number as usize)
     }
 }
 
 /// What becomes of a valid event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Outcome {
+pub enum Outcome {
+    /// It is its own original.
     Counted,
+    /// It has the content of its original.
     Duplicate,
+    /// It has other content.
     Conflict,
     /// A correction outranks it.
     Deleted,
@@ -43,7 +48,7 @@ pub(crate) enum Outcome {
 
 impl Outcome {
     /// An event that counts is its own original.
-    pub(crate) fn of(event: &Sighting, original: &Sighting) -> Self {
+    pub fn of(event: &Sighting, original: &Sighting) -> Self {
         if event.place == original.place {
             Self::Counted
         } else if event.has_content_of(original) {
@@ -54,33 +59,35 @@ impl Outcome {
     }
 }
 
-/// The events with one id, in order. Context that is not [relevant](History::relevant) may be missing.
+/// The events with one id, in order. Context that the fold does not need may be missing.
 #[derive(Clone, Copy)]
-pub(crate) struct History<'h> {
-    pub(crate) events: &'h [Seen],
+pub struct History<'h> {
+    /// The events that were sent.
+    pub events: &'h [Seen],
     /// The corrections of that id, in order.
-    pub(crate) corrections: &'h [Seen],
+    pub corrections: &'h [Seen],
 }
 
 impl<'h> History<'h> {
     /// Takes sorted sightings of one id.
-    pub(crate) fn of(all: &'h [Seen]) -> Self {
+    pub fn of(all: &'h [Seen]) -> Self {
         let (corrections, events) =
             all.split_at(all.iter().take_while(|of| !of.event.is_sent).count());
         Self { events, corrections }
     }
 
     /// The corrections, and then the events.
-    pub(crate) fn all(self) -> impl Iterator<Item = &'h Seen> {
+    pub fn all(self) -> impl Iterator<Item = &'h Seen> {
         self.corrections.iter().chain(self.events)
     }
 
-    pub(crate) fn is_overruled(self, event: &Sighting) -> bool {
+    /// Whether a correction outranks an event.
+    pub fn is_overruled(self, event: &Sighting) -> bool {
         self.corrections.iter().any(|of| of.event.overrules(event))
     }
 
     /// The outcome of an event or of a correction, and its original. A tombstone is deleted.
-    pub(crate) fn judge<'e>(self, event: &'e Sighting) -> (Outcome, &'e Sighting)
+    pub fn judge<'e>(self, event: &'e Sighting) -> (Outcome, &'e Sighting)
     where
         'h: 'e,
     {
@@ -92,14 +99,14 @@ impl<'h> History<'h> {
     }
 
     /// The index of the original of one of the events.
-    pub(crate) fn original(self, event: &Sighting) -> usize {
+    pub fn original(self, event: &Sighting) -> usize {
         let first = self.events.partition_point(|of| !of.event.reaches(event));
         first + self.events[first..].iter().take_while(|of| !of.event.has_key_of(event)).count()
     }
 
     /// The context whose original is the event with this index. Each comes with the original that it has without the
     /// folded events.
-    pub(crate) fn followers(
+    pub fn followers(
         self,
         at: usize,
         has_one_horizon: bool,

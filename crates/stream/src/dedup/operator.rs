@@ -12,8 +12,8 @@ use super::sighting::{IdHash, Sighting};
 use crate::batch_set::{Batch, contains, extend, insert, minus};
 use crate::event::Fact;
 
-/// See the module's description.
-pub(crate) struct Dedup<'d> {
+/// Collects the history of each id in a group of batches of one slot.
+pub struct Dedup<'d> {
     horizon_ms: i64,
     role: &'d dyn Fn(&Sighting) -> Role,
     events: Vec<Seen>,
@@ -103,13 +103,13 @@ impl<'d> Dedup<'d> {
     }
 
     /// The histories, in the order of the hashes of their ids.
-    pub(crate) fn histories(&self) -> impl Iterator<Item = History<'_>> {
+    pub fn histories(&self) -> impl Iterator<Item = History<'_>> {
         let by_id = self.events.chunk_by(|a, b| a.event.id == b.event.id);
         by_id.map(History::of)
     }
 
     /// The id of the event with this number.
-    pub(crate) fn id(&self, number: usize) -> &str {
+    pub fn id(&self, number: usize) -> &str {
         &self.ids
             [number.checked_sub(1).map_or(0, |before| self.id_ends[before])..self.id_ends[number]]
     }

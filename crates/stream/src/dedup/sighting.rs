@@ -36,19 +36,21 @@ impl From<IdHash> for u128 {
 /// An event. Sightings are ordered by id, and those of one id as deduplication orders them, behind its
 /// corrections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Sighting {
+pub struct Sighting {
     pub(crate) id: IdHash,
     /// Whether it is no correction.
     pub(crate) is_sent: bool,
-    pub(crate) at_ms: i64,
+    /// Its time, in milliseconds since the Unix epoch.
+    pub at_ms: i64,
     /// This and `spelled_content` are its [`Spelling`].
     pub(crate) spelling: u32,
-    pub(crate) place: Place,
+    /// Where it was sent.
+    pub place: Place,
     pub(crate) content: u64,
     pub(super) spelled_content: u32,
     pub(crate) horizon_ms: i64,
     /// The part that has it, its row there, and its standing.
-    pub(crate) kept: Option<(Edge, u16, Standing)>,
+    pub kept: Option<(Edge, u16, Standing)>,
 }
 
 /// A sighting in a file.
@@ -76,7 +78,7 @@ impl Sighting {
     }
 
     /// The batch or the part that has it.
-    pub(crate) fn batch(&self) -> Batch {
+    pub fn batch(&self) -> Batch {
         self.kept.map_or((self.place.edge, self.place.batch), |(part, ..)| (part, 0))
     }
 
@@ -86,7 +88,7 @@ impl Sighting {
     }
 
     /// Whether it is the mark that a `DELETE` leaves, and no event.
-    pub(crate) fn is_tombstone(&self) -> bool {
+    pub fn is_tombstone(&self) -> bool {
         !self.is_sent && self.content == TOMBSTONE
     }
 
@@ -121,12 +123,12 @@ impl Sighting {
     }
 
     /// Whether it is within the horizon of a later event.
-    pub(crate) fn reaches(&self, later: &Self) -> bool {
+    pub fn reaches(&self, later: &Self) -> bool {
         self.at_ms >= later.at_ms.saturating_sub(later.horizon_ms)
     }
 
     /// Whether both events have one time and one content.
-    pub(crate) fn is_copy_of(&self, other: &Self) -> bool {
+    pub fn is_copy_of(&self, other: &Self) -> bool {
         (self.at_ms, self.content) == (other.at_ms, other.content)
     }
 

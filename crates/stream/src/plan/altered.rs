@@ -39,6 +39,12 @@ impl Column {
         plan.id_fields().iter().any(|field| field.path() == self.field.path())
     }
 
+    /// Whether it has different values for two spellings of one key.
+    #[must_use]
+    pub fn spells_key(&self, plan: &StreamPlan) -> bool {
+        plan.event_id().is_spelled_in(self)
+    }
+
     /// Whether the id or the time of an event may depend on its value.
     #[must_use]
     pub fn identifies(&self, plan: &StreamPlan) -> bool {

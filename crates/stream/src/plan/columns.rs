@@ -300,7 +300,8 @@ impl Columns {
         self.options()?.future_ms
     }
 
-    pub(crate) fn get(&self, name: &str) -> Option<&Column> {
+    /// The column with exactly this name.
+    pub fn get(&self, name: &str) -> Option<&Column> {
         self.iter().find(|column| column.name() == name)
     }
 
@@ -311,10 +312,7 @@ impl Columns {
     }
 
     /// The column that a view or a query was compiled for.
-    pub(crate) fn input(
-        &self,
-        EventColumn { name, ty }: &EventColumn,
-    ) -> Result<&Column, CompileError> {
+    pub fn input(&self, EventColumn { name, ty }: &EventColumn) -> Result<&Column, CompileError> {
         let found =
             self.get(name).filter(|column| column.ty() == *ty || column.is_narrower_than(*ty));
         found.ok_or_else(|| {

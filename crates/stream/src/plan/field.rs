@@ -130,7 +130,7 @@ impl Field {
     }
 
     /// The last key, which names the field in rows.
-    pub(crate) fn last(&self) -> &str {
+    pub fn last(&self) -> &str {
         self.path.last().map_or("", String::as_str)
     }
 

@@ -11,10 +11,13 @@ pub const DEAD_PROCESSING: &str = "deadletter.processing";
 
 /// A roll-up: a sum of the windows of the plan's first kind.
 #[derive(Debug)]
-pub(crate) struct Rollup {
-    pub(crate) output: String,
-    pub(crate) every_ms: i64,
-    pub(crate) per: Vec<Field>,
+pub struct Rollup {
+    /// The name of its output.
+    pub output: String,
+    /// The length of its spans, in milliseconds.
+    pub every_ms: i64,
+    /// The fields whose texts identify a row.
+    pub per: Vec<Field>,
     pub(crate) by: Field,
     /// What is counted of events, by the text of `by`.
     pub(crate) metrics: BTreeMap<String, Vec<Metric>>,
@@ -46,26 +49,35 @@ pub(crate) enum Piece {
 
 /// A window of the plan.
 #[derive(Debug)]
-pub(crate) struct Window {
-    pub(crate) output: String,
-    pub(crate) every_ms: i64,
-    pub(crate) group_by: Vec<Field>,
-    pub(crate) stats: String,
-    pub(crate) ids: bool,
+pub struct Window {
+    /// The name of its output.
+    pub output: String,
+    /// Its length, in milliseconds.
+    pub every_ms: i64,
+    /// The fields by whose texts it counts.
+    pub group_by: Vec<Field>,
+    /// The field of its rows with the counts.
+    pub stats: String,
+    /// Whether its rows list the ids of their events.
+    pub ids: bool,
 }
 
 /// The condition for an alert on a count of a window.
 #[derive(Debug)]
-pub(crate) struct AlertRule {
-    pub(crate) output: String,
+pub struct AlertRule {
+    /// The name of its output.
+    pub output: String,
     /// The number of the window.
-    pub(crate) kind: u16,
-    pub(crate) history: u32,
-    pub(crate) least: u32,
-    pub(crate) probability: f64,
+    pub kind: u16,
+    /// The number of earlier windows with which a count is compared.
+    pub history: u32,
+    /// How many of these there must be.
+    pub least: u32,
+    /// A count that is at most this likely raises an alert.
+    pub probability: f64,
 }
 
 /// The start of the window that contains a time.
-pub(crate) fn start_of(at_ms: i64, every_ms: i64) -> i64 {
+pub fn start_of(at_ms: i64, every_ms: i64) -> i64 {
     at_ms.saturating_sub(at_ms.rem_euclid(every_ms))
 }
