@@ -12,7 +12,7 @@ use cortado_protocol::view::{BatchSet, ViewId, ViewRequest, ViewResponse, ViewSt
 use cortado_sdk::terms;
 use cortado_sdk::views::has_protocol_25;
 use cortado_stream::Cut;
-use cortado_stream::recount_views::LastRows;
+use cortado_views::recount::LastRows;
 
 use futures_util::{StreamExt, TryStreamExt};
 

@@ -7,7 +7,7 @@ use std::collections::HashMap;
 
 use cortado_protocol::Edge;
 use cortado_protocol::stream::StoredEvent;
-use cortado_stream::recount_views::KeptEvents;
+use cortado_views::recount::KeptEvents;
 use rusqlite::{Connection, params};
 
 use crate::labels::{CONFLICT, COUNTED, DELETED, DUPLICATE, LABEL, place_of};

@@ -163,7 +163,7 @@ impl<'t> Adding<'t> {
     }
 
     /// Whether a repeated event counts, and how that changes other events with its id. The first one counts, by
-    /// time and place, and those that follow closely do not (see [`cortado_stream::fold_windows`]).
+    /// time and place, and those that follow closely do not (see [`cortado_windows::fold_windows`]).
     fn kind(&mut self, id: &str, origin: Origin, content: i64) -> rusqlite::Result<&'static str> {
         let (at_ms, horizon) = (origin.0, self.plan.horizon_ms());
         let window = self.plan.span_of(at_ms, at_ms);

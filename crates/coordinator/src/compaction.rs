@@ -15,7 +15,7 @@ use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, PartOf, Slot, SlotSet};
 use cortado_stream::batch_set::{self, whole};
 use cortado_stream::compaction::{Assembled, Holds, NewPart, PartInfo, PartTerms};
-use cortado_stream::views::{Scope, Tree};
+use cortado_views::{Scope, Tree};
 
 use self::planning::Planned;
 use super::reading;

@@ -6,7 +6,7 @@ use cortado_core::coordinator::{Facts, Outbox, StreamLog};
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Edge, JobId, frame};
 use cortado_stream::Cut;
-use cortado_stream::views::{FoldRequest, Scope};
+use cortado_views::{FoldRequest, Scope};
 
 use super::stream::{Folded, Step, Stream};
 use crate::slot_round::SlotRound;

@@ -7,7 +7,7 @@ use cortado_core::coordinator::{Facts, ViewLog, names};
 use cortado_protocol::JobId;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::view::{VIEWS, ViewId, ViewSpec};
-use cortado_stream::views::next_view_id;
+use cortado_views::next_view_id;
 
 /// The views of a stream that are being created or replaced.
 #[derive(Default)]

@@ -9,7 +9,7 @@ use cortado_core::coordinator::{
 use cortado_protocol::PartOf;
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, SlotSet};
 use cortado_stream::Cut;
-use cortado_stream::views::Run;
+use cortado_views::Run;
 
 use super::state::State;
 

@@ -5,9 +5,8 @@ use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::{Floors, Publisher};
 use cortado_protocol::{Coverage, Edge, JobId, NodeId};
 use cortado_stream::batch_set::whole;
-use cortado_stream::views::Manifest;
-use cortado_stream::views::Stage;
 use cortado_stream::{Fence, OutputBatch};
+use cortado_views::{Manifest, Stage};
 
 use super::promises::Retiring;
 use super::stream::{Step, Stream, new_edge};

@@ -13,7 +13,8 @@ use cortado_protocol::entry::Entry;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::Floors;
 use cortado_protocol::{EntryKey, JobId, Slot, SlotSet, frame};
-use cortado_stream::{EncodedRound, Known, OutputBatch, Touch};
+use cortado_stream::{EncodedRound, OutputBatch};
+use cortado_windows::{Known, Touch};
 
 use super::RETRY_AFTER;
 use super::round_pacer::ROUND_EVERY;

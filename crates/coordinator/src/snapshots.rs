@@ -11,8 +11,8 @@ use cortado_protocol::client::{ClientResponse, ErrorKind};
 use cortado_protocol::stream::StreamResponse;
 use cortado_protocol::view::{Snapshot, ViewId, ViewResponse, ViewStatus};
 use cortado_protocol::{JobId, frame};
-use cortado_stream::views::{Manifest, Pinned, Readable};
 use cortado_stream::{Cut, StreamPlan};
+use cortado_views::{Manifest, Pinned, Readable};
 
 use super::barrier::Query;
 use super::gaps::hide_acknowledged;

@@ -10,8 +10,8 @@ use cortado_protocol::limits::NUMBERS;
 use cortado_protocol::stream::{Cursor, EventCounts, LateTimes, Publisher, Seal};
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge};
-use cortado_stream::views::StatementCounts;
 use cortado_stream::{Checkpoint, Cut, Fence, StreamPlan, WindowKey};
+use cortado_views::StatementCounts;
 
 use index::{Window, WindowIndex};
 use source::Source;

@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use cortado_protocol::Edge;
 use cortado_protocol::stream::{Cursor, Place, Row};
-use cortado_stream::ViewRow;
-use cortado_stream::views::Baseline;
+use cortado_views::{Baseline, ViewRow};
 use serde_json::{Map, Value};
 
 use crate::text::{metric_key, object_of, rank_of};

@@ -1,16 +1,14 @@
-//! What a stream computes: its plan, the validation of events, their facts, windows and outputs. No
-//! I/O, no clock.
+//! The events of a stream: the plan that gives them their meaning, their validation and deduplication, and the forms
+//! in which a stream stores them. No I/O, no clock.
 //!
 //! The path of an event: [`map_events`] validates the lines of a batch and turns them into deltas,
 //! one per slot; the slot of an event is a hash of its id, so that all copies of an event meet.
-//! The owner of a slot deduplicates its events for views ([`fold_views`]), for a query ([`scan_slot`])
-//! or for the windows of a plan ([`fold_windows`]). [`publish()`] puts the slots'
-//! parts together, proves that nothing is missing, and makes the rows that readers get.
+//! The owner of a slot deduplicates its events for a query ([`scan_slot`]) or for a [`Sink`]. The crates
+//! `cortado-views` and `cortado-windows` have such sinks, and make the rows of an [`OutputBatch`].
 //!
 //! Published rows depend only on the *cut*, the set of included batches. The order in which batches
 //! arrived, were mapped or folded has no effect.
 
-mod alerts;
 pub mod batch_set;
 pub mod compaction;
 mod compressed;
@@ -36,10 +34,8 @@ mod outputs;
 mod packed_rows;
 mod parts;
 mod plan;
-mod publish;
 mod reason;
 mod recount;
-pub mod recount_views;
 pub mod rekey;
 mod retirement;
 mod row_id;
@@ -48,18 +44,10 @@ mod scan;
 mod schema;
 pub mod statement;
 mod summary;
-mod sums;
 mod tag;
-mod text_list;
 mod texts;
 mod time;
-mod totals;
-mod view_fold;
-mod view_row;
-pub mod views;
-mod windows;
 
-pub use alerts::{Recent, group_key};
 pub use batch_set::Batch;
 pub use compressed::Compressed;
 pub use counting::Counting;
@@ -89,7 +77,6 @@ pub use plan::{
     StreamPlan, ValueError, Webhook, Window, WindowKey, parse_span, span_text, start_of,
     without_secrets,
 };
-pub use publish::{Fresh, Known, Made, Touch, publish};
 pub use reason::Reason;
 pub use recount::{Comparison, Difference, NotValid, Recount, Recounted, RowAt, metric_ids};
 pub use retirement::{Checkpoint, GoneOutput, GoneSource, GoneSpan, LateBatch, Over};
@@ -97,13 +84,9 @@ pub use row_id::with_keys;
 pub use scan::{Scan, VisitBlock, VisitDelta, scan_slot};
 pub use schema::{SchemaError, SchemaSet};
 pub use summary::{Summary, WindowCount};
-pub use sums::{Span, Tally};
 pub use tag::tag;
 pub use texts::{Interned, SharedTexts, Texts};
 pub use time::{parse_time, time_text};
-pub use view_fold::fold_views;
-pub use view_row::ViewRow;
-pub use windows::{IdSpan, Wanted, WantedWindow, fold_windows, part_of};
 
 /// The plan of the events of public safety.
 pub const EVENTS: &str = include_str!("../../../plans/events.toml");

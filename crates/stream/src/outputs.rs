@@ -55,7 +55,7 @@ pub struct OutputBatch {
 /// What an output batch of a stream with columns may have. Variants are only appended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Attachment {
-    /// A segment of a [`Run`](crate::views::Run).
+    /// A segment of a view's run.
     Segment(Bytes),
     /// Rows of a view, as of the batch's cut.
     Rows {
@@ -71,14 +71,14 @@ pub enum Attachment {
         /// Whether all conflicts as of its cut are published with them.
         is_last: bool,
     },
-    /// A [`Manifest`](crate::views::Manifest) of the batch's cut.
+    /// The manifest of the views as of the batch's cut.
     Manifest {
         /// The time of the checkpoint that it follows from.
         checkpoint_ms: Option<i64>,
         /// The manifest.
         manifest: Compressed,
     },
-    /// The views at the end of the stream: a [`Pinned`](crate::views::Pinned).
+    /// The views at the end of the stream, as `cortado_views::Pinned` packs them.
     End(Compressed),
 }
 

@@ -8,10 +8,10 @@ use cortado_engine::MemoryScratch;
 use cortado_protocol::stream::{Cursor, Place, SchemaFile, StreamHeader};
 use cortado_protocol::{Coverage, META_SLOT, Rules, Slot, SlotSet};
 use cortado_stream::{
-    Cut, EVENTS, EVENTS_SCHEMAS, IdSpan, Known, Made, OutputBatch, OutputRow, Recount, RowAt,
-    SchemaSet, SlotIds, Span, StreamPlan, Summary, Wanted, WantedWindow, WindowCount, Worker,
-    delta_identity, fold_windows, map_events, publish, stored_events,
+    Cut, EVENTS, EVENTS_SCHEMAS, OutputBatch, OutputRow, Recount, RowAt, SchemaSet, SlotIds,
+    StreamPlan, Summary, WindowCount, Worker, delta_identity, map_events, stored_events,
 };
+use cortado_windows::{IdSpan, Known, Made, Span, Wanted, WantedWindow, fold_windows, publish};
 
 const SLOTS: usize = 2;
 

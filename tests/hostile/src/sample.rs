@@ -42,7 +42,7 @@ use cortado_protocol::{
     Coverage, Edge, EntryKey, JobId, LogId, META_SLOT, NodeId, PROTOCOL_VERSION, Rules, Slot,
     SlotSet, content_hash,
 };
-use cortado_stream::{IdSpan, Wanted, WantedWindow};
+use cortado_windows::{IdSpan, Wanted, WantedWindow};
 
 pub use self::changes::changing_entries;
 pub use self::views::{snapshot, view_spec};

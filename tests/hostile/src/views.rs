@@ -12,13 +12,14 @@ use cortado_protocol::frame::{from_postcard, to_postcard};
 use cortado_protocol::stream::Row;
 use cortado_protocol::view::{BatchSet, KeyRange, ViewId};
 use cortado_protocol::{Coverage, JobId, Rules, Slot, SlotSet};
-use cortado_stream::recount_views::{Extent, KeptEvents, LastRows, Partials, RecountedView};
-use cortado_stream::views::{
-    FoldRequest, Label, Manifest, Pinned, Progress, Reading, Scope, TreeError, absorb,
-};
 use cortado_stream::{
     Attachment, Columns, Cut, EncodedRound, OutputBatch, OutputEntry, PackedRows, SchemaSet,
-    SlotIds, StreamPlan, ViewRow, Worker, fold_views, map_events, stored_events,
+    SlotIds, StreamPlan, Worker, map_events, stored_events,
+};
+use cortado_views::recount::{Extent, KeptEvents, LastRows, Partials, RecountedView};
+use cortado_views::{
+    FoldRequest, Label, Manifest, Pinned, Progress, Reading, Scope, TreeError, ViewRow, absorb,
+    fold_views,
 };
 
 use crate::events::header;

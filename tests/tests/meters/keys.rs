@@ -1,4 +1,4 @@
-//! Typed keys in a stream that began with rules 2. `crates/stream/tests/slots/keys.rs` has keys of each type.
+//! Typed keys in a stream that began with rules 2. `crates/views/tests/slots/keys.rs` has keys of each type.
 
 use std::ops::Range;
 

@@ -9,11 +9,9 @@ use cortado_engine::view::View;
 use cortado_protocol::stream::StreamStatus;
 use cortado_protocol::view::ViewStatus;
 use cortado_protocol::{JobId, frame};
-use cortado_stream::recount_views::{
-    Extent, KeptEvents, LastRows, Partials, RecountedView, Verdict,
-};
 use cortado_stream::statement::{Record, STATEMENTS};
 use cortado_stream::{Cut, Difference, StreamPlan};
+use cortado_views::recount::{Extent, KeptEvents, LastRows, Partials, RecountedView, Verdict};
 use serde_json::{Value, json};
 
 use crate::cli::output::{self, Output, grouped};

@@ -10,8 +10,8 @@ use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge, JobId, PartOf};
 use cortado_stream::batch_set::whole;
 use cortado_stream::compaction::{Holds, RowFilter};
-use cortado_stream::views::Manifest;
 use cortado_stream::{Cut, batch_set, layout_of};
+use cortado_views::Manifest;
 
 use crate::state::compacting::Compacting;
 use crate::stream::Stream;

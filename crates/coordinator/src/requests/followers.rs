@@ -6,7 +6,7 @@ use cortado_core::coordinator::{Answer, Facts, Follower, Origin, Outbox, Purpose
 use cortado_protocol::client::{ClientResponse, ErrorKind};
 use cortado_protocol::stream::{Cursor, Row, StreamResponse};
 use cortado_protocol::{Edge, JobId, frame};
-use cortado_stream::views::Baseline;
+use cortado_views::Baseline;
 
 use super::answer::now;
 use super::views::run;

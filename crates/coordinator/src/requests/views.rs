@@ -18,8 +18,8 @@ use cortado_protocol::stream::Vacuum;
 use cortado_protocol::stream::{SchemaFile, StreamResponse};
 use cortado_protocol::view::{PageRequest, VIEWS, ViewId, ViewRequest, ViewResponse, ViewSpec};
 use cortado_protocol::{Coverage, Edge, JobId};
-use cortado_stream::views::{Manifest, Pinned};
 use cortado_stream::{Columns, SchemaSet, StreamPlan, Webhook};
+use cortado_views::{Manifest, Pinned};
 
 use super::answer::{not_ended, now, once_planned};
 use super::changes;

@@ -6,7 +6,8 @@ use std::ops::Range;
 
 use cortado_protocol::{Coverage, Edge};
 use cortado_stream::batch_set::whole;
-use cortado_stream::{IdSpan, StreamPlan, WindowKey};
+use cortado_stream::{StreamPlan, WindowKey};
+use cortado_windows::IdSpan;
 
 use super::State;
 

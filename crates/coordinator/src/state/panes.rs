@@ -10,8 +10,8 @@ use std::time::Duration;
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge};
 use cortado_stream::batch_set::whole;
-use cortado_stream::views::{Counts, Manifest};
 use cortado_stream::{Cut, StreamPlan, batch_set};
+use cortado_views::{Counts, Manifest};
 
 use super::State;
 use super::index::{Published, union};

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use cortado_protocol::{Coverage, Edge};
-use cortado_stream::{Cut, Known, StreamPlan, Wanted, WantedWindow, WindowKey};
+use cortado_stream::{Cut, StreamPlan, WindowKey};
+use cortado_windows::{Known, Wanted, WantedWindow};
 
 use super::State;
 use super::index::Window;

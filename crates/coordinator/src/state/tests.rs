@@ -1,5 +1,6 @@
 use cortado_core::coordinator::PublishedBatch;
-use cortado_stream::{GoneSpan, IdSpan, OutputBatch, PublishedWindow, Reason, Touch, WindowCount};
+use cortado_stream::{GoneSpan, OutputBatch, PublishedWindow, Reason, WindowCount};
+use cortado_windows::{IdSpan, Touch};
 
 use super::rounds::Round;
 use super::*;

@@ -7,8 +7,8 @@ use cortado_core::coordinator::Change;
 use cortado_protocol::Edge;
 use cortado_protocol::frame::FrameError;
 use cortado_protocol::view::{BatchSet, ViewId};
-use cortado_stream::views::{Manifest, Progress};
 use cortado_stream::{Attachment, Compressed, Cut, OutputBatch};
+use cortado_views::{Manifest, Progress};
 
 /// Most cuts of published rows that are kept for one edge.
 const CUTS: usize = 64;

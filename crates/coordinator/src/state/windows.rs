@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use cortado_protocol::Edge;
 use cortado_protocol::stream::Cursor;
-use cortado_stream::{Cut, PublishedWindow, SharedTexts, StreamPlan, Tally, WindowKey, group_key};
+use cortado_stream::{Cut, PublishedWindow, SharedTexts, StreamPlan, WindowKey};
+use cortado_windows::{Tally, group_key};
 
 use super::index::{Published, WindowIndex};
 use span::{OutputsRead, SpanSum};

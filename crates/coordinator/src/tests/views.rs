@@ -6,7 +6,7 @@ use cortado_engine::sql::{Catalog, Language, Query, StreamTable};
 use cortado_engine::view::{Draft, View};
 use cortado_protocol::Rules;
 use cortado_protocol::view::{BatchSet, ViewId, ViewRequest, ViewSpec};
-use cortado_stream::views::{Folded, FoldedView, Manifest, Partial, Readable, absorb};
+use cortado_views::{Folded, FoldedView, Manifest, Partial, Readable, absorb};
 
 use super::*;
 use crate::snapshots::Pins;

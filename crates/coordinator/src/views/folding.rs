@@ -10,8 +10,8 @@ use cortado_core::PlantedBug;
 use cortado_core::coordinator::Outbox;
 use cortado_protocol::Coverage;
 use cortado_protocol::view::BatchSet;
-use cortado_stream::views::{Absorbed, FoldRequest, Refold, Scope, Tree};
 use cortado_stream::{Cut, batch_set};
+use cortado_views::{Absorbed, FoldRequest, Refold, Scope, Tree};
 
 use super::Maintenance;
 use crate::state::views::{Doing, Fold, ViewsError};

@@ -9,7 +9,7 @@ use cortado_protocol::Edge;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::stream::Cursor;
 use cortado_protocol::view::ViewId;
-use cortado_stream::views::{Heritage, Stage, Tree};
+use cortado_views::{Heritage, Stage, Tree};
 
 use super::Maintenance;
 use crate::state::views::Doing;

@@ -8,8 +8,8 @@ use cortado_core::coordinator::{Facts, Outbox, StreamLog, ViewTask};
 use cortado_protocol::JobId;
 use cortado_protocol::stream::Floors;
 use cortado_protocol::view::FOREVER_MS;
-use cortado_stream::views::{Compaction, Manifest, Run};
 use cortado_stream::{Attachment, Cut, OutputBatch};
+use cortado_views::{Compaction, Manifest, Run};
 
 use super::Maintenance;
 use crate::reading;

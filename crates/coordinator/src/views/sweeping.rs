@@ -9,7 +9,7 @@ use std::time::Duration;
 use cortado_core::coordinator::{Outbox, ViewTask};
 use cortado_protocol::view::ViewId;
 use cortado_stream::OutputBatch;
-use cortado_stream::views::{Progress, Tree};
+use cortado_views::{Progress, Tree};
 
 use super::Maintenance;
 use crate::reading;

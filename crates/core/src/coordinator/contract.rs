@@ -8,7 +8,7 @@ use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::{EdgeCoverage, NotStored, StreamNeeds};
 use cortado_protocol::stream::{Holding, StreamRequest};
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, NodeId, Slot};
-use cortado_stream::views::{Baseline, Pinned};
+use cortado_views::{Baseline, Pinned};
 
 use crate::effect::NotTaken;
 use crate::facts::Facts;

@@ -7,9 +7,9 @@ use cortado_protocol::Edge;
 use cortado_protocol::stream::Place;
 use cortado_protocol::{META_SLOT, Slot};
 use cortado_stream::{
-    Cut, DeadLetters, EncodedRound, Fresh, LateEvents, Made, OutputBatch, Reason, StreamPlan,
-    Summary, late_rows, publish,
+    Cut, DeadLetters, EncodedRound, LateEvents, OutputBatch, Reason, StreamPlan, Summary, late_rows,
 };
+use cortado_windows::{Fresh, Made, publish};
 use summary::{explained, summary_of};
 
 use crate::storage::reading::{Records, Stop, for_each};

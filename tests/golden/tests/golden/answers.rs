@@ -13,7 +13,7 @@ use cortado_protocol::stream::{EventTerms, LateTimes, StoredEvent};
 use cortado_protocol::topology::{MemberMap, PgAddrs, Tolerance, pg_addrs};
 use cortado_protocol::version::Versions;
 use cortado_protocol::view::{Snapshot, UnknownColumns, ViewId};
-use cortado_stream::views::{Folded, StatementCounts};
+use cortado_views::{Folded, StatementCounts};
 use golden::{Format, Golden};
 
 use crate::values::{JOB, cut, node, publisher, spec};

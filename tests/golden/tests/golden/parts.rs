@@ -12,10 +12,10 @@ use cortado_protocol::stream::{LetterFilter, Place};
 use cortado_protocol::view::{ALL_TIMES, BatchSet};
 use cortado_protocol::{Coverage, Edge, SlotSet};
 use cortado_stream::compaction::PartTerms;
-use cortado_stream::views::{FoldRequest, Scope};
 use cortado_stream::{
-    Cut, Scan, SlotIds, Worker, delta_identity, events_of_part, fold_views, layout_of, scan_slot,
+    Cut, Scan, SlotIds, Worker, delta_identity, events_of_part, layout_of, scan_slot,
 };
+use cortado_views::{FoldRequest, Scope, fold_views};
 use golden::{Format, Golden};
 
 use crate::statements::{MIDNIGHT_MS, PLAN, corrections, event, map};

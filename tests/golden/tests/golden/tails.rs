@@ -8,9 +8,8 @@ use cortado_engine::MemoryScratch;
 use cortado_protocol::frame::{from_postcard, to_postcard};
 use cortado_protocol::stream::{Row, StoredEvent};
 use cortado_protocol::{Coverage, Slot, SlotSet};
-use cortado_stream::{
-    Cut, IdSpan, Known, SlotIds, Wanted, WantedWindow, Worker, fold_windows, parse_time, publish,
-};
+use cortado_stream::{Cut, SlotIds, Worker, parse_time};
+use cortado_windows::{IdSpan, Known, Wanted, WantedWindow, fold_windows, publish};
 use golden::{Format, Golden};
 
 use crate::corpus::{ALL_SLOTS, Corpus, SLOTS};

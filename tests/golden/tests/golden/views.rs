@@ -6,10 +6,10 @@ use cortado_protocol::stream::{LetterFilter, Place};
 use cortado_protocol::view::{BatchSet, ViewId};
 use cortado_protocol::{Coverage, Edge, PartOf};
 use cortado_stream::compaction::{Compacted, Contents, Holds, KeptLetter, PartTerms};
-use cortado_stream::views::{FoldRequest, Folded, Manifest, Pinned, Scope};
 use cortado_stream::{
     Attachment, Checkpoint, Compressed, EncodedRound, OutputBatch, OutputEntry, delta_identity,
 };
+use cortado_views::{FoldRequest, Folded, Manifest, Pinned, Scope};
 use golden::{Format, Golden};
 use hostile::views::SAMPLE;
 use serde::de::DeserializeOwned;

@@ -5,7 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cortado_stream::{Cut, Known, Recent, StreamPlan, WindowKey};
+use cortado_stream::{Cut, StreamPlan, WindowKey};
+use cortado_windows::{Known, Recent};
 
 use super::{Revision, Windows};
 use crate::state::index::{Window, WindowIndex};

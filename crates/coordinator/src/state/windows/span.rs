@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cortado_protocol::Edge;
-use cortado_stream::{Span, Tally, WindowKey};
+use cortado_stream::WindowKey;
+use cortado_windows::{Span, Tally};
 
 /// How many output batches of each edge the coordinator of a round had read.
 pub(crate) type OutputsRead = Arc<[(Edge, u64)]>;

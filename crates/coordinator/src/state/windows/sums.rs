@@ -8,7 +8,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use cortado_stream::{GoneSpan, Span, StreamPlan, WindowKey, part_of};
+use cortado_stream::{GoneSpan, StreamPlan, WindowKey};
+use cortado_windows::{Span, part_of};
 
 use super::span::SpanSum;
 use super::{PublishedIn, Windows};

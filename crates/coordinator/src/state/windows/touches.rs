@@ -4,7 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use cortado_stream::{Cut, StreamPlan, Touch, WindowKey};
+use cortado_stream::{Cut, StreamPlan, WindowKey};
+use cortado_windows::Touch;
 
 use super::Windows;
 use super::span::has_read;

@@ -7,8 +7,9 @@ use std::time::Duration;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge, JobId, SlotSet};
-use cortado_stream::views::FoldRequest;
-use cortado_stream::{SlotIds, Wanted, batch_set};
+use cortado_stream::{SlotIds, batch_set};
+use cortado_views::FoldRequest;
+use cortado_windows::Wanted;
 
 use crate::facts::Facts;
 use crate::streams::task::slots::{FoldTask, Target};

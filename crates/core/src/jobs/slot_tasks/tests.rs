@@ -3,7 +3,7 @@
 use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::view::{ViewId, ViewSpec};
 use cortado_protocol::{EntryKey, META_SLOT};
-use cortado_stream::views::{FoldRequest, Scope};
+use cortado_views::{FoldRequest, Scope};
 
 use super::*;
 use crate::jobs::log::up_to;

@@ -8,12 +8,11 @@ use bytes::Bytes;
 use cortado_protocol::stream::{Cursor, Place, Row};
 use cortado_protocol::{Edge, Slot};
 use cortado_stream::compaction::Assembled;
-use cortado_stream::views::Run;
-use cortado_stream::views::{Absorbed, Baseline, Merged, Page, Pinned};
 use cortado_stream::{
-    Cut, DeadLetter, EncodedRound, Known, OutputBatch, OutputRow, Reason, StreamPlan, Touch,
-    Wanted, WindowCount,
+    Cut, DeadLetter, EncodedRound, OutputBatch, OutputRow, Reason, StreamPlan, WindowCount,
 };
+use cortado_views::{Absorbed, Baseline, Merged, Page, Pinned, Run};
+use cortado_windows::{Known, Touch, Wanted};
 
 use crate::storage::record::Located;
 use crate::streams::log::StoredSets;

@@ -10,11 +10,10 @@ use cortado_protocol::backup::Jumps;
 use cortado_protocol::stream::Cursor;
 use cortado_protocol::view::{PageRequest, ViewId};
 use cortado_protocol::{Edge, JobId, Slot};
-use cortado_stream::views::Merged;
-use cortado_stream::views::{
-    Baseline, Compaction, Label, Pinned, Readable, Reading, Sweep, Swept, TreeError, absorb,
-};
 use cortado_stream::{Attachment, Cut, EncodedRound, OutputBatch, PackedRows};
+use cortado_views::{
+    Baseline, Compaction, Label, Merged, Pinned, Readable, Reading, Sweep, Swept, TreeError, absorb,
+};
 
 use super::parts::read;
 use super::values::{Change, StreamOutput};
@@ -238,7 +237,7 @@ fn baseline_in(checkpoint: OutputBatch, view: ViewId) -> Result<StreamOutput, St
     else {
         return Err(TreeError::Malformed.into());
     };
-    let manifest = cortado_stream::views::Manifest::unpack(&manifest).map_err(TreeError::from)?;
+    let manifest = cortado_views::Manifest::unpack(&manifest).map_err(TreeError::from)?;
     Ok(StreamOutput::Baseline(Baseline::of(&manifest, view, checkpoint.cut, at_ms).map(Box::new)))
 }
 

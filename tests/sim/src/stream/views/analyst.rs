@@ -16,7 +16,7 @@ use cortado_protocol::view::{
 };
 use cortado_protocol::{JobId, NodeId, frame};
 use cortado_stream::Cut;
-use cortado_stream::views::Baseline;
+use cortado_views::Baseline;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cortado_protocol::Edge;
 use cortado_protocol::stream::{EventCounts, Place, Row, StreamStatus};
 use cortado_stream::key_of_view;
-use cortado_stream::views::Baseline;
+use cortado_views::Baseline;
 use serde_json::Value;
 
 use super::analyst::{Analyst, Answer, Followed, Reading};

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use cortado_protocol::entry::{Entry, EntryHead};
 use cortado_protocol::stream::{Cursor, Row, RowPages};
 use cortado_protocol::{Edge, META_SLOT};
-use cortado_stream::views::Baseline;
 use cortado_stream::{Checkpoint, Cut, Fence, OutputBatch, OutputEntry};
+use cortado_views::Baseline;
 
 use super::model::Retirements;
 

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use cortado_stream::{ViewRow, parse_time};
+use cortado_stream::parse_time;
+use cortado_views::ViewRow;
 
 /// What a row is of.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

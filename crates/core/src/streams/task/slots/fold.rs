@@ -8,8 +8,9 @@ use cortado_engine::FinalError;
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge, Slot, SlotSet};
 use cortado_stream::rekey::{RekeyedDeltas, Rekeying};
-use cortado_stream::views::FoldRequest;
-use cortado_stream::{Batch, Deltas, SlotIds, Wanted, Worker, fold_views, fold_windows};
+use cortado_stream::{Batch, Deltas, SlotIds, Worker};
+use cortado_views::{FoldRequest, fold_views};
+use cortado_windows::{Wanted, fold_windows};
 
 use crate::jobs::log::BoundPlan;
 use crate::storage::reading::{Records, ScratchOf, Stop, for_each, read_entry};

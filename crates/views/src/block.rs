@@ -1,0 +1,194 @@
+//! The records of a block, in columns (postcard):
+//!
+//! 1. the different *times* of its records in ascending order, each as its difference to the one before. A time is the
+//!    window with which a key ends, the pane and the stamp;
+//! 2. the keys without their windows, each as the number of bytes that it shares with the one before, and its rest;
+//! 3. the number of each record's time;
+//! 4. the states.
+
+use std::ops::Range;
+
+use cortado_stream::Compressed;
+use hashbrown::HashMap;
+use serde::{Deserialize, Serialize, Serializer};
+
+use crate::error::TreeError;
+
+type Time = [i64; 3];
+
+/// A [`Partial`](super::Partial) in a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Record<'r> {
+    pub(crate) key: &'r [u8],
+    pub(crate) pane: i64,
+    /// The number of the last fold that changed it.
+    pub(crate) stamp: u64,
+    pub(crate) state: &'r [u8],
+}
+
+/// Bytes that are encoded in one go.
+struct AtOnce<'b>(&'b [u8]);
+
+impl Serialize for AtOnce<'_> {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_bytes(self.0)
+    }
+}
+
+/// Writes one block after the other.
+#[derive(Default)]
+pub(crate) struct BlockWriter {
+    /// The times, numbered in the order in which they came, and that number of each record.
+    times: HashMap<Time, usize>,
+    of_record: Vec<usize>,
+    last_key: Vec<u8>,
+    keys: Vec<u8>,
+    states: Vec<u8>,
+}
+
+impl BlockWriter {
+    pub(crate) fn push(&mut self, record: &Record<'_>) -> Result<(), TreeError> {
+        let (key, window) = record.key.split_last_chunk().ok_or(TreeError::Malformed)?;
+        let shared = key.iter().zip(&self.last_key).take_while(|(a, b)| a == b).count();
+        postcard::to_io(&(shared, AtOnce(&key[shared..])), &mut self.keys)?;
+        postcard::to_io(&AtOnce(record.state), &mut self.states)?;
+        key.clone_into(&mut self.last_key);
+        let time = [i64::from_be_bytes(*window), record.pane, record.stamp.cast_signed()];
+        let next = self.times.len();
+        self.of_record.push(*self.times.entry(time).or_insert(next));
+        Ok(())
+    }
+
+    /// Ends the block.
+    pub(crate) fn take(&mut self) -> Result<Compressed, TreeError> {
+        let mut times: Vec<_> = self.times.drain().collect();
+        times.sort_unstable();
+        let (mut ranks, mut differences, mut last) =
+            (vec![0; times.len()], Vec::<Time>::new(), Time::default());
+        for (rank, (time, number)) in times.into_iter().enumerate() {
+            differences.push(std::array::from_fn(|at| time[at].wrapping_sub(last[at])));
+            (ranks[number], last) = (rank, time);
+        }
+        let mut numbers = Vec::with_capacity(2 * self.of_record.len());
+        for number in self.of_record.drain(..) {
+            postcard::to_io(&ranks[number], &mut numbers)?;
+        }
+        let block = Compressed::of(&(
+            differences,
+            AtOnce(&self.keys),
+            AtOnce(&numbers),
+            AtOnce(&self.states),
+        ));
+        [&mut self.last_key, &mut self.keys, &mut self.states].into_iter().for_each(Vec::clear);
+        Ok(block)
+    }
+}
+
+/// A record of a block.
+pub(crate) struct BlockReader {
+    bytes: Vec<u8>,
+    times: Vec<Time>,
+    /// Where the keys, the numbers of the times, and the states of the following records are.
+    rest: [Range<usize>; 3],
+    key: Vec<u8>,
+    time: Time,
+    state: Range<usize>,
+}
+
+impl BlockReader {
+    /// The first record of a block.
+    pub(crate) fn open(block: &Compressed) -> Result<Self, TreeError> {
+        let bytes = block.bytes()?;
+        let mut all = 0..bytes.len();
+        let (mut times, mut last): (Vec<Time>, _) = (take(&bytes, &mut all)?, Time::default());
+        for time in &mut times {
+            last = std::array::from_fn(|at| time[at].wrapping_add(last[at]));
+            *time = last;
+        }
+        let mut column = || take_bytes(&bytes, &mut all);
+        let rest = [column()?, column()?, column()?];
+        let (key, time, state) = Default::default();
+        let mut reader = Self { bytes, times, rest, key, time, state };
+        if reader.advance()? { Ok(reader) } else { Err(TreeError::Malformed) }
+    }
+
+    pub(crate) fn key(&self) -> &[u8] {
+        &self.key
+    }
+
+    pub(crate) fn record(&self) -> Record<'_> {
+        let ([_, pane, stamp], state) = (self.time, &self.bytes[self.state.clone()]);
+        Record { key: &self.key, pane, stamp: stamp.cast_unsigned(), state }
+    }
+
+    /// Moves to the next record; returns whether there is one.
+    pub(crate) fn advance(&mut self) -> Result<bool, TreeError> {
+        let [keys, numbers, states] = &mut self.rest;
+        if keys.start == keys.end {
+            return Ok(false);
+        }
+        let (shared, rest): (usize, &[u8]) = take(&self.bytes, keys)?;
+        let time = self.times.get(take::<usize>(&self.bytes, numbers)?);
+        self.time = *time.filter(|_| shared <= self.key.len()).ok_or(TreeError::Malformed)?;
+        self.state = take_bytes(&self.bytes, states)?;
+        self.key.truncate(shared);
+        self.key.extend_from_slice(rest);
+        self.key.extend_from_slice(&self.time[0].to_be_bytes());
+        Ok(true)
+    }
+}
+
+/// Takes a value from the start of a range.
+#[inline]
+fn take<'b, T: Deserialize<'b>>(bytes: &'b [u8], range: &mut Range<usize>) -> Result<T, TreeError> {
+    let (value, rest) = postcard::take_from_bytes(&bytes[range.clone()])?;
+    range.start = range.end - rest.len();
+    Ok(value)
+}
+
+#[inline]
+fn take_bytes(bytes: &[u8], range: &mut Range<usize>) -> Result<Range<usize>, TreeError> {
+    let len = take::<&[u8]>(bytes, range)?.len();
+    Ok(range.start - len..range.start)
+}
+
+#[cfg(test)]
+mod golden_tests;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const RECORDS: [Record<'_>; 4] = [
+        Record { key: &[0xff; 8], pane: i64::MIN, stamp: u64::MAX, state: b"" },
+        Record { key: b"acme12345678", pane: i64::MAX, stamp: 0, state: b"one" },
+        Record { key: b"acme12345679", pane: -1, stamp: 7, state: b"two" },
+        Record { key: b"ad12345678", pane: i64::MAX, stamp: 0, state: &[9; 200] },
+    ];
+
+    fn write(writer: &mut BlockWriter, records: &[Record<'_>]) -> Compressed {
+        records.iter().for_each(|record| writer.push(record).unwrap());
+        writer.take().unwrap()
+    }
+
+    #[test]
+    fn each_block_is_read_by_itself() {
+        let mut writer = BlockWriter::default();
+        for records in [&RECORDS[..], &RECORDS[1..]] {
+            let mut reader = BlockReader::open(&write(&mut writer, records)).unwrap();
+            for record in records {
+                assert_eq!(reader.record(), *record);
+                assert_eq!(reader.advance(), Ok(*record != RECORDS[3]));
+            }
+        }
+    }
+
+    #[test]
+    fn a_block_that_is_cut_off_is_an_error() {
+        let bytes = write(&mut BlockWriter::default(), &RECORDS).bytes().unwrap();
+        assert!(
+            (0..bytes.len())
+                .all(|len| BlockReader::open(&Compressed::of_bytes(&bytes[..len])).is_err())
+        );
+    }
+}

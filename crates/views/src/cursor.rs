@@ -1,0 +1,115 @@
+//! A position in a run, which only moves forward.
+
+use bytes::Bytes;
+use cortado_protocol::Edge;
+
+use crate::block::{BlockReader, Record};
+use crate::error::TreeError;
+use crate::run::{Reading, Run};
+use crate::segment::{Block, blocks_of};
+
+/// See the module's description. It reads nothing before the first [`Cursor::seek`].
+pub(crate) struct Cursor<'c> {
+    pub(crate) run: &'c Run,
+    reading: Reading<'c>,
+    entries: Vec<(Edge, u64)>,
+    next_segment: usize,
+    /// The rest of the current segment.
+    blocks: std::vec::IntoIter<Block>,
+    current: Option<BlockReader>,
+    /// The number of blocks that it has decompressed.
+    pub(crate) opened: usize,
+}
+
+impl<'c> Cursor<'c> {
+    pub(crate) fn new(run: &'c Run, reading: Reading<'c>) -> Self {
+        let entries = run
+            .logged
+            .iter()
+            .flat_map(|(edge, numbers)| numbers.iter().map(|number| (*edge, number)));
+        let entries: Vec<_> = entries.collect();
+        let (next_segment, blocks, current) = Default::default();
+        Self { run, reading, entries, next_segment, blocks, current, opened: 0 }
+    }
+
+    /// The current key; `None` at the end.
+    pub(crate) fn key(&self) -> Option<&[u8]> {
+        self.current.as_ref().map(BlockReader::key)
+    }
+
+    /// The current record. One of a void pane has no state, and counts as changed.
+    pub(crate) fn record(&self) -> Option<Record<'_>> {
+        let record = self.current.as_ref()?.record();
+        let void = self.run.voids.iter().rfind(|void| void.panes.contains(&record.pane));
+        Some(void.map_or(record, |void| Record { stamp: void.stamp, state: &[], ..record }))
+    }
+
+    /// Moves to the next record.
+    pub(crate) fn advance(&mut self) -> Result<(), TreeError> {
+        self.step_towards(&[])
+    }
+
+    /// Moves to the first record whose key is not below `target`.
+    pub(crate) fn seek(&mut self, target: &[u8]) -> Result<(), TreeError> {
+        if self.blocks.as_slice().first().is_some_and(|next| *next.first < *target) {
+            self.current = None;
+        }
+        while self.key().is_none_or(|key| key < target) {
+            self.step_towards(target)?;
+            if self.current.is_none() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Moves to the next record of the block, or to the next block that may have `target` or a greater key.
+    fn step_towards(&mut self, target: &[u8]) -> Result<(), TreeError> {
+        if let Some(current) = &mut self.current
+            && current.advance()?
+        {
+            return Ok(());
+        }
+        if self.blocks.len() == 0 && self.next_segment < self.segments() {
+            let segment = self.find_segment(target)?;
+            (self.blocks, self.next_segment) =
+                (blocks_of(&self.load(segment)?)?.into_iter(), segment + 1);
+        }
+        let below = self.blocks.as_slice().partition_point(|block| *block.first < *target);
+        let block = self.blocks.nth(below.saturating_sub(1));
+        self.opened += usize::from(block.is_some());
+        self.current = block.map(|block| BlockReader::open(&block.records)).transpose()?;
+        Ok(())
+    }
+
+    /// The last of the remaining segments that begins below `target`, or else the first one.
+    fn find_segment(&self, target: &[u8]) -> Result<usize, TreeError> {
+        let (mut low, mut high) = (self.next_segment, self.segments());
+        while high - low > 1 && !target.is_empty() {
+            let middle = low.midpoint(high);
+            let first = || self.first_key(middle);
+            if self.run.fences.is_below(middle, target, first)? {
+                low = middle
+            } else {
+                high = middle
+            }
+        }
+        Ok(low)
+    }
+
+    /// The key with which a segment of the run begins.
+    pub(crate) fn first_key(&self, segment: usize) -> Result<Bytes, TreeError> {
+        Ok(blocks_of(&self.load(segment)?)?.swap_remove(0).first)
+    }
+
+    pub(crate) fn segments(&self) -> usize {
+        self.entries.len() + self.run.resident.len()
+    }
+
+    fn load(&self, segment: usize) -> Result<Bytes, TreeError> {
+        match self.entries.get(segment) {
+            Some((edge, number)) => (self.reading.load)(*edge, *number),
+            None => self.run.resident.get(segment).cloned().ok_or(TreeError::Malformed),
+        }
+    }
+}

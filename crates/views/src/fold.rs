@@ -1,0 +1,253 @@
+//! Answers a [`FoldRequest`]: runs the query of each view over a slot's events that count, up to its partial states.
+
+mod changes;
+mod partials;
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use cortado_engine::view::{Folder, View};
+use cortado_engine::{CompileError, FinalError, Scratch};
+use cortado_protocol::{Slot, frame};
+use cortado_stream::batch_set::contains;
+use cortado_stream::compaction::pack_events;
+use cortado_stream::{
+    Columns, Decoder, Dedup, Delta, Facts, Input, Misfit, Role, Sighting, Sink, StreamPlan, Worker,
+};
+
+use crate::{FoldRequest, Folded, FoldedView, Scope};
+use changes::{Changes, Effect};
+use partials::Partials;
+
+/// Folds batches for views: the [`Folded`] of each slot (postcard). `views` are those of the request, and `columns`
+/// those of its schema set.
+///
+/// # Errors
+/// If a batch can't be read.
+pub fn fold_views(
+    plan: &StreamPlan,
+    columns: &Columns,
+    views: &[&View],
+    request: &FoldRequest,
+    worker: Worker<'_>,
+) -> Result<Vec<(Slot, Bytes)>, FinalError> {
+    let (FoldRequest { batches, scope, .. }, near) = (request, &request.near_batches());
+    let role = |event: &Sighting| {
+        let is_in_scope = match scope {
+            Scope::New { .. } | Scope::Compact(_) => true,
+            Scope::Panes(panes) => panes.contains(&plan.window_start(event.at_ms)),
+        };
+        match event.batch() {
+            batch if is_in_scope && contains(batches, batch) => Role::Folded,
+            batch if contains(near, batch) => Role::Context,
+            _ => Role::Ignored,
+        }
+    };
+    let has_one_horizon = columns.horizon_ms(i64::MAX).is_none();
+    let input =
+        Input { batches, near, role: &role, horizon_ms: plan.horizon_ms(), has_one_horizon };
+    if let Scope::Compact(terms) = scope {
+        return pack_events(plan, columns, terms, &input, worker);
+    }
+    let mut read = Vec::new();
+    for input in views.iter().flat_map(|view| view.inputs()) {
+        if columns.can_read(input) && !read.contains(input) {
+            read.push(input.clone());
+        }
+    }
+    let decoder = Decoder::new(columns, &read)?;
+    let folders = views.iter().map(|view| folder_of(view, columns)).collect();
+    let reads_spelling =
+        read.iter().filter_map(|of| columns.get(&of.name)).any(|of| of.spells_key(plan));
+    let sink = Views {
+        plan,
+        scope,
+        reads_spelling,
+        has_one_horizon,
+        views,
+        folders,
+        decoder,
+        scratch: worker.scratch,
+    };
+    worker.fold(&input, sink)
+}
+
+/// Why a view can't be computed at all. It then fails for each event, and so does not stop the others.
+#[derive(Debug, thiserror::Error)]
+enum Unfoldable {
+    /// The stream lacks a column that it reads.
+    #[error(transparent)]
+    Input(#[from] CompileError),
+    #[error(transparent)]
+    Query(#[from] FinalError),
+}
+
+fn folder_of<'v>(view: &'v View, columns: &Columns) -> Result<Folder<'v>, Unfoldable> {
+    view.inputs().iter().try_for_each(|input| columns.input(input).map(drop))?;
+    Ok(view.folder()?)
+}
+
+struct Views<'v> {
+    plan: &'v StreamPlan,
+    scope: &'v Scope,
+    reads_spelling: bool,
+    has_one_horizon: bool,
+    views: &'v [&'v View],
+    folders: Vec<Result<Folder<'v>, Unfoldable>>,
+    /// Of the columns that any view reads.
+    decoder: Decoder<'v>,
+    scratch: &'v dyn Scratch,
+}
+
+#[derive(Default)]
+struct SlotState {
+    /// The deltas of the group, and the numbers of their events.
+    group: Vec<(Vec<u8>, Range<usize>)>,
+    /// The answer, without its partial states.
+    folded: Folded,
+    partials: Vec<Partials>,
+}
+
+impl SlotState {
+    fn events(&self) -> usize {
+        self.group.last().map_or(0, |(_, numbers)| numbers.end)
+    }
+}
+
+impl Sink for Views<'_> {
+    type State = SlotState;
+
+    fn add(
+        &self,
+        state: &mut SlotState,
+        delta: &[u8],
+        facts: &Facts<'_>,
+    ) -> Result<usize, FinalError> {
+        let first = state.events();
+        state.group.push((delta.to_vec(), first..first + facts.facts.len()));
+        Ok(delta.len() + size_of_val(&state.group[0]))
+    }
+
+    fn settle(&mut self, state: &mut SlotState, dedup: &Dedup<'_>) -> Result<(), FinalError> {
+        let mut effects = vec![Effect::Nothing; state.events()];
+        let Self { plan, scope, reads_spelling, has_one_horizon, .. } = *self;
+        let mut changes =
+            Changes { plan, scope, reads_spelling, has_one_horizon, folded: &mut state.folded };
+        for history in dedup.histories() {
+            for (at, number) in history
+                .corrections
+                .iter()
+                .enumerate()
+                .filter_map(|(at, seen)| Some((at, seen.subject()?)))
+            {
+                effects[number] = changes.correct(history, at, dedup.id(number));
+            }
+            for (at, seen) in history.events.iter().enumerate() {
+                if let Some(number) = seen.subject() {
+                    effects[number] = changes.add(history, at, dedup.id(number));
+                }
+            }
+        }
+        let group = std::mem::take(&mut state.group);
+        if self.views.is_empty() {
+            return Ok(());
+        }
+        state.folded.views.resize_with(self.views.len(), FoldedView::default);
+        state.partials.resize_with(self.views.len(), Partials::default);
+        for effect in [Effect::Adds, Effect::Marks] {
+            for (delta, numbers) in &group {
+                self.decode(state, delta, &effects[numbers.clone()], effect)?;
+            }
+            self.flush(state, effect)?;
+        }
+        Ok(())
+    }
+
+    fn finish(
+        &self,
+        SlotState { mut folded, partials, .. }: SlotState,
+    ) -> Result<Bytes, FinalError> {
+        for ((of_view, partials), view) in folded.views.iter_mut().zip(partials).zip(self.views) {
+            of_view.partials = partials.finish(view)?;
+        }
+        folded.conflicts.sort_unstable();
+        Ok(frame::to_postcard_with_tail(&folded, &folded.statements))
+    }
+}
+
+impl Views<'_> {
+    /// Decodes those events of a delta that have one effect.
+    fn decode(
+        &mut self,
+        state: &mut SlotState,
+        delta: &[u8],
+        effects: &[Effect],
+        effect: Effect,
+    ) -> Result<(), FinalError> {
+        if !effects.contains(&effect) {
+            return Ok(());
+        }
+        let mut effects = effects.iter();
+        Delta::open(delta)?.for_each(|fact, line| {
+            // An erased event has no line, and no row.
+            if effects.next() != Some(&effect) || line.is_empty() {
+                return Ok(());
+            }
+            let pane = self.plan.window_start(fact.at_ms);
+            for (folder, of_view) in self.folders.iter().zip(&mut state.folded.views) {
+                if let (Err(error), Effect::Adds) = (folder, effect) {
+                    *of_view.failed.entry(pane).or_default() += 1;
+                    of_view.error.get_or_insert_with(|| error.to_string());
+                }
+            }
+            self.decoder.push(pane, fact.at_ms, line)?;
+            if self.decoder.is_full() { self.flush(state, effect) } else { Ok(()) }
+        })
+    }
+
+    /// Hands the decoded events to each view.
+    fn flush(&mut self, state: &mut SlotState, effect: Effect) -> Result<(), FinalError> {
+        if self.decoder.is_empty() {
+            return Ok(());
+        }
+        let ((chunk, misfits), adds) = (self.decoder.take_with_misfits(), effect == Effect::Adds);
+        for (at, folder) in self.folders.iter_mut().enumerate() {
+            let Ok(folder) = folder else { continue };
+            let (partials, of_view) = (&mut state.partials[at], &mut state.folded.views[at]);
+            folder.add(&chunk, &mut |key, pane, state| {
+                partials.push(key, pane, if adds { state } else { &[] })
+            })?;
+            partials.merge_if_grown(self.views[at])?;
+            let (failed, error) = folder.take_failed();
+            if adds {
+                failed
+                    .into_iter()
+                    .for_each(|(pane, events)| *of_view.failed.entry(pane).or_default() += events);
+                of_view.error = of_view.error.take().or(error);
+                count_misfits(of_view, self.views[at], folder, &misfits);
+            }
+        }
+        Ok(self.scratch.between()?)
+    }
+}
+
+/// Counts the events of the last chunk as failed that a view has folded without one of their values.
+fn count_misfits(
+    folded: &mut FoldedView,
+    view: &View,
+    folder: &Folder<'_>,
+    misfits: &[Misfit<'_>],
+) {
+    let is_lost = |of: &&Misfit<'_>| {
+        !folder.has_left_out(of.event)
+            && view.inputs().iter().any(|input| input.name == of.column.name())
+    };
+    let by_event = misfits.chunk_by(|a, b| a.event == b.event);
+    for Misfit { pane, column, .. } in by_event.filter_map(|of| of.iter().find(is_lost)) {
+        *folded.failed.entry(*pane).or_default() += 1;
+        folded.error.get_or_insert_with(|| {
+            let (name, ty) = (column.name(), column.spelling());
+            format!("a stored value of the added column '{name}' is no {ty}, and counts as null")
+        });
+    }
+}

@@ -1,0 +1,129 @@
+//! What a folded event changes: its own outcome, and the outcomes of the older events that it precedes.
+
+use cortado_stream::{Conflict, History, Outcome, Role, Sighting, StreamPlan};
+
+use crate::{Folded, Scope};
+
+/// What an event does to the views.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Effect {
+    Nothing,
+    /// It is added to its rows.
+    Adds,
+    /// Its rows are published again, because it counts in some other cut.
+    Marks,
+}
+
+/// Collects the changes of a slot.
+pub(super) struct Changes<'c> {
+    pub(super) plan: &'c StreamPlan,
+    pub(super) scope: &'c Scope,
+    /// Whether a view sees how a key is spelled, in which copies may differ.
+    pub(super) reads_spelling: bool,
+    pub(super) has_one_horizon: bool,
+    pub(super) folded: &'c mut Folded,
+}
+
+impl Changes<'_> {
+    /// Adds the changes by the event with this index in the history of an id.
+    pub(super) fn add(&mut self, history: History<'_>, at: usize, id: &str) -> Effect {
+        let event = &history.events[at].event;
+        let (outcome, original) = history.judge(event);
+        let mut effect = match outcome {
+            Outcome::Counted => Effect::Adds,
+            Outcome::Duplicate if self.give_one_row(event, original) => Effect::Nothing,
+            Outcome::Duplicate | Outcome::Conflict | Outcome::Deleted => Effect::Marks,
+        };
+        // A refold marks rows, too: an earlier coordinator may have published them from a view that it never saved.
+        let Scope::New { from_ms } = *self.scope else { return effect };
+        // A new correction of the id takes care of its older events.
+        let is_corrected = history.corrections.iter().any(|of| of.role == Role::Folded);
+        let is_open = |(old, _): &(&Sighting, _)| {
+            !is_corrected && old.at_ms >= from_ms && !history.is_overruled(old)
+        };
+        for (old, former) in history.followers(at, self.has_one_horizon).filter(is_open) {
+            let before = Outcome::of(old, former);
+            // The views have this event already.
+            let is_there = before == Outcome::Counted
+                && effect == Effect::Adds
+                && self.give_one_row(old, event);
+            effect = if is_there { Effect::Nothing } else { effect };
+            self.change(old, before, (Outcome::of(old, event), event), id, is_there);
+        }
+        if event.at_ms < from_ms {
+            return Effect::Nothing;
+        }
+        self.record(event, (outcome, original), id);
+        if outcome != Outcome::Counted && event.place.edge.is_statement() {
+            *self.folded.statements.repeats.entry(event.place.edge).or_default() += 1;
+        }
+        effect
+    }
+
+    /// Adds the changes by the correction with this index.
+    pub(super) fn correct(&mut self, history: History<'_>, at: usize, id: &str) -> Effect {
+        let correction = &history.corrections[at].event;
+        let judged = history.judge(correction);
+        let effect = if judged.0 == Outcome::Counted { Effect::Adds } else { Effect::Marks };
+        let Scope::New { from_ms } = *self.scope else { return effect };
+        if history.corrections[..at].iter().all(|of| of.role == Role::Context) {
+            let context =
+                Vec::from_iter(history.all().filter(|of| of.role == Role::Context).copied());
+            for old in context.iter().map(|of| &of.event).filter(|old| old.at_ms >= from_ms) {
+                self.change(old, History::of(&context).judge(old).0, history.judge(old), id, false);
+            }
+        }
+        if correction.at_ms < from_ms || correction.is_tombstone() {
+            return Effect::Nothing;
+        }
+        self.record(correction, judged, id);
+        effect
+    }
+
+    /// An older event may have another outcome now. Unless a copy `takes_over`, its pane is folded again if it counted.
+    fn change(
+        &mut self,
+        old: &Sighting,
+        before: Outcome,
+        now: (Outcome, &Sighting),
+        id: &str,
+        takes_over: bool,
+    ) {
+        if before == now.0 {
+            return;
+        }
+        if before == Outcome::Counted && !takes_over {
+            self.folded.displaced.insert(self.plan.window_start(old.at_ms));
+        }
+        *self.count(old, before) -= 1;
+        self.record(old, now, id);
+    }
+
+    fn give_one_row(&self, one: &Sighting, other: &Sighting) -> bool {
+        one.is_copy_of(other) && !self.reads_spelling
+    }
+
+    /// Counts the new outcome of an event.
+    fn record(&mut self, event: &Sighting, (outcome, original): (Outcome, &Sighting), id: &str) {
+        self.folded.statements.deleted += u64::from(outcome == Outcome::Deleted);
+        *self.count(event, outcome) += 1;
+        if outcome == Outcome::Conflict {
+            let (origin, counts) = (event.place, original.place);
+            self.folded.conflicts.push(Conflict {
+                origin,
+                id: id.to_owned(),
+                counts,
+                is_news: true,
+            });
+        }
+    }
+
+    fn count(&mut self, event: &Sighting, outcome: Outcome) -> &mut i64 {
+        let counts = self.folded.counts.entry(self.plan.window_start(event.at_ms)).or_default();
+        match outcome {
+            Outcome::Counted => &mut counts.counted,
+            Outcome::Duplicate | Outcome::Deleted => &mut counts.duplicates,
+            Outcome::Conflict => &mut counts.conflicts,
+        }
+    }
+}

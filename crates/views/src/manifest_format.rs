@@ -1,0 +1,93 @@
+//! The formats of a stored manifest, by the protocol that brought them.
+//!
+//! Each format is the one before it and further fields, so the length of a manifest tells its format. A manifest is
+//! written in the oldest one that holds it, which the nodes of that protocol read.
+
+use std::collections::BTreeMap;
+
+use cortado_engine::view::Lineage;
+use cortado_protocol::frame::{self, FrameError};
+use cortado_protocol::view::ViewId;
+use serde::{Deserialize, Serialize};
+
+use crate::folded::StatementCounts;
+use crate::tree::History;
+
+/// A format, with the fields that it has beside those of protocol 23.
+#[derive(Serialize)]
+#[serde(untagged)]
+pub(crate) enum Format {
+    V23,
+    V24(FieldsV24),
+    V25(FieldsV25),
+}
+
+/// What statements and replaced views need.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct FieldsV24 {
+    pub(crate) statements: StatementCounts,
+    pub(crate) forgettings: u64,
+    /// Of the views that have one.
+    pub(crate) histories: BTreeMap<ViewId, History>,
+}
+
+/// The fields of the newest format.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct FieldsV25 {
+    pub(crate) v24: FieldsV24,
+    /// Of the views that have one. None has before protocol 25 is in force.
+    pub(crate) lineages: BTreeMap<ViewId, Lineage>,
+}
+
+impl Format {
+    /// The oldest format that holds these fields.
+    pub(crate) fn oldest_for(fields: FieldsV25) -> Self {
+        if !fields.lineages.is_empty() {
+            Self::V25(fields)
+        } else if fields.v24 != FieldsV24::default() {
+            Self::V24(fields.v24)
+        } else {
+            Self::V23
+        }
+    }
+
+    /// Reads the bytes behind the fields of protocol 23.
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, FrameError> {
+        if bytes.is_empty() {
+            return Ok(Self::V23);
+        }
+        frame::from_postcard(bytes)
+            .map(Self::V24)
+            .or_else(|_| frame::from_postcard(bytes).map(Self::V25))
+    }
+
+    /// Its fields. Those that it lacks are empty.
+    pub(crate) fn into_newest(self) -> FieldsV25 {
+        match self {
+            Self::V23 => FieldsV25::default(),
+            Self::V24(v24) => FieldsV25 { v24, lineages: BTreeMap::new() },
+            Self::V25(fields) => fields,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_format_extends_the_one_before_it_and_is_recognized() {
+        let encode = |forgettings, views: &[ViewId]| {
+            let v24 = FieldsV24 { forgettings, ..FieldsV24::default() };
+            let lineages = views.iter().map(|view| (*view, Lineage::default())).collect();
+            frame::to_postcard(&Format::oldest_for(FieldsV25 { v24, lineages }))
+        };
+        let (v23, v24, v25) = (encode(0, &[]), encode(7, &[]), encode(7, &[ViewId(4)]));
+        assert!(v23.is_empty() && v25.starts_with(&v24));
+        assert_eq!(v24[..], [0, 0, 7, 0]);
+        assert!(matches!(Format::decode(&v23), Ok(Format::V23)));
+        assert!(matches!(Format::decode(&v24), Ok(Format::V24(_))));
+        assert!(matches!(Format::decode(&v25), Ok(Format::V25(_))));
+        assert!(Format::decode(&v25[..v25.len() - 1]).is_err());
+    }
+}

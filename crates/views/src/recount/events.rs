@@ -1,0 +1,147 @@
+//! Which events count, as of any cut.
+
+use cortado_protocol::stream::{Place, StoredEvent};
+use cortado_protocol::{Edge, wide_hash};
+use cortado_stream::rekey::rekeyed;
+use cortado_stream::statement::TOMBSTONE;
+use cortado_stream::{Cut, StreamPlan};
+use hashbrown::HashMap;
+
+/// The order puts the events of an id together, the earliest one first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Event {
+    /// A hash of its id.
+    id: u128,
+    at_ms: i64,
+    compared: Compared,
+    place: Place,
+    horizon_ms: i64,
+    is_tombstone: bool,
+}
+
+/// How the rules of an event compare its key.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Compared {
+    BySpelling(u32),
+    ByValue,
+}
+
+/// The valid events of a stream, numbered in the order in which they are added.
+#[derive(Default)]
+pub struct KeptEvents(Vec<Event>, Cut);
+
+/// The same events, with the ones that precede each.
+pub struct Deduplicated {
+    events: Vec<Event>,
+    /// For each event, the one before it with its id, or itself.
+    previous: Vec<usize>,
+    /// The numbers of the corrections of each id that has any.
+    corrections: HashMap<u128, Vec<usize>>,
+    from_ms: Option<i64>,
+    /// A cut with all events.
+    whole: Cut,
+    /// The corrections that are in parts.
+    erased: Cut,
+}
+
+impl KeptEvents {
+    /// Adds events of a publisher.
+    pub fn add(&mut self, plan: &StreamPlan, edge: Edge, events: &[StoredEvent]) {
+        for event @ &StoredEvent { batch, position, at_ms, .. } in events {
+            let by_spelling =
+                |spelling: Option<u32>| spelling.map_or(Compared::ByValue, Compared::BySpelling);
+            let (id, compared) = match (event.terms.id_hash, rekeyed(plan, event)) {
+                (Some(id), _) => (id, by_spelling(event.terms.spelling)),
+                (None, Some(new)) => {
+                    (wide_hash(new.id.as_bytes()), Compared::BySpelling(new.spelling))
+                }
+                (None, None) => (wide_hash(event.id.as_bytes()), Compared::ByValue),
+            };
+            let (place, horizon_ms) = (
+                Place { edge, batch, position },
+                event.terms.horizon_ms.unwrap_or(plan.horizon_ms()),
+            );
+            let is_tombstone = edge.is_correction() && event.content == TOMBSTONE;
+            if edge.is_correction() && event.terms.id_hash.is_some() {
+                self.1.include(edge, batch + 1);
+            }
+            self.0.push(Event { id, at_ms, compared, place, horizon_ms, is_tombstone });
+        }
+    }
+
+    /// All events were added. Those before `from_ms` are retired: they do not count here, but may precede others.
+    #[must_use]
+    pub fn finish(self, from_ms: Option<i64>) -> Deduplicated {
+        let Self(events, erased) = self;
+        let mut previous: Vec<_> = (0..events.len()).collect();
+        let (mut order, mut corrections) = (previous.clone(), HashMap::<_, Vec<_>>::new());
+        for number in order.extract_if(.., |number| events[*number].place.edge.is_correction()) {
+            corrections.entry(events[number].id).or_default().push(number);
+        }
+        order.sort_unstable_by_key(|number| &events[*number]);
+        for pair in order.windows(2).filter(|pair| events[pair[0]].id == events[pair[1]].id) {
+            previous[pair[1]] = pair[0];
+        }
+        let whole =
+            events.iter().map(|of| (of.place.edge, of.place.batch.saturating_add(1))).collect();
+        Deduplicated { events, previous, corrections, from_ms, whole, erased }
+    }
+}
+
+impl Deduplicated {
+    /// Whether a cut has an event, no other one with its id that precedes it within the horizon, and no correction
+    /// of it.
+    pub(super) fn counts(&self, number: usize, cut: &Cut) -> bool {
+        let event = &self.events[number];
+        let has = |event: &Event| cut.has(event.place.edge, event.place.batch);
+        let before = |number: &usize| Some(self.previous[*number]).filter(|other| other != number);
+        let earlier =
+            std::iter::successors(before(&number), before).map(|other| &self.events[other]);
+        let has_its_key = |other: &&Event| {
+            other.compared == event.compared
+                || [other.compared, event.compared].contains(&Compared::ByValue)
+        };
+        let near =
+            earlier.take_while(|other| event.at_ms.saturating_sub(other.at_ms) <= event.horizon_ms);
+        let outranks = |correction: &Event| match event.at_ms.saturating_sub(correction.at_ms) {
+            distance if event.place.edge.is_correction() => {
+                distance == 0 && correction.place > event.place
+            }
+            distance => (-correction.horizon_ms..=event.horizon_ms).contains(&distance),
+        };
+        let mut corrections =
+            self.corrections.get(&event.id).into_iter().flatten().map(|other| &self.events[*other]);
+        if event.is_tombstone
+            || corrections.any(|correction| has(correction) && outranks(correction))
+        {
+            return false;
+        }
+        has(event) && Some(event.at_ms) >= self.from_ms && !near.filter(has_its_key).any(has)
+    }
+
+    /// Whether an event counts among all, and whether a statement has corrected any with its id.
+    #[must_use]
+    pub fn outcome(&self, number: usize) -> (bool, bool) {
+        (self.counts(number, &self.whole), self.corrections.contains_key(&self.events[number].id))
+    }
+
+    pub(super) const fn erased(&self) -> &Cut {
+        &self.erased
+    }
+
+    pub(super) fn time_of(&self, number: usize) -> i64 {
+        self.events[number].at_ms
+    }
+
+    /// The number of events that count.
+    #[must_use]
+    pub fn counted(&self) -> u64 {
+        (0..self.events.len()).filter(|number| self.counts(*number, &self.whole)).count() as u64
+    }
+
+    /// A cut with all events.
+    #[must_use]
+    pub fn cut(&self) -> &Cut {
+        &self.whole
+    }
+}

@@ -1,0 +1,329 @@
+use std::cell::Cell;
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use cortado_engine::sql::{Catalog, Query, StreamTable, Work, prepare};
+use cortado_engine::view::{Draft, EventRows, Having, Value, View};
+use cortado_protocol::backup::Jumps;
+use cortado_protocol::view::{BatchSet, KeyRange, ViewId};
+use cortado_protocol::{Coverage, Edge, JobId, frame};
+use cortado_stream::{Cut, StreamPlan};
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
+
+use super::*;
+
+const HOUR: i64 = 3_600_000;
+const VIEW: ViewId = ViewId(1);
+const LABEL: Label<'_> = Label { name: "totals", ids: (JobId(0), ViewId(0)), jumps: &Jumps::NONE };
+const PLAN: &str = r#"
+name = "usage"
+stream = { id = false, time = "at", retention = "8d" }
+columns = [{ name = "at", type = "timestamp" }, { name = "who", type = "int" }, { name = "n", type = "int" }]
+"#;
+
+#[derive(Clone, Copy, Debug)]
+struct Event {
+    hour: i64,
+    who: i64,
+    n: i64,
+}
+
+/// A coordinator with a running total for each `who`, and a log in memory.
+struct Bench {
+    plan: StreamPlan,
+    view: View,
+    manifest: Manifest,
+    log: Vec<Bytes>,
+    loads: Cell<usize>,
+    /// The events that count.
+    events: Vec<Event>,
+    /// The last published total of each key.
+    published: BTreeMap<i64, i64>,
+}
+
+fn some_batches() -> BatchSet {
+    [(Edge::JOB, Coverage::range(0, 1))].into()
+}
+
+impl Bench {
+    fn new() -> Self {
+        let (plan, mut catalog, mut manifest) =
+            (StreamPlan::parse(PLAN).unwrap(), Catalog::default(), Manifest::default());
+        catalog.streams.insert(
+            "usage".into(),
+            StreamTable::unplaced("usage", plan.columns().typed(), Some("at".into())),
+        );
+        let draft =
+            Draft::new(&Query::new("SELECT who, sum(n) AS n FROM usage GROUP BY who"), &catalog)
+                .unwrap();
+        let view = View::open(&draft.define(Vec::<&[u8]>::new()).unwrap()).unwrap();
+        manifest.add_view(VIEW, &|_| BatchSet::new());
+        let (log, loads, events, published) = Default::default();
+        Self { plan, view, manifest, log, loads, events, published }
+    }
+
+    fn tree(&mut self) -> &mut Tree {
+        self.manifest.trees.get_mut(&VIEW).unwrap()
+    }
+
+    fn read<T>(&self, work: impl FnOnce(Reading<'_>) -> Result<T, TreeError>) -> T {
+        let load = |_, number| {
+            self.loads.set(self.loads.get() + 1);
+            Ok(self.log[number as usize].clone())
+        };
+        work(Reading { view: &self.view, load: &load, step_bytes: 100 }).unwrap()
+    }
+
+    fn absorbed(&mut self, events: &[Event]) -> Absorbed {
+        let (mut rows, mut partials) = (EventRows::new(&self.plan.columns().typed()), Vec::new());
+        for &Event { hour, who, n } in events {
+            rows.push(
+                hour * HOUR,
+                [Value::Null, Value::Number(who.into()), Value::Number(n.into())],
+            );
+        }
+        self.view
+            .folder()
+            .unwrap()
+            .add(&rows.take(), &mut |key, pane, state| {
+                partials.extend(frame::to_postcard(&Partial { key, pane, state }))
+            })
+            .unwrap();
+        let counts = events.iter().map(|event| (event.hour * HOUR, Counts::default())).collect();
+        let views = vec![FoldedView { partials: partials.into(), ..FoldedView::default() }];
+        let answer = frame::to_postcard(&Folded { counts, views, ..Folded::default() });
+        absorb(&[answer], &[(VIEW, &self.view)], self.manifest.next_stamp()).unwrap()
+    }
+
+    fn is_retired(&self, event: &Event) -> bool {
+        event.hour * HOUR < self.manifest.progress.final_ms
+    }
+
+    fn fold(&mut self, mut events: Vec<Event>) {
+        events.retain(|event| !self.is_retired(event));
+        let absorbed = self.absorbed(&events);
+        self.manifest.folded(Cut::default(), absorbed);
+        self.events.extend(events);
+    }
+
+    fn displace(&mut self, at: usize) {
+        if self.events.get(at).is_none_or(|event| self.is_retired(event)) {
+            return;
+        }
+        let mut absorbed = Absorbed::default();
+        absorbed.displaced.insert(self.events.swap_remove(at).hour * HOUR);
+        self.manifest.folded(Cut::default(), absorbed);
+        self.manifest.begin_repair(&self.plan, &|_| some_batches());
+        assert!(!self.manifest.is_exact(VIEW));
+        let mut again = self.events.clone();
+        again.retain(|event| self.manifest.refolds[0].panes.contains(&(event.hour * HOUR)));
+        let absorbed = self.absorbed(&again);
+        self.manifest.refolded(&some_batches(), absorbed);
+        assert!(self.manifest.is_exact(VIEW));
+    }
+
+    /// Takes one step of a compaction.
+    fn compact(&mut self, flush: bool) {
+        self.manifest.plan_compactions(&self.plan, i64::MAX, flush);
+        let Some(mut compaction) = self.tree().compactions.pop() else { return };
+        let (merged, first) =
+            (self.read(|reading| compaction.step(reading)), self.log.len() as u64);
+        self.log.extend(merged.segments.clone());
+        compaction.advance(merged, (Edge::JOB, first));
+        self.tree().compactions.push(compaction);
+        self.tree().install(|_| true);
+    }
+
+    fn restart(&mut self) {
+        while self.manifest.resident_bytes() > 0 {
+            self.compact(true);
+        }
+        self.manifest = Manifest::unpack(&self.manifest.pack()).unwrap();
+    }
+
+    /// Publishes what has changed, and compares all totals with those of the events. Returns the number of rows.
+    fn publish(&mut self) -> usize {
+        let (progress, mut count) = (self.manifest.progress, 0);
+        self.tree().begin_sweep(Cut::default(), progress);
+        while let Some(sweep) = self.tree().sweep.clone() {
+            let Swept { rows, next, .. } = self.read(|reading| sweep.step(LABEL, reading));
+            count += rows.len();
+            for row in rows.iter().map(|row| row.parse::<serde_json::Value>().unwrap()) {
+                let who = row["who"].as_i64().unwrap();
+                assert_eq!(row["key"], format!("totals/{who}"));
+                self.published.remove(&who);
+                self.published.extend(row["n"].as_i64().map(|n| (who, n)));
+            }
+            self.tree().advance_sweep(next);
+        }
+        let mut totals = BTreeMap::new();
+        self.events.iter().for_each(|event| *totals.entry(event.who).or_default() += event.n);
+        assert_eq!(self.published, totals);
+        count
+    }
+}
+
+#[derive(Clone, Debug)]
+enum Action {
+    Fold(Vec<Event>),
+    Displace(usize),
+    Compact(bool),
+    RetireDay(i64),
+    Restart,
+    Publish,
+}
+
+fn action() -> impl Strategy<Value = Action> {
+    let event =
+        (0..96_i64, 0..60_i64, 1..1_000_i64).prop_map(|(hour, who, n)| Event { hour, who, n });
+    prop_oneof![
+        12 => prop::collection::vec(event, 1..20).prop_map(Action::Fold),
+        6 => (0..100_usize).prop_map(Action::Displace),
+        12 => prop::bool::weighted(0.3).prop_map(Action::Compact),
+        1 => (0..3_i64).prop_map(Action::RetireDay),
+        2 => Just(Action::Restart),
+        3 => Just(Action::Publish),
+    ]
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 48, rng_seed: RngSeed::Fixed(59), failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn rows_are_the_sums_of_the_events_that_count(actions in prop::collection::vec(action(), 1..150)) {
+        let mut bench = Bench::new();
+        for action in actions {
+            match action {
+                Action::Fold(events) => bench.fold(events),
+                Action::Displace(at) => bench.displace(at),
+                Action::Compact(flush) => bench.compact(flush),
+                Action::RetireDay(day) => bench.manifest.retire(bench.manifest.progress.final_ms.max(day * 24 * HOUR), i64::MAX, |_| 0),
+                Action::Restart => bench.restart(),
+                Action::Publish => _ = bench.publish(),
+            }
+        }
+        bench.publish();
+        // A reader that begins now gets the same.
+        bench.published.clear();
+        bench.manifest.rewind(&Cut::default());
+        bench.publish();
+    }
+}
+
+#[test]
+fn a_late_event_reads_few_segments_and_publishes_one_row() {
+    let mut bench = Bench::new();
+    bench.fold((0..4_000).map(|who| Event { hour: 0, who, n: 1 }).collect());
+    assert_eq!(bench.publish(), 4_000);
+    bench.restart();
+    assert!(bench.log.len() > 100);
+
+    bench.fold(vec![Event { hour: 0, who: 2_345, n: 7 }]);
+    assert_eq!(bench.publish(), 1);
+    assert!(bench.loads.get() <= 3 + bench.log.len().ilog2() as usize, "{:?}", bench.loads);
+    // The next search knows the fences.
+    bench.loads.set(0);
+    bench.fold(vec![Event { hour: 0, who: 2_345, n: 7 }]);
+    assert_eq!(bench.publish(), 1);
+    assert!(bench.loads.get() <= 2, "{:?}", bench.loads);
+}
+
+#[test]
+fn scattered_late_events_are_published_in_short_steps() {
+    let mut bench = Bench::new();
+    bench.fold((0..4_000).map(|who| Event { hour: 0, who, n: 1 }).collect());
+    bench.publish();
+    bench.restart();
+    bench.fold((0..400).map(|nth| Event { hour: 0, who: 10 * nth, n: 1 }).collect());
+    let progress = bench.manifest.progress;
+    bench.tree().begin_sweep(Cut::default(), progress);
+    let sweep = bench.tree().sweep.take().unwrap();
+    // The bytes of this step would allow all rows.
+    let step = bench.read(|reading| sweep.step(LABEL, Reading { step_bytes: 1 << 20, ..reading }));
+    assert!((64..=129).contains(&step.rows.len()) && step.next.is_some(), "{}", step.rows.len());
+    assert_eq!(bench.publish(), 400);
+}
+
+#[test]
+fn pages_of_several_keys_read_only_their_segments() {
+    let mut bench = Bench::new();
+    for n in [1, 2] {
+        bench.fold((0..4_000).map(|who| Event { hour: 0, who, n }).collect());
+        bench.restart();
+    }
+    let catalog =
+        Catalog { views: [("v".to_owned(), bench.view.table("v"))].into(), ..Catalog::default() };
+    let query = Query::new("SELECT who, n FROM v WHERE who IN (3999, 7, 8, -1, 2000, 4000)");
+    let plan =
+        prepare("sql", &Work::Reports(vec![("r.csv".to_owned(), query)]), &catalog).unwrap().plan;
+    let (range, view) = (plan.key_range("v").unwrap(), bench.tree().readable());
+    let read = |bench: &Bench| {
+        let (mut from, mut rows) = (Some(Vec::new()), 0);
+        while let Some(key) = from {
+            let page = bench.read(|reading| {
+                view.page(&range, &key, Having::Applies, Reading { step_bytes: 1, ..reading })
+            });
+            (from, rows) = (page.next, rows + 1);
+        }
+        rows
+    };
+    // Such small steps give a page for each row. The first search finds the fences.
+    assert_eq!(read(&bench), 4);
+    bench.loads.set(0);
+    assert_eq!(read(&bench), 4);
+    assert!(bench.loads.get() < 40 && bench.log.len() > 200, "{:?}", bench.loads);
+}
+
+#[test]
+fn a_missing_segment_gives_no_smaller_answer() {
+    let mut bench = Bench::new();
+    bench.fold(vec![Event { hour: 0, who: 1, n: 1 }]);
+    bench.restart();
+    let view = bench.tree().readable();
+    let reading =
+        Reading { view: &bench.view, load: &|_, _| Err(TreeError::Missing), step_bytes: 100 };
+    assert_eq!(
+        view.page(&KeyRange::all(), &[], Having::Applies, reading).unwrap_err(),
+        TreeError::Missing
+    );
+}
+
+#[test]
+fn events_that_are_retired_early_do_not_shorten_a_view() {
+    let mut manifest = Manifest::default();
+    manifest.add_view(VIEW, &|_| BatchSet::new());
+    manifest.retire(96 * HOUR, 24 * HOUR, |_| 10 * HOUR);
+    assert_eq!(manifest.trees[&VIEW].readable().expired_ms, Some(14 * HOUR));
+}
+
+#[test]
+fn a_baseline_has_each_key_once_wherever_its_reader_resumes() {
+    let mut bench = Bench::new();
+    for keys in [0..300, 250..400] {
+        bench.fold(keys.map(|who| Event { hour: 1, who, n: who }).collect());
+        bench.restart();
+    }
+    bench.publish();
+    let baseline =
+        |checkpoint_ms| Baseline::of(&bench.manifest, VIEW, Cut::default(), checkpoint_ms).unwrap();
+    // The cursor behind one baseline is before the next one.
+    let mut cursor = cortado_protocol::stream::Cursor::default();
+    for (baseline, most) in [(baseline(-1), usize::MAX), (baseline(0), 1)] {
+        let (mut totals, mut behind) = (Vec::new(), cursor.clone());
+        while let Some(rows) = bench.read(|reading| baseline.page(&mut behind, LABEL, reading)) {
+            for row in rows.iter().take(most) {
+                let json: serde_json::Value = row.json.parse().unwrap();
+                totals.push((json["who"].as_i64().unwrap(), json["n"].as_i64().unwrap()));
+                cursor.advance(row.edge, row.batch, row.row + 1);
+            }
+            if rows.len() >= most {
+                behind = cursor.clone();
+            }
+        }
+        totals.sort_unstable();
+        assert_eq!(totals, Vec::from_iter(bench.published.clone()));
+    }
+    assert!(cursor.of(Baseline::EDGE).0 > Baseline::batches(0).start, "it has several ranges");
+    assert!(Baseline::EDGE.is_output());
+}

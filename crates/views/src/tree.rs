@@ -1,0 +1,322 @@
+//! The runs of one view, and the work on them that is in progress.
+
+use std::collections::BTreeMap;
+
+use cortado_engine::view::Lineage;
+use cortado_protocol::view::{UnknownColumns, ViewId};
+use cortado_stream::Cut;
+use serde::{Deserialize, Serialize};
+
+use crate::absorb::Added;
+use crate::compaction::{Aging, Compaction, RETIRED};
+use crate::digests::{Digests, Owed};
+use crate::page::Readable;
+use crate::run::{Run, Void};
+use crate::sweep::{Progress, Sweep};
+
+/// So many runs of about one size are merged (size-tiered compaction).
+const FAN_IN: usize = 8;
+/// All runs below eight times this many bytes count as of one size.
+const SMALL_BYTES: u64 = 1 << 10;
+/// Number of runs at which folds wait for compactions. It is more than all tiers can have without a compaction.
+const CROWDED: usize = 12 * FAN_IN;
+
+/// See the module's description. Times are milliseconds since the Unix epoch.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tree {
+    pub(crate) runs: Vec<Run>,
+    /// What its rows have told.
+    pub(crate) published: Progress,
+    pub(crate) published_cut: Cut,
+    /// The events that the view leaves out, by the start of the pane, and why for one of them.
+    pub(crate) failed: BTreeMap<i64, u64>,
+    pub(crate) error: Option<String>,
+    /// Earlier events were retired when the view was created.
+    pub(crate) from_ms: Option<i64>,
+    /// How much longer than the events its windows are kept, in milliseconds.
+    pub(crate) outlives_ms: i64,
+    /// Windows that end by this time are dropped.
+    pub(crate) expired_ms: Option<i64>,
+    /// Compactions, of which no two have a run in common.
+    #[serde(skip)]
+    pub compactions: Vec<Compaction>,
+    /// The sweep.
+    #[serde(skip)]
+    pub sweep: Option<Sweep>,
+    /// It is stored in [`FieldsV24`](super::manifest_format::FieldsV24).
+    #[serde(skip)]
+    pub(crate) history: History,
+    /// It is stored in [`FieldsV25`](super::manifest_format::FieldsV25), and empty before protocol 25.
+    #[serde(skip)]
+    pub(crate) lineage: Lineage,
+    /// Whether this coordinator has told its readers of the keys that end with it.
+    #[serde(skip)]
+    pub has_said_farewell: bool,
+}
+
+/// What a tree knows from protocol 24 on.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct History {
+    pub(crate) digests: Digests,
+
+    /// The view under whose id these rows are stored, if that is another one.
+    pub(crate) rows_of: Option<ViewId>,
+    /// How far it is, while it is to replace another view.
+    pub(crate) succession: Option<(ViewId, Stage)>,
+    pub(crate) unknown: Vec<UnknownColumns>,
+}
+
+/// The stages of a view that is to replace another one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Stage {
+    /// It still has to inherit.
+    Inheriting,
+    /// It has inherited.
+    Complete,
+    /// A checkpoint has it, so no coordinator needs the other view any more.
+    Saved,
+}
+
+impl Tree {
+    /// The view as it is now.
+    #[must_use]
+    pub fn readable(&self) -> Readable {
+        Readable { runs: self.states().cloned().collect(), expired_ms: self.expired_ms }
+    }
+
+    pub(crate) fn states(&self) -> impl Iterator<Item = &Run> {
+        self.runs.iter().filter(|run| !run.has_digests())
+    }
+
+    /// The view that it is to replace, and how far it is.
+    #[must_use]
+    pub fn succession(&self) -> Option<(ViewId, Stage)> {
+        self.history.succession
+    }
+
+    pub(crate) fn is_inheriting(&self) -> bool {
+        matches!(self.history.succession, Some((_, Stage::Inheriting)))
+    }
+
+    /// The columns that it can't compute for all rows.
+    #[must_use]
+    pub fn unknown(&self) -> &[UnknownColumns] {
+        &self.history.unknown
+    }
+
+    /// The number of retired events that it leaves out.
+    #[must_use]
+    pub fn retired_failures(&self) -> u64 {
+        self.failed.get(&RETIRED).copied().unwrap_or(0)
+    }
+
+    /// From now on it keeps digests of its rows.
+    pub fn keep_digests(&mut self) {
+        if !self.history.digests.are_kept {
+            let has_rows = !self.runs.is_empty();
+            self.history.digests = Digests {
+                are_kept: true,
+                are_doubted: has_rows,
+                owed: if has_rows { Owed::Digests } else { Owed::Changes },
+                shown: None,
+            };
+            self.sweep = None;
+        }
+    }
+
+    /// A checkpoint with this stamp has it, and new readers begin with that.
+    pub(crate) fn checkpoint(&mut self, stamp: u64) {
+        self.history.succession.iter_mut().for_each(|(_, stage)| *stage = Stage::Saved);
+        let changed = self.states().map(|run| run.bounds.stamp).max();
+        if self.history.digests.are_kept && changed > Some(self.published.stamp) {
+            self.history.digests.shown.get_or_insert(stamp);
+            if let Some(sweep) = self.sweep.as_mut().filter(|of| changed > Some(of.until.stamp)) {
+                sweep.next_shown.get_or_insert(stamp);
+            }
+        }
+    }
+
+    /// All runs that are still needed.
+    pub fn live_runs(&self) -> impl Iterator<Item = &Run> {
+        let outputs = self
+            .compactions
+            .iter()
+            .flat_map(|compaction| compaction.inputs.iter().chain([&compaction.output]));
+        self.runs.iter().chain(outputs).chain(self.sweep.iter().flat_map(|sweep| &sweep.runs))
+    }
+
+    /// Whether compactions are so far behind that no run may be added.
+    #[must_use]
+    pub fn is_crowded(&self) -> bool {
+        self.runs.len() >= CROWDED && !self.compactions.is_empty()
+    }
+
+    pub(crate) fn add(&mut self, Added { run, failed, error }: Added) {
+        self.runs.extend(Some(run).filter(Run::is_resident));
+        failed
+            .into_iter()
+            .for_each(|(pane, events)| *self.failed.entry(pane).or_default() += events);
+        self.error = error.or(self.error.take());
+    }
+
+    /// Some panes are folded again.
+    pub(crate) fn void(&mut self, void: &Void) {
+        self.runs
+            .iter_mut()
+            .filter(|run| run.bounds.has_pane_in(&void.panes))
+            .for_each(|run| run.void(void));
+        self.compactions.iter_mut().for_each(|compaction| compaction.output.void(void));
+        self.failed.retain(|pane, _| !void.panes.contains(pane));
+        self.error.take_if(|_| self.failed.values().all(|events| *events == 0));
+    }
+
+    /// See [`Manifest::retire`](super::Manifest::retire).
+    pub(crate) fn retire(&mut self, retired_ms: i64, aged_ms: i64) {
+        self.expired_ms =
+            self.expired_ms.max(Some(aged_ms.min(retired_ms).saturating_sub(self.outlives_ms)));
+        let failed =
+            self.failed.extract_if(..retired_ms, |_, _| true).map(|(_, events)| events).sum();
+        self.failed.insert(RETIRED, failed);
+    }
+
+    /// Compactions drop the windows that end by this time. They are expired, and their final rows are published.
+    pub(crate) fn purged_ms(&self) -> Option<i64> {
+        self.expired_ms.map(|at| at.min(self.published.final_ms))
+    }
+
+    /// The runs that no compaction reads.
+    pub(crate) fn idle_runs(&self) -> impl Iterator<Item = &Run> {
+        let inputs = || {
+            self.compactions
+                .iter()
+                .filter(|of| of.heritage.is_none())
+                .flat_map(|compaction| &compaction.inputs)
+        };
+        self.runs.iter().filter(move |run| inputs().all(|input| input.id != run.id))
+    }
+
+    /// Idle runs of one size and in one place, if they are enough for a merge.
+    pub(crate) fn full_tier(&self) -> Option<Vec<Run>> {
+        let mut tiers: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for run in self.idle_runs() {
+            let tier = (run.bytes / SMALL_BYTES).max(1).ilog(FAN_IN as u64);
+            tiers.entry((tier, run.is_resident(), run.has_digests())).or_default().push(run);
+        }
+        Some(tiers.into_values().find(|runs| runs.len() >= FAN_IN)?.into_iter().cloned().collect())
+    }
+
+    /// Begins a merge into a run with this id, whose entries are kept until this time.
+    pub(crate) fn begin_compaction(
+        &mut self,
+        inputs: Vec<Run>,
+        is_logged: bool,
+        (id, until_ms): (u64, i64),
+        aging: Aging,
+    ) {
+        let aging =
+            Aging { expired_ms: self.purged_ms(), published: self.published.stamp, ..aging };
+        let output = Run { id, until_ms, ..Run::default() };
+        self.compactions.push(Compaction {
+            inputs,
+            output,
+            is_logged,
+            aging,
+            heritage: None,
+            legacy: None,
+            from: Some(Vec::new()),
+        });
+    }
+
+    /// Takes the place of another view. The next sweep publishes the rows that differ from those of that view.
+    pub(crate) fn succeed(&mut self, old: Self) {
+        // It lacks the windows that the old view has purged, and must not publish them as deleted.
+        self.published.final_ms = self.published.final_ms.max(old.purged_ms().unwrap_or(i64::MIN));
+        let has_its_readers =
+            self.history.succession.take().is_some_and(|(of, _)| {
+                self.history.rows_of == Some(old.history.rows_of.unwrap_or(of))
+            });
+        if has_its_readers {
+            let Digests { are_kept, are_doubted, shown, .. } = old.history.digests;
+            self.history.digests.are_doubted |= are_doubted || !are_kept || shown.is_some();
+            self.runs.extend(old.runs.into_iter().filter(Run::has_digests));
+        }
+        self.history.digests.owed = Owed::Rows;
+    }
+
+    /// Replaces the inputs of finished compactions by their outputs, once these can be read.
+    pub fn install(&mut self, is_readable: impl Fn(&Run) -> bool) {
+        for Compaction { inputs, output, heritage, legacy, .. } in
+            self.compactions.extract_if(.., |of| of.is_done() && is_readable(&of.output))
+        {
+            match heritage {
+                None => self.runs.retain(|run| inputs.iter().all(|input| input.id != run.id)),
+                Some(heritage) => self.history.succession = Some((heritage.of, Stage::Complete)),
+            }
+            if let Some(legacy) = legacy {
+                (self.lineage, self.history.unknown) = (legacy.lineage, legacy.unknown);
+            }
+            self.runs.extend(Some(output).filter(|run| run.bytes > 0));
+        }
+    }
+
+    /// Whether rows may have changed between the last sweep and this progress.
+    #[must_use]
+    pub fn has_news(&self, now: Progress) -> bool {
+        let Progress { stamp, closed_ms, final_ms } = self.published;
+        let has_passed = now.closed_ms > closed_ms.max(final_ms) || now.final_ms > final_ms;
+        self.history.digests.owed > Owed::Changes
+            || self.history.digests.shown.is_some()
+            || self.states().any(|run| has_passed || run.bounds.stamp > stamp)
+    }
+
+    /// Begins to publish what has changed.
+    pub fn begin_sweep(&mut self, cut: Cut, now: Progress) {
+        let (runs, since, purged_ms) = (self.runs.clone(), self.published, self.purged_ms());
+        let until = Progress { final_ms: now.final_ms.max(since.final_ms), ..now };
+        self.sweep = Some(Sweep {
+            runs,
+            cut,
+            since,
+            until,
+            purged_ms,
+            from: Vec::new(),
+            digests: self.history.digests,
+            next_shown: None,
+            successor: None,
+        });
+    }
+
+    /// Begins to publish all keys as deleted, because a successor gives its rows other keys or other readers.
+    pub fn begin_farewell(&mut self, cut: Cut, now: Progress, successor: ViewId) {
+        self.begin_sweep(cut, now);
+        if let Some(sweep) = &mut self.sweep {
+            (sweep.successor, sweep.digests.owed) = (Some(successor), Owed::Rows);
+            sweep.digests.are_doubted |= sweep.digests.shown.is_some();
+        }
+    }
+
+    /// Its successor is given up, so it publishes the rows again that a farewell has ended.
+    pub(crate) fn take_farewell_back(&mut self) {
+        let has_begun = self.sweep.take_if(|sweep| sweep.successor.is_some()).is_some();
+        if std::mem::take(&mut self.has_said_farewell) || has_begun {
+            self.history.digests.owed = Owed::Rows;
+        }
+    }
+
+    /// The rows of a step are published; see [`Swept::next`](super::Swept::next).
+    pub fn advance_sweep(&mut self, next: Option<Vec<u8>>) {
+        match (self.sweep.take(), next) {
+            (Some(sweep), Some(from)) => self.sweep = Some(Sweep { from, ..sweep }),
+            (Some(Sweep { successor: Some(_), .. }), None) => self.has_said_farewell = true,
+            (Some(sweep), None) => {
+                (self.published, self.published_cut) = (sweep.until, sweep.cut);
+                self.history.digests = Digests {
+                    are_kept: sweep.digests.are_kept,
+                    shown: sweep.next_shown,
+                    ..Digests::default()
+                };
+            }
+            (None, _) => {}
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! The work of a slot's owner: deduplicates the events of the wanted windows, and counts them.
+
+use bytes::Bytes;
+use cortado_engine::{DeltaError, FinalError};
+use cortado_protocol::Slot;
+use cortado_stream::{Dedup, Facts, Input, Sighting, Sink, StreamPlan, Worker};
+
+use crate::request::Request;
+use crate::shape::Parts;
+use crate::texts::EventTexts;
+use crate::totals::join;
+use crate::wanted::Wanted;
+
+/// Folds windows: for each slot its part of each window, in the order in which they are wanted.
+///
+/// # Errors
+/// If a batch can't be read.
+pub fn fold_windows(
+    plan: &StreamPlan,
+    wanted: &Wanted,
+    worker: Worker<'_>,
+) -> Result<Vec<(Slot, Bytes)>, FinalError> {
+    let request = Request::new(plan, wanted);
+    let role = |event: &Sighting| request.role(event);
+    let (batches, near) = (&wanted.batches(), &wanted.all_batches());
+    worker.fold(
+        &Input { batches, near, role: &role, horizon_ms: plan.horizon_ms(), has_one_horizon: true },
+        Windows(&request),
+    )
+}
+
+struct Windows<'w>(&'w Request<'w>);
+
+#[derive(Default)]
+struct SlotState {
+    group: EventTexts,
+    /// The parts of the groups so far.
+    parts: Vec<Bytes>,
+}
+
+impl Sink for Windows<'_> {
+    type State = SlotState;
+
+    fn add(&self, state: &mut SlotState, _: &[u8], facts: &Facts<'_>) -> Result<usize, FinalError> {
+        Ok(state.group.add(facts, self.0.keys_before(usize::MAX))?)
+    }
+
+    fn settle(&mut self, state: &mut SlotState, dedup: &Dedup<'_>) -> Result<(), FinalError> {
+        let group = std::mem::take(&mut state.group);
+        let mut parts = Parts::new(self.0, &group);
+        dedup.histories().for_each(|history| parts.add(history, dedup));
+        state.parts.push(parts.encode());
+        // Groups repeat their keys, so their parts are joined whenever they have doubled.
+        if state.parts.iter().map(Bytes::len).sum::<usize>() > 2 * state.parts[0].len() {
+            state.parts = vec![self.finish(std::mem::take(state))?];
+        }
+        Ok(())
+    }
+
+    fn finish(&self, state: SlotState) -> Result<Bytes, FinalError> {
+        Ok(join(self.0.wanted.windows.len(), &state.parts)
+            .ok_or(DeltaError::Malformed("parts of windows"))?)
+    }
+}

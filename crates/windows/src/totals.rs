@@ -1,0 +1,119 @@
+//! The parts of slots in windows, and their totals. A round may have millions of keys, so both borrow their texts.
+
+use std::hash::Hash;
+
+use bytes::Bytes;
+use cortado_protocol::frame;
+use cortado_stream::{Conflict, Cut, WindowKey};
+use hashbrown::HashMap;
+use serde::{Deserialize, Serialize};
+
+use crate::text_list::TextList;
+
+/// The part of a slot in one window. Each list is in the order of its keys, and has a key once. `T` owns or borrows
+/// the ids.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct WindowPart<'p, T> {
+    /// Events that count, by the texts they are grouped by.
+    #[serde(borrow)]
+    pub(crate) counts: Vec<(Vec<&'p str>, u64)>,
+    /// Their ids, if the plan wants them.
+    pub(crate) ids: TextList<T>,
+    /// Copies of events that count.
+    pub(crate) duplicates: u64,
+    /// Events that contradict one that counts.
+    pub(crate) conflicts: Vec<Conflict>,
+    /// The contributions of the counted events to the plan's roll-ups, by path.
+    pub(crate) paths: Vec<(&'p str, u64)>,
+    /// Events without a copy in the last revision of the window: their ids, by the paths of their parts.
+    pub(crate) added: Vec<(&'p str, TextList<T>)>,
+    /// Later windows that may contain an event with an id that is new in this one, and the batches
+    /// with the new events.
+    pub(crate) touches: Vec<(WindowKey, Cut)>,
+}
+
+/// Several parts in one window.
+#[derive(Default)]
+pub(crate) struct Total<'p> {
+    /// Events that count, in the order of the texts that they are grouped by.
+    pub(crate) counts: Vec<(Vec<&'p str>, u64)>,
+    pub(crate) ids: Vec<TextList<&'p str>>,
+    pub(crate) duplicates: u64,
+    /// In the order of their places.
+    pub(crate) conflicts: Vec<Conflict>,
+    /// The contributions to roll-ups, in the order of their paths.
+    pub(crate) paths: Vec<(&'p str, u64)>,
+    pub(crate) added: Vec<(&'p str, TextList<&'p str>)>,
+    pub(crate) touches: Vec<(WindowKey, Cut)>,
+}
+
+/// The totals of so many windows; `None` if an output is not that of a fold of them.
+pub(crate) fn totals<'p>(
+    windows: usize,
+    outputs: impl Iterator<Item = &'p Bytes>,
+) -> Option<Vec<Total<'p>>> {
+    // The outputs are read side by side, window by window, so that the sums stay in the processor's caches.
+    let parts = |output: &'p Bytes| {
+        let (count, parts) = postcard::take_from_bytes::<usize>(output).ok()?;
+        (count == windows).then_some(parts)
+    };
+    let mut outputs: Vec<_> = outputs.map(parts).collect::<Option<_>>()?;
+    let (mut counts, mut paths) = (HashMap::new(), HashMap::new());
+    let mut totals = Vec::with_capacity(windows);
+    for _ in 0..windows {
+        let mut total = Total::default();
+        for rest in &mut outputs {
+            let part: WindowPart<'p, &'p str>;
+            (part, *rest) = postcard::take_from_bytes(rest).ok()?;
+            add_to(&mut counts, part.counts)?;
+            add_to(&mut paths, part.paths)?;
+            total.ids.push(part.ids);
+            total.duplicates = total.duplicates.checked_add(part.duplicates)?;
+            total.conflicts.extend(part.conflicts);
+            total.added.extend(part.added);
+            total.touches.extend(part.touches);
+        }
+        total.conflicts.sort_unstable();
+        totals.push(Total {
+            counts: take_sorted(&mut counts),
+            paths: take_sorted(&mut paths),
+            ..total
+        });
+    }
+    outputs.iter().all(|rest| rest.is_empty()).then_some(totals)
+}
+
+/// The output of a slot, from the outputs of groups of its batches; `None` if they are none of so many windows.
+pub(crate) fn join(windows: usize, groups: &[Bytes]) -> Option<Bytes> {
+    if let [whole] = groups {
+        return Some(whole.clone());
+    }
+    let parts: Vec<_> = totals(windows, groups.iter())?.into_iter().map(Total::into_part).collect();
+    Some(frame::to_postcard(&parts))
+}
+
+impl<'p> Total<'p> {
+    fn into_part(self) -> WindowPart<'p, String> {
+        let Self { counts, ids, duplicates, conflicts, paths, mut added, touches } = self;
+        let ids = TextList::of(ids.iter().flat_map(TextList::texts));
+        added.sort_by_key(|(path, _)| *path);
+        let added = added.chunk_by(|a, b| a.0 == b.0).map(|of_path| {
+            (of_path[0].0, TextList::of(of_path.iter().flat_map(|(_, ids)| ids.texts())))
+        });
+        WindowPart { counts, ids, duplicates, conflicts, paths, added: added.collect(), touches }
+    }
+}
+
+fn add_to<K: Hash + Eq>(sums: &mut HashMap<K, u64>, counts: Vec<(K, u64)>) -> Option<()> {
+    for (key, count) in counts {
+        let sum = sums.entry(key).or_default();
+        *sum = sum.checked_add(count)?;
+    }
+    Some(())
+}
+
+fn take_sorted<K: Ord>(sums: &mut HashMap<K, u64>) -> Vec<(K, u64)> {
+    let mut sorted: Vec<_> = sums.drain().collect();
+    sorted.sort_unstable_by(|a, b| a.0.cmp(&b.0));
+    sorted
+}
