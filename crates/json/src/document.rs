@@ -315,16 +315,18 @@ impl<'a> Node<'a> {
     /// The same as a value that owns everything.
     #[must_use]
     pub fn value(self) -> Value {
-        let of = |item| Self { item, ..self }.value();
+        let value_of = |item| Self { item, ..self }.value();
         match self.item {
             Item::Null => Value::Null,
             Item::Bool(value) => Value::Bool(*value),
             Item::Number(number, _) => Value::Number(number.clone()),
             Item::Text(text) => Value::String(text.clone().into_owned()),
-            Item::Array(range) => self.document.elements[range.clone()].iter().map(of).collect(),
+            Item::Array(range) => {
+                self.document.elements[range.clone()].iter().map(value_of).collect()
+            }
             Item::Object(range) => {
                 let members = self.document.members[range.clone()].iter();
-                members.map(|(name, item)| (name.to_string(), of(item))).collect()
+                members.map(|(name, item)| (name.to_string(), value_of(item))).collect()
             }
         }
     }

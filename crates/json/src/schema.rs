@@ -76,7 +76,8 @@ impl SchemaFiles {
         let by_name = || {
             let (folder, name) = address.rsplit_once('/')?;
             let mut ids = self.files.values().filter_map(id_of).chain([BASE]);
-            let is_ours = ids.any(|id| id.rsplit_once('/').is_some_and(|(of, _)| of == folder));
+            let is_ours =
+                ids.any(|id| id.rsplit_once('/').is_some_and(|(parent, _)| parent == folder));
             self.files.get(name).filter(|_| is_ours)
         };
         self.files.values().find(|schema| id_of(schema) == Some(address)).or_else(by_name)

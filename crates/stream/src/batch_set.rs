@@ -38,5 +38,7 @@ pub fn minus(set: &BatchSet, other: &BatchSet) -> BatchSet {
 /// Whether two sets have a batch in common.
 #[must_use]
 pub fn intersects(set: &BatchSet, other: &BatchSet) -> bool {
-    set.iter().any(|(edge, numbers)| other.get(edge).is_some_and(|of| !numbers.and(of).is_empty()))
+    set.iter().any(|(edge, numbers)| {
+        other.get(edge).is_some_and(|others| !numbers.and(others).is_empty())
+    })
 }

@@ -185,7 +185,7 @@ mod tests {
     fn events_that_say_the_same_share_their_texts_and_others_do_not() {
         let plan = StreamPlan::parse(crate::EVENTS).unwrap();
         let mut counting = Counting::new(&plan, Rules::V1);
-        let mut of = |event: &Value| {
+        let mut count_event = |event: &Value| {
             let (text, mut document) = (event.to_string(), Document::default());
             counting.of(document.read(text.as_bytes()).unwrap())
         };
@@ -204,17 +204,18 @@ mod tests {
             (event("sur", "low", 3), 2),
             (event("norte", "low", 4), 0),
         ] {
-            assert_eq!(of(&event).unwrap(), number, "{event}");
+            assert_eq!(count_event(&event).unwrap(), number, "{event}");
             texts.push((number, counted_by(&plan, &event, Rules::V1).unwrap()));
         }
         let lacks = serde_json::json!({ "region": "norte" });
         let path = vec!["source".to_owned()];
-        assert_eq!(of(&lacks), Err(Defect::Field { path, limit: KEY_BYTES }));
-        assert!(of(&lacks).is_err());
+        assert_eq!(count_event(&lacks), Err(Defect::Field { path, limit: KEY_BYTES }));
+        assert!(count_event(&lacks).is_err());
         for (number, (keys, paths)) in texts {
             let (of_keys, of_paths) = counting.numbers(number);
-            let texts =
-                |all: &[u32]| all.iter().map(|of| counting.texts().value(*of)).collect::<Vec<_>>();
+            let texts = |all: &[u32]| {
+                all.iter().map(|number| counting.texts().value(*number)).collect::<Vec<_>>()
+            };
             assert_eq!(
                 (texts(of_keys), texts(of_paths)),
                 (keys.iter().map(|x| &**x).collect(), paths.iter().map(|x| &**x).collect())

@@ -130,7 +130,7 @@ impl Cut {
 
 /// Whether it is the edge of a publisher of an earlier generation.
 fn is_before(edge: Edge, generation: u32) -> bool {
-    edge.generation().is_some_and(|of| of < generation)
+    edge.generation().is_some_and(|own| own < generation)
 }
 
 impl FromIterator<(Edge, u64)> for Cut {
@@ -168,7 +168,9 @@ mod tests {
         let before: Cut = [(gone, 3), (live, 2)].into_iter().collect();
         let after = Cut::new(1, 3, [(quiet, 0), (live, 2), (next, 0)]);
         assert_eq!(after.edges().collect::<Vec<_>>(), [(quiet, 0), (live, 2)]);
-        assert!(after.is_over(gone) && ![quiet, live, next].iter().any(|of| after.is_over(*of)));
+        assert!(
+            after.is_over(gone) && ![quiet, live, next].iter().any(|edge| after.is_over(*edge))
+        );
         assert!(after.has(gone, 99) && !after.has(quiet, 0) && !after.has(next, 0));
         assert_eq!(after.batches(), before.batches(), "what leaves counts as before");
         assert!(after.contains(&before) && !before.contains(&after));

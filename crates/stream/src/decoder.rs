@@ -115,13 +115,15 @@ impl<'c> Decoder<'c> {
         let implied = implied_columns().into_iter().filter(|_| columns.iter().len() == 0);
         let all = Vec::from_iter(hidden_columns().into_iter().chain(implied));
         let place = |column: &EventColumn| {
-            all.iter().position(|of| of == column).filter(|_| columns.get(&column.name).is_none())
+            all.iter()
+                .position(|other| other == column)
+                .filter(|_| columns.get(&column.name).is_none())
         };
         let mut wanted = wanted.to_vec();
         wanted.sort_by_key(place);
         let inputs = wanted
             .iter()
-            .filter(|of| place(of).is_none())
+            .filter(|column| place(column).is_none())
             .map(input)
             .collect::<Result<_, CompileError>>()?;
         let (hidden, rows) = (wanted.iter().filter_map(place).collect(), EventRows::new(&wanted));

@@ -115,10 +115,10 @@ impl<'d> Delta<'d> {
         let facts = match &self.0 {
             Form::Empty => Some(Facts::default()),
             Form::Plain(bytes) => plain::split(bytes).map(|(facts, _)| facts),
-            Form::Packed(of) => {
-                let mut all = of.1.facts().ok_or(BAD_FACTS)?;
-                of.2.apply(&mut all.facts);
-                if let Some(origins) = &of.3 {
+            Form::Packed(opened) => {
+                let mut all = opened.1.facts().ok_or(BAD_FACTS)?;
+                opened.2.apply(&mut all.facts);
+                if let Some(origins) = &opened.3 {
                     return origins.apply(&mut all.facts).map(|()| all).ok_or(BAD_FACTS);
                 }
                 Some(all)
@@ -149,8 +149,8 @@ impl<'d> Delta<'d> {
         let mut lines = match &self.0 {
             Form::Empty => return Ok(()),
             Form::Plain(bytes) => plain::split(bytes).ok_or(BAD_FACTS)?.1,
-            Form::Packed(of) => {
-                unpacked = of.0.lines().ok_or(BAD_LINES)?;
+            Form::Packed(opened) => {
+                unpacked = opened.0.lines().ok_or(BAD_LINES)?;
                 &unpacked[..]
             }
         };

@@ -156,8 +156,12 @@ impl Destinations {
     }
 
     fn places(&self, port: u16) -> impl Iterator<Item = &Place> {
-        let of_port = self.0.iter().flatten().filter(move |of| of.port.is_none_or(|of| of == port));
-        of_port.map(|of| &of.place)
+        let of_port = self
+            .0
+            .iter()
+            .flatten()
+            .filter(move |allowed| allowed.port.is_none_or(|only| only == port));
+        of_port.map(|allowed| &allowed.place)
     }
 }
 

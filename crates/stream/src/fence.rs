@@ -44,7 +44,7 @@ impl Fence {
     /// Whether the entry with this number and this oldest window is of a void round.
     #[must_use]
     pub fn bars(&self, edge: Edge, number: u64, oldest_ms: i64) -> bool {
-        let read = self.read.iter().find(|(of, _)| *of == edge).map_or(0, |(_, read)| *read);
+        let read = self.read.iter().find(|(other, _)| *other == edge).map_or(0, |(_, read)| *read);
         oldest_ms <= self.before_ms && number >= read
     }
 }

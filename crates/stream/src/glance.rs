@@ -60,7 +60,9 @@ enum Part<'e> {
 impl<'e> Json<'e> for Part<'e> {
     fn member(self, name: &str) -> Option<Self> {
         match self {
-            Self::Event(kept) => kept.iter().flatten().find(|of| of.0 == name).map(|of| &of.1),
+            Self::Event(kept) => {
+                kept.iter().flatten().find(|member| member.0 == name).map(|member| &member.1)
+            }
             Self::Value(value) => value.get(name),
         }
         .map(Self::Value)

@@ -66,10 +66,10 @@ pub fn late_rows(
     }
     events.retain(|(edge, event)| {
         let window = plan.window_start(event.at_ms);
-        let of =
+        let late_batch =
             late.batches.iter().find(|batch| late.edge.is_part() || batch.number == event.batch);
         !event.raw.is_empty()
-            && of.is_some_and(|batch| batch.windows.contains(&window))
+            && late_batch.is_some_and(|batch| batch.windows.contains(&window))
             && !late.included.get(&window).is_some_and(|cut| cut.has(*edge, event.batch))
     });
     let found = events.len() as u64;

@@ -207,7 +207,9 @@ impl DeadLetters {
     pub fn explain(self, schemas: &SchemaSet) -> Vec<DeadLetter> {
         match self {
             Self::Explained(letters) => letters,
-            Self::Coded(letters) => letters.into_iter().map(|of| of.explain(schemas)).collect(),
+            Self::Coded(letters) => {
+                letters.into_iter().map(|letter| letter.explain(schemas)).collect()
+            }
         }
     }
 }

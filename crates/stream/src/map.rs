@@ -77,12 +77,14 @@ pub fn map_events(
     let summary = Summary { header: header.clone(), received, valid, bytes, windows, dead, record };
     let (encoded, summary) = (reader.deltas(&of_slots), summary.encode());
     // Whether a batch fits must not depend on the compressor.
-    if summary.len() + encoded.iter().map(|(_, of)| of.plain_bytes).sum::<usize>() > ENTRY_BYTES / 2
+    if summary.len() + encoded.iter().map(|(_, delta)| delta.plain_bytes).sum::<usize>()
+        > ENTRY_BYTES / 2
     {
         return Err(MapError::Output(payload.len()));
     }
-    let identities = encoded.iter().filter_map(|(slot, of)| Some((*slot, of.identity?))).collect();
-    let deltas = encoded.into_iter().map(|(slot, of)| (slot, of.bytes));
+    let identities =
+        encoded.iter().filter_map(|(slot, delta)| Some((*slot, delta.identity?))).collect();
+    let deltas = encoded.into_iter().map(|(slot, delta)| (slot, delta.bytes));
     let deltas = deltas.chain([(META_SLOT, summary)]).collect();
     Ok(Mapped { deltas, identities, rows: received, rejected })
 }

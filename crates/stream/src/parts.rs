@@ -257,7 +257,7 @@ mod tests {
                 pieces.extend(entry.part.map(|part| part.state));
                 let rows = (0..).zip(entry.batch.rows);
                 cursor.advance(edge, number + 1, 0);
-                pages.add(rows.map(|(row, of)| Row { edge, batch: number, row, json: of.json }).collect(), &cursor);
+                pages.add(rows.map(|(row, stored)| Row { edge, batch: number, row, json: stored.json }).collect(), &cursor);
             }
             prop_assert!(pages.is_whole());
             prop_assert_eq!(pages.take().into_iter().map(|row| row.json).collect::<Vec<_>>(), texts);

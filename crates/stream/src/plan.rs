@@ -581,7 +581,7 @@ impl StreamPlan {
     /// Whether an output contains the rows of a window.
     #[must_use]
     pub fn is_window(&self, output: &str) -> bool {
-        self.window_outputs().any(|of| of == output)
+        self.window_outputs().any(|name| name == output)
     }
 
     /// Whether an output contains the rows of a roll-up.

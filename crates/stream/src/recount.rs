@@ -117,7 +117,7 @@ impl<'p> Recount<'p> {
             }
         };
         if let Some(metric) = &self.traced
-            && metrics_of(self.plan, &paths, at_ms).any(|of| of == *metric)
+            && metrics_of(self.plan, &paths, at_ms).any(|id| id == *metric)
         {
             self.names.insert(id, event.id.clone());
         }
@@ -392,7 +392,7 @@ impl Recounted<'_> {
             let whole = range.start <= *start && start.saturating_add(rollup.every_ms) <= range.end;
             for (path, count) in paths {
                 let mut parts = path.split(SEPARATOR);
-                if parts.next().and_then(|of| of.parse().ok()) != Some(number) {
+                if parts.next().and_then(|part| part.parse().ok()) != Some(number) {
                     continue;
                 }
                 let texts: Vec<_> = parts.by_ref().take(rollup.per.len()).collect();
@@ -442,7 +442,7 @@ impl Recounted<'_> {
                     continue;
                 }
                 let paths = self.0.paths.value(seen.paths);
-                if metrics_of(plan, paths, seen.window.1).any(|of| of == *metric) {
+                if metrics_of(plan, paths, seen.window.1).any(|id| id == *metric) {
                     ids.extend(names.get(&seen.id).map(String::as_str));
                 }
             }

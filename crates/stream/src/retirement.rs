@@ -125,27 +125,34 @@ impl Checkpoint {
     /// The [`Edge::past`] and its floor, if edges of outputs are over.
     #[must_use]
     pub fn past(&self) -> Option<(Edge, u64)> {
-        self.outputs.first().filter(|of| of.edge.is_past()).map(|of| (of.edge, of.floor))
+        self.outputs
+            .first()
+            .filter(|output| output.edge.is_past())
+            .map(|output| (output.edge, output.floor))
     }
 
     /// Replaces the first edges of outputs by one, as far as nothing of them is kept. `end_of` gives the number of an
     /// edge's entries. No coordinator may write an edge that `limit` replaces.
     pub fn drop_outputs(&mut self, limit: Edge, end_of: impl Fn(Edge) -> u64) {
-        let is_kept = |of: &&GoneOutput| {
-            of.floor < end_of(of.edge) || !self.compacted.rows_from(of.edge, 0).is_empty()
+        let is_kept = |output: &&GoneOutput| {
+            output.floor < end_of(output.edge)
+                || !self.compacted.rows_from(output.edge, 0).is_empty()
         };
-        let past =
-            self.outputs.iter().find(is_kept).map_or(limit, |of| of.edge.past_before().min(limit));
+        let past = self
+            .outputs
+            .iter()
+            .find(is_kept)
+            .map_or(limit, |output| output.edge.past_before().min(limit));
         if !self
             .outputs
             .iter()
-            .any(|of| past.replaces(of.edge) && !of.edge.is_past() && of.floor > 0)
+            .any(|output| past.replaces(output.edge) && !output.edge.is_past() && output.floor > 0)
         {
             return;
         }
         let mut all = GoneOutput { edge: past, floor: 0, rows: 0 };
-        for of in self.outputs.extract_if(.., |of| past.replaces(of.edge)) {
-            (all.floor, all.rows) = (all.floor + of.floor, all.rows + of.rows);
+        for output in self.outputs.extract_if(.., |output| past.replaces(output.edge)) {
+            (all.floor, all.rows) = (all.floor + output.floor, all.rows + output.rows);
         }
         self.delivered.iter_mut().for_each(|(_, cursor)| cursor.advance(past, all.floor, 0));
         self.compacted.archived.retain(|edge, _| !past.replaces(*edge));
@@ -162,7 +169,7 @@ impl Checkpoint {
             (output.edge, output.floor.max(self.compacted.archived_end(output.edge)))
         });
         let is_named = |(edge, floor): &(Edge, u64)| {
-            *floor > 0 || edge.generation().is_some_and(|of| of < generation)
+            *floor > 0 || edge.generation().is_some_and(|own| own < generation)
         };
         let mut floors: Vec<_> = sources.chain(outputs).filter(is_named).collect();
         floors.extend(self.compacted.parts.keys().map(|part| (*part, 0)));

@@ -70,7 +70,8 @@ pub fn scan_slot(
         scan.scratch.between()?;
         let repeats = repeats.get(&batch);
         Delta::open(delta)?.for_each(|fact, line| {
-            if scan.times.contains(&fact.at_ms) && !repeats.is_some_and(|of| of.has(fact.position))
+            if scan.times.contains(&fact.at_ms)
+                && !repeats.is_some_and(|rows| rows.has(fact.position))
             {
                 decoder.push_fact(0, fact, line)?;
             }
@@ -106,7 +107,9 @@ fn chunks_of(
     for (column, signature) in scan.wanted.iter().zip(signatures) {
         match (head.columns.iter().position(|stored| stored == signature), head.key) {
             (Some(at), _) => typed.push((at, column.clone())),
-            (None, Some((of, segment))) if of == *signature => key = Some((column, segment)),
+            (None, Some((stored, segment))) if stored == *signature => {
+                key = Some((column, segment))
+            }
             (None, _) => others.push(column.clone()),
         }
     }
@@ -217,7 +220,7 @@ fn repeats(
             .facts()?
             .facts
             .iter()
-            .map(|of| Sighting::new(batch, of, scan.horizon_ms))
+            .map(|fact| Sighting::new(batch, fact, scan.horizon_ms))
         {
             tail.add(&event, scan.memory);
             add(event)?;
@@ -236,8 +239,9 @@ fn repeats(
                 .facts()?
                 .facts
                 .into_iter()
-                .map(|of| Sighting::new(part, &of, scan.horizon_ms));
-            all.filter(|of| tail.may_have(short_key(of.id.high))).try_for_each(&mut add)?;
+                .map(|fact| Sighting::new(part, &fact, scan.horizon_ms));
+            all.filter(|sighting| tail.may_have(short_key(sighting.id.high)))
+                .try_for_each(&mut add)?;
         }
         Ok(())
     })?;
@@ -245,23 +249,25 @@ fn repeats(
     // The corrections of an id, and the last event of each of its spellings.
     let (mut corrections, mut last) = (Vec::<Sighting>::new(), Vec::<Sighting>::new());
     let mut judge = |event: Sighting| {
-        let mut mark = |of: &Sighting| repeats.entry(of.batch()).or_default().insert(of.row());
-        corrections.retain(|of| of.id == event.id);
-        last.retain(|of| of.id == event.id);
+        let mut mark = |sighting: &Sighting| {
+            repeats.entry(sighting.batch()).or_default().insert(sighting.row())
+        };
+        corrections.retain(|correction| correction.id == event.id);
+        last.retain(|earlier| earlier.id == event.id);
         if !event.is_sent {
             corrections
-                .pop_if(|of| event.overrules(of))
+                .pop_if(|correction| event.overrules(correction))
                 .iter()
                 .chain(event.is_tombstone().then_some(&event))
                 .for_each(mark);
             return corrections.push(event);
         }
-        if last.iter().any(|of| of.has_key_of(&event) && of.reaches(&event))
-            || corrections.iter().any(|of| of.overrules(&event))
+        if last.iter().any(|earlier| earlier.has_key_of(&event) && earlier.reaches(&event))
+            || corrections.iter().any(|correction| correction.overrules(&event))
         {
             mark(&event);
         }
-        last.retain(|of| of.spelling != event.spelling);
+        last.retain(|earlier| earlier.spelling != event.spelling);
         last.push(event);
     };
     if runs.is_empty() {

@@ -106,8 +106,8 @@ impl Absorbed {
         let had = |place: Place| told.has(place.edge, place.batch);
         let conflicts = std::mem::take(&mut self.conflicts).into_iter();
         conflicts
-            .filter(|of| !(had(of.origin) && had(of.counts)))
-            .map(|of| conflict_row(cut, &of))
+            .filter(|conflict| !(had(conflict.origin) && had(conflict.counts)))
+            .map(|conflict| conflict_row(cut, &conflict))
             .collect()
     }
 }

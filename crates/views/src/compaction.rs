@@ -78,7 +78,7 @@ impl Aging {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Heritage {
     /// The old view.
-    pub of: ViewId,
+    pub old: ViewId,
     /// Whether both views have one definition. Then the new one takes all states as they are, and needs no fill.
     pub is_whole: bool,
     /// The hashes of the keys whose retired events it leaves out, in order.

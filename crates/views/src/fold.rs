@@ -57,8 +57,10 @@ pub fn fold_views(
     }
     let decoder = Decoder::new(columns, &read)?;
     let folders = views.iter().map(|view| folder_of(view, columns)).collect();
-    let reads_spelling =
-        read.iter().filter_map(|of| columns.get(&of.name)).any(|of| of.spells_key(plan));
+    let reads_spelling = read
+        .iter()
+        .filter_map(|input| columns.get(&input.name))
+        .any(|column| column.spells_key(plan));
     let sink = Views {
         plan,
         scope,
@@ -238,12 +240,13 @@ fn count_misfits(
     folder: &Folder<'_>,
     misfits: &[Misfit<'_>],
 ) {
-    let is_lost = |of: &&Misfit<'_>| {
-        !folder.has_left_out(of.event)
-            && view.inputs().iter().any(|input| input.name == of.column.name())
+    let is_lost = |misfit: &&Misfit<'_>| {
+        !folder.has_left_out(misfit.event)
+            && view.inputs().iter().any(|input| input.name == misfit.column.name())
     };
     let by_event = misfits.chunk_by(|a, b| a.event == b.event);
-    for Misfit { pane, column, .. } in by_event.filter_map(|of| of.iter().find(is_lost)) {
+    for Misfit { pane, column, .. } in by_event.filter_map(|of_event| of_event.iter().find(is_lost))
+    {
         *folded.failed.entry(*pane).or_default() += 1;
         folded.error.get_or_insert_with(|| {
             let (name, ty) = (column.name(), column.spelling());

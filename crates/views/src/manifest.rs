@@ -223,8 +223,9 @@ impl Manifest {
     }
 
     fn end_refolds(&mut self) {
-        self.refolds
-            .retain(|of| !(of.views.is_empty() || of.panes.is_empty() || of.batches.is_empty()));
+        self.refolds.retain(|refold| {
+            !(refold.views.is_empty() || refold.panes.is_empty() || refold.batches.is_empty())
+        });
     }
 
     /// Voids the panes with displaced events in all views, and has them folded again. No aggregate has to subtract.
@@ -306,7 +307,10 @@ impl Manifest {
     /// Whether such a compaction runs.
     #[must_use]
     pub fn has_major_compaction(&self) -> bool {
-        self.trees.values().flat_map(|tree| &tree.compactions).any(|of| of.aging.is_major)
+        self.trees
+            .values()
+            .flat_map(|tree| &tree.compactions)
+            .any(|compaction| compaction.aging.is_major)
     }
 
     /// What compactions may forget now, in any view.
@@ -383,16 +387,17 @@ impl Manifest {
         until_ms: i64,
     ) {
         let is_due = self.trees.get(&view).is_some_and(|tree| {
-            tree.is_inheriting() && tree.compactions.iter().all(|of| of.heritage.is_none())
+            tree.is_inheriting()
+                && tree.compactions.iter().all(|compaction| compaction.heritage.is_none())
         });
         // The keys that only the new view has may lack retired events, too.
         let is_filled = self.refolds.iter().all(|refold| !refold.views.contains(&view));
-        if !is_due || !self.is_exact(heritage.of) || !is_filled {
+        if !is_due || !self.is_exact(heritage.old) || !is_filled {
             return;
         }
-        let has_retired_events = self.has_retired_events(heritage.of);
+        let has_retired_events = self.has_retired_events(heritage.old);
         let (old, aging, id) =
-            (self.trees[&heritage.of].clone(), self.aging(plan), self.next_stamp());
+            (self.trees[&heritage.old].clone(), self.aging(plan), self.next_stamp());
         let Some(new) = self.trees.get_mut(&view) else { return };
         if heritage.is_whole {
             (new.runs, new.compactions, new.failed) = Default::default();

@@ -130,7 +130,9 @@ impl Tree {
         let changed = self.states().map(|run| run.bounds.stamp).max();
         if self.history.digests.are_kept && changed > Some(self.published.stamp) {
             self.history.digests.shown.get_or_insert(stamp);
-            if let Some(sweep) = self.sweep.as_mut().filter(|of| changed > Some(of.until.stamp)) {
+            if let Some(sweep) =
+                self.sweep.as_mut().filter(|sweep| changed > Some(sweep.until.stamp))
+            {
                 sweep.next_shown.get_or_insert(stamp);
             }
         }
@@ -189,7 +191,7 @@ impl Tree {
         let inputs = || {
             self.compactions
                 .iter()
-                .filter(|of| of.heritage.is_none())
+                .filter(|compaction| compaction.heritage.is_none())
                 .flat_map(|compaction| &compaction.inputs)
         };
         self.runs.iter().filter(move |run| inputs().all(|input| input.id != run.id))
@@ -231,10 +233,9 @@ impl Tree {
     pub(crate) fn succeed(&mut self, old: Self) {
         // It lacks the windows that the old view has purged, and must not publish them as deleted.
         self.published.final_ms = self.published.final_ms.max(old.purged_ms().unwrap_or(i64::MIN));
-        let has_its_readers =
-            self.history.succession.take().is_some_and(|(of, _)| {
-                self.history.rows_of == Some(old.history.rows_of.unwrap_or(of))
-            });
+        let has_its_readers = self.history.succession.take().is_some_and(|(replaced, _)| {
+            self.history.rows_of == Some(old.history.rows_of.unwrap_or(replaced))
+        });
         if has_its_readers {
             let Digests { are_kept, are_doubted, shown, .. } = old.history.digests;
             self.history.digests.are_doubted |= are_doubted || !are_kept || shown.is_some();
@@ -245,12 +246,13 @@ impl Tree {
 
     /// Replaces the inputs of finished compactions by their outputs, once these can be read.
     pub fn install(&mut self, is_readable: impl Fn(&Run) -> bool) {
-        for Compaction { inputs, output, heritage, legacy, .. } in
-            self.compactions.extract_if(.., |of| of.is_done() && is_readable(&of.output))
+        for Compaction { inputs, output, heritage, legacy, .. } in self
+            .compactions
+            .extract_if(.., |compaction| compaction.is_done() && is_readable(&compaction.output))
         {
             match heritage {
                 None => self.runs.retain(|run| inputs.iter().all(|input| input.id != run.id)),
-                Some(heritage) => self.history.succession = Some((heritage.of, Stage::Complete)),
+                Some(heritage) => self.history.succession = Some((heritage.old, Stage::Complete)),
             }
             if let Some(legacy) = legacy {
                 (self.lineage, self.history.unknown) = (legacy.lineage, legacy.unknown);

@@ -65,7 +65,7 @@ pub(crate) fn alerts(
     let groups: HashSet<_> = own.counts.iter().map(|(group, _)| &**group).collect();
     for (number, rule) in (0..).zip(plan.alerts_of(key.0)) {
         let history = History::of(plan, (key, first_ms), rule, all);
-        let before = own.alerts.iter().filter(|(of, _)| *of == number);
+        let before = own.alerts.iter().filter(|(alert, _)| *alert == number);
         let before: BTreeSet<_> = before.map(|(_, texts)| group_key(texts)).collect();
         let gone =
             before.iter().map(|group| (&**group, 0)).filter(|(group, _)| !groups.contains(group));
@@ -120,8 +120,8 @@ impl<'w> History<'w> {
         let windows = (key.1.saturating_sub(first_ms).max(0) / every).unsigned_abs();
         let windows = windows.min(u64::from(rule.history));
         let mut history = Self { windows, sums: HashMap::new(), revisions: Vec::new() };
-        for (of, counts) in all.range(from..key) {
-            history.revisions.push((of.1, counts.revision));
+        for (earlier, counts) in all.range(from..key) {
+            history.revisions.push((earlier.1, counts.revision));
             for (group, count) in counts.counts.iter() {
                 *history.sums.entry(group).or_default() += count;
             }

@@ -91,7 +91,7 @@ pub fn publish(
     let totals = totals(wanted.windows.len(), parts.iter().map(|(_, part)| part));
     let totals = totals.ok_or(Mismatch::Part)?;
     let touches = touches(wanted, &totals);
-    let is_in = |of: &Touch| wanted.windows.iter().any(|window| window.key == of.later);
+    let is_in = |touch: &Touch| wanted.windows.iter().any(|window| window.key == touch.later);
     let left_out = match &known.left_out {
         None if !touches.iter().all(is_in) => return Ok(Made::Touched(touches)),
         left_out => left_out.clone().unwrap_or_default(),
@@ -118,15 +118,18 @@ pub fn publish(
     let batches = revision + known.outputs.iter().map(|(_, read)| read).sum::<u64>();
     for span in &known.spans {
         let Some(rollup) = plan.rollups().get(usize::from(span.key.0)) else { continue };
-        let of_span =
-            windows.clone().filter(|(of, _)| plan.spans_of(of.key).any(|of| of == span.key));
+        let of_span = windows
+            .clone()
+            .filter(|(window, _)| plan.spans_of(window.key).any(|key| key == span.key));
         batch
             .rows
             .extend(Sum::new(rollup, span, of_span.map(|(_, total)| total)).rows(cut, batches));
     }
-    for of in fresh {
-        batch.rows.extend(of.dead.iter().map(|letter| letter_row(cut, of, letter)));
-        batch.rows.extend(of.record.iter().map(|record| statement_row(cut, of.edge, record)));
+    for included in fresh {
+        batch.rows.extend(included.dead.iter().map(|letter| letter_row(cut, included, letter)));
+        batch
+            .rows
+            .extend(included.record.iter().map(|record| statement_row(cut, included.edge, record)));
     }
     Ok(Made::Batch(batch))
 }
@@ -152,7 +155,9 @@ fn add_alerts(plan: &StreamPlan, known: &Known, batch: &mut OutputBatch) {
     let mut all: BTreeMap<_, _> = known
         .recent
         .iter()
-        .map(|of| (of.key, Recent { revision: known.jumps.count(of.revision), ..of.clone() }))
+        .map(|recent| {
+            (recent.key, Recent { revision: known.jumps.count(recent.revision), ..recent.clone() })
+        })
         .collect();
     for window in windows.iter().filter(|window| plan.lookback(window.key.0) > 0) {
         let (key, revision) = (window.key, known.jumps.count(cut.batches()));
@@ -198,9 +203,9 @@ fn letter_row(
 /// The affected windows, with the windows that affect them.
 fn touches(wanted: &Wanted, totals: &[Total<'_>]) -> Vec<Touch> {
     let mut all: BTreeMap<(WindowKey, WindowKey), Cut> = BTreeMap::new();
-    for (of, total) in wanted.windows.iter().zip(totals) {
+    for (window, total) in wanted.windows.iter().zip(totals) {
         for (later, batches) in &total.touches {
-            all.entry((of.key, *later)).or_default().join(batches);
+            all.entry((window.key, *later)).or_default().join(batches);
         }
     }
     let touch = |((window, later), batches)| Touch { window, later, batches };
@@ -211,14 +216,14 @@ fn window_row(
     plan: &StreamPlan,
     cut: &Cut,
     revision: u64,
-    of: &PublishedWindow,
+    published: &PublishedWindow,
     total: &Total<'_>,
 ) -> OutputRow {
-    let window = &plan.windows()[usize::from(of.key.0)];
-    let mut row = window_head(window, of.key.1, cut, revision);
-    row.insert("total".into(), of.counted.into());
-    row.insert("duplicates".into(), of.duplicates.into());
-    row.insert("conflicts".into(), of.conflicts.into());
+    let window = &plan.windows()[usize::from(published.key.0)];
+    let mut row = window_head(window, published.key.1, cut, revision);
+    row.insert("total".into(), published.counted.into());
+    row.insert("duplicates".into(), published.duplicates.into());
+    row.insert("conflicts".into(), published.conflicts.into());
     let counts = total.counts.iter().map(|(texts, count)| (&texts[..], *count));
     row.insert(window.stats.clone(), stats_of(counts));
     if let Some(ids) = listed(total.ids.iter()).1.filter(|_| window.ids) {

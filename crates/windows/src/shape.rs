@@ -59,7 +59,11 @@ impl<'p> Parts<'p> {
             texts,
             is_part: texts.dictionary.all().map(|text| part_of(plan, text).is_some()).collect(),
             parts: windows.iter().map(|_| WindowPart::default()).collect(),
-            by_keys: plan.windows().iter().map(|of| Counter::new(1 + of.group_by.len())).collect(),
+            by_keys: plan
+                .windows()
+                .iter()
+                .map(|kind| Counter::new(1 + kind.group_by.len()))
+                .collect(),
             by_path: Counter::new(2),
             added: vec![BTreeMap::new(); windows.len()],
             touches: BTreeMap::new(),
@@ -77,13 +81,13 @@ impl<'p> Parts<'p> {
             {
                 let mut wanted = of_window
                     .iter()
-                    .filter_map(|of| Some((of, request.window_of(kind, &of.event)?)));
+                    .filter_map(|seen| Some((seen, request.window_of(kind, &seen.event)?)));
                 let Some((first, window)) = wanted.next() else { continue };
                 self.touch(window, of_window, history);
                 let Some(number) = first.subject() else { continue };
                 events.clear();
                 events.push(first.event);
-                events.extend(wanted.map(|(of, _)| of.event));
+                events.extend(wanted.map(|(seen, _)| seen.event));
                 let copies = Copies { kind, window, id: dedup.id(number), events: &events };
                 let original = &history.events[history.original(&first.event)].event;
                 if original.place == first.event.place {
@@ -108,7 +112,7 @@ impl<'p> Parts<'p> {
         if kind > 0 {
             return;
         }
-        let is_new = !events.iter().any(|of| request.wanted.windows[window].had(&of.place));
+        let is_new = !events.iter().any(|event| request.wanted.windows[window].had(&event.place));
         for path in &codes[request.keys_before(usize::MAX)..] {
             self.by_path.push([window as u32, *path]);
             if is_new && self.is_part[*path as usize] {
@@ -146,16 +150,17 @@ impl<'p> Parts<'p> {
     /// Notes the later windows with an event that a new one of this window precedes within the horizon.
     fn touch(&mut self, window: usize, of_window: &[Seen], history: History<'_>) {
         let (request, wanted) = (self.request, &self.request.wanted.windows[window]);
-        let key_of = |of: &Seen| request.key_of(wanted.key.0.into(), &of.event);
+        let key_of = |seen: &Seen| request.key_of(wanted.key.0.into(), &seen.event);
         let end_ms = request.plan.end_of(wanted.key);
-        let later = &history.events[history.events.partition_point(|of| of.event.at_ms < end_ms)..];
-        for first in later.chunk_by(|a, b| key_of(a) == key_of(b)).map(|of| &of[0]) {
-            let reaches = |of: &&Seen| of.event.reaches(&first.event);
+        let later =
+            &history.events[history.events.partition_point(|seen| seen.event.at_ms < end_ms)..];
+        for first in later.chunk_by(|a, b| key_of(a) == key_of(b)).map(|copies| &copies[0]) {
+            let reaches = |seen: &&Seen| seen.event.reaches(&first.event);
             if !of_window.last().is_some_and(|last| reaches(&last)) {
                 return;
             }
-            let own = of_window.iter().filter(reaches).filter(|of| of.subject().is_some());
-            for new in own.map(|of| of.event.place).filter(|place| !wanted.had(place)) {
+            let own = of_window.iter().filter(reaches).filter(|seen| seen.subject().is_some());
+            for new in own.map(|seen| seen.event.place).filter(|place| !wanted.had(place)) {
                 let cut = self.touches.entry((window, key_of(first))).or_default();
                 cut.include(new.edge, new.batch + 1);
             }

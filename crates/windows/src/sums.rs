@@ -90,7 +90,8 @@ impl<'r> Sum<'r> {
         let added = &self.added[self.added.partition_point(|(path, _)| *path < start)..];
         let added = added.iter().take_while(|(path, _)| path.starts_with(start));
         let (count, ids) = listed(added.map(|(_, ids)| ids));
-        let cancel_out = |of_path: &[(&str, i64)]| of_path.iter().map(|of| of.1).sum::<i64>() == 0;
+        let cancel_out =
+            |of_path: &[(&str, i64)]| of_path.iter().map(|change| change.1).sum::<i64>() == 0;
         if count == 0 && !self.span.is_whole && changes.chunk_by(|a, b| a.0 == b.0).all(cancel_out)
         {
             return None;

@@ -129,11 +129,11 @@ impl Bench {
             }
         }
         let last = |key: WindowKey| {
-            let of = |batch: &OutputBatch| {
+            let revision_in = |batch: &OutputBatch| {
                 let found = batch.windows.iter().find(|window| window.key == key)?;
                 Some((batch.cut.clone(), found.clone()))
             };
-            self.published.iter().rev().find_map(of)
+            self.published.iter().rev().find_map(revision_in)
         };
         let mut near: BTreeMap<i64, BTreeMap<Edge, Coverage>> = BTreeMap::new();
         for (key, (batches, _)) in &windows {
@@ -170,7 +170,8 @@ impl Bench {
                 })
                 .collect(),
         };
-        let deltas = within().map(|(batch, of)| (*batch, Vec::from_iter(of.deltas.clone())));
+        let deltas =
+            within().map(|(batch, mapped)| (*batch, Vec::from_iter(mapped.deltas.clone())));
         let (deltas, disk) = (BTreeMap::from_iter(deltas), MemoryScratch::new(1 << 20));
         let worker = Worker::new(SlotSet::first(self.slots.into()), &deltas, &mut ids, &disk);
         // Without memory each batch is folded alone, and all ids are on disk.
@@ -214,7 +215,8 @@ impl Bench {
                 }
             }
             let of_span = latest.keys().chain(windows.keys());
-            let of_span = of_span.filter(|window| self.plan.spans_of(**window).any(|of| of == key));
+            let of_span =
+                of_span.filter(|window| self.plan.spans_of(**window).any(|span| span == key));
             let windows = of_span.collect::<BTreeSet<_>>().len() as u64;
             spans.insert(key, Span { key, sums: sums.into(), before, is_whole: false, windows });
         }
@@ -386,10 +388,10 @@ proptest! {
             });
             let rows: Vec<_> = rows.collect();
             for (_, alert) in rows.iter().filter(|(output, _)| *output == "alerts") {
-                let of = |row: &&(&str, Value)| {
+                let is_wanted = |row: &&(&str, Value)| {
                     row.0 == "windows" && row.1["window_start"] == alert["window_start"]
                 };
-                let window = &rows.iter().find(of).unwrap().1;
+                let window = &rows.iter().find(is_wanted).unwrap().1;
                 let key = alert["key"].as_str().unwrap();
                 prop_assert_eq!(window["stats"][key].as_u64().unwrap_or(0), alert["count"].as_u64().unwrap());
                 raised.insert(alert["alert_id"].to_string(), alert["state"] == "raised");

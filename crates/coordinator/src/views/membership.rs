@@ -80,7 +80,7 @@ impl Maintenance<'_> {
         let is_whole = self.log.views.get(succession.of)?.spec.definition == view.spec.definition;
         let (forgotten, has_shelves) =
             (succession.forgotten[..].into(), self.facts.has_protocol_25());
-        Some(Heritage { of: succession.of, is_whole, forgotten, has_shelves })
+        Some(Heritage { old: succession.of, is_whole, forgotten, has_shelves })
     }
 
     pub(super) fn plan_heritages(&mut self) {

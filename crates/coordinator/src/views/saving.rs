@@ -93,7 +93,7 @@ impl Maintenance<'_> {
         let is_open = |merge: &Compaction| !merge.is_done() && is_wanted(merge);
         let next = all.filter(|(.., merge)| is_open(merge)).min_by_key(|(.., merge)| merge.bytes());
         let Some((view, at, compaction)) = next else { return false };
-        let read = compaction.heritage.as_ref().map_or(view, |heritage| heritage.of);
+        let read = compaction.heritage.as_ref().map_or(view, |heritage| heritage.old);
         let Some((read, written)) = self.log.views.get(read).zip(self.log.views.get(view)) else {
             return false;
         };

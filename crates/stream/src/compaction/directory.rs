@@ -104,7 +104,7 @@ impl PartInfo {
     /// Whether it may have the dead letter of a place.
     #[must_use]
     pub fn may_have_letter(&self, place: Place) -> bool {
-        matches!(&self.holds, Holds::Letters { generations, batches, .. } if batches.contains(&place.batch) && place.edge.generation().is_some_and(|of| generations.contains(&of)))
+        matches!(&self.holds, Holds::Letters { generations, batches, .. } if batches.contains(&place.batch) && place.edge.generation().is_some_and(|generation| generations.contains(&generation)))
     }
 }
 
@@ -125,10 +125,10 @@ impl Compacted {
 
     /// The parts with rows of an edge from a number on, in order.
     #[must_use]
-    pub fn rows_from(&self, of: Edge, from: u64) -> Vec<(Range<u64>, Edge, &PartInfo)> {
+    pub fn rows_from(&self, output: Edge, from: u64) -> Vec<(Range<u64>, Edge, &PartInfo)> {
         let mut all =
             Vec::from_iter(self.parts.iter().filter_map(|(part, info)| match &info.holds {
-                Holds::Rows { edge, numbers, .. } if *edge == of && numbers.end > from => {
+                Holds::Rows { edge, numbers, .. } if *edge == output && numbers.end > from => {
                     Some((numbers.clone(), *part, info))
                 }
                 _ => None,

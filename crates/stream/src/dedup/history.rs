@@ -72,7 +72,7 @@ impl<'h> History<'h> {
     /// Takes sorted sightings of one id.
     pub fn of(all: &'h [Seen]) -> Self {
         let (corrections, events) =
-            all.split_at(all.iter().take_while(|of| !of.event.is_sent).count());
+            all.split_at(all.iter().take_while(|seen| !seen.event.is_sent).count());
         Self { events, corrections }
     }
 
@@ -83,7 +83,7 @@ impl<'h> History<'h> {
 
     /// Whether a correction outranks an event.
     pub fn is_overruled(self, event: &Sighting) -> bool {
-        self.corrections.iter().any(|of| of.event.overrules(event))
+        self.corrections.iter().any(|correction| correction.event.overrules(event))
     }
 
     /// The outcome of an event or of a correction, and its original. A tombstone is deleted.
@@ -100,8 +100,8 @@ impl<'h> History<'h> {
 
     /// The index of the original of one of the events.
     pub fn original(self, event: &Sighting) -> usize {
-        let first = self.events.partition_point(|of| !of.event.reaches(event));
-        first + self.events[first..].iter().take_while(|of| !of.event.has_key_of(event)).count()
+        let first = self.events.partition_point(|seen| !seen.event.reaches(event));
+        first + self.events[first..].iter().take_while(|seen| !seen.event.has_key_of(event)).count()
     }
 
     /// The context whose original is the event with this index. Each comes with the original that it has without the
@@ -112,14 +112,20 @@ impl<'h> History<'h> {
         has_one_horizon: bool,
     ) -> impl Iterator<Item = (&'h Sighting, &'h Sighting)> {
         let (event, later) = (&self.events[at].event, &self.events[at + 1..]);
-        let end = |of: &Sighting| later.partition_point(|to| of.reaches(&to.event));
-        let before = self.events[..at].iter().map(|of| &of.event).rfind(|of| of.covers(event));
+        let end = |earlier: &Sighting| later.partition_point(|to| earlier.reaches(&to.event));
+        let before =
+            self.events[..at].iter().map(|seen| &seen.event).rfind(|earlier| earlier.covers(event));
         let reached =
             if has_one_horizon { &later[before.map_or(0, end)..end(event)] } else { later };
         let mut rest = later;
         context(reached).filter(move |old| self.original(old) == at).map(move |old| {
-            rest = &rest[rest.iter().take_while(|of| of.role != Role::Context).count()..];
-            (old, context(rest).find(|of| of.has_key_of(old) && of.reaches(old)).unwrap_or(old))
+            rest = &rest[rest.iter().take_while(|seen| seen.role != Role::Context).count()..];
+            (
+                old,
+                context(rest)
+                    .find(|former| former.has_key_of(old) && former.reaches(old))
+                    .unwrap_or(old),
+            )
         })
     }
 
@@ -127,8 +133,8 @@ impl<'h> History<'h> {
     /// More context makes no other event relevant, so an id with millions of copies needs little memory.
     pub(super) fn relevant(self) -> Vec<bool> {
         // Neighbours may have other keys, and a new correction may change any outcome.
-        if self.events.iter().any(|of| of.event.is_rekeyed())
-            || self.corrections.iter().any(|of| of.role == Role::Folded)
+        if self.events.iter().any(|seen| seen.event.is_rekeyed())
+            || self.corrections.iter().any(|seen| seen.role == Role::Folded)
         {
             return vec![true; self.all().count()];
         }
@@ -148,5 +154,5 @@ impl<'h> History<'h> {
 }
 
 fn context(events: &[Seen]) -> impl Iterator<Item = &Sighting> {
-    events.iter().filter(|of| of.role == Role::Context).map(|of| &of.event)
+    events.iter().filter(|seen| seen.role == Role::Context).map(|seen| &seen.event)
 }

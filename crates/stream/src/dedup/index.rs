@@ -70,7 +70,7 @@ impl IdIndex {
     pub(super) fn begin(&mut self, near: &BatchSet, now: Duration, memory: usize) {
         (self.used, self.memory) = (now, memory);
         self.unneeded = minus(&self.unneeded, near);
-        let needed = self.segments.iter_mut().filter(|of| intersects(&of.batches, near));
+        let needed = self.segments.iter_mut().filter(|segment| intersects(&segment.batches, near));
         needed.for_each(|segment| segment.used = now);
         self.shrink();
     }
@@ -78,7 +78,7 @@ impl IdIndex {
     /// Drops the sightings that no fold has needed since this time.
     pub(super) fn drop_cold(&mut self, since: Duration) {
         if self.aged < since {
-            self.recent.retain(|of| !contains(&self.unneeded, of.batch()));
+            self.recent.retain(|sighting| !contains(&self.unneeded, sighting.batch()));
             self.recent_batches = minus(&self.recent_batches, &self.unneeded);
             (self.unneeded, self.aged) = (self.recent_batches.clone(), self.used);
             self.recount();
@@ -94,8 +94,10 @@ impl IdIndex {
     pub(super) fn find(&mut self, ids: &[IdHash], visit: &mut dyn FnMut(Sighting)) {
         self.recent.sort();
         for id in ids {
-            let rest = &self.recent[self.recent.partition_point(|of| of.id < *id)..];
-            rest.iter().take_while(|of| of.id == *id).for_each(|of| visit(*of));
+            let rest = &self.recent[self.recent.partition_point(|sighting| sighting.id < *id)..];
+            rest.iter()
+                .take_while(|sighting| sighting.id == *id)
+                .for_each(|sighting| visit(*sighting));
         }
         let mut lost = None;
         self.segments.retain(|Segment { run, filter, used, .. }| {
@@ -129,8 +131,9 @@ impl IdIndex {
 
     /// Estimated bytes of memory that it takes.
     pub(super) fn bytes(&self) -> usize {
-        let of_segment =
-            |of: &Segment| of.run.bytes() + of.filter.bytes() + 2 * EDGE_BYTES * of.batches.len();
+        let of_segment = |segment: &Segment| {
+            segment.run.bytes() + segment.filter.bytes() + 2 * EDGE_BYTES * segment.batches.len()
+        };
         self.recent.capacity() * size_of::<Sighting>()
             + self.segments.iter().map(of_segment).sum::<usize>()
     }
@@ -144,15 +147,17 @@ impl IdIndex {
         loop {
             // A cold segment is about to go, and a merge would keep its ids.
             let (tier, now) = (new.tier(), self.used);
-            let is_peer = |of: &Segment| of.tier() == tier && of.used == now && of.run.len() < FULL;
+            let is_peer = |segment: &Segment| {
+                segment.tier() == tier && segment.used == now && segment.run.len() < FULL
+            };
             self.segments.push(new);
-            if self.segments.iter().filter(|of| is_peer(of)).count() < FAN_IN {
+            if self.segments.iter().filter(|segment| is_peer(segment)).count() < FAN_IN {
                 return Ok(());
             }
             let peers: Vec<_> =
-                self.segments.extract_if(.., |of| is_peer(of)).take(FAN_IN).collect();
-            let (mut batches, runs) = (BatchSet::new(), peers.iter().map(|of| &of.run));
-            extend(&mut batches, peers.iter().flat_map(|of| &of.batches));
+                self.segments.extract_if(.., |segment| is_peer(segment)).take(FAN_IN).collect();
+            let (mut batches, runs) = (BatchSet::new(), peers.iter().map(|segment| &segment.run));
+            extend(&mut batches, peers.iter().flat_map(|segment| &segment.batches));
             new =
                 self.segment(batches, runs.clone().map(Run::len).sum(), merged(runs)?, scratch)?;
         }
@@ -166,15 +171,21 @@ impl IdIndex {
         scratch: &dyn Scratch,
     ) -> Result<Segment, ScratchError> {
         let mut filter = Filter::for_ids(len);
-        let run = Run::write(scratch, sightings.map(|of| of.inspect(|of| filter.insert(of.id))))?;
+        let run = Run::write(
+            scratch,
+            sightings.map(|read| read.inspect(|sighting| filter.insert(sighting.id))),
+        )?;
         Ok(Segment { run, filter, batches, used: self.used })
     }
 
     /// Halves filters until the index fits its memory: cold ones first, then all alike.
     fn shrink(&mut self) {
         while self.bytes() > self.memory {
-            let large = self.segments.iter_mut().filter(|of| of.filter.can_halve());
-            let Some(next) = large.min_by_key(|of| (of.used, of.filter.halvings())) else { return };
+            let large = self.segments.iter_mut().filter(|segment| segment.filter.can_halve());
+            let Some(next) = large.min_by_key(|segment| (segment.used, segment.filter.halvings()))
+            else {
+                return;
+            };
             next.filter.halve();
         }
     }
@@ -186,7 +197,7 @@ impl IdIndex {
 
     fn recount(&mut self) {
         self.batches.clone_from(&self.recent_batches);
-        extend(&mut self.batches, self.segments.iter().flat_map(|of| &of.batches));
+        extend(&mut self.batches, self.segments.iter().flat_map(|segment| &segment.batches));
     }
 }
 
@@ -227,7 +238,7 @@ mod tests {
 
     fn finds(index: &mut IdIndex, wanted: Sighting) -> bool {
         let mut found = Vec::new();
-        index.find(&[wanted.id], &mut |of| found.push(of));
+        index.find(&[wanted.id], &mut |sighting| found.push(sighting));
         found == [wanted]
     }
 

@@ -59,11 +59,12 @@ impl<'d> Dedup<'d> {
     ) -> BatchSet {
         self.events.sort_unstable_by_key(|seen| seen.event);
         let new = minus(&self.known, index.batches());
-        let of_new = self.events.iter().map(|of| of.event).filter(|of| contains(&new, of.batch()));
+        let of_new =
+            self.events.iter().map(|seen| seen.event).filter(|event| contains(&new, event.batch()));
         let of_new: Vec<_> = of_new.collect();
-        self.events.retain(|of| of.role != Role::Ignored);
-        let folded = self.events.iter().filter(|of| of.role == Role::Folded);
-        let mut wanted: Vec<_> = folded.map(|of| of.event.id).collect();
+        self.events.retain(|seen| seen.role != Role::Ignored);
+        let folded = self.events.iter().filter(|seen| seen.role == Role::Folded);
+        let mut wanted: Vec<_> = folded.map(|seen| seen.event.id).collect();
         wanted.dedup();
         self.thin_at = 2 * self.events.len();
         index.find(&wanted, &mut |event| self.offer(event));

@@ -135,8 +135,8 @@ impl Sighting {
     pub(super) fn encode(&self) -> Record {
         let Self { id, at_ms, spelling, place, content, spelled_content, horizon_ms, kept, .. } =
             *self;
-        let (part, row, standing) =
-            kept.map_or((0, 0, 0), |(part, row, of)| (part.0, u64::from(row), of as u64));
+        let (part, row, standing) = kept
+            .map_or((0, 0, 0), |(part, row, standing)| (part.0, u64::from(row), standing as u64));
         let rest = (horizon_ms.unsigned_abs() << 2 | standing) << POSITION_BITS | row;
         let spelled = u64::from(spelling) << u32::BITS | u64::from(spelled_content);
         let line = place.batch << POSITION_BITS | u64::from(place.position);

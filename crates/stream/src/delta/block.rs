@@ -140,8 +140,10 @@ pub(crate) fn encode(
     rows.sort_by_key(|row| (row.kept.standing != Standing::Counts, row.fact.at_ms));
     let counted = &rows[..rows.partition_point(|row| row.kept.standing == Standing::Counts)];
     let key = counted.first().and_then(|row| Segment::longest(&row.id, plan, columns));
-    let (of_key, mut stored): (Vec<_>, Vec<_>) =
-        typed.iter().cloned().partition(|of| key.is_some_and(|(_, key)| key.name() == of.name));
+    let (of_key, mut stored): (Vec<_>, Vec<_>) = typed
+        .iter()
+        .cloned()
+        .partition(|column| key.is_some_and(|(_, key)| key.name() == column.name));
     let mut chunks = typed_chunks(counted, columns, &stored, key)?;
     let key = of_key
         .first()

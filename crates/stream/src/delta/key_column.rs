@@ -11,7 +11,7 @@ use crate::plan::{Column, Columns, StreamPlan};
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct Segment {
     number: u8,
-    of: u8,
+    count: u8,
 }
 
 impl Segment {
@@ -21,9 +21,9 @@ impl Segment {
         plan: &StreamPlan,
         columns: &'c Columns,
     ) -> Option<(Self, &'c Column)> {
-        let of = plan.id_fields().len() as u8;
-        let segment = (0..of)
-            .map(|number| Self { number, of })
+        let count = plan.id_fields().len() as u8;
+        let segment = (0..count)
+            .map(|number| Self { number, count })
             .max_by_key(|segment| segment.text(id).len())?;
         let path = plan.id_fields()[usize::from(segment.number)].name();
         Some((
@@ -33,7 +33,7 @@ impl Segment {
     }
 
     pub(super) fn text(self, id: &str) -> &[u8] {
-        id.splitn(self.of.into(), '/').nth(self.number.into()).unwrap_or_default().as_bytes()
+        id.splitn(self.count.into(), '/').nth(self.number.into()).unwrap_or_default().as_bytes()
     }
 
     /// The column for these ids.

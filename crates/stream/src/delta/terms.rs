@@ -24,8 +24,8 @@ impl Terms {
         }
         let facts = || all.facts.iter();
         Self {
-            spellings: list(facts().map(|of| of.spelling), Spelling::ANY),
-            horizons: list(facts().map(|of| of.horizon_ms), None),
+            spellings: list(facts().map(|fact| fact.spelling), Spelling::ANY),
+            horizons: list(facts().map(|fact| fact.horizon_ms), None),
         }
     }
 
@@ -37,10 +37,10 @@ impl Terms {
         facts
             .iter_mut()
             .zip(self.spellings.iter().cycle())
-            .for_each(|(fact, of)| fact.spelling = *of);
+            .for_each(|(fact, spelling)| fact.spelling = *spelling);
         facts
             .iter_mut()
             .zip(self.horizons.iter().cycle())
-            .for_each(|(fact, of)| fact.horizon_ms = *of);
+            .for_each(|(fact, horizon_ms)| fact.horizon_ms = *horizon_ms);
     }
 }

@@ -141,7 +141,7 @@ pub(super) fn check_webhook(
             format!("'output' is '{output}': expected the name of one of the outputs").into()
         );
     }
-    if others.iter().any(|of| of.output == *output) {
+    if others.iter().any(|other| other.output == *output) {
         return Err(format!("the output '{output}' has a webhook already").into());
     }
     Webhook::new(table, rules)
@@ -191,7 +191,7 @@ pub(super) fn check_alert(
     rules: Rules,
 ) -> Result<AlertRule, CompileError> {
     let AlertTable { output, window, history, least, probability } = table;
-    let kind = windows.iter().position(|of| of.output == window).ok_or_else(|| {
+    let kind = windows.iter().position(|kind| kind.output == window).ok_or_else(|| {
         format!("'window' is '{window}': expected the output of one of the [[windows]]")
     })?;
     let (history, least) = (history.unwrap_or(60), least.unwrap_or(12));

@@ -270,7 +270,9 @@ impl Columns {
     /// Their names and types.
     #[must_use]
     pub fn typed(&self) -> Vec<EventColumn> {
-        self.iter().map(|of| EventColumn { name: of.name().to_owned(), ty: of.ty() }).collect()
+        self.iter()
+            .map(|column| EventColumn { name: column.name().to_owned(), ty: column.ty() })
+            .collect()
     }
 
     /// The name of the column with the event's time, if there is one.
@@ -328,8 +330,9 @@ impl Columns {
         if self.time() != new.time() {
             return Err("the time of events can't move to another column".to_owned());
         }
-        let horizons =
-            |of: &Self| of.options().map(|options| options.horizons.clone()).unwrap_or_default();
+        let horizons = |columns: &Self| {
+            columns.options().map(|options| options.horizons.clone()).unwrap_or_default()
+        };
         if !horizons(new).starts_with(&horizons(self)) {
             return Err(
                 "the columns lack the horizon that the stream has now: use ALTER STREAM".to_owned()
@@ -358,18 +361,18 @@ impl Columns {
 
     /// Checks the values of an event, except its time.
     pub(crate) fn check(&self, event: Node<'_>, buffer: &mut Vec<u8>) -> Result<(), Defect> {
-        for (at, of) in self.iter().enumerate() {
+        for (at, declared) in self.iter().enumerate() {
             if self.time == Some(at) {
                 continue;
             }
-            let (column, path) = (|| of.name().to_owned(), || of.field.path().to_vec());
-            match of.read(event, buffer) {
-                Some(Value::Null) if of.table.required => {
+            let (column, path) = (|| declared.name().to_owned(), || declared.field.path().to_vec());
+            match declared.read(event, buffer) {
+                Some(Value::Null) if declared.table.required => {
                     return Err(Defect::NoValue { column: column(), path: path() });
                 }
                 Some(_) => {}
                 None => {
-                    let ty = of.spelling().to_owned();
+                    let ty = declared.spelling().to_owned();
                     return Err(Defect::Value { column: column(), path: path(), ty });
                 }
             }

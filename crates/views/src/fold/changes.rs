@@ -37,7 +37,7 @@ impl Changes<'_> {
         // A refold marks rows, too: an earlier coordinator may have published them from a view that it never saved.
         let Scope::New { from_ms } = *self.scope else { return effect };
         // A new correction of the id takes care of its older events.
-        let is_corrected = history.corrections.iter().any(|of| of.role == Role::Folded);
+        let is_corrected = history.corrections.iter().any(|seen| seen.role == Role::Folded);
         let is_open = |(old, _): &(&Sighting, _)| {
             !is_corrected && old.at_ms >= from_ms && !history.is_overruled(old)
         };
@@ -66,10 +66,10 @@ impl Changes<'_> {
         let judged = history.judge(correction);
         let effect = if judged.0 == Outcome::Counted { Effect::Adds } else { Effect::Marks };
         let Scope::New { from_ms } = *self.scope else { return effect };
-        if history.corrections[..at].iter().all(|of| of.role == Role::Context) {
+        if history.corrections[..at].iter().all(|seen| seen.role == Role::Context) {
             let context =
-                Vec::from_iter(history.all().filter(|of| of.role == Role::Context).copied());
-            for old in context.iter().map(|of| &of.event).filter(|old| old.at_ms >= from_ms) {
+                Vec::from_iter(history.all().filter(|seen| seen.role == Role::Context).copied());
+            for old in context.iter().map(|seen| &seen.event).filter(|old| old.at_ms >= from_ms) {
                 self.change(old, History::of(&context).judge(old).0, history.judge(old), id, false);
             }
         }

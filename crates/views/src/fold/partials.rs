@@ -44,16 +44,17 @@ impl Partials {
                 .map_err(|_| DeltaError::Malformed("partial states"))?;
             all.push(partial);
         }
-        all.sort_by_key(|of| (of.key, of.pane, of.state.is_empty()));
+        all.sort_by_key(|partial| (partial.key, partial.pane, partial.state.is_empty()));
         let (mut merger, mut merged) = (view.merger(), Vec::new());
         for of_row in all.chunk_by(|a, b| (a.pane, a.key) == (b.pane, b.key)) {
             let Partial { key, pane, state } = of_row[0];
-            let with_states = &of_row[..of_row.partition_point(|of| !of.state.is_empty())];
+            let with_states =
+                &of_row[..of_row.partition_point(|partial| !partial.state.is_empty())];
             if with_states.len() <= 1 {
                 self.push(key, pane, state);
                 continue;
             }
-            with_states.iter().try_for_each(|of| merger.add(of.state))?;
+            with_states.iter().try_for_each(|partial| merger.add(partial.state))?;
             merged.clear();
             merger.take(&mut merged);
             self.push(key, pane, &merged);

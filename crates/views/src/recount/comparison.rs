@@ -186,8 +186,9 @@ impl<'r> RecountedView<'r, '_> {
 
     /// The keys with an event of these times, ordered by their texts.
     fn groups(&self, times: Option<&Range<i64>>) -> Result<Vec<Group<'r>>, FinalError> {
-        let is_wanted =
-            |of: &Partial| times.is_none_or(|times| times.contains(&self.events.time_of(of.event)));
+        let is_wanted = |partial: &Partial| {
+            times.is_none_or(|times| times.contains(&self.events.time_of(partial.event)))
+        };
         let wanted =
             self.partials.by_key.iter().filter(|(_, partials)| partials.iter().any(is_wanted));
         let mut groups: Vec<_> =

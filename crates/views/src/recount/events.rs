@@ -82,8 +82,10 @@ impl KeptEvents {
         for pair in order.windows(2).filter(|pair| events[pair[0]].id == events[pair[1]].id) {
             previous[pair[1]] = pair[0];
         }
-        let whole =
-            events.iter().map(|of| (of.place.edge, of.place.batch.saturating_add(1))).collect();
+        let whole = events
+            .iter()
+            .map(|event| (event.place.edge, event.place.batch.saturating_add(1)))
+            .collect();
         Deduplicated { events, previous, corrections, from_ms, whole, erased }
     }
 }

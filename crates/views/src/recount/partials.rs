@@ -75,9 +75,9 @@ impl<'v> Partials<'v> {
             let partials = self.by_key.entry_ref(key).or_insert_with(|| Vec::with_capacity(1));
             partials.push(Partial { event: event as usize, state: start..self.states.len() });
         })?;
-        misfits.dedup_by_key(|of| of.event);
-        misfits.retain(|of| !self.folder.has_left_out(of.event));
-        self.misfits.extend(misfits.iter().map(|of| of.pane as usize));
+        misfits.dedup_by_key(|misfit| misfit.event);
+        misfits.retain(|misfit| !self.folder.has_left_out(misfit.event));
+        self.misfits.extend(misfits.iter().map(|misfit| misfit.pane as usize));
         self.failed.extend(self.folder.take_failed().0.into_keys().map(|event| event as usize));
         Ok(())
     }

@@ -83,7 +83,7 @@ fn verdict(published: &[Published], has_ended: bool) -> Verdict {
 }
 
 fn keys(differences: &[Difference]) -> Vec<&str> {
-    differences.iter().map(|of| of.what.as_str()).collect()
+    differences.iter().map(|difference| difference.what.as_str()).collect()
 }
 
 #[test]

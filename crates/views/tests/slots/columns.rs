@@ -57,7 +57,7 @@ fn a_value_is_read_exactly_or_is_a_dead_letter_with_its_path() {
     ] {
         let mut stream = with(&format!("v {ty} AS (data.v)"), "").unwrap();
         let paths: Vec<_> =
-            stream.send("p", &event(value)).1.into_iter().map(|of| of.path).collect();
+            stream.send("p", &event(value)).1.into_iter().map(|letter| letter.path).collect();
         assert_eq!(values(&stream, "v"), expected.as_slice(), "{ty}: {value}");
         assert_eq!(paths, expected.is_none().then_some("/data/v").as_slice(), "{ty}: {value}");
     }

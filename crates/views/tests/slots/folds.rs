@@ -137,19 +137,21 @@ struct Panes {
 impl Panes {
     /// Returns the panes that have to be folded again.
     fn add(&mut self, answers: &[Folded]) -> BTreeSet<i64> {
-        for (pane, of) in answers.iter().flat_map(|answer| &answer.counts) {
+        for (pane, change) in answers.iter().flat_map(|answer| &answer.counts) {
             let sums = self.counts.entry(*pane).or_default();
-            *sums = [sums[0] + of.counted, sums[1] + of.duplicates, sums[2] + of.conflicts];
+            *sums =
+                [sums[0] + change.counted, sums[1] + change.duplicates, sums[2] + change.conflicts];
         }
-        for of in partials(answers).into_iter().filter(|of| !of.state.is_empty()) {
+        for partial in partials(answers).into_iter().filter(|partial| !partial.state.is_empty()) {
             self.states
-                .entry(of.pane)
+                .entry(partial.pane)
                 .or_default()
-                .entry(of.key.to_vec())
+                .entry(partial.key.to_vec())
                 .or_default()
-                .push(of.state.to_vec());
+                .push(partial.state.to_vec());
         }
-        let displaced: BTreeSet<_> = answers.iter().flat_map(|of| &of.displaced).copied().collect();
+        let displaced: BTreeSet<_> =
+            answers.iter().flat_map(|answer| &answer.displaced).copied().collect();
         self.states.retain(|pane, _| !displaced.contains(pane));
         displaced
     }
@@ -168,7 +170,9 @@ fn model(
     let (mut counts, mut rows) = (BTreeMap::<_, [i64; 3]>::new(), Vec::new());
     for (at, event) in events.iter().enumerate().filter(|(_, event)| event.at_ms >= from_ms) {
         let Event { id, at_ms, value } = **event;
-        let original = events[..at].iter().find(|of| of.id == id && at_ms - of.at_ms <= HORIZON_MS);
+        let original = events[..at]
+            .iter()
+            .find(|earlier| earlier.id == id && at_ms - earlier.at_ms <= HORIZON_MS);
         let outcome = original.map_or(0, |original| if original == event { 1 } else { 2 });
         counts.entry(at_ms / 1_000 * 1_000).or_default()[outcome] += 1;
         rows.extend(
@@ -285,7 +289,7 @@ fn a_view_counts_the_events_that_it_cannot_compute() {
     let events = [(1, 1), (2, 2), (2, 3)].map(|(id, value)| Event { id, at_ms: 0, value });
     let all = [owner.send(0, &events)];
     let failed = |answers: Vec<Folded>| {
-        answers.iter().flat_map(|of| of.views[0].failed.values()).sum::<u64>()
+        answers.iter().flat_map(|answer| answer.views[0].failed.values()).sum::<u64>()
     };
     assert_eq!(failed(owner.fold(&all, &all, ALL_NEW)), 1);
     owner.stream.alter("DROP COLUMN v", &[]).unwrap();

@@ -128,7 +128,10 @@ impl Stream {
         for slot in (0..self.slots as u8).map(Slot) {
             let deltas = |visit: VisitDelta<'_>| {
                 self.read().iter().try_for_each(|(batch, deltas)| {
-                    deltas.iter().filter(|of| of.0 == slot).try_for_each(|of| visit(*batch, &of.1))
+                    deltas
+                        .iter()
+                        .filter(|delta| delta.0 == slot)
+                        .try_for_each(|delta| visit(*batch, &delta.1))
                 })
             };
             let scan = Scan {
