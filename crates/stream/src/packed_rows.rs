@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::compressed::Compressed;
 
-/// See the module's description.
+/// JSON rows, compressed column by column.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PackedRows(Compressed);
 

@@ -8,7 +8,7 @@ use crate::error::TreeError;
 use crate::run::{Reading, Run};
 use crate::segment::{Block, blocks_of};
 
-/// See the module's description. It reads nothing before the first [`Cursor::seek`].
+/// Reads the records of one run in order. It reads nothing before the first [`Cursor::seek`].
 pub(crate) struct Cursor<'c> {
     pub(crate) run: &'c Run,
     reading: Reading<'c>,

@@ -12,7 +12,7 @@ use crate::error::TreeError;
 /// Most bytes that are kept of a key.
 const FENCE_BYTES: usize = 96;
 
-/// See the module's description. Clones share the fences.
+/// The starts of the first keys of those segments of a run that searches have read. Clones share the fences.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Fences(Arc<Mutex<BTreeMap<usize, Box<[u8]>>>>);
 

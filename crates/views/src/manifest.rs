@@ -29,7 +29,7 @@ use crate::tree::{History, Stage, Tree};
 /// Number of earlier manifests that [`Manifest::rewind`] can go back to.
 const HISTORY: usize = 8;
 
-/// See the module's description. Times are milliseconds since the Unix epoch.
+/// The state of all views of a stream as of one cut. Times are milliseconds since the Unix epoch.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
     /// The batches that are folded.

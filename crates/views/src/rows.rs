@@ -5,7 +5,7 @@ use cortado_engine::view::{Merger, View};
 use crate::error::TreeError;
 use crate::scan::Group;
 
-/// See the module's description.
+/// Collects keys with their merged states, until the engine makes rows of them.
 pub(crate) struct Rows<'v> {
     merger: Merger<'v>,
     bytes: Vec<u8>,

@@ -24,7 +24,7 @@ pub struct Reading<'r> {
     pub step_bytes: usize,
 }
 
-/// See the module's description.
+/// An immutable sequence of records, sorted by key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Run {
     /// Tells it from the other runs of its view.

@@ -127,7 +127,7 @@ fn merge(
     Ok(())
 }
 
-/// See the module's description.
+/// A merge of the cursors of several runs, which gives each key with all its records.
 pub(crate) struct Scan<'s> {
     cursors: Vec<Cursor<'s>>,
     /// The cursors that have not ended, by descending keys.

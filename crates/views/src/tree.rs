@@ -21,7 +21,7 @@ const SMALL_BYTES: u64 = 1 << 10;
 /// Number of runs at which folds wait for compactions. It is more than all tiers can have without a compaction.
 const CROWDED: usize = 12 * FAN_IN;
 
-/// See the module's description. Times are milliseconds since the Unix epoch.
+/// The log-structured merge tree of one view. Times are milliseconds since the Unix epoch.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tree {
     pub(crate) runs: Vec<Run>,

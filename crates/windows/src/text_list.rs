@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// Most events that a row lists by id. Of further ones a list keeps only that they are there.
 pub(crate) const IDS: usize = 10_000;
 
-/// See the module's description. `T` owns or borrows the texts.
+/// A list of ids, stored as one text and their lengths. `T` owns or borrows the texts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct TextList<T = String> {
     /// All texts, one behind the other.

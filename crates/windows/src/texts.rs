@@ -6,7 +6,7 @@ use cortado_stream::{BAD_FACTS, Facts, Standing, Texts};
 /// About the bytes that one text of one event takes until it is counted.
 const CODE_BYTES: usize = 24;
 
-/// See the module's description.
+/// The keys and paths of some events, as numbers in one dictionary.
 #[derive(Default)]
 pub(crate) struct EventTexts {
     pub(crate) dictionary: Texts,

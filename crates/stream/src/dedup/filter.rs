@@ -9,7 +9,7 @@ type Block = [u32; 8];
 /// With 16 bits for each id, about one of 800 other ids passes.
 const IDS_PER_BLOCK: usize = 16;
 
-/// See the module's description.
+/// A Bloom filter over the hashes of ids.
 pub(super) struct Filter {
     blocks: Vec<Block>,
     /// The number of blocks that it began with, and how often it was halved.

@@ -37,7 +37,7 @@ impl Segment {
     }
 }
 
-/// See the module's description.
+/// The sightings of one slot by id, as far as they are cached.
 #[derive(Default)]
 pub(crate) struct IdIndex {
     /// The newest sightings and their batches. They are sorted before each use.

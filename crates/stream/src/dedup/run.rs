@@ -18,7 +18,7 @@ const BLOCK_BYTES: usize = BLOCK * size_of::<Record>() + CHECKSUM_BYTES;
 /// Bytes that are written at once.
 const WRITE_BYTES: usize = 64 * BLOCK_BYTES;
 
-/// See the module's description.
+/// Sightings in a scratch file, sorted by id.
 pub(crate) struct Run {
     file: Arc<dyn ScratchFile>,
     len: usize,

@@ -12,7 +12,7 @@ pub(crate) const CHANGING: [&str; 7] =
 /// The value that takes a limit away.
 pub(crate) const UNLIMITED: &str = "forever";
 
-/// See the module's description. Spans are milliseconds.
+/// The changed options of a stream. Spans are milliseconds.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Options {

@@ -16,7 +16,7 @@ pub(super) struct Partial {
     pub(super) state: Range<usize>,
 }
 
-/// See the module's description.
+/// For each key of a view, the states of its single events.
 pub struct Partials<'v> {
     pub(super) view: &'v View,
     decoder: Decoder<'v>,
