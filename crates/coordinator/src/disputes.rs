@@ -2,26 +2,13 @@
 //! what it has read of the copies that lost.
 
 use cortado_core::coordinator::{Facts, Outbox, StreamLog};
+use cortado_protocol::JobId;
 use cortado_protocol::job::JobEntry;
-use cortado_protocol::stream::Holding;
-use cortado_protocol::{JobId, NodeId};
 
 use super::Streams;
 use super::stream::{Step, Stream};
 
 impl Streams {
-    /// A member says which contents it has.
-    pub(crate) fn on_compared(
-        &mut self,
-        facts: &Facts,
-        (from, job, round): (NodeId, JobId, u64),
-        holdings: Vec<Holding>,
-    ) {
-        if let Some(stream) = self.all.get_mut(&job) {
-            stream.comparison.heard(facts, (from, job, round), holdings);
-        }
-    }
-
     /// Why clients can't read the batches of a running stream now, if some copy may have another content.
     pub(super) fn doubt(&self, facts: &Facts, job: JobId) -> Option<String> {
         match self.all.get(&job) {

@@ -6,12 +6,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_core::coordinator::{Facts, Origin, Outbox};
-use cortado_protocol::PartOf;
 use cortado_protocol::client::{ClientResponse, ErrorKind, TableCoverage};
 use cortado_protocol::limits::CLIENT_FRAME_BYTES;
 use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::stream::{StoredEvent, StreamResponse};
-use cortado_protocol::{Coverage, Edge, JobId, META_SLOT, NodeId, Slot, SlotSet, frame};
+use cortado_protocol::{Coverage, Edge, JobId, META_SLOT, NodeId, PartOf, Slot, SlotSet, frame};
 
 use super::reading;
 use crate::slot_round::SlotRound;
@@ -88,8 +87,7 @@ impl Reads {
         let batches = facts.not_void(job, edge, Coverage::range(from, next));
         let slots = SlotRound::events(slots, edge, &batches);
         let wanted = RequestKind::Events { from, next, prefix, gone, left_out: SlotSet::EMPTY };
-        let since = facts.now;
-        self.ask(facts, out, origin, Read { job, edge, slots, wanted, since, for_stream: false })
+        self.ask(facts, out, origin, Read::new(facts, (job, edge), slots, wanted))
     }
 
     /// A client requests a slot of a part. Returns the answer if there is one now.
@@ -110,19 +108,7 @@ impl Reads {
             return Some(compacted());
         }
         let slots = SlotRound::events(SlotSet::one(slot), edge, &Coverage::range(0, 1));
-        self.ask(
-            facts,
-            out,
-            origin,
-            Read {
-                job,
-                edge,
-                slots,
-                wanted: RequestKind::Part,
-                since: facts.now,
-                for_stream: false,
-            },
-        )
+        self.ask(facts, out, origin, Read::new(facts, (job, edge), slots, RequestKind::Part))
     }
 
     /// A client asks which batches are complete in all slots, so that it sends the others. Returns the
@@ -138,7 +124,7 @@ impl Reads {
         if there.batches.is_empty() {
             return Some(ClientResponse::Coverage(there));
         }
-        self.ask(facts, out, origin, Read::whole_of(facts, (job, edge), there, false))
+        self.ask(facts, out, origin, Read::whole_of(facts, (job, edge), there))
     }
 
     /// Checks for a stream's coordinator which batches are complete in all slots.
@@ -155,7 +141,7 @@ impl Reads {
         if there.batches.is_empty() {
             return self.checked.push((job, edge, Some(Coverage::default())));
         }
-        let mut read = Read::whole_of(facts, (job, edge), there, true);
+        let mut read = Read { for_stream: true, ..Read::whole_of(facts, (job, edge), there) };
         read.slots.ask(facts, out, job);
         self.all.insert((facts.config.node, out.fresh_id()), read);
     }
@@ -330,16 +316,21 @@ impl Reads {
 }
 
 impl Read {
-    /// A check which of the batches on this node are complete in all slots.
-    fn whole_of(
+    /// A request of a client that begins now.
+    fn new(
         facts: &Facts,
         (job, edge): (JobId, Edge),
-        there: TableCoverage,
-        for_stream: bool,
+        slots: SlotRound,
+        wanted: RequestKind,
     ) -> Self {
+        Self { job, edge, slots, wanted, since: facts.now, for_stream: false }
+    }
+
+    /// A check which of the batches on this node are complete in all slots.
+    fn whole_of(facts: &Facts, (job, edge): (JobId, Edge), there: TableCoverage) -> Self {
         let slots = SlotRound::complete(slots_of(facts, job), 0, edge, &there.coverage());
         let wanted = RequestKind::Whole { there, holders: BTreeMap::new(), turns: 1 };
-        Self { job, edge, slots, wanted, since: facts.now, for_stream }
+        Self::new(facts, (job, edge), slots, wanted)
     }
 
     /// The batches that are complete in all slots, on W nodes each.

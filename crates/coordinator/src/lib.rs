@@ -26,7 +26,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_core::PlantedBug;
 use cortado_core::coordinator::{
-    Blame, Facts, Held, JobLog, Next, Outbox, StreamLog, StreamOutput, job_log_entry,
+    Blame, Facts, JobLog, Next, Outbox, StreamLog, StreamOutput, job_log_entry,
 };
 use cortado_core::task::TaskOutput;
 use cortado_protocol::client::ClientError;
@@ -184,27 +184,6 @@ impl Streams {
             stream.comparison.acknowledged(edge, &numbers);
         }
         self.drive(facts, out, job)
-    }
-
-    /// A member says which batches it holds.
-    pub(crate) fn on_held(
-        &mut self,
-        facts: &Facts,
-        from: NodeId,
-        job: JobId,
-        round: u64,
-        held: &Held,
-    ) {
-        if let Some(stream) = self.all.get_mut(&job) {
-            stream.queries.heard(facts, from, round, held);
-        }
-    }
-
-    /// A member has purged its log.
-    pub(crate) fn on_purged(&mut self, from: NodeId, job: JobId, before_ms: i64) {
-        if let Some(stream) = self.all.get_mut(&job) {
-            stream.vacuums.purged(from, before_ms);
-        }
     }
 
     /// A node has refused an entry. If it lacks room for a publisher's batch, the publisher is slowed down. If it has

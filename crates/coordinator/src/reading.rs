@@ -6,8 +6,7 @@ use std::sync::Arc;
 use cortado_core::coordinator::{
     Archived, Facts, OutputRun, Parts, Segments, StoredView, StreamTask,
 };
-use cortado_protocol::PartOf;
-use cortado_protocol::{Coverage, Edge, EntryKey, JobId, SlotSet};
+use cortado_protocol::{Coverage, Edge, EntryKey, JobId, PartOf, SlotSet};
 use cortado_stream::Cut;
 use cortado_views::Run;
 

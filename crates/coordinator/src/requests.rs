@@ -29,7 +29,7 @@ mod followers;
 mod image;
 mod views;
 
-use answer::{not_ended, now, once_planned};
+use answer::{just_begun, not_ended, now, once_planned};
 pub(crate) use followers::on_baseline;
 
 /// Most entries that are searched for the pieces of one row.
@@ -52,6 +52,7 @@ impl Streams {
         if reads_batches && let Some(why) = self.doubt(facts, job) {
             return now(ClientResponse::error(ErrorKind::Unavailable, why));
         }
+        let state = self.all.get(&job).map(|stream| &stream.state);
         let checked = match request {
             StreamRequest::Status if log.is_done() => {
                 let summaries = summaries(facts, job);
@@ -129,10 +130,7 @@ impl Streams {
                         .retention
                         .floors(job)
                         .is_some_and(|floors| floors.is_gone(edge, batch));
-                    if let Some(parts) =
-                        reading::parts(facts, job, self.all.get(&job).map(|stream| &stream.state))
-                            .filter(|_| is_gone)
-                    {
+                    if let Some(parts) = reading::parts(facts, job, state).filter(|_| is_gone) {
                         out.run(Task::Stream(job, StreamTask::Compacted(parts, place)), purpose);
                         return Answer::Later;
                     }
@@ -169,7 +167,7 @@ impl Streams {
                 let (edge, batch) = followers::batch_with_cut(facts, job, edge, batch);
                 let found = facts.located_at(job, edge, batch).filter(|_| edge.is_output());
                 let compacted = || {
-                    reading::parts(facts, job, self.all.get(&job).map(|stream| &stream.state))
+                    reading::parts(facts, job, state)
                         .map(|parts| StreamTask::CompactedCut(parts, edge, batch))
                 };
                 let Some(task) = found.map(StreamTask::Cut).or_else(compacted) else {
@@ -194,7 +192,6 @@ impl Streams {
                 return once_planned(put(facts, out, job, (set, files), rules));
             }
             StreamRequest::Open(publisher) => {
-                let state = self.all.get(&job).map(|stream| &stream.state);
                 let has_ended =
                     |before: &Publisher| state.is_some_and(|state| state.has_ended(before));
                 let may = may_open(facts, job, &publisher, has_ended)
@@ -253,8 +250,7 @@ impl Streams {
             return now(ClientResponse::Error(ended));
         }
         let Some(stream) = self.all.get(&job) else {
-            let message = "the stream's coordinator has just begun";
-            return now(ClientResponse::error(ErrorKind::Unavailable, message));
+            return now(ClientResponse::Error(just_begun()));
         };
         if !stream.has_status() {
             let message = "the stream's coordinator still reads batches that were published before";

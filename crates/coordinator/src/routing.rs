@@ -27,11 +27,15 @@ impl StreamCoordinator for Streams {
                 return self.on_output(facts, out, (job, attempt, slot), part, bytes);
             }
             Event::Held { from, job, round, held } => {
-                self.on_held(facts, from, job, round, &held);
+                if let Some(stream) = self.all.get_mut(&job) {
+                    stream.queries.heard(facts, from, round, &held);
+                }
                 return self.drive(facts, out, job);
             }
             Event::Compared { from, job, round, holdings } => {
-                self.on_compared(facts, (from, job, round), holdings);
+                if let Some(stream) = self.all.get_mut(&job) {
+                    stream.comparison.heard(facts, (from, job, round), holdings);
+                }
                 return self.drive(facts, out, job);
             }
             Event::Frozen { from, job, round, held, vote } => {
@@ -57,7 +61,11 @@ impl StreamCoordinator for Streams {
             }
             Event::EntryFailed(key, error) => self.entry_failed(facts, key, error),
             Event::Outvoted(job) => self.on_outvoted(job),
-            Event::Purged { from, job, before_ms } => self.on_purged(from, job, before_ms),
+            Event::Purged { from, job, before_ms } => {
+                if let Some(stream) = self.all.get_mut(&job) {
+                    stream.vacuums.purged(from, before_ms);
+                }
+            }
             Event::Gathered { from, job, attempt } => self.on_gathered(from, job, attempt),
             Event::Incomplete { job, attempt, missing } => {
                 self.on_incomplete(facts, out, (job, attempt), missing)

@@ -6,9 +6,8 @@ use cortado_core::Located;
 use cortado_core::coordinator::{Facts, JobLog, StreamLog};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::limits::RESULT_NUMBERS;
-use cortado_protocol::stream::EndedStatus;
 use cortado_protocol::stream::{
-    Lateness, Publisher, PublisherStatus, Stall, StallCause, StreamStatus,
+    EndedStatus, Lateness, Publisher, PublisherStatus, Stall, StallCause, StreamStatus,
 };
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, SlotSet, content_hash};
 

@@ -7,8 +7,7 @@ use cortado_protocol::stream::SchemaFile;
 use serde::Serialize;
 use toml::{Table, Value};
 
-use crate::plan::{CHANGING, UNLIMITED};
-use crate::plan::{ColumnTable, Columns, StreamPlan};
+use crate::plan::{CHANGING, ColumnTable, Columns, StreamPlan, UNLIMITED, unchangeable};
 use crate::schema::SchemaSet;
 
 /// The options whose values are texts, and those whose values are numbers of bytes. Both are keys of `[stream]`.
@@ -190,13 +189,7 @@ pub fn alter(
                     }
                     "retention_bytes" if !is_unlimited => size(key, value)?.into(),
                     key if CHANGING.contains(&key) => text(key, value)?,
-                    _ => {
-                        return Err(format!(
-                            "the option '{key}' can't change; quota_bytes, {} can",
-                            CHANGING.join(", ")
-                        )
-                        .into());
-                    }
+                    _ => return Err(unchangeable(key)),
                 };
                 let changed = file.options.get_or_insert_default();
                 if let Some(span) = value.as_str().filter(|_| key == "horizon") {

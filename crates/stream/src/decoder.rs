@@ -1,14 +1,12 @@
 //! Decodes stored events into the engine's columns.
 
-use cortado_engine::CompileError;
 use cortado_engine::view::{EventChunk, EventColumn, EventRows, Value, ValueReader};
-use cortado_engine::{DeltaError, Type};
+use cortado_engine::{CompileError, DeltaError, Type};
 use cortado_json::{Document, Node};
 use cortado_protocol::{content_hash, frame};
 
 use crate::event::Fact;
-use crate::plan::StreamPlan;
-use crate::plan::{Column, Columns};
+use crate::plan::{Column, Columns, StreamPlan};
 
 /// How the name of a [`misfit_marker`] begins.
 const MARKER: &str = "misfit of ";

@@ -34,7 +34,7 @@ use event_time::EventTime;
 use field::Reading;
 pub use field::{Field, Json};
 pub(crate) use identity::EventId;
-pub(crate) use options::{CHANGING, UNLIMITED};
+pub(crate) use options::{CHANGING, UNLIMITED, unchangeable};
 pub use parts::{AlertRule, DEAD_PROCESSING, Rollup, Window, start_of};
 pub(crate) use parts::{DEAD_VALIDATION, Payload, Piece};
 use retention::Retention;

@@ -5,8 +5,7 @@ use cortado_protocol::frame::{self, FrameError};
 use cortado_protocol::stream::StreamHeader;
 use serde::{Deserialize, Serialize};
 
-use crate::letters::CodedLetter;
-use crate::letters::{DeadLetter, DeadLetters};
+use crate::letters::{CodedLetter, DeadLetter, DeadLetters};
 use crate::plan::WindowKey;
 use crate::statement::Record;
 

@@ -12,8 +12,7 @@
 
 use cortado_engine::view::View;
 use cortado_protocol::Edge;
-use cortado_protocol::stream::Floors;
-use cortado_protocol::stream::{self, Row};
+use cortado_protocol::stream::{self, Floors, Row};
 use cortado_protocol::view::ViewId;
 use cortado_stream::Cut;
 

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use cortado_core::coordinator::{Answer, JobLog, NotReady};
-use cortado_protocol::client::{ClientError, ClientResponse};
+use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 
 /// The answer to a request whose text has to be planned first.
 pub(super) fn once_planned(answer: Result<Answer, NotReady>) -> Answer {
@@ -20,4 +20,9 @@ pub(super) fn now(response: ClientResponse) -> Answer {
 /// Refuses requests after the stream's end.
 pub(super) fn not_ended(log: &JobLog) -> Result<(), ClientError> {
     log.ended().map_or(Ok(()), Err)
+}
+
+/// The refusal of a coordinator that does not know its stream yet.
+pub(super) fn just_begun() -> ClientError {
+    ClientError::new(ErrorKind::Unavailable, "the stream's coordinator has just begun")
 }

@@ -15,7 +15,7 @@ use cortado_protocol::stream::{Publisher, StreamResponse};
 use cortado_protocol::view::{Succession, ViewOptions, ViewResponse, ViewSpec};
 use cortado_stream::Webhook;
 
-use super::answer::{not_ended, now};
+use super::answer::{just_begun, not_ended, now};
 use super::checks::{bad_input, check_definition, check_webhook};
 use crate::stream::Stream;
 
@@ -164,9 +164,7 @@ pub(super) fn replace(
         return Err(being_replaced().into());
     }
     may_checkpoint(facts, job, stream)?;
-    let manifest = stream.state.manifest().ok_or_else(|| {
-        ClientError::new(ErrorKind::Unavailable, "the stream's coordinator has just begun")
-    })?;
+    let manifest = stream.state.manifest().ok_or_else(just_begun)?;
     if !succession.has_same_keys && manifest.has_retired_events(old.id) {
         return Err(bad_input(format!("the view '{}' keeps rows of retired events, which the new query would lose because it groups by other keys; keep the keys and their order, or create a view with another name", old.spec.name)).into());
     }

@@ -14,14 +14,13 @@ use cortado_engine::view::Having;
 use cortado_protocol::catalog::NameId;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::job::JobEntry;
-use cortado_protocol::stream::Vacuum;
-use cortado_protocol::stream::{SchemaFile, StreamResponse};
+use cortado_protocol::stream::{SchemaFile, StreamResponse, Vacuum};
 use cortado_protocol::view::{PageRequest, VIEWS, ViewId, ViewRequest, ViewResponse, ViewSpec};
 use cortado_protocol::{Coverage, Edge, JobId};
 use cortado_stream::{Columns, SchemaSet, StreamPlan, Webhook};
 use cortado_views::{Manifest, Pinned};
 
-use super::answer::{not_ended, now, once_planned};
+use super::answer::{just_begun, not_ended, now, once_planned};
 use super::changes;
 use super::checks::{bad_input, check_definition, check_inputs};
 use crate::barrier::Scope;
@@ -175,9 +174,7 @@ impl Streams {
 
     fn running(&mut self, log: &JobLog, job: JobId) -> Result<&mut Stream, ClientError> {
         not_ended(log)?;
-        self.all.get_mut(&job).ok_or_else(|| {
-            ClientError::new(ErrorKind::Unavailable, "the stream's coordinator has just begun")
-        })
+        self.all.get_mut(&job).ok_or_else(just_begun)
     }
 
     fn with_columns(&mut self, log: &JobLog, job: JobId) -> Result<&mut Stream, ClientError> {
@@ -219,22 +216,20 @@ impl Streams {
         end: Option<Box<Pinned>>,
         is_list: bool,
     ) {
-        match end {
-            None if is_list => {
-                out.answer(origin, ClientResponse::Error(no_columns()), Bytes::new())
-            }
+        let answer = match end {
+            None if is_list => ClientResponse::Error(no_columns()),
             None => {
                 let why = "the stream has no columns, and has ended under an earlier release: `cortado events audit` reads its events";
-                out.answer(origin, ClientResponse::error(ErrorKind::BadInput, why), Bytes::new());
+                ClientResponse::error(ErrorKind::BadInput, why)
             }
-            Some(end) if is_list => {
-                out.answer(origin, response(ViewResponse::Views(end.snapshot.views)), Bytes::new())
-            }
+            Some(end) if is_list => response(ViewResponse::Views(end.snapshot.views)),
             Some(mut end) => {
                 end.snapshot.ended = true;
                 self.pins.answer(facts, out, job, *end, &[origin]);
+                return;
             }
-        }
+        };
+        out.answer(origin, answer, Bytes::new());
     }
 }
 

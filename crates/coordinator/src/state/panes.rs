@@ -2,8 +2,7 @@
 //! in step with the views.
 
 use std::collections::BTreeSet;
-use std::ops::Range;
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -7,8 +7,7 @@ use std::time::Duration;
 use cortado_core::coordinator::StreamLog;
 use cortado_protocol::stream::{Cursor, Floors, LateSpan, LateTimes, Publisher, Retirement};
 use cortado_protocol::{Coverage, Edge};
-use cortado_stream::compaction::Compacted;
-use cortado_stream::compaction::Sent;
+use cortado_stream::compaction::{Compacted, Sent};
 use cortado_stream::{
     Checkpoint, Cut, Fence, GoneOutput, GoneSource, StreamPlan, WindowCount, WindowKey,
 };

@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Range, RangeInclusive};
 
 use bytes::Bytes;
-use cortado_protocol::Slot;
 use cortado_protocol::stream::{Digest, Place};
-use cortado_protocol::{Edge, PartOf};
+use cortado_protocol::{Edge, PartOf, Slot};
 use serde::{Deserialize, Serialize};
 
 use crate::plan::WindowKey;

@@ -8,8 +8,7 @@ use bytes::Bytes;
 use cortado_engine::FinalError;
 use cortado_engine::view::EventColumn;
 use cortado_protocol::limits::ENTRY_BYTES;
-use cortado_protocol::stream::LetterFilter;
-use cortado_protocol::stream::Place;
+use cortado_protocol::stream::{LetterFilter, Place};
 use cortado_protocol::{Edge, Slot, frame};
 use serde::{Deserialize, Serialize};
 

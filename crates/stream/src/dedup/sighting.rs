@@ -4,8 +4,7 @@ use cortado_protocol::stream::Place;
 use cortado_protocol::{Edge, wide_hash};
 
 use crate::batch_set::Batch;
-use crate::event::Standing;
-use crate::event::{Fact, Spelling};
+use crate::event::{Fact, Spelling, Standing};
 use crate::statement::TOMBSTONE;
 
 /// 128 bits that stand for an id.

@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use cortado_engine::CompileError;
-use cortado_engine::Type;
 use cortado_engine::view::{EventColumn, Value, ValueReader};
+use cortado_engine::{CompileError, Type};
 use cortado_json::Node;
 use cortado_protocol::Rules;
 use serde::{Deserialize, Serialize};

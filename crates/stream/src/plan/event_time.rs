@@ -1,7 +1,6 @@
 //! Where events have their times.
 
-use cortado_engine::CompileError;
-use cortado_engine::TimeReader;
+use cortado_engine::{CompileError, TimeReader};
 use cortado_json::Plain;
 use cortado_protocol::Rules;
 use serde::Deserialize;

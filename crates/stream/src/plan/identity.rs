@@ -3,9 +3,8 @@
 use std::borrow::Cow;
 use std::fmt::Write;
 
-use cortado_engine::CompileError;
-use cortado_engine::Type;
 use cortado_engine::view::ValueReader;
+use cortado_engine::{CompileError, Type};
 use cortado_json::{Node, Plain};
 use cortado_protocol::{Rules, content_hash};
 use toml::Value;

@@ -26,15 +26,16 @@ pub(crate) struct Options {
     pub(super) future_ms: Option<i64>,
 }
 
+/// The error for an option that is not one of [`CHANGING`].
+pub(crate) fn unchangeable(key: &str) -> CompileError {
+    format!("the option '{key}' can't change; quota_bytes, {} can", CHANGING.join(", ")).into()
+}
+
 impl Options {
     /// Reads the spans that each batch needs.
     pub(super) fn checked(mut self) -> Result<Self, CompileError> {
         if let Some(key) = self.changed.keys().find(|key| !CHANGING.contains(&key.as_str())) {
-            return Err(format!(
-                "the option '{key}' can't change; quota_bytes, {} can",
-                CHANGING.join(", ")
-            )
-            .into());
+            return Err(unchangeable(key));
         }
         let span = |key| self.changed.get(key).and_then(Value::as_str).map(parse_span).transpose();
         self.future_ms = span("future")?;
