@@ -94,8 +94,8 @@ impl Index {
     pub(crate) fn parts(&self) -> BTreeMap<JobId, Part> {
         self.objects
             .iter()
-            .flat_map(|of| &of.content)
-            .flat_map(|of| &of.parts)
+            .flat_map(|object| &object.content)
+            .flat_map(|content| &content.parts)
             .map(|part| (part.id, *part))
             .collect()
     }
@@ -179,7 +179,10 @@ mod tests {
             streams,
             files: File::of_part(part).collect(),
         };
-        assert_eq!(Vec::from_iter(index.files.iter().map(|of| of.extent.numbers.count())), [2, 1]);
+        assert_eq!(
+            Vec::from_iter(index.files.iter().map(|file| file.extent.numbers.count())),
+            [2, 1]
+        );
 
         let mut golden = Golden::new(Format::Payloads, "backups");
         golden.text("index", serde_json::to_string(&index).unwrap());

@@ -53,7 +53,8 @@ impl Pace {
         let all = stream::iter(&self.streams)
             .map(|job| streams::status(cluster, *job))
             .buffer_unordered(AT_ONCE);
-        let sum = all.fold(0, async |sum, status| sum + status.map_or(0, |of| of.events.received));
+        let sum = all
+            .fold(0, async |sum, status| sum + status.map_or(0, |status| status.events.received));
         let Ok(events) = tokio::time::timeout(WORK, sum).await else { return true };
         ![0, events].contains(&std::mem::replace(&mut self.events, events))
     }

@@ -79,7 +79,7 @@ pub enum AccessRequest {
 /// The names of the streams to which publishers may post, by the ids of their tokens.
 pub type Scopes = BTreeMap<u64, Vec<String>>;
 
-/// See the module's description.
+/// The tokens and revocations that a node knows.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "stored::Access", into = "stored::Access")]
 pub struct Access {

@@ -223,7 +223,10 @@ impl Numeric {
     /// The mantissas of two numbers at one exponent, and that exponent.
     fn aligned(self, other: Self) -> Option<(I256, I256, i32)> {
         let aligned = |l: Self, r: Self| {
-            let exponents = [l, r].into_iter().filter(|of| of.sign() != 0).map(|of| of.exponent);
+            let exponents = [l, r]
+                .into_iter()
+                .filter(|number| number.sign() != 0)
+                .map(|number| number.exponent);
             let exponent = exponents.min().unwrap_or(0);
             Some((l.mantissa_at(exponent)?, r.mantissa_at(exponent)?, exponent))
         };

@@ -27,7 +27,8 @@ fn is_known(unit: &str) -> bool {
     let is_symbol = |c: char| matches!(c, '$' | '¢' | '£' | '¥' | '฿' | '₠'..='⃀' | '＄' | '￥');
     // Such as `R$` and `US$`.
     let country = unit.strip_suffix(is_symbol);
-    country.is_some_and(|of| of.len() <= 3 && of.bytes().all(|byte| byte.is_ascii_uppercase()))
+    country
+        .is_some_and(|code| code.len() <= 3 && code.bytes().all(|byte| byte.is_ascii_uppercase()))
         || unit == PERCENT
         || CODES.split_whitespace().any(|code| code == unit)
 }

@@ -32,7 +32,7 @@ impl ValueReader {
         zone: Option<&str>,
     ) -> Result<Self, FormatError> {
         let Some((ColumnType { ty, nullable: false }, digits)) = ColumnType::parse(spelling)
-            .filter(|(of, _)| !of.ty.is_numeric() || spelling == "numeric")
+            .filter(|(definition, _)| !definition.ty.is_numeric() || spelling == "numeric")
             .or_else(|| {
                 (spelling == "jsonb")
                     .then_some((ColumnType { ty: Type::Json, nullable: false }, None))

@@ -175,9 +175,9 @@ mod tests {
         Edge::output("n".parse().unwrap(), number)
     }
 
-    fn add(pages: &mut RowPages, cursor: &mut Cursor, (of, batch, json): (u64, u64, &str)) {
-        cursor.advance(edge(of), batch + 1, 0);
-        pages.add(vec![Row { edge: edge(of), batch, row: 0, json: json.into() }], cursor);
+    fn add(pages: &mut RowPages, cursor: &mut Cursor, (output, batch, json): (u64, u64, &str)) {
+        cursor.advance(edge(output), batch + 1, 0);
+        pages.add(vec![Row { edge: edge(output), batch, row: 0, json: json.into() }], cursor);
     }
 
     #[test]

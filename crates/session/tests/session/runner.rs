@@ -48,7 +48,7 @@ pub(crate) fn run_scripts<F: AsyncFnMut(&str) -> Result<Answer, String> + Send>(
     let files = folders.iter().flat_map(|name| root.join(name).read_dir().unwrap());
     let files = files.map(|entry| entry.unwrap().path());
     let scripts: Vec<_> =
-        files.filter(|path| path.extension().is_some_and(|of| of == "slt")).collect();
+        files.filter(|path| path.extension().is_some_and(|extension| extension == "slt")).collect();
     assert!(!scripts.is_empty());
     let mut failures = Vec::new();
     for script in scripts {

@@ -54,7 +54,7 @@ fn what_does_not_fit_is_refused() {
 
 #[test]
 fn stored_bytes_stay() {
-    let encoded = ["0", "19.990", "-0.05"].map(|of| text(|out| number(of).encode(out)));
+    let encoded = ["0", "19.990", "-0.05"].map(|written| text(|out| number(written).encode(out)));
     assert_eq!(encoded, ["1", "2@\u{2}1999", "0@\0J\u{7f}"]);
 }
 
@@ -63,7 +63,7 @@ proptest! {
 
     #[test]
     fn bytes_have_the_order_of_the_numbers(a in numerics(), b in numerics()) {
-        let [left, right] = [a, b].map(|of| text(|out| of.encode(out)));
+        let [left, right] = [a, b].map(|number| text(|out| number.encode(out)));
         prop_assert_eq!(left.cmp(&right), big(a).cmp(&big(b)));
         prop_assert_eq!(Numeric::decode(left.as_bytes()), Some(a));
     }
