@@ -527,7 +527,7 @@ impl Requests for Cluster {
     }
 
     fn unreachable(&self, reason: &str) -> cortado_sdk::Error {
-        cortado_sdk::Error::Unreachable(format!(
+        cortado_sdk::Error::unreachable(format!(
             "cluster '{}' can't be reached ({} s without success): {reason}. It is safe to try \
              again",
             self.name,
@@ -572,7 +572,7 @@ impl upload::Port for Cluster {
     fn check_refusals(&self, causes: &Causes) -> Result<(), cortado_sdk::Error> {
         let Some(refusal) = causes.refused_for(REFUSED_FOR) else { return Ok(()) };
         let name = &self.name;
-        Err(cortado_sdk::Error::Unreachable(format!(
+        Err(cortado_sdk::Error::unreachable(format!(
             "cluster '{name}' refuses this client, or this client it: {refusal}"
         )))
     }

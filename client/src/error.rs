@@ -3,6 +3,8 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use cortado_engine::CompileError;
+use cortado_engine::sql::Diagnostic;
 use cortado_protocol::JobId;
 use cortado_protocol::client::ClientError;
 
@@ -72,12 +74,12 @@ impl Error {
     pub(crate) fn into_sdk(self) -> cortado_sdk::Error {
         use cortado_sdk::Error as Sdk;
         match self {
-            Self::BadInput(why) => Sdk::BadInput(why),
-            Self::NotFound(why) => Sdk::NotFound(why),
-            Self::Ended(why) => Sdk::Ended(why),
-            Self::Unreachable(why) => Sdk::Unreachable(why),
+            Self::BadInput(why) => Sdk::BadInput(Diagnostic::decode(&why)),
+            Self::NotFound(why) => Sdk::NotFound(Diagnostic::decode(&why)),
+            Self::Ended(why) => Sdk::Ended(Diagnostic::decode_end(&why)),
+            Self::Unreachable(why) => Sdk::Unreachable(Diagnostic::decode(&why)),
             Self::Io { action, path, source } => Sdk::Io { action, path, source },
-            other => Sdk::Incomplete(other.to_string()),
+            other => Sdk::incomplete(other.to_string()),
         }
     }
 }
@@ -88,8 +90,20 @@ impl From<cortado_dataset::Error> for Error {
     }
 }
 
+impl From<CompileError> for Error {
+    fn from(error: CompileError) -> Self {
+        Self::BadInput(error.message)
+    }
+}
+
 impl From<ClientError> for Error {
     fn from(error: ClientError) -> Self {
+        cortado_sdk::Error::from(error).into()
+    }
+}
+
+impl From<cortado_session::Error> for Error {
+    fn from(error: cortado_session::Error) -> Self {
         cortado_sdk::Error::from(error).into()
     }
 }
@@ -98,14 +112,14 @@ impl From<cortado_sdk::Error> for Error {
     fn from(error: cortado_sdk::Error) -> Self {
         use cortado_sdk::Error as Sdk;
         match error {
-            Sdk::Mistake { shown: why, .. }
-            | Sdk::BadInput(why)
-            | Sdk::Forbidden(why)
-            | Sdk::Conflict(why) => Self::BadInput(why),
-            Sdk::NotFound(why) => Self::NotFound(why),
-            Sdk::Ended(why) => Self::Ended(why),
-            Sdk::Incomplete(why) => Self::Incomplete(why),
-            Sdk::Unreachable(why) => Self::Unreachable(why),
+            Sdk::Mistake { shown, .. } => Self::BadInput(shown),
+            Sdk::BadInput(why) | Sdk::Forbidden(why) | Sdk::Conflict(why) => {
+                Self::BadInput(why.into())
+            }
+            Sdk::NotFound(why) => Self::NotFound(why.into()),
+            Sdk::Ended(why) => Self::Ended(why.into()),
+            Sdk::Incomplete(why) => Self::Incomplete(why.into()),
+            Sdk::Unreachable(why) => Self::Unreachable(why.into()),
             Sdk::Io { action, path, source } => Self::Io { action, path, source },
         }
     }

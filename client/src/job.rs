@@ -190,7 +190,7 @@ pub async fn status(cluster: &Cluster, job: JobId, wait: Duration) -> Result<Job
 /// The error for a job that failed or was cancelled; `None` while it runs or if it is done.
 #[must_use]
 pub fn ended(status: &JobStatus) -> Option<Error> {
-    cortado_sdk::Error::ended(status).map(Into::into)
+    cortado_sdk::Error::of_job(status).map(Into::into)
 }
 
 #[cfg(test)]

@@ -89,7 +89,7 @@ impl LocalFiles {
         sender: &mpsc::Sender<Read>,
     ) -> Result<(), Error> {
         let plan = Plan::parse_within(&spec.plan_toml, Budget::ACCEPTED)
-            .map_err(|error| Error::BadInput(format!("plan {}: {error}", spec.plan_name)))?
+            .map_err(|error| Error::bad_input(format!("plan {}: {error}", spec.plan_name)))?
             .under(rules);
         for table in tables {
             let index = usize::from(table);

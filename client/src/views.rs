@@ -72,7 +72,7 @@ pub(crate) async fn batches_in(
 pub(crate) async fn open(cluster: &Cluster, job: JobId, view: ViewId) -> Result<View, Error> {
     match ask(cluster, job, ViewRequest::Definition(view)).await? {
         (ClientResponse::Stream(StreamResponse::View(ViewResponse::Definition)), tail) => {
-            View::open(&tail).map_err(|error| Error::BadInput(error.message))
+            Ok(View::open(&tail)?)
         }
         (other, _) => Err(unexpected(&other)),
     }

@@ -13,8 +13,9 @@ use cortado_protocol::catalog::CatalogStatus;
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::{JobId, NodeId};
+use cortado_sdk::Error;
+use cortado_session::Session;
 use cortado_session::inside::{self, Inside, Node};
-use cortado_session::{Error, Session};
 use tokio::sync::oneshot;
 
 /// The owner of its jobs. No client can have this name.

@@ -83,9 +83,7 @@ pub(super) async fn run(
             session_here(options)
         }
     };
-    let session = session
-        .beginning_with([Assigned::new("dialect", Some(&dialect))
-            .map_err(|error| Error::BadInput(error.message))?]);
+    let session = session.beginning_with([Assigned::new("dialect", Some(&dialect))?]);
     let session =
         if script.is_none() { session.open_ended() } else { session.idempotent(idempotency_key) };
     let signals = Signals::catch()?;

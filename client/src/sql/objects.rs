@@ -60,7 +60,7 @@ impl Finder for FilesAndObjects {
 async fn download(url: &str, folder: &Path) -> Result<String, Error> {
     let (bucket, pattern) = Bucket::of(url).map_err(error_of)?;
     if pattern.split('/').any(|part| ["", ".", ".."].contains(&part)) {
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "{url}: expected a key or a pattern, such as s3://bucket/sales/*.parquet"
         )));
     }
@@ -90,7 +90,7 @@ async fn download(url: &str, folder: &Path) -> Result<String, Error> {
         }
     }
     if wanted.is_empty() {
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "no object matches {url}; * stays within a folder, and ** enters folders"
         )));
     }

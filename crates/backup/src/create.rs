@@ -82,7 +82,7 @@ impl Copier<'_> {
         let mut index = self.copy_in_rounds(session, selection).await?;
         index.protocol = listing::protocol(self.cluster).await?;
         if index.items().is_empty() && !before.is_empty() {
-            return Err(Error::Conflict(format!(
+            return Err(Error::conflict(format!(
                 "this backup would be empty, and the last one has {}; restore that one first, or name another target",
                 some_of(&before)
             )));
@@ -111,7 +111,7 @@ impl Copier<'_> {
         let Some(id) = self.target.ids().await?.pop() else { return Ok(Vec::new()) };
         let last = match self.target.index(&id).await {
             Err(Error::Incomplete(damage)) => {
-                self.watcher.warn(&damage);
+                self.watcher.warn(&damage.message);
                 Index::default()
             }
             last => last?,
@@ -144,14 +144,14 @@ impl Copier<'_> {
             }
             tokio::time::sleep(PAUSE * round).await;
         }
-        Err(Error::Unreachable(format!(
+        Err(Error::unreachable(format!(
             "the data has moved {ROUNDS} times before all of it was copied; the same command goes on from here"
         )))
     }
 
     /// Copies the files that are not present, and notes all sizes. What can still be read serves the next round.
     async fn copy(&mut self, Index { files, streams, .. }: &mut Index) -> Result<(), Error> {
-        let mut pace = Pace::of(streams.iter().map(|of| of.spec.job));
+        let mut pace = Pace::of(streams.iter().map(|stream| stream.spec.job));
         let Self { cluster, target, watcher, ref unchecked, .. } = *self;
         let lacking =
             Vec::from_iter(files.iter().filter(|file| !self.present.contains_key(&file.name())));

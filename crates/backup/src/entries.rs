@@ -15,9 +15,7 @@ use crate::repository::decode;
 const ATTEMPTS: usize = 16;
 
 fn moving() -> Error {
-    Error::Unreachable(
-        "the nodes keep changing during the transfer of an entry; try again".to_owned(),
-    )
+    Error::unreachable("the nodes keep changing during the transfer of an entry; try again")
 }
 
 /// The entries of an extent, in order.
@@ -30,8 +28,11 @@ pub(crate) async fn fetch(
         BTreeMap::from_iter(extent.numbers.iter().map(|number| (number, extent.slots)));
     let mut pieces = BTreeMap::<u64, Vec<Entry>>::new();
     while let Some((&first, &slots)) = missing.first_key_value() {
-        let numbers =
-            missing.iter().filter(|(_, of)| **of == slots).map(|(number, _)| *number).collect();
+        let numbers = missing
+            .iter()
+            .filter(|(_, lacked)| **lacked == slots)
+            .map(|(number, _)| *number)
+            .collect();
         for piece in read(cluster, job, &Extent { numbers, slots, ..*extent }).await? {
             let number = piece.head.key.number;
             let lacks = missing
@@ -55,20 +56,18 @@ fn join(pieces: &[Entry]) -> Result<Entry, Error> {
         [whole] => return Ok(whole.clone()),
         _ => pieces.first().ok_or_else(Error::unexpected)?.head.clone(),
     };
-    if pieces.iter().any(|of| of.head.source != source) {
-        return Err(Error::Incomplete(format!(
+    if pieces.iter().any(|piece| piece.head.source != source) {
+        return Err(Error::incomplete(format!(
             "the nodes have different contents for batch {} of the stream {}",
             key.number, key.job
         )));
     }
-    let mut deltas = Vec::from_iter(
-        pieces
-            .iter()
-            .flat_map(|of| of.head.parts.iter().copied().zip(of.deltas().map(|(_, delta)| delta))),
-    );
+    let mut deltas = Vec::from_iter(pieces.iter().flat_map(|piece| {
+        piece.head.parts.iter().copied().zip(piece.deltas().map(|(_, delta)| delta))
+    }));
     deltas.sort_by_key(|(part, _)| part.slot);
     let (parts, deltas): (_, Vec<_>) = deltas.into_iter().unzip();
-    let slots = pieces.iter().fold(SlotSet::EMPTY, |all, of| all.or(of.head.slots));
+    let slots = pieces.iter().fold(SlotSet::EMPTY, |all, piece| all.or(piece.head.slots));
     Ok(Entry { head: EntryHead { key, source, slots, parts }, data: deltas.concat().into() })
 }
 

@@ -16,9 +16,7 @@ use crate::selection::{Item, Selection};
 /// The protocol in force. It only rises, so no entry that was read before needs a newer one.
 pub(crate) async fn protocol(cluster: &dyn Requests) -> Result<u32, Error> {
     cluster.cluster_view().await?.1.in_force.ok_or_else(|| {
-        Error::Unreachable(
-            "the nodes have not agreed on a protocol yet; see `cortado nodes`".into(),
-        )
+        Error::unreachable("the nodes have not agreed on a protocol yet; see `cortado nodes`")
     })
 }
 
@@ -37,7 +35,9 @@ pub(crate) async fn list(
     let items =
         objects.iter().map(Item::of_object).chain(Item::of_names(&names).map(|(item, _)| item));
     selection.check("the cluster", &Vec::from_iter(items.filter(|item| !item.is_hidden())))?;
-    for object in objects.iter().filter(|of| of.exists && selection.has(&Item::of_object(of))) {
+    for object in
+        objects.iter().filter(|object| object.exists && selection.has(&Item::of_object(object)))
+    {
         index.objects.push(session.export(object).await?);
     }
     for (item, name) in Item::of_names(&names).filter(|(item, _)| selection.has(item)) {
@@ -47,9 +47,9 @@ pub(crate) async fn list(
                 return Err(Error::stale());
             }
             Err(Error::Unreachable(why)) => {
-                return Err(Error::Unreachable(format!(
+                return Err(Error::Unreachable(why.reworded(|why| format!(
                     "the stream '{name}' can't be read; --except {name} backs up the rest: {why}"
-                )));
+                ))));
             }
             described => described?,
         };
@@ -83,7 +83,7 @@ async fn describe(
     let image: Image = frame::from_postcard(&tail).map_err(|_| Error::unexpected())?;
     let cut: Cut = frame::from_postcard(&image.cut).map_err(|_| Error::unexpected())?;
     // Another coordinator may have answered, which is behind.
-    let has_summary = image.extents.iter().any(|of| of.edge == Edge::RESULT);
+    let has_summary = image.extents.iter().any(|extent| extent.edge == Edge::RESULT);
     if !cut.contains(&acknowledged)
         || has_summary != status.ended
         || status.ended && !reaches_end(cluster, job, (&image, &cut), &status).await?
@@ -104,14 +104,19 @@ async fn reaches_end(
     (image, cut): (&Image, &Cut),
     status: &StreamStatus,
 ) -> Result<bool, Error> {
-    let (mut after, floors) =
-        (Cursor::default(), image.heritage.floors.iter().flat_map(|of| of.floors.iter().copied()));
-    let ends = floors.chain(image.extents.iter().map(|of| (of.edge, of.numbers.end())));
+    let (mut after, floors) = (
+        Cursor::default(),
+        image.heritage.floors.iter().flat_map(|past| past.floors.iter().copied()),
+    );
+    let ends = floors.chain(image.extents.iter().map(|extent| (extent.edge, extent.numbers.end())));
     ends.filter(|(edge, _)| edge.is_output()).for_each(|(edge, end)| after.advance(edge, end, 0));
     let rows = StreamRequest::Rows { output: DEAD_PROCESSING.to_owned(), after: after.clone() };
     let (answer, _) = cluster.ask(ClientRequest::Stream(job, rows)).await?;
     Ok(
         matches!(answer, ClientResponse::Stream(StreamResponse::Rows { ended: true, cursor, .. }) if after.reaches(&cursor))
-            && status.publishers.iter().all(|of| cut.of(of.publisher.edge()) >= of.prefix),
+            && status
+                .publishers
+                .iter()
+                .all(|sender| cut.of(sender.publisher.edge()) >= sender.prefix),
     )
 }

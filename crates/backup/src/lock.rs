@@ -39,7 +39,7 @@ impl Lock {
         let rival =
             if purpose == Purpose::Create { "a prune" } else { "a backup or another prune" };
         let busy = |more: &str| {
-            Error::Unreachable(format!(
+            Error::unreachable(format!(
                 "{rival} is at work in {}; try again when it has ended{more}",
                 storage.shown("")
             ))
@@ -84,13 +84,14 @@ impl Lock {
         let all = bucket.list(folder, usize::MAX).await?;
         let seen_ms = |lock: &str| {
             all.iter()
-                .filter(|of| of.key.starts_with(lock))
-                .map(|of| of.written_ms)
+                .filter(|held| held.key.starts_with(lock))
+                .map(|held| held.written_ms)
                 .max()
                 .unwrap_or(0)
         };
-        for other in
-            all.iter().filter(|of| of.key != key && rivals.iter().any(|end| of.key.ends_with(end)))
+        for other in all
+            .iter()
+            .filter(|held| held.key != key && rivals.iter().any(|end| held.key.ends_with(end)))
         {
             if seen_ms(&key) < seen_ms(&other.key) + DEAD_AFTER_MS {
                 return bucket.delete(&[key]).await.map(|()| None);
@@ -112,7 +113,7 @@ impl Lock {
     pub(crate) async fn check(&self) -> Result<(), Error> {
         let Self::Object(bucket, key, _) = self else { return Ok(()) };
         match bucket.look(key).await {
-            Err(cortado_s3::Error::Missing(url)) => Err(Error::Unreachable(format!(
+            Err(cortado_s3::Error::Missing(url)) => Err(Error::unreachable(format!(
                 "another command has taken this one for dead, and deleted {url}; try again"
             ))),
             found => found.map(drop).map_err(error_of),

@@ -67,7 +67,7 @@ impl Repository {
             wanted.is_none_or(|wanted| wanted == id || wanted.parse().ok() == number_of(id))
         });
         Some(ids).filter(|ids| !ids.is_empty()).ok_or_else(|| {
-            Error::NotFound(match wanted {
+            Error::not_found(match wanted {
                 Some(id) => {
                     format!("{target} has no backup '{id}'; `cortado backup list` shows their ids")
                 }
@@ -77,7 +77,7 @@ impl Repository {
     }
 
     pub(crate) fn fault(&self, name: &str, what: &str) -> Error {
-        let kind = if what == NEWER { Error::BadInput } else { Error::Incomplete };
+        let kind = if what == NEWER { Error::bad_input } else { Error::incomplete };
         kind(format!("{} {what}", self.0.shown(name)))
     }
 
@@ -93,7 +93,9 @@ impl Repository {
     pub(crate) async fn index(&self, id: &str) -> Result<Index, Error> {
         let name = index_name(id);
         let index = serde_json::from_slice::<Index>(&self.read(&name).await?).ok();
-        index.filter(|of| of.protocol <= PROTOCOL_VERSION).ok_or_else(|| self.fault(&name, NEWER))
+        index
+            .filter(|index| index.protocol <= PROTOCOL_VERSION)
+            .ok_or_else(|| self.fault(&name, NEWER))
     }
 
     /// Makes a backup of files that are written. Returns its id.
@@ -104,7 +106,7 @@ impl Repository {
         let id = format!("{number}-{:08x}", terms::random() as u32);
         let (name, json) = (
             index_name(&id),
-            serde_json::to_vec(index).map_err(|error| Error::Ended(error.to_string()))?,
+            serde_json::to_vec(index).map_err(|error| Error::ended(error.to_string()))?,
         );
         self.0.put(&name, format::seal(&name, &json)).await?;
         self.0.sync(INDEXES).await.map(|()| id)
@@ -114,7 +116,9 @@ impl Repository {
         let name = file.name();
         let entries = decode(&self.read(&name).await?);
         entries
-            .filter(|all| all.iter().map(|of| of.head.key.number).eq(file.extent.numbers.iter()))
+            .filter(|all| {
+                all.iter().map(|entry| entry.head.key.number).eq(file.extent.numbers.iter())
+            })
             .ok_or_else(|| self.fault(&name, DAMAGED))
     }
 

@@ -55,7 +55,7 @@ pub async fn restore(
     let (objects, names) = session.pin().await?;
     let in_force = listing::protocol(cluster).await?;
     if in_force < index.protocol {
-        return Err(Error::Conflict(format!(
+        return Err(Error::conflict(format!(
             "backup {id} needs protocol {}, and the cluster has {in_force} in force, so nothing was restored; finish the upgrade (see `cortado nodes`)",
             index.protocol
         )));
@@ -72,7 +72,7 @@ pub async fn restore(
             some_of(&taken)
         )),
         (false, false) => {
-            return Err(Error::Conflict(format!(
+            return Err(Error::conflict(format!(
                 "a restore overwrites nothing, and the names of these exist in the cluster: {}. Drop or rename what has them, or add --only OWNER:NAME or --skip-existing",
                 some_of(&taken)
             )));
@@ -90,19 +90,19 @@ pub async fn restore(
     let paused = index
         .streams
         .iter()
-        .filter(|of| of.heritage.has_webhooks)
-        .map(|of| of.spec.plan_name.clone())
+        .filter(|stream| stream.heritage.has_webhooks)
+        .map(|stream| stream.spec.plan_name.clone())
         .collect();
     let restored = Restored { backup: index.summary(id), paused };
     give_names(cluster, session, index, &ids).await.map(|()| restored).map_err(|error| {
         watcher.warn("some objects may be restored, each of them whole; --skip-existing restores the others");
-        if error.is_stale() { Error::Conflict("a name was taken during the restore, or the cluster has not heard from it for too long".to_owned()) } else { error }
+        if error.is_stale() { Error::conflict("a name was taken during the restore, or the cluster has not heard from it for too long") } else { error }
     })
 }
 
 fn in_vain(error: Error) -> Error {
     match error {
-        Error::Incomplete(why) => Error::Incomplete(format!(
+        Error::Incomplete(why) => Error::incomplete(format!(
             "{why}, so nothing was restored; `cortado backup verify` says which backups are whole"
         )),
         other => other,
@@ -114,7 +114,7 @@ fn narrow(index: &mut Index, selection: &Selection, existing: &[Item]) -> Vec<It
     let mut taken = Vec::new();
     let mut stays = |item: Item| {
         let (is_selected, is_free) =
-            (selection.has(&item), !existing.iter().any(|of| of.collides_with(&item)));
+            (selection.has(&item), !existing.iter().any(|present| present.collides_with(&item)));
         taken.extend((is_selected && !is_free).then_some(item));
         is_selected && is_free
     };
@@ -125,7 +125,7 @@ fn narrow(index: &mut Index, selection: &Selection, existing: &[Item]) -> Vec<It
 
 /// The new id of each part and each stream.
 async fn new_ids(session: &mut Session, index: &Index) -> Result<BTreeMap<JobId, JobId>, Error> {
-    let of_stream = |of: &Stream| (of.spec.job, restored_id(of.spec.job));
+    let of_stream = |stream: &Stream| (stream.spec.job, restored_id(stream.spec.job));
     let mut ids = BTreeMap::from_iter(index.streams.iter().map(of_stream));
     for (id, part) in index.parts() {
         let kind = if part.is_mask() { PartKind::Mask } else { PartKind::Rows };
@@ -200,7 +200,7 @@ async fn give_names(
         object
             .content
             .iter_mut()
-            .flat_map(|of| &mut of.parts)
+            .flat_map(|content| &mut content.parts)
             .for_each(|part| part.id = ids[&part.id]);
         follow_restore(object, ids)?;
     }

@@ -65,7 +65,7 @@ impl Item {
         names.chunk_by(|a, b| a.id.stream == b.id.stream).filter_map(|names| {
             let (stream, views) = names
                 .split_first()
-                .filter(|(of, _)| of.id.view.is_none() && of.state.has_data())?;
+                .filter(|(named, _)| named.id.view.is_none() && named.state.has_data())?;
             let views = views.iter().map(|view| view.bare().to_owned()).collect();
             Some((
                 Self::of_stream(stream.id.stream, &stream.owner, &stream.full, views),
@@ -87,7 +87,7 @@ impl Item {
     pub(crate) fn collides_with(&self, other: &Self) -> bool {
         (self.owner == other.owner || self.is_shared && other.is_shared)
             && (self.kind == Kind::Snapshot) == (other.kind == Kind::Snapshot)
-            && self.names().any(|name| other.names().any(|of| of == name))
+            && self.names().any(|name| other.names().any(|its_name| its_name == name))
     }
 
     fn is_called(&self, name: &str) -> bool {
@@ -123,11 +123,11 @@ impl Selection {
             return Ok(());
         };
         Err(match items.iter().find(|item| item.views.contains(name)) {
-            Some(stream) => Error::BadInput(format!(
+            Some(stream) => Error::bad_input(format!(
                 "the view '{name}' goes with its stream; name {}",
                 stream.name
             )),
-            None => Error::NotFound(format!("{place} has no '{name}'; it has {}", some_of(items))),
+            None => Error::not_found(format!("{place} has no '{name}'; it has {}", some_of(items))),
         })
     }
 }

@@ -21,7 +21,7 @@ pub fn error_of(error: cortado_s3::Error) -> Error {
         cortado_s3::Error::Changed(_) => Error::Conflict,
         cortado_s3::Error::Unreachable(_) => Error::Unreachable,
     };
-    kind(error.to_string())
+    kind(error.to_string().into())
 }
 
 pub(crate) enum Storage {
@@ -62,7 +62,7 @@ impl Storage {
             ));
         }
         if target.is_empty() || target.contains("://") || target.starts_with("s3:") {
-            return Err(Error::BadInput(format!(
+            return Err(Error::bad_input(format!(
                 "'{target}' is no target; expected a folder or s3://BUCKET/PREFIX"
             )));
         }
@@ -87,7 +87,8 @@ impl Storage {
                         let entry = entry?;
                         let name = format!("{folder}/{}", entry.file_name().to_string_lossy());
                         all.extend(
-                            if_found(fs::metadata(entry.path()))?.map(|of| (name, of.len())),
+                            if_found(fs::metadata(entry.path()))?
+                                .map(|metadata| (name, metadata.len())),
                         );
                     }
                     Ok(all)
@@ -101,7 +102,9 @@ impl Storage {
                     .map_err(error_of)?;
                 Ok(listed
                     .iter()
-                    .filter_map(|of| Some((of.key.strip_prefix(prefix)?.to_owned(), of.bytes)))
+                    .filter_map(|object| {
+                        Some((object.key.strip_prefix(prefix)?.to_owned(), object.bytes))
+                    })
                     .collect())
             }
         }
@@ -145,9 +148,9 @@ impl Storage {
     pub(crate) async fn sync(&self, folder: &str) -> Result<(), Error> {
         let Self::Folder(root) = self else { return Ok(()) };
         on_disk("write", root.join(folder), |path| {
-            path.ancestors()
-                .take(2)
-                .try_for_each(|of| if_found(File::open(of))?.map_or(Ok(()), |of| of.sync_all()))
+            path.ancestors().take(2).try_for_each(|folder| {
+                if_found(File::open(folder))?.map_or(Ok(()), |folder| folder.sync_all())
+            })
         })
         .await
     }

@@ -146,7 +146,7 @@ impl Repository {
         for id in &kept {
             let index = self.check(id, &present, old.take()).await;
             let refused = |damage| {
-                Error::Incomplete(format!(
+                Error::incomplete(format!(
                     "{damage}, so nothing was deleted; to give backup {id} up, delete {}",
                     self.0.shown(&index_name(id))
                 ))

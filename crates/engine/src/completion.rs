@@ -18,7 +18,7 @@ impl SummaryFold {
     /// If a row fails the job.
     pub fn complete(&self, spec: &JobSpec, merged: &mut Merged) -> Result<(), FinalError> {
         if let Some(failure) = self.plan.is_sql().then(|| self.failure(spec)).flatten() {
-            return Err(FinalError::Query(failure));
+            return Err(FinalError::Rows(failure));
         }
         if let Some(write) = self.plan.write() {
             let written = Written::of(write, &self.plan.compiled().found, &merged.packed);

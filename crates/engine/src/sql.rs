@@ -22,7 +22,7 @@ pub use cortado_sql::{
     TableChange, Target, TargetColumn, Unprepared, Variables, ViewChange, Work, Write,
     bytes_beside_rows, describe, function_names, outline, parameters_in, parse, quoted,
 };
-pub use cortado_types::{Choice, Context, Language, Settings, SqlState};
+pub use cortado_types::{Choice, Context, Diagnostic, Language, Settings, SqlState};
 
 pub use self::prepare::{Prepared, prepare};
 pub use crate::plan::sql::work_in;

@@ -1,8 +1,9 @@
 //! Why the operators of a job give no result.
 
 use cortado_expr::CompileError;
+use cortado_types::Diagnostic;
 use cortado_types::budget::MapError;
-use cortado_types::wire::DeltaError;
+use cortado_types::wire::{DeltaError, too_large};
 
 use crate::spill::scratch::ScratchError;
 
@@ -66,9 +67,12 @@ pub enum FinalError {
     /// A delta or output is damaged.
     #[error(transparent)]
     Delta(#[from] DeltaError),
-    /// The query can't be computed for its rows. The sentence has an example.
+    /// Not used: [`FinalError::Rows`] has the SQLSTATE, too.
     #[error("{0}")]
     Query(String),
+    /// The query can't be computed for its rows. The sentence has an example.
+    #[error("{0}")]
+    Rows(Diagnostic),
     /// A stored batch can't be read.
     #[error("a stored batch is damaged")]
     Damaged,
@@ -86,6 +90,16 @@ pub enum FinalError {
 /// A plan that was valid does not fit what it is to read.
 impl From<CompileError> for FinalError {
     fn from(error: CompileError) -> Self {
-        Self::Query(error.message)
+        Self::Rows(error.message.into())
+    }
+}
+
+impl From<FinalError> for Diagnostic {
+    fn from(error: FinalError) -> Self {
+        match error {
+            FinalError::Rows(diagnostic) => diagnostic,
+            FinalError::Delta(DeltaError::TooLarge) => too_large(),
+            other => other.to_string().into(),
+        }
     }
 }

@@ -6,7 +6,8 @@ use std::time::Duration;
 use cortado_engine::sql::{SqlState, Statement, bytes_beside_rows};
 use cortado_postgres::{Connection, Credential, Failure, Host, Login, Tokens, greet};
 use cortado_protocol::rights::{Caller, Right, Role};
-use cortado_session::{Error, Options, Reply, Script, Session};
+use cortado_sdk::Error;
+use cortado_session::{Options, Reply, Script, Session};
 use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
@@ -127,7 +128,7 @@ impl Client {
 impl Host for Client {
     fn script(&self, text: &str) -> Result<Script, Error> {
         if text.len() > SQL_BYTES && bytes_beside_rows(text) > SQL_BYTES {
-            return Err(Error::BadInput(SqlState::LIMIT.tag("a query has at most 128 KiB, beside the rows of INSERT … VALUES; send its statements one by one")));
+            return Err(Error::BadInput(SqlState::LIMIT.with("a query has at most 128 KiB, beside the rows of INSERT … VALUES; send its statements one by one")));
         }
         let script = self.site.shared.script(text)?;
         if script.statements().iter().any(Statement::is_change) {

@@ -13,7 +13,8 @@ use std::time::Duration;
 
 use cortado_engine::Type;
 use cortado_engine::sql::{Parameter, SqlState, Variables};
-use cortado_session::{Error, Reply, RowsReader, Script, Session};
+use cortado_sdk::Error;
+use cortado_session::{Reply, RowsReader, Script, Session};
 use pgwire::messages::PgWireFrontendMessage as Frontend;
 use pgwire::messages::response::{ReadyForQuery, TransactionStatus};
 use pgwire::messages::startup::{Authentication, BackendKeyData, ParameterStatus, SecretKey};

@@ -1,7 +1,7 @@
 //! Errors and notices.
 
 use cortado_engine::sql::SqlState;
-use cortado_session::Error;
+use cortado_sdk::Error;
 use pgwire::messages::Message;
 use pgwire::messages::response::ErrorResponse;
 
@@ -75,7 +75,7 @@ impl Failure {
             Error::Io { source, .. } => {
                 Self::new(code, format!("the node's disk fails: {}", source.kind()))
             }
-            other => Self::new(code, other.to_string().trim_end_matches(&code.tag(""))),
+            other => Self::new(code, other.diagnostic().message),
         }
     }
 
@@ -98,6 +98,12 @@ impl Failure {
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
         Self::of(error, "")
+    }
+}
+
+impl From<cortado_session::Error> for Failure {
+    fn from(error: cortado_session::Error) -> Self {
+        Error::from(error).into()
     }
 }
 

@@ -10,5 +10,5 @@ pub async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
     let done = tokio::task::spawn_blocking(work).await;
-    done.map_err(|error| Error::Incomplete(error.to_string()))?
+    done.map_err(|error| Error::incomplete(error.to_string()))?
 }

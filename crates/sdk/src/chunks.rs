@@ -42,7 +42,7 @@ impl Chunks {
         let Some(first) = self.asked.front_mut() else { return Ok(None) };
         let answer = first.await;
         self.asked.pop_front();
-        answer.map_err(|error| Error::Unreachable(error.to_string()))?.map(Some)
+        answer.map_err(|error| Error::unreachable(error.to_string()))?.map(Some)
     }
 }
 

@@ -3,13 +3,11 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use cortado_engine::sql::{SqlError, SqlState};
+use cortado_engine::CompileError;
+use cortado_engine::sql::{Diagnostic, SqlError, SqlState};
 use cortado_protocol::catalog::Object;
 use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::job::{JobState, JobStatus};
-
-/// The end of the message about a job that was cancelled.
-const CANCELLED: &str = "was cancelled";
 
 /// Why a statement has failed. The statements before it have run.
 #[derive(Debug, thiserror::Error)]
@@ -24,25 +22,25 @@ pub enum Error {
     },
     /// Files, options or names that the user can fix.
     #[error("{0}")]
-    BadInput(String),
+    BadInput(Diagnostic),
     /// The caller lacks a right.
     #[error("{0}")]
-    Forbidden(String),
+    Forbidden(Diagnostic),
     /// A name is taken, or a file is incomplete.
     #[error("{0}")]
-    Conflict(String),
+    Conflict(Diagnostic),
     /// There is no such job or dataset.
     #[error("{0}")]
-    NotFound(String),
+    NotFound(Diagnostic),
     /// The job failed or was cancelled.
     #[error("{0}")]
-    Ended(String),
+    Ended(Diagnostic),
     /// A result is not what it should be.
     #[error("{0}")]
-    Incomplete(String),
+    Incomplete(Diagnostic),
     /// The cluster can't be reached. A job that was submitted may go on.
     #[error("{0}")]
-    Unreachable(String),
+    Unreachable(Diagnostic),
     /// A file can't be read or written.
     #[error("can't {action} {}: {source}", path.display())]
     Io {
@@ -55,7 +53,22 @@ pub enum Error {
     },
 }
 
+/// Constructors of the variants that have only a message.
+macro_rules! constructors {
+    ($($name:ident: $variant:ident),*) => {$(
+        #[doc = concat!("[`Error::", stringify!($variant), "`] with this message.")]
+        pub fn $name(why: impl Into<Diagnostic>) -> Self {
+            Self::$variant(why.into())
+        }
+    )*};
+}
+
 impl Error {
+    constructors!(
+        bad_input: BadInput, forbidden: Forbidden, conflict: Conflict, not_found: NotFound, ended: Ended,
+        incomplete: Incomplete, unreachable: Unreachable
+    );
+
     /// Its SQLSTATE. The variant says what the caller can do, and the code says what has happened.
     #[must_use]
     pub fn code(&self) -> SqlState {
@@ -69,29 +82,43 @@ impl Error {
             Self::Forbidden(message) => (message, SqlState::FORBIDDEN),
             Self::Conflict(message) => (message, SqlState::WRONG_STATE),
             Self::NotFound(message) => (message, SqlState::UNDEFINED_OBJECT),
-            Self::Ended(message) if message.ends_with(CANCELLED) => return SqlState::CANCELLED,
             Self::Ended(message) => (message, SqlState::JOB_FAILED),
             Self::Incomplete(message) => (message, SqlState::DAMAGED),
             Self::Unreachable(message) => (message, SqlState::UNREACHABLE),
         };
-        SqlState::of_message(message).unwrap_or(otherwise)
+        message.code.unwrap_or(otherwise)
+    }
+
+    /// What it says, with the code that it was given.
+    #[must_use]
+    pub fn diagnostic(&self) -> Diagnostic {
+        match self {
+            Self::BadInput(why)
+            | Self::Forbidden(why)
+            | Self::Conflict(why)
+            | Self::NotFound(why)
+            | Self::Ended(why)
+            | Self::Incomplete(why)
+            | Self::Unreachable(why) => why.clone(),
+            Self::Mistake { .. } | Self::Io { .. } => self.to_string().into(),
+        }
     }
 
     /// What the user can fix, with its code.
     pub fn coded(code: SqlState, message: impl std::fmt::Display) -> Self {
-        Self::BadInput(code.tag(message))
+        Self::BadInput(code.with(message.to_string()))
     }
 
     /// The error after which a transaction begins again.
     #[must_use]
     pub fn stale() -> Self {
-        Self::Conflict(SqlState::SERIALIZATION.tag("another transaction has changed what this one has read; nothing was stored, so run it again"))
+        Self::Conflict(SqlState::SERIALIZATION.with("another transaction has changed what this one has read; nothing was stored, so run it again"))
     }
 
     /// The error for a name that an unfinished load has.
     #[must_use]
     pub fn being_created(Object { id, name, .. }: &Object) -> Self {
-        Self::Conflict(SqlState::DUPLICATE_TABLE.tag(format!("the job {id} has begun to create the table '{name}', from another statement, other files or \
+        Self::Conflict(SqlState::DUPLICATE_TABLE.with(format!("the job {id} has begun to create the table '{name}', from another statement, other files or \
              another release; `cortado resume {id} --data DIR` continues it, and `DROP TABLE {name}` gives it up")))
     }
 
@@ -109,12 +136,16 @@ impl Error {
 
     /// The error for a job that failed or was cancelled; `None` while it runs or if it is done.
     #[must_use]
-    pub fn ended(status: &JobStatus) -> Option<Self> {
+    pub fn of_job(status: &JobStatus) -> Option<Self> {
+        let job = status.job;
         match &status.state {
             JobState::Failed { message } => {
-                Some(Self::Ended(format!("job {} failed: {message}", status.job)))
+                let why = Diagnostic::decode_end(message);
+                Some(Self::Ended(why.reworded(|why| format!("job {job} failed: {why}"))))
             }
-            JobState::Cancelled => Some(Self::Ended(format!("job {} {CANCELLED}", status.job))),
+            JobState::Cancelled => {
+                Some(Self::Ended(Diagnostic::cancelled(format!("job {job} was cancelled"))))
+            }
             _ => None,
         }
     }
@@ -122,34 +153,42 @@ impl Error {
     /// The error for a cluster whose catalog has not begun within the caller's patience.
     #[must_use]
     pub fn no_catalog() -> Self {
-        Self::Unreachable("the catalog has not begun; `cortado nodes` says why".to_owned())
+        Self::unreachable("the catalog has not begun; `cortado nodes` says why")
     }
 
     /// The error for an answer of the wrong kind.
     #[must_use]
     pub fn unexpected() -> Self {
-        Self::Unreachable("a node answered something else; is it another version?".to_owned())
+        Self::unreachable("a node answered something else; is it another version?")
     }
 }
 
 impl From<cortado_dataset::Error> for Error {
     fn from(error: cortado_dataset::Error) -> Self {
         match error {
-            cortado_dataset::Error::BadInput(message) => Self::BadInput(message),
+            cortado_dataset::Error::BadInput(message) => Self::bad_input(message),
             cortado_dataset::Error::Io { action, path, source } => Self::io(action, &path, source),
         }
     }
 }
 
+/// The statements that define streams and views have one code for all mistakes in a definition.
+impl From<CompileError> for Error {
+    fn from(error: CompileError) -> Self {
+        Self::bad_input(error.message)
+    }
+}
+
 impl From<ClientError> for Error {
     fn from(ClientError { kind, message }: ClientError) -> Self {
+        let why = Diagnostic::decode(&message);
         match kind {
-            ErrorKind::BadInput => Self::BadInput(message),
-            ErrorKind::Forbidden => Self::Forbidden(message),
-            ErrorKind::Conflict => Self::Conflict(message),
-            ErrorKind::NotFound => Self::NotFound(message),
-            ErrorKind::Unavailable => Self::Unreachable(message),
-            ErrorKind::Ended => Self::Ended(message),
+            ErrorKind::BadInput => Self::BadInput(why),
+            ErrorKind::Forbidden => Self::Forbidden(why),
+            ErrorKind::Conflict => Self::Conflict(why),
+            ErrorKind::NotFound => Self::NotFound(why),
+            ErrorKind::Unavailable => Self::Unreachable(why),
+            ErrorKind::Ended => Self::Ended(Diagnostic::decode_end(&message)),
         }
     }
 }

@@ -60,7 +60,7 @@ pub trait Requests: Send + Sync {
             loop {
                 let (view, versions) = self.cluster_view().await?;
                 if view.formed {
-                    versions.check().map_err(|outdated| Error::BadInput(outdated.to_string()))?;
+                    versions.check().map_err(|outdated| Error::bad_input(outdated.to_string()))?;
                     return Ok((view, versions.rules()));
                 }
                 if began.elapsed() >= self.patience() {
@@ -75,7 +75,7 @@ pub trait Requests: Send + Sync {
 
     /// The error for a cluster that has made no progress within the patience.
     fn unreachable(&self, reason: &str) -> Error {
-        Error::Unreachable(reason.to_owned())
+        Error::unreachable(reason.to_owned())
     }
 }
 
@@ -121,7 +121,7 @@ pub async fn await_done(
         let status = status(cluster, job, wait).await?;
         observer.note(Progress::Status(&status));
         if status.state.is_final() {
-            return Error::ended(&status).map_or(Ok(status), Err);
+            return Error::of_job(&status).map_or(Ok(status), Err);
         }
     }
 }
@@ -136,7 +136,7 @@ pub(crate) async fn for_known_job<T, F: Future<Output = Result<T, Error>>>(
     loop {
         match ask().await {
             Err(Error::NotFound(why))
-                if !Reason::is_deletion(&why) && since.elapsed() < cluster.patience() => {}
+                if !Reason::is_deletion(&why.message) && since.elapsed() < cluster.patience() => {}
             answer => return answer,
         }
         sleep(AGAIN_AFTER).await;
@@ -171,7 +171,7 @@ pub async fn rules(cluster: &dyn Requests, job: JobId) -> Result<Rules, Error> {
 pub async fn rules_to_follow(cluster: &dyn Requests, job: JobId) -> Result<Rules, Error> {
     match rules(cluster, job).await? {
         rules if rules <= Rules::NEWEST => Ok(rules),
-        rules => Err(Error::BadInput(format!(
+        rules => Err(Error::bad_input(format!(
             "job {job} has rules {rules}, and this client knows up to {}: update it",
             Rules::NEWEST
         ))),

@@ -112,7 +112,7 @@ async fn list_until(
         match listing.gap.filter(|_| !are_enough(&listing.jobs)) {
             None => return Ok(listing.jobs),
             Some(gap) if began.elapsed() >= cluster.patience() => {
-                return Err(Error::Unreachable(gap));
+                return Err(Error::unreachable(gap));
             }
             Some(_) => tokio::time::sleep(LOOK_EVERY).await,
         }
@@ -156,14 +156,14 @@ async fn has_ended(cluster: &dyn Requests, name: &str, job: JobId) -> Result<boo
         }
         let open: Vec<_> = open_publishers(&status).collect();
         if !open.is_empty() && began.elapsed() >= PUBLISHERS_END {
-            return Err(Error::BadInput(format!(
+            return Err(Error::bad_input(format!(
                 "stream '{name}' was stopped and ends when these publishers have ended, or are silent for a \
                  while: {}. Try again then, or choose another name with --stream",
                 open.join(", ")
             )));
         }
         if began.elapsed() >= cluster.patience() {
-            return Err(Error::Unreachable(format!(
+            return Err(Error::unreachable(format!(
                 "stream '{name}' was stopped and has not ended yet. It is safe to try again"
             )));
         }

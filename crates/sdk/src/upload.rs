@@ -133,7 +133,7 @@ impl<'a> Uploader<'a> {
             let status = self.status(polling.wait).await?;
             self.observer.note(Progress::Status(&status));
             if status.state.is_final() {
-                return Error::ended(&status).map_or(Ok(status), Err);
+                return Error::of_job(&status).map_or(Ok(status), Err);
             }
             let missing = TableWork::missing(&status);
             for work in &missing {
@@ -168,7 +168,7 @@ impl<'a> Uploader<'a> {
         loop {
             let status = self.status(Duration::ZERO).await?;
             if !matches!(status.state, JobState::Queued { .. }) {
-                return Error::ended(&status).map_or(Ok(()), Err);
+                return Error::of_job(&status).map_or(Ok(()), Err);
             }
             self.observer.note(Progress::Status(&status));
             sleep(QUEUED_PULSE).await;

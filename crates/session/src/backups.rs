@@ -1,8 +1,9 @@
 //! What a backup and a restore need of the catalog.
 
 use cortado_protocol::catalog::{Name, Object, ObjectKind, Stripes};
+use cortado_sdk::Error;
 
-use crate::{Error, Transaction};
+use crate::Transaction;
 
 /// About the most bytes of one commit.
 const COMMIT_BYTES: usize = 1 << 20;

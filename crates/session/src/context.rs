@@ -8,12 +8,13 @@ use cortado_engine::sql::{
     Constraints, OnConflict, Settings, SqlState, Statement, StoredTable, Variables,
 };
 use cortado_protocol::JobId;
+use cortado_sdk::Error;
 use serde::{Deserialize, Serialize};
 
+use crate::Script;
 use crate::files::Options;
 use crate::input::Input;
 use crate::listener::{Event, Listener};
-use crate::{Error, Script};
 
 /// What the caller has given a session. Statements only read it.
 #[derive(Default)]

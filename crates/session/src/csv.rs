@@ -6,7 +6,9 @@ use std::path::Path;
 use bytes::Bytes;
 use tempfile::NamedTempFile;
 
-use crate::{Error, temporary};
+use cortado_sdk::Error;
+
+use crate::temporary;
 
 #[derive(Debug)]
 pub(crate) enum Csv {

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use cortado_dataset::{Discovered, Survey};
 use cortado_engine::sql::{Catalog, Parameter, nearest};
+use cortado_sdk::Error;
 
-use crate::Error;
 use crate::finder::Finder;
 use crate::listener::{Event, Listener};
 use crate::pipes::Pipes;

@@ -6,10 +6,8 @@ use std::path::{Component, Path, PathBuf};
 use cortado_dataset::{Discovered, Survey, scan};
 use cortado_engine::sql::Prepared;
 use cortado_protocol::job::TableFiles;
-use cortado_sdk::Reply;
 use cortado_sdk::blocking;
-
-use crate::Error;
+use cortado_sdk::{Error, Reply};
 
 pub(crate) const STANDARD_INPUT: &str = "/dev/stdin";
 
@@ -39,7 +37,7 @@ pub trait Finder: Send + Sync {
     /// Copies the objects that a pattern with a scheme names into a folder. Returns the pattern of the copies below it.
     fn download<'a>(&'a self, pattern: &'a str, _folder: &'a Path) -> Reply<'a, String> {
         Box::pin(async move {
-            Err(Error::BadInput(format!(
+            Err(Error::bad_input(format!(
                 "'{pattern}': only local files are read; download it first, or read s3:// with `cortado sql`"
             )))
         })

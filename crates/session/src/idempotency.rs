@@ -8,12 +8,13 @@ use cortado_engine::Type;
 use cortado_engine::sql::{Query, SqlState, Statement, StoredColumn, quoted};
 use cortado_protocol::catalog::Stripes;
 use cortado_protocol::{content_hash, wide_hash};
+use cortado_sdk::Error;
 use serde_json::{Value, json};
 
 use crate::tables::Table;
 use crate::terms::now;
 use crate::work::work_of;
-use crate::{Answer, Error, Event, Runner, StatementContext, Transaction};
+use crate::{Answer, Event, Runner, StatementContext, Transaction};
 
 const TABLE: &str = "\0requests";
 /// Hashes of the key and of the script, the first statement of the transaction, Unix seconds, JSON, and the id of a load.
@@ -37,7 +38,7 @@ pub(crate) fn check_repeatable(cx: StatementContext<'_>) -> Result<(), Error> {
         return Ok(());
     };
     if !(1..=KEY_BYTES).contains(&key.len()) {
-        return Err(Error::BadInput(format!("an idempotency key has 1 to {KEY_BYTES} bytes")));
+        return Err(Error::bad_input(format!("an idempotency key has 1 to {KEY_BYTES} bytes")));
     }
     let mut from_copy = cx
         .script
@@ -111,16 +112,15 @@ pub(crate) async fn recall(
         return Ok(None);
     };
     if *earlier != script {
-        return Err(Error::Conflict(
-            "this idempotency key was used for other statements or parameters; choose a new key"
-                .to_owned(),
+        return Err(Error::conflict(
+            "this idempotency key was used for other statements or parameters; choose a new key",
         ));
     }
     cx.note("an earlier request with this idempotency key has made the change; its files are not read again, and \
          queries see the tables as they are now");
     job.parse().into_iter().for_each(|job| cx.listener.tell(Event::Submitted(job)));
     serde_json::from_str(answers).map(Some).map_err(|why| {
-        Error::Incomplete(format!("the change was made, but its answer can't be read: {why}"))
+        Error::incomplete(format!("the change was made, but its answer can't be read: {why}"))
     })
 }
 

@@ -7,8 +7,8 @@ use cortado_engine::sql::{Declared, SqlState, StoredColumn};
 use cortado_engine::view::{TextRows, ValueReader};
 use cortado_engine::zoned::TimeZone;
 use cortado_engine::{Block, Field, Spool, Tally, Type};
+use cortado_sdk::Error;
 
-use crate::Error;
 use crate::local::{self, scratch::TemporaryFiles};
 use crate::rows::{Rows, RowsWriter};
 use crate::tables::Table;
@@ -40,7 +40,7 @@ impl Input {
 }
 
 fn changed() -> Error {
-    Error::Ended(SqlState::SERIALIZATION.tag(
+    Error::Ended(SqlState::SERIALIZATION.with(
         "the target's columns have changed during the COPY; nothing was stored, so run it again",
     ))
 }

@@ -14,11 +14,11 @@ use cortado_protocol::client::{
 use cortado_protocol::job::{BatchHeader, JobSpec, JobStatus};
 use cortado_protocol::rights::Caller;
 use cortado_sdk::upload::{self, Link, Members};
-use cortado_sdk::{NoAnswer, requests};
+use cortado_sdk::{Error, NoAnswer, requests};
 use futures_util::future::BoxFuture;
 use tokio::runtime::Builder;
 
-use crate::{Error, Observer, Options, OwnFiles, Port, Reply, Requests, Session};
+use crate::{Observer, Options, OwnFiles, Port, Reply, Requests, Session};
 
 /// How long a request is repeated while the cluster is not available.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -131,7 +131,7 @@ impl Port for Inside {
         _: &'a Path,
         _: &'a dyn Observer,
     ) -> Reply<'a, ()> {
-        Box::pin(async { Err(Error::Forbidden("this session reads no files".to_owned())) })
+        Box::pin(async { Err(Error::forbidden("this session reads no files")) })
     }
 
     fn wait<'a>(

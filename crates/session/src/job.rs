@@ -7,13 +7,14 @@ use cortado_engine::sql::Prepared;
 use cortado_engine::{Receipt, Type};
 use cortado_protocol::JobId;
 use cortado_protocol::job::{JobSpec, TableFiles};
+use cortado_sdk::Error;
 use serde::de::DeserializeOwned;
 
 use crate::csv::Csv;
 use crate::finder::Finder;
 use crate::rows::Rows;
 use crate::staging::Staging;
-use crate::{Error, terms};
+use crate::terms;
 
 /// A plan with its files.
 #[derive(Clone, Debug)]
@@ -120,7 +121,7 @@ impl Done {
 pub(crate) fn loaded<T: DeserializeOwned>(result: &[u8]) -> Result<T, Error> {
     let first = serde_json::Deserializer::from_slice(result).into_iter().next();
     first.and_then(Result::ok).ok_or_else(|| {
-        Error::Incomplete("a load does not describe its table; is it of a newer version?".into())
+        Error::incomplete("a load does not describe its table; is it of a newer version?")
     })
 }
 
@@ -130,5 +131,5 @@ pub(crate) fn loaded<T: DeserializeOwned>(result: &[u8]) -> Result<T, Error> {
 /// [`Error::Incomplete`] if the bytes are no receipt.
 pub fn parse_receipt(bytes: &[u8]) -> Result<Receipt, Error> {
     Receipt::parse(bytes)
-        .map_err(|error| Error::Incomplete(format!("the receipt can't be read: {error}")))
+        .map_err(|error| Error::incomplete(format!("the receipt can't be read: {error}")))
 }

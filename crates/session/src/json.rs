@@ -5,9 +5,9 @@ use std::path::Path;
 
 use cortado_engine::csv::ResultRow;
 use cortado_engine::view::is_text_in_json;
+use cortado_sdk::Error;
 use serde_json::json;
 
-use crate::Error;
 use crate::report::Report;
 
 /// Writes the rows of a report. A column of numbers is one of texts if any of them has more digits than a double

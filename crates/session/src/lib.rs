@@ -16,6 +16,7 @@ mod answer;
 mod backups;
 mod context;
 mod csv;
+mod error;
 mod files;
 mod finder;
 mod idempotency;
@@ -54,10 +55,11 @@ mod views;
 mod work;
 
 // These are part of this crate's signatures, and released programs name some of them by it.
-pub use cortado_sdk::{Error, Observer, Progress, Reply, Requests, terms};
+pub use cortado_sdk::{Observer, Progress, Reply, Requests, terms};
 
 pub use self::answer::{Answer, Stage};
 use self::context::StatementContext;
+pub use self::error::Error;
 pub use self::files::{Options, Reading};
 pub use self::finder::{Finder, OwnFiles};
 pub use self::input::InputWriter;

@@ -13,7 +13,7 @@ use cortado_engine::sql::Prepared;
 use cortado_engine::{Block, Durability, Outcome, Plan, Recompute, Tally};
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::part::{Part, PartId};
-use cortado_sdk::blocking;
+use cortado_sdk::{Error, blocking};
 use tokio::sync::watch;
 
 pub(crate) use self::compute::failed;
@@ -23,8 +23,8 @@ use crate::files::Options;
 use crate::job::{Done, Job};
 use crate::listener::{Event, Listener};
 use crate::port::Port;
+use crate::terms;
 use crate::views::pages::Pages;
-use crate::{Error, terms};
 
 /// The owner of all tables.
 pub(crate) const OWNER: &str = "local";
@@ -147,7 +147,7 @@ pub(crate) async fn in_place(
     });
     let Some(time) = time else { return computing.await };
     tokio::time::timeout(time, computing).await.map_err(|_| {
-        Error::Ended(format!(
+        Error::ended(format!(
             "a node computes such a query for at most {} s; ask for fewer rows, or use `cortado sql`",
             time.as_secs()
         ))
@@ -159,7 +159,7 @@ fn done(
     scratch: &TemporaryFiles,
 ) -> Result<Done, Error> {
     let [report, _, ..] = &reports[..] else {
-        return Err(Error::Incomplete("the query has no result".to_owned()));
+        return Err(Error::incomplete("the query has no result"));
     };
     let mut file = CsvWriter::new(&scratch.folder, report.content.len())?;
     for block in report.content.blocks() {

@@ -2,13 +2,13 @@
 
 use cortado_engine::sql::Statement;
 use cortado_protocol::JobId;
-use cortado_sdk::Requests;
+use cortado_sdk::{Error, Requests};
 use cortado_stream::time_text;
 
+use crate::streams;
 use crate::transaction::Transaction;
 use crate::views::named::NamedView;
 use crate::views::requests as views;
-use crate::{Error, streams};
 
 /// The names of a job's views. Only a stream with columns has any.
 ///

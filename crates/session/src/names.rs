@@ -3,11 +3,12 @@
 use cortado_engine::sql::{SqlState, TEMPORARY, nearest};
 use cortado_protocol::catalog::{Name, NameId, Object, ObjectKind, Stripes};
 use cortado_protocol::rights::Right;
+use cortado_sdk::Error;
 
 use crate::sources::Sources;
 use crate::system::Layout;
 use crate::tables::Table;
-use crate::{Answer, Error, Kind, StatementContext, Transaction};
+use crate::{Answer, Kind, StatementContext, Transaction};
 
 /// Most temporary tables of a session.
 const TABLES: usize = 256;
@@ -49,7 +50,7 @@ pub(crate) async fn may_create(
     };
     Err(Error::Conflict(
         SqlState::DUPLICATE_TABLE
-            .tag(format!("{exists}; {advice}, or DROP {} {name} first", found.keywords())),
+            .with(format!("{exists}; {advice}, or DROP {} {name} first", found.keywords())),
     ))
 }
 
@@ -152,7 +153,7 @@ pub(crate) async fn claim_name(
     {
         return Err(Error::Conflict(
             SqlState::DUPLICATE_TABLE
-                .tag(format!("the {found} '{name}' exists; choose another name")),
+                .with(format!("the {found} '{name}' exists; choose another name")),
         ));
     }
     may_create(txn, cx, kind, name, false).await?;
@@ -276,7 +277,7 @@ pub(crate) fn check_free_temporary(txn: &Transaction, name: &str) -> Result<(), 
         let message = format!(
             "the temporary table '{name}' exists; choose another name, or DROP TABLE {name} first"
         );
-        Err(Error::Conflict(SqlState::DUPLICATE_TABLE.tag(message)))
+        Err(Error::Conflict(SqlState::DUPLICATE_TABLE.with(message)))
     };
     txn.temporary().named(name).map_or(Ok(()), taken)
 }

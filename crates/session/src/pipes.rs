@@ -5,9 +5,8 @@ use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use cortado_sdk::blocking;
+use cortado_sdk::{Error, blocking};
 
-use crate::Error;
 use crate::finder::{Finder, STANDARD_INPUT};
 use crate::staging::Staging;
 

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use cortado_engine::sql::NamedQuery;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Content, NameId, Object, ObjectKind};
+use cortado_sdk::Error;
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
 use crate::tables::definition_of;
 use crate::terms;
 

@@ -11,6 +11,7 @@ use cortado_dataset::{Depth, Survey};
 use cortado_engine::sql::{
     self, Catalog, Description, Prepared, Query, SqlError, Statement, Unprepared, Work,
 };
+use cortado_sdk::Error;
 
 use self::pins::why_gone;
 use crate::files::{Files, Seen};
@@ -19,7 +20,7 @@ use crate::names::missing_message;
 use crate::pipes::Pipes;
 use crate::sources::Sources;
 use crate::work::{PLAN, not_planned, work_of};
-use crate::{Error, Kind, StatementContext, Transaction};
+use crate::{Kind, StatementContext, Transaction};
 
 /// The planner of a session. It remembers the files that statements have named.
 pub(crate) struct Planner {
@@ -150,7 +151,7 @@ impl Planner {
                 cx.warn(&unused);
             }
             Some(unused) if !self.is_open_ended && !cx.script.may_name_files_after(cx.at) => {
-                return Err(Error::BadInput(unused));
+                return Err(Error::bad_input(unused));
             }
             _ => {}
         }

@@ -35,7 +35,7 @@ pub trait Port: Requests {
     ) -> Reply<'a, ()>;
 
     /// Waits until a job is done, and sends the batches again that its coordinator asks for. Any other end is
-    /// [`Error::Ended`](crate::Error::Ended).
+    /// [`Error::Ended`](cortado_sdk::Error::Ended).
     fn wait<'a>(
         &'a self,
         spec: &'a Arc<JobSpec>,
@@ -50,9 +50,7 @@ pub trait Port: Requests {
         _header: BatchHeader,
         _payload: Bytes,
     ) -> Reply<'_, Outcome> {
-        Box::pin(async {
-            Err(crate::Error::BadInput("this session can't change streams".to_owned()))
-        })
+        Box::pin(async { Err(cortado_sdk::Error::bad_input("this session can't change streams")) })
     }
 
     /// Whether a user can continue the jobs that the session leaves.

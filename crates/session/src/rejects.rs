@@ -2,8 +2,8 @@
 
 use cortado_engine::Receipt;
 use cortado_report::grouped;
+use cortado_sdk::Error;
 
-use crate::Error;
 use crate::listener::{Event, Listener};
 
 /// Reports the rows that were left out or rejected, by their reasons.
@@ -29,7 +29,7 @@ pub(crate) fn tell(receipt: &Receipt, listener: &dyn Listener) {
 pub fn check_accepted(receipt: &Receipt) -> Result<(), Error> {
     match receipt.tables.iter().find(|table| table.rows_in > 0 && table.rows_accepted == 0) {
         None => Ok(()),
-        Some(table) => Err(Error::Ended(format!(
+        Some(table) => Err(Error::ended(format!(
             "all rows of {} were rejected; --read says how the files are written (docs/reference/formats.md)",
             table.name
         ))),

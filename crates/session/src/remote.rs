@@ -14,11 +14,11 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::Name;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobSpec, JobStatus};
+use cortado_sdk::Error;
 use cortado_sdk::requests::{self, status_after};
 use tokio::task::JoinHandle;
 
 use self::catalog::{CatalogClient, unknown_outcome};
-use crate::Error;
 use crate::job::{Done, Job, Purpose};
 use crate::listener::{Event, Listener};
 use crate::port::Port;
@@ -139,7 +139,7 @@ impl Remote {
         let submission = tokio::spawn(async move { status_after(&*port, request).await });
         let submitted = self.submission.insert(submission).await;
         self.submission = None;
-        submitted.map_err(|error| Error::Unreachable(error.to_string()))??;
+        submitted.map_err(|error| Error::unreachable(error.to_string()))??;
         self.shared.running.submitted(self.catalog.session, id);
         self.running = Some(id);
         Ok(spec)
@@ -164,7 +164,7 @@ impl Remote {
     pub(crate) async fn result_of(&self, job: JobId) -> Result<(Plan, Done), Error> {
         let spec = requests::spec(&*self.port, job).await?;
         let plan = Plan::parse_within(&spec.plan_toml, Budget::ACCEPTED).map_err(|error| {
-            Error::Incomplete(format!("the plan of job {job} can't be read: {error}"))
+            Error::incomplete(format!("the plan of job {job} can't be read: {error}"))
         })?;
         let status = status_after(&*self.port, ClientRequest::Status { job, wait_ms: 0 }).await?;
         Ok((plan, fetching::fetch(&self.port, &status, &self.temporary).await?))

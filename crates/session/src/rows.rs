@@ -207,7 +207,7 @@ impl RowsWriter {
         folder: &Path,
         width: usize,
         port: Option<Arc<dyn Port>>,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self, cortado_sdk::Error> {
         let mut unwritten = Vec::new();
         write_row(&vec![Some(String::new()); width], &mut unwritten);
         Ok(Self { file: temporary::file(folder)?, unwritten, width, count: 0, port })
@@ -217,17 +217,17 @@ impl RowsWriter {
     ///
     /// # Errors
     /// If the disk has no room.
-    pub fn push(&mut self, row: &[Option<impl AsRef<str>>]) -> Result<(), Error> {
+    pub fn push(&mut self, row: &[Option<impl AsRef<str>>]) -> Result<(), cortado_sdk::Error> {
         write_row(row, &mut self.unwritten);
         self.count += 1;
         if self.unwritten.len() as u64 > Csv::MEMORY_BYTES { self.flush() } else { Ok(()) }
     }
 
-    fn flush(&mut self) -> Result<(), Error> {
+    fn flush(&mut self) -> Result<(), cortado_sdk::Error> {
         let room =
             self.port.as_ref().map_or(Ok(()), |port| port.check_room(self.unwritten.len() as u64));
         room.and_then(|()| self.file.write_all(&self.unwritten))
-            .map_err(|source| Error::io("write", self.file.path(), source))?;
+            .map_err(|source| cortado_sdk::Error::io("write", self.file.path(), source))?;
         self.unwritten.clear();
         Ok(())
     }
@@ -236,7 +236,7 @@ impl RowsWriter {
     ///
     /// # Errors
     /// If the disk has no room.
-    pub fn finish(mut self) -> Result<Rows, Error> {
+    pub fn finish(mut self) -> Result<Rows, cortado_sdk::Error> {
         self.flush()?;
         let columns = (0..self.width).map(|at| (format!("#{}", at + 1), Type::Text)).collect();
         Ok(Rows {

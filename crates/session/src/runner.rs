@@ -17,6 +17,7 @@ use cortado_engine::sql::{self, Catalog, Query, SqlState, Work};
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::part::PartId;
 use cortado_protocol::rights::Right;
+use cortado_sdk::Error;
 
 use self::ready::Ready;
 use self::staleness::warn_of_views;
@@ -24,7 +25,7 @@ use crate::planner::{Lookup, Planner};
 use crate::shared::Plans;
 use crate::views::named::NamedStream;
 use crate::work::{PLAN, columns_of, not_planned, prepare_again, unrounded};
-use crate::{Error, Rows, StatementContext, Transaction};
+use crate::{Rows, StatementContext, Transaction};
 
 /// How often a query begins, while snapshots expire or definitions change under it.
 const ATTEMPTS: usize = 6;
@@ -132,7 +133,7 @@ impl Runner {
             }
             if sources.needs_job() {
                 port.caller().may(Right::Submit).map_err(|refusal| {
-                    Error::Forbidden(format!("a query over files or events is a job: {refusal}"))
+                    Error::forbidden(format!("a query over files or events is a job: {refusal}"))
                 })?;
                 port.enter_slow_queue().await?;
             }
@@ -148,7 +149,7 @@ impl Runner {
             }
             txn.remote()?.forget_streams();
         }
-        Err(Error::Unreachable(format!(
+        Err(Error::unreachable(format!(
             "the query has begun {ATTEMPTS} times, and each time its stream's coordinator or definition has changed \
              before all rows were read. It is safe to try again"
         )))

@@ -5,8 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use cortado_engine::sql::{self, Insert, NewTable, SqlError, SqlState, Statement};
-
-use crate::Error;
+use cortado_sdk::Error;
 
 /// Statements whose syntax is checked, and the text that errors quote.
 #[derive(Clone, Debug, Default)]
@@ -45,7 +44,7 @@ impl Script {
         let name = name.display().to_string();
         match String::from_utf8(bytes) {
             Ok(text) => Self::named(text.trim_start_matches('\u{feff}'), Some(name)),
-            Err(_) => Err(Error::BadInput(format!("{name} is not UTF-8; save it as UTF-8"))),
+            Err(_) => Err(Error::bad_input(format!("{name} is not UTF-8; save it as UTF-8"))),
         }
     }
 

@@ -13,7 +13,7 @@ use cortado_engine::sql::{
     Assigned, Discarded, Lifetime, Parameter, SqlState, Statement, Variables,
 };
 use cortado_protocol::job::JobStatus;
-use cortado_sdk::Reply;
+use cortado_sdk::{Error, Reply};
 
 use self::block::Block;
 use crate::context::{Environment, StatementContext};
@@ -24,7 +24,7 @@ use crate::remote::Remote;
 use crate::shared::{Shared, running};
 use crate::statements::execute;
 use crate::statements::queries::BEGINS_AGAIN;
-use crate::{Answer, Error, Planner, Port, Runner, Script, Transaction};
+use crate::{Answer, Planner, Port, Runner, Script, Transaction};
 
 /// Runs statements, each in a transaction of its own unless it follows `BEGIN`.
 pub struct Session {
@@ -159,7 +159,7 @@ impl Session {
     ) -> Result<Answer, Error> {
         if self.env.options.detach && self.txn.port().is_none() {
             let message = "--detach needs a cluster: name its profile with --cluster";
-            return Err(Error::BadInput(message.to_owned()));
+            return Err(Error::bad_input(message.to_owned()));
         }
         self.runner.planner().drop_downloads();
         // Nobody is left to begin a detached job again.

@@ -16,6 +16,7 @@ use cortado_engine::sql::StoredTable;
 use cortado_protocol::JobId;
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::view::{Snapshot, ViewId};
+use cortado_sdk::Error;
 
 pub use self::blocks::BlockCache;
 pub use self::listing::{Listed, Listing};
@@ -23,11 +24,11 @@ pub(crate) use self::plans::Plans;
 pub use self::rounds::Rounds;
 use self::running::Running;
 use self::weighed::Weighed;
+use crate::Script;
 use crate::lock::lock;
 use crate::system::{Known, Shapes};
 use crate::terms::Terms;
 use crate::views::cache::ViewCache;
-use crate::{Error, Script};
 
 /// How long a statement waits for a round of others before it asks by itself.
 const ROUND_TIME: Duration = Duration::from_millis(100);

@@ -7,13 +7,13 @@
 
 use std::ops::Range;
 
-use cortado_engine::sql::{AtSnapshot, NamedQuery, SqlState, StoredColumn, nearest};
+use cortado_engine::sql::{AtSnapshot, Diagnostic, NamedQuery, SqlState, StoredColumn, nearest};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Content, Object, ObjectKind};
 use cortado_protocol::part::Part;
+use cortado_sdk::Error;
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
 use crate::kind::Kind;
 use crate::tables::Table;
 
@@ -58,7 +58,7 @@ pub(crate) struct Member {
     /// What its rows lacked.
     pub(crate) warnings: Vec<String>,
     /// Why its rows could not be computed.
-    pub(crate) failure: Option<String>,
+    pub(crate) failure: Option<Diagnostic>,
     /// Of a stream or its view: it changes when the stream deletes or retires anything.
     pub(crate) removals: u64,
 }

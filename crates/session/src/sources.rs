@@ -11,8 +11,8 @@ use cortado_engine::view::Having;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::NameId;
 use cortado_protocol::view::{KeyRange, PageRequest, Snapshot};
+use cortado_sdk::Error;
 
-use crate::Error;
 use crate::listener::{Event, Listener};
 use crate::port::Port;
 use crate::shared::Shared;

@@ -8,14 +8,14 @@ use std::sync::{Arc, Mutex};
 use cortado_engine::Type;
 use cortado_engine::sql::FileTable;
 use cortado_protocol::limits::RECORD_BYTES;
-use cortado_sdk::blocking;
+use cortado_sdk::{Error, blocking};
 use tempfile::TempDir;
 
 use crate::json::JsonRows;
 use crate::lock::lock;
 use crate::port::Port;
 use crate::rows::Rows;
-use crate::{Error, temporary};
+use crate::temporary;
 
 /// A temporary folder with the files of a job. It vanishes with its last clone.
 #[derive(Clone, Debug)]
@@ -94,7 +94,7 @@ fn measure(rows: &Rows) -> Result<u64, Error> {
         (longest, all) = (longest.max(bytes), all + bytes as u64);
     })?;
     if longest > RECORD_BYTES {
-        return Err(Error::Ended(format!(
+        return Err(Error::ended(format!(
             "a row of the query has about {longest} bytes, and a table's rows have at most {RECORD_BYTES}; \
              nothing was stored"
         )));

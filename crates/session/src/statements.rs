@@ -15,6 +15,7 @@ mod views;
 
 use cortado_engine::sql::{SqlState, Statement};
 use cortado_protocol::catalog::ObjectKind;
+use cortado_sdk::Error;
 
 use self::indexes::{analyze, create_index, drop_index};
 use self::plain_views::{create_plain_view, drop_objects};
@@ -34,7 +35,7 @@ use self::views::alter::{alter_view, forget_rows};
 use self::views::successors::changed_view;
 use self::views::{create_view, drop_view, show_views};
 use crate::names::make_room;
-use crate::{Answer, Error, Runner, StatementContext, Transaction};
+use crate::{Answer, Runner, StatementContext, Transaction};
 
 /// Runs a statement in the present transaction.
 pub(crate) async fn execute(

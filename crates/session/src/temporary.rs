@@ -1,11 +1,11 @@
 //! The temporary files that hold rows.
 
+use cortado_sdk::Error;
+
 use std::io;
 use std::path::Path;
 
 use tempfile::{NamedTempFile, TempDir};
-
-use crate::Error;
 
 const PREFIX: &str = "cortado-";
 

@@ -21,6 +21,7 @@ use cortado_protocol::job::JobStatus;
 use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::view::Snapshot;
 use cortado_protocol::{JobId, Rules};
+use cortado_sdk::Error;
 use cortado_sdk::publisher::Withdrawal;
 
 use crate::remote::Remote;
@@ -29,7 +30,7 @@ use crate::streams::port::StreamPort;
 use crate::tables::{CatalogTransaction, Table, TemporaryTables, definition_of};
 use crate::views::directory::Directory;
 use crate::views::named::NamedStream;
-use crate::{Error, Listener, Port, Shared, local, terms};
+use crate::{Listener, Port, Shared, local, terms};
 
 /// The time before a statement looks again whether the catalog has a leader.
 const LEADER_PAUSE: Duration = Duration::from_millis(100);
@@ -124,9 +125,9 @@ impl Transaction {
 
     /// The cluster, for a statement about streams.
     pub(crate) fn remote(&mut self) -> Result<&mut Remote, Error> {
-        self.cluster().ok_or_else(|| Error::BadInput(
+        self.cluster().ok_or_else(|| Error::bad_input(
             "streams and their views need a cluster: start one with `cortado local up --dir DIR`, and name it \
-             with --cluster DIR".to_owned()))
+             with --cluster DIR"))
     }
 
     /// The way to the cluster, and its streams.
@@ -210,7 +211,7 @@ impl Transaction {
         }
         tokio::time::sleep(LEADER_PAUSE).await;
         let message = "the catalog has no leader, so nothing was stored; see `cortado nodes`. It is safe to try again";
-        Err(Error::Unreachable(SqlState::SERIALIZATION.tag(message)))
+        Err(Error::Unreachable(SqlState::SERIALIZATION.with(message)))
     }
 
     /// An id for a new object, or for new parts.

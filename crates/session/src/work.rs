@@ -2,8 +2,9 @@
 
 use cortado_engine::Type;
 use cortado_engine::sql::{self, Catalog, Prepared, Query, RESULT_FILE, Target, Unprepared, Work};
+use cortado_sdk::Error;
 
-use crate::{Error, StatementContext};
+use crate::StatementContext;
 
 /// The name of a query's plan in lists of jobs.
 pub(crate) const PLAN: &str = "sql";
@@ -26,7 +27,7 @@ pub(crate) fn columns_of(prepared: &Prepared) -> Vec<(String, Type)> {
 
 /// Only a load can be without a plan, and not one from a single file.
 pub(crate) fn not_planned() -> Error {
-    Error::Incomplete(Unprepared::Indirect.to_string())
+    Error::incomplete(Unprepared::Indirect.to_string())
 }
 
 pub(crate) fn prepare_again(
@@ -37,6 +38,6 @@ pub(crate) fn prepare_again(
 ) -> Result<Prepared, Error> {
     sql::prepare(name, work, catalog).map_err(|unprepared| match unprepared {
         Unprepared::Wrong(error) => cx.script.mistake(&error),
-        other => Error::Incomplete(other.to_string()),
+        other => Error::incomplete(other.to_string()),
     })
 }

@@ -4,9 +4,6 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// What stands before the code at the end of a message.
-const TAG: &str = " (SQLSTATE ";
-
 /// A SQLSTATE. The five characters mean what they mean in PostgreSQL.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SqlState([u8; 5]);
@@ -80,14 +77,7 @@ impl SqlState {
         self.0.starts_with(b"22")
     }
 
-    /// A message that ends with this code. A failed job keeps only its message.
-    pub fn tag(self, message: impl fmt::Display) -> String {
-        format!("{message}{TAG}{self})")
-    }
-
-    /// The code that [`SqlState::tag`] gave a message.
-    pub fn of_message(message: &str) -> Option<Self> {
-        let (_, code) = message.strip_suffix(')')?.rsplit_once(TAG)?;
+    pub(crate) fn parse(code: &str) -> Option<Self> {
         code.as_bytes().try_into().ok().map(Self)
     }
 }

@@ -2,6 +2,7 @@
 //! values whose length follows from their type. Readers check every length and count.
 
 use crate::column_type::ColumnType;
+use crate::diagnostic::Diagnostic;
 use crate::sql_state::SqlState;
 
 /// Why bytes of a ledger or of another node can't be used. Nothing was counted from them. The
@@ -18,15 +19,20 @@ pub enum DeltaError {
     #[error("number {0} was added twice")]
     Twice(u64),
     /// The result of an aggregate has too many digits.
-    #[error(
-        "a sum or average has more than 38 digits (76 for a numeric), or a result is beyond the range of float64: group by \
-         more columns, or let the column have fewer fractional digits{}",
-        SqlState::OUT_OF_RANGE.tag("")
-    )]
+    #[error("{}", too_large())]
     TooLarge,
-    /// Not used: `FinalError::Query` shows the group.
+    /// Not used: `FinalError::Rows` shows the group.
     #[error("'having' of query {0} can't be computed for a group")]
     Having(usize),
+}
+
+/// What [`DeltaError::TooLarge`] says.
+#[must_use]
+pub fn too_large() -> Diagnostic {
+    SqlState::OUT_OF_RANGE.with(
+        "a sum or average has more than 38 digits (76 for a numeric), or a result is beyond the range of float64: group by \
+         more columns, or let the column have fewer fractional digits",
+    )
 }
 
 /// The bits of eight bytes of a varint that say that another byte follows.

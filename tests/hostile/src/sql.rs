@@ -131,7 +131,7 @@ fn run(plan: &Plan) {
     }
     if plan.target().is_none() {
         let result = compute_all(&Stages::new(plan, 1), &scan, &Space::unlimited());
-        assert!(matches!(result, Ok(_) | Err(FinalError::Query(_))), "{result:?}");
+        assert!(matches!(result, Ok(_) | Err(FinalError::Rows(_))), "{result:?}");
     }
 }
 

@@ -272,7 +272,7 @@ fn create(
         Some(_) => {
             return Err(ClientError::new(
                 ErrorKind::Conflict,
-                SqlState::DUPLICATE_TABLE.tag(format!("the view '{}' exists", spec.name)),
+                SqlState::DUPLICATE_TABLE.with(format!("the view '{}' exists", spec.name)),
             )
             .into());
         }

@@ -24,9 +24,9 @@ pub(crate) enum Lack {
 
 /// Why a query fails that needs a deleted part. Its session begins again.
 pub(crate) fn outrun(table: &str) -> String {
-    SqlState::SERIALIZATION.tag(format!(
+    SqlState::SERIALIZATION.with(format!(
         "the table '{table}' was dropped, or a part of it was deleted, before the query had read it"
-    ))
+    )).into()
 }
 
 /// Some entries of the job log.

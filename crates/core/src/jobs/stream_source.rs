@@ -74,7 +74,7 @@ impl<'p> StreamBatches<'p> {
             let message = format!(
                 "events of the stream '{name}' were compacted or retired before the query had read them: run it again"
             );
-            return Some(Lack::Lost(SqlState::SERIALIZATION.tag(message)));
+            return Some(Lack::Lost(SqlState::SERIALIZATION.with(message).into()));
         }
         let batches = cut.batches().cloned().map(|(edge, coverage)| EdgeCoverage {
             edge,

@@ -78,7 +78,7 @@ impl Reassembly {
         let lacking = || {
             ClientError::new(
                 ErrorKind::Conflict,
-                SqlState::SERIALIZATION.tag("the node lacks the beginning of an entry"),
+                SqlState::SERIALIZATION.with("the node lacks the beginning of an entry"),
             )
         };
         if !fragment.append_to(&mut begun).ok_or_else(lacking)? {

@@ -136,12 +136,12 @@ fn not_found(facts: &Facts, EntryKey { job, edge, number }: EntryKey) -> ClientR
     if facts.retention.floors(job).is_some_and(|floors| may_be_over || floors.is_gone(edge, number))
     {
         let message = "a stream was compacted before the backup had read it";
-        return ClientResponse::error(ErrorKind::Conflict, SqlState::SERIALIZATION.tag(message));
+        return ClientResponse::error(ErrorKind::Conflict, SqlState::SERIALIZATION.with(message));
     }
 
     if facts.is_garbage(job) {
         let message = "a part of a table was deleted before the statement had read it";
-        return ClientResponse::error(ErrorKind::Conflict, SqlState::SERIALIZATION.tag(message));
+        return ClientResponse::error(ErrorKind::Conflict, SqlState::SERIALIZATION.with(message));
     }
     let what = if job.is_part() { "blocks of the part" } else { "entries of the stream" };
     let message = format!("no live node has all {what} {job}; start the nodes that are down");

@@ -88,7 +88,10 @@ pub(crate) fn refusal(state: &State, change: &Change) -> Option<ClientError> {
 pub(crate) fn error_of(conflict: &Conflict) -> ClientError {
     let kind = match conflict {
         Conflict::Exists(_) => {
-            return ClientError::new(ErrorKind::Conflict, SqlState::DUPLICATE_TABLE.tag(conflict));
+            return ClientError::new(
+                ErrorKind::Conflict,
+                SqlState::DUPLICATE_TABLE.with(conflict.to_string()),
+            );
         }
         Conflict::Taken(_)
         | Conflict::OtherPlan(_)

@@ -9,7 +9,7 @@ use cortado_formats::schema::{ColumnSchema, Format, Layout, TableSchema};
 use cortado_logical::StoredColumn;
 use cortado_protocol::job::BatchHeader;
 use cortado_types::decimal::{self, MAX_DIGITS};
-use cortado_types::{SqlState, Type, float, instant, unit};
+use cortado_types::{Diagnostic, SqlState, Type, float, instant, unit};
 use serde::{Deserialize, Serialize};
 
 use super::rows::{count_lines, rejected_row};
@@ -71,7 +71,7 @@ impl Failure {
         table: &TableSchema,
         file: &str,
         target: &[StoredColumn],
-    ) -> String {
+    ) -> Diagnostic {
         let code = match self.problem {
             Problem::Fault { code, column } => {
                 if let Some(column) = column.and_then(|column| target.get(column))
@@ -80,7 +80,7 @@ impl Failure {
                     let (name, ty, row) =
                         (plain(&column.name), column.type_name(), self.row(table));
                     let place = self.place(table, file);
-                    return code.tag(format!("{place}: the row {row} gives no {ty} for the column '{name}'; nothing was stored"));
+                    return code.with(format!("{place}: the row {row} gives no {ty} for the column '{name}'; nothing was stored"));
                 }
                 code
             }
@@ -98,14 +98,14 @@ impl Failure {
             Problem::Value { .. } => SqlState::INVALID_TEXT,
             Problem::Fields { .. } | Problem::Unclosed | Problem::AfterQuote => {
                 let place = self.place(table, file);
-                return SqlState::WRONG_GUESS.tag(format!(
+                return SqlState::WRONG_GUESS.with(format!(
                     "{place}: the row is quoted in another way than the sample; say how with \
                      --read quote=… or --read escape=…"
                 ));
             }
             _ => SqlState::INVALID_ARGUMENT,
         };
-        code.tag(self.sentence(table, file))
+        code.with(self.sentence(table, file))
     }
 
     fn place(&self, table: &TableSchema, file: &str) -> String {

@@ -14,7 +14,6 @@ use cortado_exec::operators::join::Prober;
 use cortado_exec::operators::project::{project, values};
 use cortado_exec::spill::Space;
 use cortado_logical::Side;
-use cortado_types::SqlState;
 
 use super::definition::Definition;
 use super::rules::{FAN_OUT, TABLE_ROWS};
@@ -67,7 +66,7 @@ impl<'v> Attempt<'v> {
 
     pub(super) fn fail(&mut self, event: usize, why: impl FnOnce() -> String) {
         self.failed[event] = true;
-        self.error.get_or_insert_with(|| without_code(why()));
+        self.error.get_or_insert_with(why);
     }
 
     /// The rows whose events have not failed.
@@ -143,8 +142,9 @@ impl<'v> Attempt<'v> {
                     }
                 }
                 Ok(None) => open.extend(self.narrow(does, chunk, before, &too_many_matches())),
-                Err(FinalError::Query(why)) if self.computed <= COMPUTED_BYTES => {
-                    open.extend(self.narrow(does, chunk, before, &why))
+                Err(FinalError::Rows(why)) if self.computed <= COMPUTED_BYTES => {
+                    // The reason is part of a fold's bytes, which the rules fix: it has no code.
+                    open.extend(self.narrow(does, chunk, before, &why.message))
                 }
                 Err(error) => return Err(error),
             }
@@ -231,17 +231,11 @@ fn too_many_matches() -> String {
 }
 
 pub(super) fn too_many_rows() -> FinalError {
-    FinalError::Query("the view's tables make too many rows; name the stream first, and join each table by its key".to_owned())
+    FinalError::Rows("the view's tables make too many rows; name the stream first, and join each table by its key".into())
 }
 
 pub(super) fn too_long() -> FinalError {
-    FinalError::Query(
-        "the texts that the view computes are too long; shorten them with left(x, n)".to_owned(),
+    FinalError::Rows(
+        "the texts that the view computes are too long; shorten them with left(x, n)".into(),
     )
-}
-
-/// The reason for a failed event is part of a fold's bytes, which the rules fix.
-fn without_code(mut why: String) -> String {
-    why.truncate(why.len() - SqlState::of_message(&why).map_or(0, |code| code.tag("").len()));
-    why
 }

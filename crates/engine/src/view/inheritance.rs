@@ -242,7 +242,7 @@ impl View {
         meanings: &Meanings,
     ) -> Result<Vec<EarlierValue>, FinalError> {
         let row = match self.chunks(&[(key, state)], &|_| true) {
-            Err(FinalError::Query(_)) => None,
+            Err(FinalError::Rows(_)) => None,
             chunks => chunks?.into_iter().find(|chunk| chunk.rows > 0),
         };
         let vectors = row.iter().flat_map(|row| &row.vectors);

@@ -110,10 +110,10 @@ impl Writer<'_> {
             .shown(groups)
             .and_then(|shown| Ok((self.view.chunks(&shown, &|_| true)?, shown)));
         let (chunks, groups) = match (finished, groups) {
-            (Err(FinalError::Query(why)), [(key, _)]) => {
-                return self.only_keys(key, &format!(",\"error\":{}", json!(why)));
+            (Err(FinalError::Rows(why)), [(key, _)]) => {
+                return self.only_keys(key, &format!(",\"error\":{}", json!(why.to_string())));
             }
-            (Err(FinalError::Query(_)), _) => {
+            (Err(FinalError::Rows(_)), _) => {
                 return groups.chunks(1).try_for_each(|group| self.rows(group));
             }
             (finished, _) => finished?,

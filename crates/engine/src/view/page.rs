@@ -7,7 +7,7 @@ use cortado_exec::spill::Block;
 use cortado_exec::stored;
 use cortado_protocol::frame;
 use cortado_types::wire::DeltaError;
-use cortado_types::{Field, Tally};
+use cortado_types::{Diagnostic, Field, Tally};
 use serde::{Deserialize, Serialize};
 
 /// A block of a copy ends once it has so many bytes.
@@ -37,7 +37,7 @@ impl Encoded {
 pub(super) enum Page {
     Rows(Vec<Encoded>),
     /// An empty page of a view without keys: its row if all pages are empty, or why that row can't be computed.
-    Otherwise(Result<Vec<Encoded>, String>),
+    Otherwise(Result<Vec<Encoded>, Diagnostic>),
 }
 
 /// Visits the rows of all pages of a view with these columns.
@@ -105,7 +105,7 @@ pub(super) fn block_of(
 ) -> Result<(Tally, Bytes), FinalError> {
     let vectors =
         chunk.vectors.iter().zip(columns).map(|(vector, of)| Some((Vector::clone(vector), of.ty)));
-    let too_wide = || FinalError::Query("a row is too wide for the nodes".to_owned());
+    let too_wide = || FinalError::Rows("a row is too wide for the nodes".into());
     let (tally, block) = stored::pack(chunk.rows, vectors).ok_or_else(too_wide)?;
     Ok((tally, stored::owned_by(block, owner)))
 }
@@ -127,5 +127,5 @@ fn for_each_chunk(
             }
         }
     }
-    if is_empty { emit(otherwise.map_err(FinalError::Query)?) } else { Ok(()) }
+    if is_empty { emit(otherwise.map_err(FinalError::Rows)?) } else { Ok(()) }
 }

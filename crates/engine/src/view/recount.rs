@@ -35,7 +35,7 @@ impl View {
             .collect();
         let work = Work::Reports(vec![("view.csv".to_owned(), Query::new(self.query()))]);
         let prepared = prepare("view", &work, &Catalog { views, ..Catalog::default() });
-        let plan = prepared.map_err(|error| FinalError::Query(error.to_string()))?.plan;
+        let plan = prepared.map_err(|error| FinalError::Rows(error.to_string().into()))?.plan;
         let given = Given { view: self, tables: plan.views(), events };
         compute_all(&Stages::new(&plan, 1), &given, space)?.reports.pop().ok_or(FinalError::Damaged)
     }

@@ -6,8 +6,8 @@ use cortado_exec::error::FinalError;
 use cortado_exec::operators::filter::passing;
 use cortado_exec::operators::project::project_some;
 use cortado_protocol::{frame, wide_hash};
-use cortado_types::ColumnType;
-use cortado_types::wire::{Cell, DeltaError, Reader};
+use cortado_types::wire::{Cell, DeltaError, Reader, too_large};
+use cortado_types::{ColumnType, Diagnostic};
 
 use super::compiled::View;
 use super::inherited::Inherited;
@@ -35,7 +35,7 @@ impl View {
     /// state has no row.
     ///
     /// # Errors
-    /// [`FinalError::Query`] if an expression over the aggregates fails; others if the bytes are not of this view.
+    /// [`FinalError::Rows`] if an expression over the aggregates fails; others if the bytes are not of this view.
     pub fn page(&self, groups: &[(&[u8], &[u8])]) -> Result<Bytes, FinalError> {
         self.page_with(groups, Having::Applies, &|_| true)
     }
@@ -57,8 +57,7 @@ impl View {
         let (mut key, mut nothing) = (Vec::new(), Vec::new());
         key::put_window(&mut key, None);
         self.merger().take(&mut nothing);
-        let row =
-            self.encoded(&[(&key, &nothing)], having, wanted).map_err(|error| error.to_string());
+        let row = self.encoded(&[(&key, &nothing)], having, wanted).map_err(Diagnostic::from);
         Ok(frame::to_postcard(&Page::Otherwise(row)))
     }
 
@@ -170,7 +169,7 @@ impl View {
                 rows.emit_rest(&mut |chunk| visit(chunk, &nothing))?;
             }
             rows.push_encoded(&types, &mut Reader(&row)).map_err(|error| match error {
-                DeltaError::TooLarge => FinalError::Query(error.to_string()),
+                DeltaError::TooLarge => FinalError::Rows(too_large()),
                 other => other.into(),
             })?;
             if inherited != nothing || rows.is_full() {

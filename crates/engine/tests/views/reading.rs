@@ -29,7 +29,7 @@ fn published_rows_are_exact_and_tell_their_keys_apart() {
             ),
         ]
     );
-    assert!(matches!(bench.query("FROM v"), Err(FinalError::Query(_))));
+    assert!(matches!(bench.query("FROM v"), Err(FinalError::Rows(_))));
     assert_eq!(bench.query("SELECT n FROM v WHERE subject = '\\N'").unwrap().0, "n\n3\n");
 }
 

@@ -65,7 +65,7 @@ impl Lists {
 
     pub(super) fn check(&self, group: usize) -> Result<(), FinalError> {
         self.groups[group].as_ref().map(drop).ok_or_else(|| {
-            FinalError::Query(SqlState::LIMIT.tag(format!(
+            FinalError::Rows(SqlState::LIMIT.with(format!(
                 "array_agg, string_agg or a JSON aggregate has more than {} of values and sort keys in one \
                  group; group by more columns, or leave rows out with FILTER",
                 mebi(LIST_BYTES)

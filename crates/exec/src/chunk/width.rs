@@ -34,7 +34,7 @@ pub(crate) fn check_encoded(what: &str, bytes: &[u8]) -> Result<(), FinalError> 
 
 #[cold]
 pub fn too_wide(what: &str) -> FinalError {
-    FinalError::Query(SqlState::LIMIT.tag(format!(
+    FinalError::Rows(SqlState::LIMIT.with(format!(
         "a {what} is too long: its texts have a limit of {}; use fewer columns, or shorten them with left(x, n)",
         mebi(ROW_BYTES)
     )))

@@ -93,7 +93,7 @@ fn numerics<'c>(start: &[u8], end: &'c [u8], step: &[u8]) -> Result<Members<'c>,
     Ok(Box::new(std::iter::from_fn(move || {
         let Some(value) = next else {
             let message = "a number of generate_series has too many digits; round its arguments";
-            return Some(Err(FinalError::Query(SqlState::OUT_OF_RANGE.tag(message))));
+            return Some(Err(FinalError::Rows(SqlState::OUT_OF_RANGE.with(message))));
         };
         let mut bytes = Vec::new();
         value.encode(&mut bytes);
@@ -105,7 +105,7 @@ fn numerics<'c>(start: &[u8], end: &'c [u8], step: &[u8]) -> Result<Members<'c>,
 fn direction(step: i128) -> Result<std::cmp::Ordering, FinalError> {
     if step == 0 {
         let message = "the step of generate_series can't be zero";
-        return Err(FinalError::Query(SqlState::INVALID_ARGUMENT.tag(message)));
+        return Err(FinalError::Rows(SqlState::INVALID_ARGUMENT.with(message)));
     }
     Ok(step.cmp(&0))
 }

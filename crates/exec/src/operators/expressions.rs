@@ -146,10 +146,10 @@ impl Expressions {
                     let has_parts = self.program.nodes.iter().any(|node| node.ty.ty.is_compound());
                     let parts = format!(". Arrays, JSON and series of times may have {PARTS} items");
                     let parts = if has_parts { &*parts } else { "" };
-                    return Err(FinalError::Query(format!(
+                    return Err(FinalError::Rows(format!(
                         "the texts that the query makes of one row are too long{row}; the limit is {}: use fewer \
                          columns, or shorten them with left(x, n){parts}", mebi(self.text_bytes)
-                    )));
+                    ).into()));
                 }
                 rows => self.in_parts((start, &chunk), rows.div_ceil(2), visit)?,
             }
@@ -195,7 +195,7 @@ impl Expressions {
         };
         let code = of.evaluation.fault(node, row);
         let row = self.example(of.chunk, row, self.program.columns_below([node]));
-        Err(FinalError::Query(code.tag(format!(
+        Err(FinalError::Rows(code.with(format!(
             "{} can't be computed{row}: it divides by zero, converts what can't be converted, or makes a value that is \
              too large; let 'where', 'case', 'nullif' or 'try_cast' leave such rows out",
             self.shown(node)))))

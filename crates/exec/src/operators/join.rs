@@ -142,7 +142,7 @@ impl HashJoin {
         if self.kind == JoinKind::Single
             && let Some(row) = matches.iter().position(|matches| *matches > 1)
         {
-            return Err(FinalError::Query(SqlState::CARDINALITY.tag(format!(
+            return Err(FinalError::Rows(SqlState::CARDINALITY.with(format!(
                 "a subquery that stands for one value has several rows{}: aggregate them, or give it a limit of 1",
                 example(fields.iter().zip(&chunk.vectors), row)
             ))));

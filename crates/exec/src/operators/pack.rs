@@ -216,5 +216,5 @@ impl Packer<'_> {
 }
 
 fn refusal(code: SqlState, why: &str) -> FinalError {
-    FinalError::Query(code.tag(format!("{why}; nothing was stored")))
+    FinalError::Rows(code.with(format!("{why}; nothing was stored")))
 }

@@ -74,7 +74,7 @@ impl Rounds {
     }
 
     fn endless(&self, limit: &str) -> FinalError {
-        FinalError::Query(SqlState::LIMIT.tag(format!(
+        FinalError::Rows(SqlState::LIMIT.with(format!(
             "the recursive query '{}' has not ended within its limit of {limit}; end it with a condition in its own \
              WHERE, or with UNION instead of UNION ALL if its rows repeat",
             self.name

@@ -65,8 +65,8 @@ impl Problem {
             Self::AfterQuote => {
                 r#"text follows a closing quote (if nothing quotes fields, say quote = ""; if \" is a quote, say escape = '\')"#.to_owned()
             }
-            Self::Fault { code, .. } => code.tag("a value can't be computed"),
-Self::Header => "the header again".to_owned(),
+            Self::Fault { code, .. } => code.with("a value can't be computed").into(),
+            Self::Header => "the header again".to_owned(),
             Self::NoValues => "delimiters only".to_owned(),
             Self::Unclosed => "a quote is never closed".to_owned(),
             Self::TooLong => format!("longer than {RECORD_BYTES} bytes"),

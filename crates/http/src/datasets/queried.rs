@@ -11,7 +11,8 @@ use cortado_engine::sql::Prepared;
 use cortado_protocol::JobId;
 use cortado_protocol::job::TableFiles;
 use cortado_protocol::rights::{Caller, Right};
-use cortado_session::{Error, Finder, Reply};
+use cortado_sdk::Error;
+use cortado_session::{Finder, Reply};
 use serde::de::DeserializeOwned;
 
 use super::folder::{self, Dataset};
@@ -63,14 +64,14 @@ impl Queried {
     fn dataset(&self, name: &str, advice: &str) -> Result<Dataset, Error> {
         self.caller.may(Right::Submit)?;
         let dataset = Dataset::new(&self.datasets.root, &self.caller.name, name);
-        let dataset = dataset.map_err(|refused| Error::BadInput(refused.into_message()))?;
+        let dataset = dataset.map_err(|refused| Error::bad_input(refused.into_message()))?;
         if !dataset.exists() {
-            return Err(Error::NotFound(format!(
+            return Err(Error::not_found(format!(
                 "you have no dataset '{name}' on this node{advice}"
             )));
         }
         match dataset.incomplete().map_err(|source| Error::io("read", &dataset.path, source))? {
-            Some(message) => Err(Error::Conflict(message)),
+            Some(message) => Err(Error::conflict(message)),
             None => Ok(dataset),
         }
     }
@@ -78,8 +79,8 @@ impl Queried {
     fn find<T: DeserializeOwned>(&self, question: Question) -> Reply<'_, T> {
         Box::pin(async {
             self.datasets.reads.find(question).await.map_err(|error| match error {
-                FindError::NoThread(error) => Error::Unreachable(error.to_string()),
-                FindError::BadFiles(why) => Error::BadInput(why),
+                FindError::NoThread(error) => Error::unreachable(error.to_string()),
+                FindError::BadFiles(why) => Error::bad_input(why),
             })
         })
     }
@@ -91,7 +92,7 @@ impl Finder for Queried {
         for written in patterns {
             let pattern = written.trim_start_matches("./");
             if pattern.starts_with('/') || pattern.split('/').any(|part| part.starts_with('.')) {
-                return Err(Error::BadInput(format!(
+                return Err(Error::bad_input(format!(
                     "'{written}' is no path in a dataset: over HTTP, statements read only the files that you have \
                      sent with PUT /api/v1/datasets/NAME/PATH"
                 )));

@@ -115,12 +115,12 @@ impl Source for Sending {
         Box::pin(async move {
             let (folder, spec) = (self.folder.clone(), Box::new(JobSpec::clone(spec)));
             let told = self.reads.read(Question::Batches { folder, spec, rules, tables }).await;
-            let told = told.map_err(|error| Error::BadInput(error.to_string()))?;
+            let told = told.map_err(|error| Error::bad_input(error.to_string()))?;
             let reads = told.filter_map(|(message, payload)| {
                 ready(match message {
                     Told::Batch(header) => Some(Read::Batch(Batch { header, payload, lines: 0 })),
                     Told::End { table, batches } => Some(Read::End { table, batches }),
-                    Told::Failed(why) => Some(Read::Failed(Error::BadInput(why))),
+                    Told::Failed(why) => Some(Read::Failed(Error::bad_input(why))),
                     Told::All | Told::Found => None,
                 })
             });

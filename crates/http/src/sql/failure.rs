@@ -4,9 +4,10 @@ use std::io::ErrorKind;
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use cortado_session::Error;
 use serde::Serialize;
 use utoipa::ToSchema;
+
+use cortado_sdk::Error;
 
 use crate::answer::{Refused, refusal};
 

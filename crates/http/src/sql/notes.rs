@@ -2,7 +2,8 @@
 
 use std::sync::Mutex;
 
-use cortado_session::{Error, Event, Listener, Observer, Progress, check_accepted};
+use cortado_sdk::Error;
+use cortado_session::{Event, Listener, Observer, Progress, check_accepted};
 
 use super::outcome::{Remarks, SqlCut};
 use crate::lock::lock;

@@ -6,7 +6,8 @@ use std::path::Path;
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use axum::http::{HeaderMap, HeaderValue};
 use cortado_engine::Type;
-use cortado_session::{Answer, Error, JsonRows, Rows, Stage, type_name};
+use cortado_sdk::Error;
+use cortado_session::{Answer, JsonRows, Rows, Stage, type_name};
 use serde::Serialize;
 use utoipa::ToSchema;
 

@@ -11,10 +11,11 @@ use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{BatchHeader, JobSpec, JobStatus};
 use cortado_protocol::rights::Caller;
+use cortado_sdk::Error;
 use cortado_sdk::publisher::Outcome;
 use cortado_sdk::upload::Polling;
 use cortado_session::inside::{Inside, STATUS_WAIT};
-use cortado_session::{Allowance, Error, Observer, Options, Port, Reply, Requests, Session};
+use cortado_session::{Allowance, Observer, Options, Port, Reply, Requests, Session};
 use tempfile::TempDir;
 
 use super::abandoned;
@@ -66,7 +67,7 @@ pub(crate) fn session_of(
 }
 
 pub(crate) fn too_busy(refused: Refused) -> Error {
-    Error::Unreachable(SqlState::TOO_BUSY.tag(refused.into_message()))
+    Error::Unreachable(SqlState::TOO_BUSY.with(refused.into_message()))
 }
 
 impl SessionPort {
@@ -117,7 +118,7 @@ impl Port for SessionPort {
         Box::pin(async move {
             match self.sending(spec.job, root).wait(spec, POLLING).await {
                 Err(Error::NotFound(_)) => {
-                    Err(Error::Ended(format!("job {} has ended without a result", spec.job)))
+                    Err(Error::ended(format!("job {} has ended without a result", spec.job)))
                 }
                 outcome => outcome,
             }

@@ -9,7 +9,8 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use cortado_engine::sql::Statement;
 use cortado_protocol::rights::{Caller, Right};
-use cortado_session::{Answer, Error, Options, Script, Session};
+use cortado_sdk::Error;
+use cortado_session::{Answer, Options, Script, Session};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
@@ -119,7 +120,7 @@ impl Running {
         let began = Instant::now();
         let answer = tokio::select! {
             biased;
-            () = self.respond.closed() => Err(Error::Ended("the caller has gone".to_owned())),
+            () = self.respond.closed() => Err(Error::ended("the caller has gone")),
             answer = session.execute(script, at, notes) => answer,
         };
         if let Err(error) = session.cancel().await {

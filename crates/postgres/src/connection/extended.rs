@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use cortado_engine::Type;
 use cortado_engine::sql::{Description, Parameter, SqlState, Statement, parameters_in};
-use cortado_session::{Error, Script};
+use cortado_sdk::Error;
+use cortado_session::Script;
 use pgwire::messages::data::ParameterDescription;
 use pgwire::messages::extendedquery::{
     Bind, BindComplete, Close, CloseComplete, Describe, Execute, Parse, ParseComplete,

@@ -176,7 +176,7 @@ impl<'a> Driver<'a> {
                 Some(event) = self.events.recv() => self.on_event(event)?,
                 Some(declared) = self.declarations.join_next() => {
                     self.hear();
-                    declared.map_err(|error| Error::Unreachable(error.to_string()))??;
+                    declared.map_err(|error| Error::unreachable(error.to_string()))??;
                 }
                 () = sleep(pause) => {}
             }
@@ -188,7 +188,7 @@ impl<'a> Driver<'a> {
         let status = for_known_job(port, || requests::status(port, job, Duration::ZERO)).await?;
         let numbers = self.batches.values().chain(&self.last).map(|batch| batch.header.number);
         let first = numbers.min().unwrap_or_default();
-        Error::ended(&status).map_or(Ok(Sent::Refused { first }), Err)
+        Error::of_job(&status).map_or(Ok(Sent::Refused { first }), Err)
     }
 
     /// Opens links to all live members that have none.
@@ -365,7 +365,7 @@ impl<'a> Driver<'a> {
         self.phase = match status.state {
             JobState::Done => Phase::Done,
             JobState::Queued { .. } => Phase::Queued,
-            _ => Error::ended(&status).map_or(Ok(Phase::Running), Err)?,
+            _ => Error::of_job(&status).map_or(Ok(Phase::Running), Err)?,
         };
         if self.phase == Phase::Queued {
             (self.tell)(Note::Queued(status));

@@ -87,7 +87,7 @@ impl Selection {
                 Ok(work.only.is_none().then_some(Read::End { table, batches }))
             }
             None if !self.unfinished.is_empty() => {
-                Err(Error::BadInput("the files could not be read to their end".to_owned()))
+                Err(Error::bad_input("the files could not be read to their end"))
             }
             other => Ok(other),
         }

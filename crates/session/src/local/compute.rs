@@ -4,10 +4,11 @@ use std::path::Path;
 use std::sync::{Mutex, mpsc};
 
 use cortado_dataset::{Batch, TableReader};
+use cortado_engine::sql::Diagnostic;
 use cortado_engine::{FinalError, Mapped, Plan, Recompute, map_batch};
 use cortado_protocol::job::{BatchHeader, JobSpec};
+use cortado_sdk::Error;
 
-use crate::Error;
 use crate::lock::lock;
 
 /// A batch that was mapped, and its length in bytes.
@@ -66,5 +67,5 @@ pub(super) fn add_files(
 }
 
 pub(crate) fn failed(error: FinalError) -> Error {
-    Error::Ended(format!("the query failed: {error}"))
+    Error::Ended(Diagnostic::from(error).reworded(|why| format!("the query failed: {why}")))
 }

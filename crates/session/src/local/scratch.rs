@@ -9,9 +9,10 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use cortado_engine::{Block, Scratch, ScratchError, ScratchFile, Spool};
+use cortado_sdk::Error;
 
 use crate::port::Port;
-use crate::{Error, temporary};
+use crate::temporary;
 
 /// A brief job is given up once it has made so many chunks and has taken so long. The time alone may be that of others.
 const BRIEF: (u32, Duration) = (64, Duration::from_millis(50));
@@ -49,7 +50,7 @@ impl TemporaryFiles {
     /// Moves a block to the file of a spool.
     pub(crate) fn evict(&self, spool: &Spool, block: &Block) -> Result<(), Error> {
         self.check_room(block.len()).map_err(temporary::failed(&self.folder))?;
-        spool.evict(self, block).map_err(|error| Error::Ended(error.to_string()))
+        spool.evict(self, block).map_err(|error| Error::ended(error.to_string()))
     }
 
     fn give_up(&self) {
@@ -63,7 +64,7 @@ impl TemporaryFiles {
     /// Fails once the job is given up.
     pub(super) fn check_wanted(&self) -> Result<(), Error> {
         match self.is_given_up() {
-            true => Err(Error::Ended("the query was cancelled".to_owned())),
+            true => Err(Error::ended("the query was cancelled")),
             false => Ok(()),
         }
     }

@@ -9,6 +9,7 @@ use cortado_engine::sql::{
 };
 use cortado_protocol::catalog::{NameId, ObjectKind, Stripes};
 use cortado_protocol::part::{Part, PartKind};
+use cortado_sdk::Error;
 use cortado_stream::{hidden_columns, implied_columns};
 
 use super::pins::{REPLACEMENTS, follow_view, resolve_plain_view};
@@ -18,7 +19,7 @@ use crate::sources::{EVENTS_OF, Sources, StreamSource, view_name};
 use crate::system::Layout;
 use crate::tables::Table;
 use crate::views::named::OpenView;
-use crate::{Error, StatementContext, Transaction, local};
+use crate::{StatementContext, Transaction, local};
 
 impl Planner {
     /// Adds what has a name to the sources. Returns whether there is such a thing.
@@ -195,7 +196,7 @@ pub(crate) async fn add_stream(
     sources.full_names.insert(name.to_owned(), full_name.to_owned());
     sources.catalog.streams.insert(name.to_owned(), table);
     let retention_ms =
-        schema.plan.with_options(&schema.columns).map_err(Error::Incomplete)?.retention_ms();
+        schema.plan.with_options(&schema.columns).map_err(Error::incomplete)?.retention_ms();
     sources.streams.insert(name.to_owned(), StreamSource { stream, schema_set, retention_ms });
     Ok(true)
 }
@@ -234,10 +235,9 @@ async fn add_member(
     let (key, full_name) = (at.to_string(), listed.full_name());
     let member = snapshot.find(&txn.me(), at)?;
     if let Some(why) = &member.failure {
-        return Err(Error::Ended(format!(
-            "the snapshot '{}' lacks the view '{}': {why}",
-            listed.name, member.name
-        )));
+        return Err(Error::Ended(why.clone().reworded(|why| {
+            format!("the snapshot '{}' lacks the view '{}': {why}", listed.name, member.name)
+        })));
     }
     for warning in &member.warnings {
         cx.warn(&format!("at the snapshot '{}', {warning}", listed.name));

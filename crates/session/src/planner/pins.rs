@@ -8,7 +8,9 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{NameId, Object, ObjectKind, Stripes};
 use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_protocol::view::{ViewId, ViewRequest, ViewResponse};
+use cortado_sdk::Error;
 
+use crate::Transaction;
 use crate::plain_view::PlainView;
 use crate::sources::Sources;
 use crate::system::Layout;
@@ -17,7 +19,6 @@ use crate::transaction::attempts::Attempts;
 use crate::views::directory::Directory;
 use crate::views::named::NamedView;
 use crate::views::requests as views;
-use crate::{Error, Transaction};
 
 /// Before the name that a pinned object had, this says that the object is gone. Nothing has such a name.
 const GONE: &str = "#gone ";
@@ -121,7 +122,7 @@ pub(super) async fn follow_view(
         }
         txn.remote()?.forget_streams();
     }
-    Err(Error::Unreachable(format!("the view '{had}' is being replaced. It is safe to try again")))
+    Err(Error::unreachable(format!("the view '{had}' is being replaced. It is safe to try again")))
 }
 
 /// Pins the plain views that follow names, as those of release 0.2.0 do, to what these names mean now. `settled` keeps

@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use cortado_engine::sql::{Context, Description, Query, StoredColumn, quoted};
 use cortado_protocol::rights::Role;
-use cortado_sdk::Reply;
 use cortado_sdk::blocking;
+use cortado_sdk::{Error, Reply};
 
 use super::Planner;
 use crate::sources::Sources;
 use crate::system::{Contents, Inventory, Known, Layout, Packed, Schema, Sheet, contents_of};
 use crate::work::work_of;
-use crate::{Error, Kind, StatementContext, Transaction};
+use crate::{Kind, StatementContext, Transaction};
 
 impl Planner {
     /// Adds a system relation to the sources, under a name.

@@ -9,9 +9,9 @@ use cortado_engine::{Block, Plan, ScratchError, Spool};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::part::{BlockRequest, Part, Piece, Wanted};
 use cortado_protocol::{Coverage, JobId, frame};
+use cortado_sdk::Error;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
-use crate::Error;
 use crate::local;
 use crate::local::scratch::TemporaryFiles;
 use crate::port::Port;
@@ -179,5 +179,5 @@ async fn read(port: &dyn Port, wanted: &[Wanted]) -> Result<Vec<Piece>, Error> {
 }
 
 fn failed(error: ScratchError) -> Error {
-    Error::Ended(error.to_string())
+    Error::ended(error.to_string())
 }

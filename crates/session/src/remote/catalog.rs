@@ -8,9 +8,9 @@ use cortado_engine::sql::SqlState;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{CatalogRequest, Commit, Fate, Lease, Verdict};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_sdk::Error;
 use tokio::task::JoinSet;
 
-use crate::Error;
 use crate::port::Port;
 use crate::shared::{Listed, Shared, round_time};
 use crate::terms;
@@ -139,7 +139,7 @@ impl CatalogClient {
                 Ok(_) => return Err(Error::unexpected()),
                 // A reservation changes no table.
                 Err(Error::Unreachable(why)) if commit.reserves.is_empty() => {
-                    return Err(unknown_outcome(&why));
+                    return Err(unknown_outcome(&why.message));
                 }
                 Err(refused) => return Err(refused),
             };
@@ -162,12 +162,12 @@ impl CatalogClient {
 fn refusal(verdict: Verdict) -> Error {
     match verdict {
         Verdict::Committed | Verdict::Stale => Error::stale(),
-        Verdict::Busy => Error::Conflict(SqlState::LOCKED.tag(
+        Verdict::Busy => Error::Conflict(SqlState::LOCKED.with(
             "a long transaction is changing the table; nothing was stored, so try again later",
         )),
-        Verdict::Forbidden => Error::Forbidden(
-            "the table belongs to another client: this takes the role admin".to_owned(),
-        ),
+        Verdict::Forbidden => {
+            Error::forbidden("the table belongs to another client: this takes the role admin")
+        }
         Verdict::Full => Error::coded(
             SqlState::LIMIT,
             "the catalog is full; drop tables, views or snapshots, or merge the parts of tables with VACUUM",
@@ -177,6 +177,6 @@ fn refusal(verdict: Verdict) -> Error {
 }
 
 pub(crate) fn unknown_outcome(why: &str) -> Error {
-    Error::Unreachable(SqlState::OUTCOME_UNKNOWN.tag(format!(
+    Error::Unreachable(SqlState::OUTCOME_UNKNOWN.with(format!(
         "{why}. The change may have taken effect: look before you run it again, unless it has an idempotency key")))
 }

@@ -7,9 +7,8 @@ use std::sync::Arc;
 
 use cortado_protocol::ContentHasher;
 use cortado_protocol::job::{JobStatus, Manifest};
-use cortado_sdk::Chunks;
+use cortado_sdk::{Chunks, Error};
 
-use crate::Error;
 use crate::csv::CsvWriter;
 use crate::job::{Done, parse_receipt};
 use crate::port::Port;
@@ -22,7 +21,7 @@ pub(super) async fn fetch(
 ) -> Result<Done, Error> {
     let job = status.job;
     let mismatch =
-        || Error::Incomplete(format!("the result of job {job} is not the one of its manifest"));
+        || Error::incomplete(format!("the result of job {job} is not the one of its manifest"));
     let Some(Manifest::Done { files, chunks, hash, .. }) = &status.manifest else {
         return Err(mismatch());
     };

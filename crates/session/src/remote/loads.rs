@@ -7,12 +7,12 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{CatalogRequest, Fate, Object};
 use cortado_protocol::job::{JobSpec, JobState};
 use cortado_protocol::part::PartId;
-use cortado_sdk::requests;
+use cortado_sdk::{Error, requests};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::Remote;
 use crate::job::{Job, loaded};
-use crate::{Error, terms};
+use crate::terms;
 
 /// Descriptions that are fetched at the same time.
 const AT_ONCE: usize = 8;
@@ -44,7 +44,7 @@ impl Remote {
         if !self.catalog.list().await?.objects.values().any(is_same) {
             return Err(Error::stale());
         }
-        Err(Error::Incomplete(format!(
+        Err(Error::incomplete(format!(
             "the table '{}' lacks a load: {why}. If it is lost for good, `cortado delete JOB` takes it out of the \
              table. The first load takes the table along",
             table.name
@@ -74,7 +74,7 @@ impl Remote {
         }
         match self.catalog.fate(job).await? {
             Fate::Overtaken => Err(Error::stale()),
-            Fate::Committed => Err(Error::Ended(format!(
+            Fate::Committed => Err(Error::ended(format!(
                 "the load {job} has stored its rows, and a later statement has deleted its job; do not run it again"
             ))),
             Fate::Open | Fate::GivenUp | Fate::Unknown => Ok(()),
@@ -84,7 +84,9 @@ impl Remote {
     /// If another statement was faster, the statement begins again.
     async fn submit_load(&mut self, job: &Job, id: JobId) -> Result<JobSpec, Error> {
         match self.submit(job, id).await {
-            Err(Error::Conflict(why)) => Err(Error::Conflict(SqlState::SERIALIZATION.tag(why))),
+            Err(Error::Conflict(why)) => {
+                Err(Error::Conflict(SqlState::SERIALIZATION.with(why.message)))
+            }
             submitted => submitted,
         }
     }

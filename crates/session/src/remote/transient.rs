@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use cortado_protocol::JobId;
+use cortado_sdk::Error;
 use cortado_sdk::requests::await_done;
 
 use super::{Remote, fetching};
 use crate::job::{Done, Job};
 use crate::listener::{Event, Listener};
-use crate::{Error, terms};
+use crate::terms;
 
 /// A query that loses its coordinator so often may be what ends those nodes.
 const ATTEMPTS: usize = 5;
@@ -38,7 +39,7 @@ impl Remote {
                 }
             }
         }
-        Err(Error::Unreachable(format!(
+        Err(Error::unreachable(format!(
             "the query has lost its coordinator {ATTEMPTS} times. It is safe to try again"
         )))
     }

@@ -10,7 +10,7 @@ use cortado_engine::view::pack_pages;
 use cortado_engine::{Block, FinalError, Spool, Tally};
 use cortado_protocol::client_key;
 use cortado_protocol::part::{Part, PartKind};
-use cortado_sdk::blocking;
+use cortado_sdk::{Error, blocking};
 
 use super::Runner;
 use super::ready::Ready;
@@ -21,7 +21,7 @@ use crate::staging::{self, Staging};
 use crate::tables::Table;
 use crate::views::pages::Pages;
 use crate::work::{PLAN, columns_of, prepare_again, unrounded};
-use crate::{Error, StatementContext, Transaction, local};
+use crate::{StatementContext, Transaction, local};
 
 /// The name under which the user's files appear beside the rows of views.
 const FILES: &str = "files";

@@ -1,7 +1,9 @@
 //! Runs a job in the cluster, or in this process if there is none.
 
+use cortado_sdk::Error;
+
 use crate::job::{Done, Job, Purpose};
-use crate::{Answer, Error, Event, StatementContext, Transaction, local};
+use crate::{Answer, Event, StatementContext, Transaction, local};
 
 /// Runs a job to its end.
 pub(crate) async fn run_job(

@@ -8,11 +8,12 @@ use cortado_protocol::client::ClientRequest;
 use cortado_protocol::job::{JobSpec, Manifest, ResultFile, TableTotal};
 use cortado_protocol::kept::KeptResult;
 use cortado_protocol::{JobId, Rules, content_hash};
+use cortado_sdk::Error;
 
 use super::{OwnLoad, Runner};
 use crate::job::Done;
 use crate::tables::Table;
-use crate::{Error, Event, StatementContext, Transaction, terms};
+use crate::{Event, StatementContext, Transaction, terms};
 
 impl Runner {
     /// Lets the result and the receipt describe all rows that the statement has offered to its table.

@@ -11,7 +11,7 @@ use cortado_protocol::Edge;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{StreamRequest, StreamResponse};
 use cortado_report::grouped;
-use cortado_sdk::Requests;
+use cortado_sdk::{Error, Requests};
 use cortado_stream::{hidden_columns, misfit_marker, parse_time, time_text};
 
 use super::Runner;
@@ -22,7 +22,7 @@ use crate::rows::type_name;
 use crate::sources::Sources;
 use crate::views::named::NamedStream;
 use crate::work::{PLAN, columns_of, prepare_again, work_of};
-use crate::{Error, StatementContext, Transaction, streams};
+use crate::{StatementContext, Transaction, streams};
 
 impl Runner {
     pub(crate) async fn warn_of_misfits(
@@ -148,7 +148,7 @@ async fn unchecked_columns(
             return Err(Error::unexpected());
         };
         // A column that stays can only get wider.
-        let then = schema.plan.columns_in(&files).map_err(Error::Incomplete)?;
+        let then = schema.plan.columns_in(&files).map_err(Error::incomplete)?;
         unchecked.extend(
             checked.extract_if(.., |column| then.iter().all(|old| old.name() != column.name)),
         );

@@ -15,6 +15,7 @@ use std::time::Duration;
 use cortado_engine::Plan;
 use cortado_engine::sql::{Prepared, Statement};
 use cortado_protocol::rights::Role;
+use cortado_sdk::Error;
 
 use super::Runner;
 use super::copies::copy_views;
@@ -24,7 +25,7 @@ use super::ready::Ready;
 use crate::job::{Done, Job, Purpose};
 use crate::remote::blocks;
 use crate::work::prepare_again;
-use crate::{Error, Port, StatementContext, Transaction, local, terms};
+use crate::{Port, StatementContext, Transaction, local, terms};
 
 /// Most bytes of tables that a plan reads in this process, unless no node can take it.
 const TABLE_BYTES: u64 = 4 << 20;

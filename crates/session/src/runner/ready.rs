@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use cortado_engine::Receipt;
 use cortado_engine::sql::{Prepared, SqlState, Work};
+use cortado_sdk::Error;
 
+use crate::StatementContext;
 use crate::sources::Sources;
 use crate::views::pages::Pages;
 use crate::work::prepare_again;
-use crate::{Error, StatementContext};
 
 /// Queries that are planned, with the cuts of their streams and the rows of their views.
 pub(crate) struct Ready {

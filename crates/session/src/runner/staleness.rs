@@ -4,9 +4,10 @@ use cortado_engine::sql::StoredTable;
 use cortado_engine::view::{Freshness, View};
 use cortado_protocol::catalog::{ObjectKind, Stripes};
 use cortado_protocol::table::LoadId;
+use cortado_sdk::Error;
 
 use crate::sources::Sources;
-use crate::{Error, StatementContext, Transaction};
+use crate::{StatementContext, Transaction};
 
 /// Warns of the views whose definitions may not mean what they say.
 pub(crate) async fn warn_of_views(

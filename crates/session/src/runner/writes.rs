@@ -5,6 +5,7 @@ use cortado_engine::sql::{Choice, Declared, Misfit, Origin, SqlState, StoredColu
 use cortado_protocol::catalog::{CatalogRequest, Fate};
 use cortado_protocol::part::PartId;
 use cortado_protocol::{JobId, content_hash};
+use cortado_sdk::Error;
 
 use super::ready::Ready;
 use super::{OwnLoad, Runner};
@@ -13,7 +14,7 @@ use crate::listener::Unresumable;
 use crate::rejects::check_accepted;
 use crate::tables::{Step, Table};
 use crate::work::PLAN;
-use crate::{Error, StatementContext, Transaction};
+use crate::{StatementContext, Transaction};
 
 impl Runner {
     /// The id of the statement's new rows.
@@ -139,7 +140,7 @@ impl Runner {
             remote.catalog.fate(writer).await
         };
         match fate.await {
-            Ok(Fate::Committed) => Error::Conflict(format!(
+            Ok(Fate::Committed) => Error::conflict(format!(
                 "another client has resumed the job {writer} and stored its rows; do not run the statement again"
             )),
             Ok(Fate::Unknown) if error.is_stale() => forgotten(writer),
@@ -185,20 +186,15 @@ fn with_digits(error: Error, table: &Table) -> Error {
     let limits = Vec::from_iter(
         limited.map(|column| format!("{} for the column '{}'", column.type_name(), column.name)),
     );
-    match error
-        .to_string()
-        .strip_suffix(&SqlState::OUT_OF_RANGE.tag(""))
-        .filter(|_| !limits.is_empty())
-    {
-        Some(why) => Error::Ended(
-            SqlState::OUT_OF_RANGE.tag(format!("{why}. The table has {}", limits.join(", "))),
-        ),
-        None => error,
+    let why = error.diagnostic();
+    if limits.is_empty() || why.code != Some(SqlState::OUT_OF_RANGE) {
+        return error;
     }
+    Error::Ended(why.reworded(|why| format!("{why}. The table has {}", limits.join(", "))))
 }
 
 pub(crate) fn forgotten(job: JobId) -> Error {
-    Error::Ended(SqlState::OUTCOME_UNKNOWN.tag(format!(
+    Error::Ended(SqlState::OUTCOME_UNKNOWN.with(format!(
 "the statement of job {job} has ended long ago; `cortado explain {job}` says whether a table has its rows"
 )))
 }

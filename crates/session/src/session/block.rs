@@ -6,12 +6,13 @@ use std::io::BufRead;
 
 use cortado_engine::sql::{Parameter, SqlState, Statement, Variables};
 use cortado_protocol::ContentHasher;
+use cortado_sdk::Error;
 use serde_json::{Value, json};
 
 use crate::input::Input;
 use crate::runner::Intake;
 use crate::transaction::{Saved, Transaction};
-use crate::{Answer, Error, Script, StatementContext};
+use crate::{Answer, Script, StatementContext};
 
 /// Most savepoints of a transaction that are not released.
 const SAVEPOINTS: usize = 1_000;

@@ -9,6 +9,7 @@ use cortado_engine::{Plan, Type};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Name, Object};
 use cortado_protocol::part::PartId;
+use cortado_sdk::Error;
 
 use super::{Call, Session};
 use crate::backups::{export_object, import_objects, pin_version};
@@ -20,7 +21,7 @@ use crate::statements::queries::{Planned, plan_reports};
 use crate::statements::tables::compaction::{compact, due_tables};
 use crate::statements::tables::job_rows::{delete_job, table_of_job};
 use crate::statements::tables::resume::{resumable, resume};
-use crate::{Answer, Error, Listener, Script, losses};
+use crate::{Answer, Listener, Script, losses};
 
 /// The script of work that no statement has asked for.
 static NO_SCRIPT: LazyLock<Script> = LazyLock::new(Script::default);

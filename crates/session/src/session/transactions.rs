@@ -6,6 +6,7 @@
 use cortado_engine::sql::{Lifetime, SqlState, Statement};
 use cortado_protocol::JobId;
 use cortado_protocol::job::{JobState, JobStatus};
+use cortado_sdk::Error;
 use futures_util::future::OptionFuture;
 
 use super::block::{Block, fingerprint};
@@ -17,7 +18,7 @@ use crate::statements::tables::compaction::compact_crowded;
 use crate::statements::tables::returning::refuse_returning;
 use crate::statements::vacuum::vacuum;
 use crate::transaction::attempts::Attempts;
-use crate::{Answer, Error, Event, StatementContext};
+use crate::{Answer, Event, StatementContext};
 
 const LATE: &str = "the statement has taken longer than its statement_timeout";
 
@@ -58,7 +59,8 @@ impl Session {
         if self.cancel().await?.is_some_and(has_loaded) || statement.changes_streams() {
             return Err(unknown_outcome(why));
         }
-        let late = Error::Ended(SqlState::CANCELLED.tag(format!("{why}, and has changed nothing")));
+        let late =
+            Error::Ended(SqlState::CANCELLED.with(format!("{why}, and has changed nothing")));
         Err(self.runner.give_up(&mut self.txn, late).await)
     }
 

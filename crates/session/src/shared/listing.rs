@@ -6,9 +6,9 @@ use std::sync::{Arc, Mutex};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{CatalogRequest, Name, Object, Objects};
 use cortado_protocol::client::ClientResponse;
+use cortado_sdk::Error;
 
 use super::rounds::Rounds;
-use crate::Error;
 use crate::lock::lock;
 
 /// Most contents that a list asks for.

@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use cortado_engine::sql::{self, Catalog, Parameter, Prepared, Unprepared, Work};
+use cortado_sdk::Error;
 
 use super::weighed::Weighed;
-use crate::{Error, Script};
+use crate::Script;
 
 /// Longer queries seldom come again.
 const TEXT_BYTES: usize = 4 << 10;

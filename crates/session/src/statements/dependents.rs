@@ -9,6 +9,7 @@ use cortado_engine::{Field, Plan};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{NameId, ObjectKind, Stripes};
 use cortado_protocol::rights::Right;
+use cortado_sdk::Error;
 
 use super::plain_views::{check_views, may_see};
 use crate::plain_view::{PlainView, have_one_origin};
@@ -17,7 +18,7 @@ use crate::tables::definition_of;
 use crate::views::named::NamedView;
 use crate::views::requests;
 use crate::work::{PLAN, work_of};
-use crate::{Error, Planner, StatementContext, Transaction};
+use crate::{Planner, StatementContext, Transaction};
 
 /// A plain view that reads some streams or materialized views.
 struct Reader {
@@ -107,7 +108,7 @@ pub(super) async fn drop_readers(
             "the view '{}' reads '{}'; replace or drop it first, or write DROP … CASCADE, which drops it, too",
             first.name, first.sources[0]
         );
-        return Err(Error::Conflict(SqlState::DEPENDENTS.tag(message)));
+        return Err(Error::Conflict(SqlState::DEPENDENTS.with(message)));
     }
     let (port, directory) = txn.streams().await?;
     for stream in directory.with_data().iter().filter(|stream| streams.contains(&stream.job())) {
@@ -138,7 +139,7 @@ pub(super) async fn check_renaming(
     if requests::has_protocol_25(&*txn.remote()?.port).await? {
         return Ok(());
     }
-    Err(Error::Conflict(SqlState::DEPENDENTS.tag(format!(
+    Err(Error::Conflict(SqlState::DEPENDENTS.with(format!(
         "the view '{name}' reads it, and can follow a new name only once all nodes are upgraded; see `cortado nodes`"
     ))))
 }
@@ -154,7 +155,7 @@ pub(super) async fn check_readers(
     for reader in find_readers(txn, planner, cx, &[changed.stream], |id| id == changed).await? {
         if let Err(why) = reader.takes(new) {
             let message = format!("the view '{}' {why}; replace or drop it first", reader.name);
-            return Err(Error::Conflict(SqlState::DEPENDENTS.tag(message)));
+            return Err(Error::Conflict(SqlState::DEPENDENTS.with(message)));
         }
     }
     Ok(())

@@ -8,7 +8,7 @@ use cortado_engine::sql::{
 use cortado_engine::view::ValueReader;
 use cortado_protocol::catalog::Stripes;
 use cortado_protocol::client_key;
-use cortado_sdk::Reply;
+use cortado_sdk::{Error, Reply};
 use cortado_stream::Column;
 
 use super::execute;
@@ -18,7 +18,7 @@ use crate::local::scratch::TemporaryFiles;
 use crate::names::target_table;
 use crate::rows::RowsWriter;
 use crate::work::work_of;
-use crate::{Error, Kind, Planner, Runner, StatementContext, Transaction};
+use crate::{Kind, Planner, Runner, StatementContext, Transaction};
 
 /// For each column of a `COPY` into a stream, what reads its times by its format and its zone.
 async fn time_readers(
@@ -45,7 +45,7 @@ pub(crate) async fn input_writer(
     columns: &[(String, Type)],
 ) -> Result<InputWriter, Error> {
     let Some(Statement::CopyIn(insert, _)) = cx.statement() else {
-        return Err(Error::BadInput("only COPY … FROM STDIN takes rows".to_owned()));
+        return Err(Error::bad_input("only COPY … FROM STDIN takes rows"));
     };
     if txn.kind_of(&insert.name).await? == Some(Kind::Table) {
         let fields =

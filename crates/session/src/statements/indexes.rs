@@ -1,9 +1,10 @@
 //! `CREATE INDEX`, `DROP INDEX` and `ANALYZE`. No answer depends on them, so they are checked and change nothing.
 
 use cortado_engine::sql::{Query, SqlState};
+use cortado_sdk::Error;
 
 use crate::work::work_of;
-use crate::{Answer, Error, Planner, StatementContext, Transaction};
+use crate::{Answer, Planner, StatementContext, Transaction};
 
 const NO_INDEXES: &str = "tables have no indexes beside their primary keys";
 

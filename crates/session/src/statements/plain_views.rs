@@ -6,12 +6,13 @@ use cortado_engine::sql::{
     self, Catalog, HIDDEN, NamedQuery, Query, SqlError, SqlState, Unprepared, quoted,
 };
 use cortado_protocol::catalog::{Object, ObjectKind, Stripes};
+use cortado_sdk::Error;
 
 use crate::names::{check_lasting, check_owner, drop_temporary, nothing_to_drop, take_name};
 use crate::plain_view::PlainView;
 use crate::planner::pins::pins_of;
 use crate::work::{PLAN, columns_of, work_of};
-use crate::{Answer, Error, Kind, Planner, StatementContext, Transaction};
+use crate::{Answer, Kind, Planner, StatementContext, Transaction};
 
 pub(super) async fn create_plain_view(
     txn: &mut Transaction,
@@ -132,7 +133,7 @@ pub(super) async fn check_meanings(
     for (name, id) in txn.all(ObjectKind::View).await? {
         let view = txn.query(id).await?;
         if view.sources.values().any(|source| source == table) && may_see(&view.text, column) {
-            return Err(Error::Conflict(SqlState::DEPENDENTS.tag(format!("this could change what the view '{name}' means; drop the view, alter the table, and \
+            return Err(Error::Conflict(SqlState::DEPENDENTS.with(format!("this could change what the view '{name}' means; drop the view, alter the table, and \
                  create the view again, all in one transaction"))));
         }
     }
@@ -171,7 +172,7 @@ pub(super) async fn check_views(
                     let message = format!(
                         "the view '{name}' could not be read any more ({why}); replace or drop it first"
                     );
-                    return Err(Error::Conflict(SqlState::DEPENDENTS.tag(message)));
+                    return Err(Error::Conflict(SqlState::DEPENDENTS.with(message)));
                 }
                 checked => checked?,
             }

@@ -6,6 +6,7 @@ use cortado_dataset::Depth;
 use cortado_engine::Type;
 use cortado_engine::sql::{Prepared, Query, SqlError, Statement, Work};
 use cortado_protocol::job::TableFiles;
+use cortado_sdk::Error;
 
 use crate::answer::{Answer, Stage};
 use crate::job::{Job, Purpose};
@@ -13,7 +14,7 @@ use crate::rows::{Rows, type_name};
 use crate::runner::jobs::detach_job;
 use crate::staging::Staging;
 use crate::work::{PLAN, columns_of, work_of};
-use crate::{Error, Planner, Runner, StatementContext, Transaction};
+use crate::{Planner, Runner, StatementContext, Transaction};
 
 pub(crate) const BEGINS_AGAIN: &str = "a value does not fit the type that was guessed, so the statement begins again, with the types of all rows";
 
@@ -97,8 +98,11 @@ pub(super) async fn describe_query(
 ) -> Result<Answer, Error> {
     let columns = columns_of(&planner.plan_query(txn, cx, query).await?).into_iter();
     let rows = columns.map(|(name, ty)| vec![Some(name), Some(type_name(ty))]);
-    Rows::of(cx.folder(), &[("column_name", Type::Text), ("column_type", Type::Text)], rows)
-        .map(Answer::Rows)
+    Ok(Answer::Rows(Rows::of(
+        cx.folder(),
+        &[("column_name", Type::Text), ("column_type", Type::Text)],
+        rows,
+    )?))
 }
 
 pub(super) async fn explain(

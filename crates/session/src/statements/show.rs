@@ -8,8 +8,9 @@ use std::collections::BTreeSet;
 use cortado_engine::Type;
 use cortado_engine::sql::TEMPORARY;
 use cortado_protocol::catalog::{ObjectKind, Stripes};
+use cortado_sdk::Error;
 
-use crate::{Answer, Error, Rows, StatementContext, Transaction};
+use crate::{Answer, Rows, StatementContext, Transaction};
 
 pub(super) async fn show_tables(
     txn: &mut Transaction,
@@ -25,7 +26,7 @@ pub(super) async fn show_tables(
     for (name, id) in all {
         let table = match txn.table(id, Stripes::ALL).await {
             Err(Error::Incomplete(why)) => {
-                cx.warn(&why);
+                cx.warn(&why.message);
                 rows.push(vec![Some(name), None, None, None, None, None]);
                 continue;
             }
@@ -43,7 +44,7 @@ pub(super) async fn show_tables(
     }
     let texts = ["name", "owner"].map(|name| (name, Type::Text));
     let counts = ["rows", "columns", "bytes", "loads"].map(|name| (name, Type::Int));
-    Rows::of(cx.folder(), &[&texts[..], &counts].concat(), rows).map(Answer::Rows)
+    Ok(Answer::Rows(Rows::of(cx.folder(), &[&texts[..], &counts].concat(), rows)?))
 }
 
 pub(super) fn show_variables(
@@ -61,5 +62,5 @@ pub(super) fn show_variables(
             cx.env.variables.all().map(|(name, value)| vec![text(name), text(value)]),
         ),
     };
-    rows.map(Answer::Rows)
+    Ok(Answer::Rows(rows?))
 }

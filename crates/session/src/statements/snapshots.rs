@@ -12,13 +12,14 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{ObjectKind, Stripes};
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::rights::Right;
+use cortado_sdk::Error;
 
 use self::streams::copy_stream;
 use crate::planner::lookup::no_such_snapshot;
 use crate::planner::pins::resolve_plain_view;
 use crate::snapshot::{Definition, Member, PREFIX, Snapshot, snapshot_name};
 use crate::tables::definition_of;
-use crate::{Answer, Error, Kind, Rows, Runner, StatementContext, Transaction};
+use crate::{Answer, Kind, Rows, Runner, StatementContext, Transaction};
 
 /// How often the tables are listed, while compactions replace their parts, before the streams are copied again.
 const LISTINGS: usize = 20;
@@ -31,11 +32,11 @@ pub(super) async fn create_snapshot(
     if_not_exists: bool,
 ) -> Result<Answer, Error> {
     let port = txn.port().ok_or_else(|| {
-        Error::BadInput("snapshots need a cluster: name its profile with --cluster".to_owned())
+        Error::bad_input("snapshots need a cluster: name its profile with --cluster")
     })?;
     port.caller().may(Right::Change)?;
     if PREFIX.len() + name.len() > NAME_BYTES {
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "the name of a snapshot has at most {} bytes",
             NAME_BYTES - PREFIX.len()
         )));
@@ -49,7 +50,7 @@ pub(super) async fn create_snapshot(
         let message = format!(
             "the snapshot '{name}' exists; choose another name, or DROP SNAPSHOT {name} first"
         );
-        return Err(Error::Conflict(SqlState::DUPLICATE_TABLE.tag(message)));
+        return Err(Error::Conflict(SqlState::DUPLICATE_TABLE.with(message)));
     }
     let previous = match all.iter().rfind(|listed| listed.owner == port.caller().name) {
         Some(previous) => txn.open_snapshot(previous).await?,
@@ -157,7 +158,7 @@ pub(super) async fn drop_snapshot(
             .filter_map(|key| AtSnapshot::of(key))
             .any(|at| at.snapshot == listed.full_name())
         {
-            return Err(Error::Conflict(SqlState::DEPENDENTS.tag(format!(
+            return Err(Error::Conflict(SqlState::DEPENDENTS.with(format!(
                 "the view '{view}' reads the snapshot; replace or drop the view first"
             ))));
         }
@@ -208,6 +209,9 @@ pub(super) async fn show_snapshots(
     rows.sort();
     let texts = ["name", "owner", "created"].map(|name| (name, Type::Text));
     let counts = ["objects", "bytes", "own_bytes"].map(|name| (name, Type::Int));
-    Rows::of(cx.folder(), &[texts, counts].concat(), rows.into_iter().map(|(_, row)| row))
-        .map(Answer::Rows)
+    Ok(Answer::Rows(Rows::of(
+        cx.folder(),
+        &[texts, counts].concat(),
+        rows.into_iter().map(|(_, row)| row),
+    )?))
 }

@@ -13,7 +13,7 @@ use cortado_protocol::catalog::NameState;
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::rights::Right;
 use cortado_protocol::stream::StreamRequest;
-use cortado_sdk::requests;
+use cortado_sdk::{Error, requests};
 
 use self::retention::keep_history;
 use super::dependents::{NewColumns, check_readers, drop_readers};
@@ -27,7 +27,7 @@ use crate::planner::pins::pin_views;
 use crate::sources::EVENTS_OF;
 use crate::streams::{self, NewStream, Started};
 use crate::views::named::NamedStream;
-use crate::{Answer, Error, Kind, Planner, Rows, Runner, StatementContext, Transaction};
+use crate::{Answer, Kind, Planner, Rows, Runner, StatementContext, Transaction};
 
 /// Nodes remember for so long which stream has a name.
 const NAMES_KEPT: Duration = Duration::from_millis(2_600);
@@ -42,8 +42,7 @@ pub(super) async fn create_stream(
     statement: &sql::NewStream,
 ) -> Result<Answer, Error> {
     let name = &statement.name;
-    let text =
-        cortado_stream::plan_of(statement).map_err(|error| Error::BadInput(error.message))?;
+    let text = cortado_stream::plan_of(statement)?;
     let (port, directory) = txn.streams().await?;
     let is_interrupted = match directory.stream(name) {
         Some(stream) => streams::status(&*port, stream.job()).await?.schema_set.is_none(),
@@ -63,7 +62,7 @@ pub(super) async fn create_stream(
     let taken = || {
         let advice = format!("choose another name, or DROP STREAM {name} first");
         let message = format!("another statement has begun to create the stream '{name}'");
-        Error::Conflict(SqlState::DUPLICATE_TABLE.tag(format!("{message}; {advice}")))
+        Error::Conflict(SqlState::DUPLICATE_TABLE.with(format!("{message}; {advice}")))
     };
     let error = match streams::start(&*port, NewStream { name, text: &text, schemas: &[] }).await {
         Ok(Started::Running(_)) if !is_interrupted => taken(),
@@ -86,7 +85,7 @@ pub(super) async fn alter_stream(
 ) -> Result<Answer, Error> {
     let (port, directory) = txn.streams().await?;
     let Some(stream) = directory.stream(name) else {
-        return Err(Error::BadInput(missing_message(txn, Kind::Stream, name).await?));
+        return Err(Error::bad_input(missing_message(txn, Kind::Stream, name).await?));
     };
     stream.check_running()?;
     if let StreamChange::Rename(new) = change {
@@ -112,7 +111,7 @@ pub(super) async fn alter_stream(
         let columns = files
             .map_err(String::from)
             .and_then(|files| schema.plan.columns_in(&files))
-            .map_err(Error::BadInput)?;
+            .map_err(Error::bad_input)?;
         let retyped = columns.typed().into_iter().find(|new| new.name.eq_ignore_ascii_case(column));
         if let Some(wider) = retyped.filter(|new| new.ty.is_number()) {
             widen_views(txn, cx, &mut views, &wider).await?;
@@ -126,16 +125,15 @@ pub(super) async fn alter_stream(
         .collect();
     let has_horizon = matches!(change, StreamChange::Set(options) if options.iter().any(|option| option.key == "horizon"));
     let from_ms = if has_horizon { time_after_all(txn, runner, cx, name).await? } else { i64::MIN };
-    let files = cortado_stream::alter(&schema.plan, &schema.files, change, &readers, from_ms)
-        .map_err(|error| Error::BadInput(error.message))?;
-    let columns = schema.plan.columns_in(&files).map_err(Error::BadInput)?;
+    let files = cortado_stream::alter(&schema.plan, &schema.files, change, &readers, from_ms)?;
+    let columns = schema.plan.columns_in(&files).map_err(Error::bad_input)?;
     let typed = columns.typed();
     if typed != schema.columns.typed() {
         check_readers(txn, runner.planner(), cx, stream.listed.id, NewColumns::OfStream(&typed))
             .await?;
     }
     let [old, new] = [&schema.columns, &columns]
-        .map(|columns| schema.plan.with_options(columns).map_err(Error::BadInput));
+        .map(|columns| schema.plan.with_options(columns).map_err(Error::bad_input));
     keep_history(txn, cx, &views, [old?.retention_ms(), new?.retention_ms()]).await?;
     streams::put_schemas(&*port, stream.job(), set.saturating_add(1), files).await?;
     if from_ms > i64::MIN {
@@ -180,7 +178,7 @@ async fn check_no_views(txn: &mut Transaction, name: &str) -> Result<(), Error> 
     if views.is_empty() {
         return Ok(());
     }
-    Err(Error::Conflict(format!(
+    Err(Error::conflict(format!(
         "the stream '{name}' has views: {}; drop them first, or add CASCADE to delete their rows, too",
         views.join(", ")
     )))
@@ -242,5 +240,5 @@ pub(super) async fn show_streams(
     rows.sort();
     let texts = ["name", "owner", "state"].map(|name| (name, Type::Text));
     let rest = [("columns", Type::Int), ("views", Type::Int), ("job", Type::Text)];
-    Rows::of(cx.folder(), &[texts, rest].concat(), rows).map(Answer::Rows)
+    Ok(Answer::Rows(Rows::of(cx.folder(), &[texts, rest].concat(), rows)?))
 }

@@ -4,13 +4,13 @@ use cortado_protocol::catalog::{CatalogRequest, ObjectKind, Stripes};
 use cortado_protocol::job::ListedJob;
 use cortado_protocol::rights::Right;
 use cortado_protocol::stream::LetterFilter;
-use cortado_sdk::requests;
+use cortado_sdk::{Error, requests};
 
 use super::snapshots::holders::warn_of_snapshots;
 use super::tables::compaction::purge;
 use crate::names::target_table;
 use crate::work::PLAN;
-use crate::{Answer, Error, Kind, Runner, StatementContext, Transaction, streams};
+use crate::{Answer, Kind, Runner, StatementContext, Transaction, streams};
 
 pub(crate) async fn vacuum(
     txn: &mut Transaction,

@@ -11,6 +11,7 @@ use cortado_engine::view::View;
 use cortado_protocol::catalog::{NameId, ObjectKind};
 use cortado_protocol::rights::Right;
 use cortado_protocol::view::{ViewRequest, ViewSpec, ViewStatus};
+use cortado_sdk::Error;
 use cortado_stream::time_text;
 
 use self::alter::replace_view;
@@ -23,7 +24,7 @@ use crate::runner::staleness::outdated;
 use crate::sources::StreamSource;
 use crate::views::named::NamedView;
 use crate::views::{options, requests};
-use crate::{Answer, Error, Kind, Planner, Rows, Runner, StatementContext, Transaction};
+use crate::{Answer, Kind, Planner, Rows, Runner, StatementContext, Transaction};
 
 /// The columns of `SHOW VIEWS`.
 const COLUMNS: [(&str, Type); 12] = [
@@ -70,8 +71,7 @@ pub(super) async fn create_view(
     cx.warn_all(draft.warnings());
 
     let definition = define_view(txn, runner, cx, draft).await?;
-    let joined =
-        View::open(&definition).map_err(|error| Error::BadInput(error.message))?.joined_tables();
+    let joined = View::open(&definition)?.joined_tables();
     let spec = ViewSpec { definition, ..spec };
     free_name(txn, &name).await?;
     if let Err(error) = requests::record(&*port, stream.job(), ViewRequest::Create(spec)).await {
@@ -129,7 +129,7 @@ pub(super) async fn show_views(
         );
     }
     rows.sort();
-    Rows::of(cx.folder(), &COLUMNS, rows).map(Answer::Rows)
+    Ok(Answer::Rows(Rows::of(cx.folder(), &COLUMNS, rows)?))
 }
 
 async fn materialized_views(

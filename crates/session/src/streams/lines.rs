@@ -13,13 +13,14 @@ use cortado_engine::zoned::{self, TimeZone};
 use cortado_engine::{Type, instant};
 use cortado_protocol::Rules;
 use cortado_protocol::limits::{EVENT_BYTES, EVENTS_BATCH_BYTES, EVENTS_PER_BATCH};
+use cortado_sdk::Error;
 use cortado_sdk::publisher::now_ms;
 use cortado_stream::statement::Target;
 use cortado_stream::{Assigner, SchemaSet, ValueError, check_inserted, hidden_columns, parse_time};
 
 use crate::rows::Rows;
+use crate::temporary;
 use crate::views::named::StreamSchema;
-use crate::{Error, temporary};
 
 /// What the rows of a query are.
 #[derive(Clone)]
@@ -96,7 +97,7 @@ impl Lines {
         let Self { file, mut lengths, mut in_batch, folder, mut events, times } = self;
         let failed = temporary::failed(&folder);
         let schemas = SchemaSet::compile(&schema.plan, &schema.files, Rules::NEWEST)
-            .map_err(|error| Error::Incomplete(error.to_string()))?;
+            .map_err(|error| Error::incomplete(error.to_string()))?;
         let (mut file, (mut first, mut last), mut before) =
             (BufWriter::new(file), times.into_inner(), (Target::default(), Vec::new()));
         file.seek(SeekFrom::Start(lengths.iter().sum::<usize>() as u64)).map_err(failed)?;

@@ -9,9 +9,9 @@ use cortado_engine::view::pack_chunks;
 use cortado_engine::{Block, Field, FinalError, ResultChunks, Type};
 use cortado_protocol::client_key;
 use cortado_protocol::part::{Part, PartId, PartKind};
+use cortado_sdk::Error;
 
 use super::layout::Layout;
-use crate::Error;
 use crate::local;
 use crate::rows::write_row;
 
@@ -72,7 +72,7 @@ impl Sheet {
         let fields = Vec::from_iter(
             columns.iter().map(|column| Field { name: column.name.clone(), ty: column.ty }),
         );
-        let unread = |error: std::io::Error| FinalError::Query(error.to_string());
+        let unread = |error: std::io::Error| FinalError::Rows(error.to_string().into());
         let mut part = Part { slots: local::SLOTS, width: fields.len() as u16, ..Part::default() };
         let mut blocks = BTreeMap::new();
         let chunks =

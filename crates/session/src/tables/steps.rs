@@ -13,9 +13,9 @@ use cortado_engine::sql::{
 };
 use cortado_protocol::catalog::Content;
 use cortado_protocol::part::{Part, PartId};
+use cortado_sdk::Error;
 
 use super::table::Table;
-use crate::Error;
 
 /// The names under which the queries read the table, rows that are on their way into it, and masks.
 const OLD: &str = "\0old";

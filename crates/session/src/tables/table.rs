@@ -8,9 +8,8 @@ use cortado_engine::sql::{
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Content, Object};
 use cortado_protocol::part::Part;
+use cortado_sdk::Error;
 use serde::{Deserialize, Serialize};
-
-use crate::Error;
 
 /// The definition of a table in the catalog.
 #[derive(Serialize, Deserialize)]
@@ -107,7 +106,7 @@ impl Table {
         }
         for (at, new) in new.iter().enumerate() {
             self.columns[at].ty = self.columns.get(at).and_then(|own| own.widest(new)).ok_or_else(|| {
-                Error::Incomplete(format!("the loads of the table '{}' have different columns: drop it, and create it again", self.name))
+                Error::incomplete(format!("the loads of the table '{}' have different columns: drop it, and create it again", self.name))
             })?;
         }
         self.content.widen(&Vec::from_iter(new.iter().map(|column| column.range)));
@@ -229,7 +228,7 @@ impl Table {
 pub(crate) fn definition_of<T: serde::de::DeserializeOwned>(object: &Object) -> Result<T, Error> {
     let text = object.content.as_ref().map_or("", |content| &content.definition);
     serde_json::from_str(text).map_err(|why| {
-        Error::Incomplete(format!(
+        Error::incomplete(format!(
             "the definition of '{}' can't be read; is it of a newer version? {why}",
             object.name
         ))

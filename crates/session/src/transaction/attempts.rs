@@ -3,8 +3,9 @@
 
 use std::time::Instant;
 
+use cortado_sdk::Error;
+
 use super::Transaction;
-use crate::Error;
 
 /// The attempts without a reservation.
 const OPTIMISTIC: usize = 2;

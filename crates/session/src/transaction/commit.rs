@@ -8,10 +8,10 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Object, ObjectKind};
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::kept::KeptResult;
+use cortado_sdk::Error;
 use futures_util::future::{try_join, try_join_all};
 
 use super::Transaction;
-use crate::Error;
 use crate::remote::blocks;
 use crate::tables::{CatalogTransaction, compaction};
 

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use cortado_engine::sql::{Constraints, Declared, HIDDEN, NamedQuery, StoredColumn};
 use cortado_engine::{Field, Type};
 use cortado_protocol::catalog::{NameId, Object, ObjectKind};
+use cortado_sdk::Error;
 use cortado_stream::{Column, implied_columns};
 use futures_util::{StreamExt, stream};
 
@@ -17,7 +18,7 @@ use crate::shared::Listed;
 use crate::system::{Entry, Layout, Schema, Shape, Shapes};
 use crate::tables::definition_of;
 use crate::views::named::{NamedStream, NamedView};
-use crate::{Error, Kind, Port};
+use crate::{Kind, Port};
 
 /// Definitions of streams or views that are fetched at the same time.
 const AT_ONCE: usize = 16;
@@ -46,7 +47,7 @@ impl Entries {
             }
             Err(Error::NotFound(_)) => Ok(None),
             Err(Error::Incomplete(why)) => {
-                self.warnings.push(why);
+                self.warnings.push(why.message);
                 Ok(Some(Arc::default()))
             }
             Err(error) => Err(error),

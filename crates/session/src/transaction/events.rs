@@ -1,9 +1,9 @@
 //! The events that a transaction inserts into a stream. They wait for its commit.
 
 use cortado_engine::sql::SqlState;
+use cortado_sdk::Error;
 
 use super::{NewEvents, Transaction};
-use crate::Error;
 use crate::streams::lines::Lines;
 use crate::views::named::NamedStream;
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use cortado_engine::sql::SqlState;
 use cortado_protocol::Edge;
 use cortado_protocol::stream::StreamStatus;
+use cortado_sdk::Error;
 use cortado_sdk::publisher::{Lane, now_ms};
 use cortado_stream::statement::Record;
 use cortado_stream::time_text;
@@ -14,7 +15,7 @@ use super::{NewEvents, Transaction};
 use crate::streams::lines::Lines;
 use crate::streams::port::StreamPort;
 use crate::views::named::NamedStream;
-use crate::{Error, StatementContext, streams, terms};
+use crate::{StatementContext, streams, terms};
 
 impl Transaction {
     /// Sends the events of an `INSERT`, or of all in a transaction.
@@ -113,7 +114,9 @@ impl Transaction {
         match lane.commit(&record, newest_ms).await.map_err(Error::from) {
             Ok(true) => Ok(lines.events),
             Ok(false) => Err(Error::stale()),
-            Err(Error::Unreachable(why)) => Err(crate::remote::catalog::unknown_outcome(&why)),
+            Err(Error::Unreachable(why)) => {
+                Err(crate::remote::catalog::unknown_outcome(&why.message))
+            }
             Err(error) => Err(error),
         }
     }

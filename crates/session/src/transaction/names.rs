@@ -3,11 +3,11 @@
 use cortado_engine::sql::{HIDDEN, PUBLIC};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Object, ObjectKind};
-use cortado_sdk::requests;
+use cortado_sdk::{Error, requests};
 
 use super::Transaction;
+use crate::Kind;
 use crate::views::named::NamedView;
-use crate::{Error, Kind};
 
 impl Transaction {
     /// The objects that statements can name.
@@ -60,7 +60,7 @@ impl Transaction {
         owners.sort();
         match owners.len() {
             0 | 1 => Ok(found),
-            _ => Err(Error::BadInput(format!(
+            _ => Err(Error::bad_input(format!(
                 "several owners have a table '{name}'; write {}",
                 owners.join(" or ")
             ))),

@@ -10,9 +10,9 @@ use cortado_engine::blocks::{Blocks, Written};
 use cortado_engine::sql::Catalog;
 use cortado_engine::{Plan, Spool};
 use cortado_protocol::part::PartKind;
+use cortado_sdk::Error;
 
 use super::Transaction;
-use crate::Error;
 use crate::local::scratch::TemporaryFiles;
 use crate::remote::blocks;
 use crate::tables::TemporaryTables;

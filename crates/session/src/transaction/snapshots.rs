@@ -5,10 +5,10 @@ use cortado_engine::sql::SqlState;
 use cortado_protocol::catalog::{Content, Object, ObjectKind, Stripes};
 use cortado_protocol::part::{Part, PartKind};
 use cortado_protocol::{JobId, client_key};
+use cortado_sdk::Error;
 use serde_json::json;
 
 use super::Transaction;
-use crate::Error;
 use crate::remote::blocks;
 use crate::snapshot::{Definition, PREFIX, Snapshot, snapshot_name};
 
@@ -48,7 +48,7 @@ impl Transaction {
         named.sort_by_key(|snapshot| snapshot.owner == me);
         if named.len() > 1 && named.iter().all(|snapshot| snapshot.owner != me) {
             let names = Vec::from_iter(named.iter().map(NamedSnapshot::full_name)).join(" or ");
-            return Err(Error::BadInput(format!(
+            return Err(Error::bad_input(format!(
                 "several owners have a snapshot '{name}'; write {names}, in quotes"
             )));
         }
@@ -61,7 +61,7 @@ impl Transaction {
     ) -> Result<Snapshot, Error> {
         let parts = self.object(listed.id, Stripes::NONE).await?.content.unwrap_or_default().parts;
         let unreadable = || {
-            Error::Incomplete(format!(
+            Error::incomplete(format!(
                 "the snapshot '{}' can't be read; is it of a newer version?",
                 listed.name
             ))

@@ -11,10 +11,9 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Name, NameId, NameState};
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::view::ViewId;
-use cortado_sdk::Requests;
+use cortado_sdk::{Error, Requests};
 
 use super::named::{NamedStream, NamedView};
-use crate::Error;
 use crate::plain_view::have_one_origin;
 
 /// The streams and views that a caller may see, at one moment.

@@ -8,11 +8,12 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Name, NameId, NameState};
 use cortado_protocol::stream::SchemaFile;
 use cortado_protocol::view::{ViewId, ViewRequest, ViewResponse, ViewSpec, ViewStatus};
+use cortado_sdk::Error;
 use cortado_sdk::requests::{self, Requests};
 use cortado_stream::{Columns, StreamPlan};
 
 use super::requests as views;
-use crate::{Error, streams};
+use crate::streams;
 
 /// A stream that runs, or has ended and keeps its data.
 #[derive(Clone, Debug)]
@@ -70,7 +71,7 @@ impl NamedStream {
             return Ok(());
         }
         let name = if self.is_replaced { self.job().to_string() } else { self.name.clone() };
-        Err(Error::Conflict(format!(
+        Err(Error::conflict(format!(
             "the stream '{name}' has ended, so its columns and views stay as they are; DROP STREAM \"{name}\" CASCADE deletes it"
         )))
     }
@@ -103,7 +104,7 @@ impl NamedStream {
     }
 
     pub(crate) fn lacks_columns(&self) -> Error {
-        Error::BadInput(format!(
+        Error::bad_input(format!(
             "the stream '{}' has no columns, because a TOML plan has made it; SQL only reads it. Use `cortado events`, \
              or make another one with CREATE STREAM",
             self.name
@@ -118,7 +119,7 @@ impl NamedStream {
         let (name, schema) = (&self.name, self.schema(cluster).await?);
         match schema.set {
             Some(set) => Ok((schema, set)),
-            None => Err(Error::Conflict(format!(
+            None => Err(Error::conflict(format!(
                 "the stream '{name}' is not complete yet. If its client was stopped, run the same CREATE STREAM again"
             ))),
         }
@@ -195,5 +196,5 @@ impl NamedView {
 }
 
 fn unreadable(kind: &str, name: &str, why: &str) -> Error {
-    Error::Incomplete(format!("the {kind} '{name}' can't be read; is it of a newer version? {why}"))
+    Error::incomplete(format!("the {kind} '{name}' can't be read; is it of a newer version? {why}"))
 }

@@ -9,9 +9,9 @@ use cortado_engine::view::Having;
 use cortado_engine::{Block, Spool};
 use cortado_protocol::JobId;
 use cortado_protocol::view::{PageRequest, ViewRequest, ViewResponse};
+use cortado_sdk::Error;
 
 use super::requests as views;
-use crate::Error;
 use crate::local::scratch::TemporaryFiles;
 use crate::port::Port;
 

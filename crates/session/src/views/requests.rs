@@ -6,10 +6,9 @@ use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{StreamRequest, StreamResponse};
 use cortado_protocol::view::{ViewRequest, ViewResponse};
-use cortado_sdk::Requests;
 pub(crate) use cortado_sdk::views::{ask, has_protocol_25, list, record};
+use cortado_sdk::{Error, Requests};
 
-use crate::Error;
 use crate::listener::{Event, Listener};
 
 /// Pause between two looks at a view that is being filled.

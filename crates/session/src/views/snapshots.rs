@@ -6,13 +6,12 @@ use std::sync::Arc;
 use cortado_protocol::frame;
 use cortado_protocol::stream::LateTimes;
 use cortado_protocol::view::{Snapshot, ViewId, ViewRequest, ViewResponse, ViewStatus};
-use cortado_sdk::Requests;
+use cortado_sdk::{Error, Requests};
 use cortado_stream::Cut;
 use tokio::time::Instant;
 
 use super::named::NamedStream;
 use super::requests as views;
-use crate::Error;
 use crate::listener::{Event, Listener};
 use crate::port::Port;
 use crate::shared::{Shared, round_time};
@@ -64,10 +63,10 @@ async fn ask(
         }
         Ok(Some(_)) => Err(Error::unexpected()),
         Ok(None) => Ok(None),
-        Err(Error::Unreachable(why)) => Err(Error::Unreachable(format!(
+        Err(Error::Unreachable(why)) => Err(Error::Unreachable(why.reworded(|why| format!(
             "there is no answer, because it might lack acknowledged events of the stream '{}': {why}",
             stream.name
-        ))),
+        )))),
         Err(error) => Err(error),
     }
 }
@@ -86,7 +85,7 @@ async fn await_filled(
         total = left.max(total);
         listener.tell(Event::Filling { view: &name, batches: total - left, total });
         if changed_at.elapsed() >= cluster.patience() {
-            return Err(Error::Unreachable(format!(
+            return Err(Error::unreachable(format!(
                 "the view '{name}' is not filled yet, and does not advance; see `cortado events status --stream {}`",
                 stream.name
             )));

@@ -2,8 +2,9 @@
 
 use std::sync::Mutex;
 
+use cortado_sdk::Error;
 use cortado_session::{
-    Answer, Error, Event, Listener, Observer, Options, Progress, Rows, Script, Session,
+    Answer, Event, Listener, Observer, Options, Progress, Rows, Script, Session,
 };
 use tempfile::TempDir;
 use tokio::runtime::Runtime;

@@ -12,8 +12,9 @@ use cortado_protocol::catalog::{CatalogRequest, Object, Objects, Stripes};
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::rights::{Caller, Role};
+use cortado_sdk::Error;
 use cortado_session::tables::{CatalogTransaction, Table};
-use cortado_session::{Error, Observer, Options, OwnFiles, Port, Reply, Requests, Session};
+use cortado_session::{Observer, Options, OwnFiles, Port, Reply, Requests, Session};
 
 use crate::bench::{Bench, run};
 
@@ -26,13 +27,13 @@ struct Lists {
 }
 
 fn refusal<'a, T>() -> Reply<'a, T> {
-    Box::pin(async { Err(Error::Forbidden("no jobs".to_owned())) })
+    Box::pin(async { Err(Error::forbidden("no jobs")) })
 }
 
 impl Requests for Lists {
     fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)> {
         if matches!(request, ClientRequest::Catalog(CatalogRequest::Commit(_))) {
-            return Box::pin(async { Err(Error::Unreachable("no leader".to_owned())) });
+            return Box::pin(async { Err(Error::unreachable("no leader")) });
         }
         if !matches!(request, ClientRequest::Catalog(CatalogRequest::List { .. })) {
             self.offered.lock().unwrap().extend(request.job().map(|job| job.version()));

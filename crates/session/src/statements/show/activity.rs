@@ -6,9 +6,9 @@ use cortado_engine::Type;
 use cortado_engine::sql::{Target, Work, outline, work_in};
 use cortado_protocol::job::ListedJob;
 use cortado_protocol::rights::Right;
-use cortado_sdk::requests;
+use cortado_sdk::{Error, requests};
 
-use crate::{Answer, Error, Rows, StatementContext, Transaction, terms};
+use crate::{Answer, Rows, StatementContext, Transaction, terms};
 
 const COLUMNS: [(&str, Type); 5] = [
     ("job", Type::Text),
@@ -73,7 +73,7 @@ pub(crate) async fn show_queries(
             Some(text),
         ]
     });
-    Rows::of(cx.folder(), &COLUMNS, rows).map(Answer::Rows)
+    Ok(Answer::Rows(Rows::of(cx.folder(), &COLUMNS, rows)?))
 }
 
 /// What a job does. The queries of a change are generated, and would mislead.

@@ -5,6 +5,7 @@ use cortado_engine::sql::{
     Choice, NamedQuery, OnCommit, Query, Settings, Shown, SqlState, StoredColumn, quoted,
 };
 use cortado_protocol::catalog::{Object, ObjectKind, Stripes};
+use cortado_sdk::Error;
 use cortado_stream::{SchemaSet, statement_of, with_options};
 
 use crate::names::undefined;
@@ -12,7 +13,7 @@ use crate::planner::pins::resolve_plain_view;
 use crate::tables::Table;
 use crate::views::options;
 use crate::work::columns_of;
-use crate::{Answer, Error, Kind, Planner, Rows, StatementContext, Transaction};
+use crate::{Answer, Kind, Planner, Rows, StatementContext, Transaction};
 
 pub(crate) async fn show_create(
     txn: &mut Transaction,
@@ -54,7 +55,7 @@ pub(crate) async fn show_create(
         let message = format!("'{name}' is a {kind}; write SHOW CREATE {}", kind.keywords());
         return Err(Error::coded(SqlState::WRONG_KIND, message));
     }
-    Rows::of(cx.folder(), &[("statement", Type::Text)], [vec![statement]]).map(Answer::Rows)
+    Ok(Answer::Rows(Rows::of(cx.folder(), &[("statement", Type::Text)], [vec![statement]])?))
 }
 
 async fn plain_view_text(

@@ -6,10 +6,11 @@ use cortado_engine::sql::{Query, ROW_COLUMN, StoredTable, quoted};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{ObjectKind, Stripes};
 use cortado_protocol::rights::Role;
+use cortado_sdk::Error;
 
 use super::streams::removals_of;
 use crate::snapshot::{Member, Snapshot};
-use crate::{Error, Kind, Runner, StatementContext, Transaction};
+use crate::{Kind, Runner, StatementContext, Transaction};
 
 /// Warns of the snapshots with deleted rows of a table or a stream, or of anything.
 pub(crate) async fn warn_of_snapshots(

@@ -4,10 +4,11 @@
 use cortado_engine::Type;
 use cortado_engine::sql::{Query, StoredColumn, quoted};
 use cortado_protocol::part::{Part, PartId};
+use cortado_sdk::Error;
 
 use crate::snapshot::{Member, Snapshot};
 use crate::tables::{Step, Table};
-use crate::{Error, Runner, StatementContext, Transaction};
+use crate::{Runner, StatementContext, Transaction};
 
 /// A part for each month is worth its place in the catalog if it has about so many bytes.
 const MONTH_BYTES: u64 = 256 << 10;

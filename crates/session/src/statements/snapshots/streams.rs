@@ -9,6 +9,7 @@ use cortado_engine::view::Having;
 use cortado_protocol::part::PartId;
 use cortado_protocol::view::{ALL_TIMES, KeyRange, PageRequest};
 use cortado_protocol::{content_hash, frame};
+use cortado_sdk::Error;
 use futures_util::future::try_join;
 
 use super::months::{add_shared, by_months};
@@ -24,7 +25,7 @@ use crate::views::named::NamedStream;
 use crate::views::pages::Pages;
 use crate::views::snapshots;
 use crate::work::prepare_again;
-use crate::{Error, Kind, Runner, StatementContext, Transaction, streams};
+use crate::{Kind, Runner, StatementContext, Transaction, streams};
 
 /// The name of the jobs that write a snapshot's parts.
 const SNAPSHOT_PLAN: &str = "snapshot";
@@ -123,7 +124,7 @@ pub(super) async fn copy_stream(
         let rows = match pages {
             Err(error) if error.code().is_of_data() => {
                 cx.warn(&format!("the snapshot lacks the view '{name}': {error}"));
-                to.members.push(Member { failure: Some(error.to_string()), ..of_view });
+                to.members.push(Member { failure: Some(error.diagnostic()), ..of_view });
                 continue;
             }
             pages => pack_view(txn, cx, &view, owner.clone(), pages?).await?,

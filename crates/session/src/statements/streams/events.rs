@@ -9,8 +9,8 @@ use cortado_engine::sql::{
 };
 use cortado_protocol::Rules;
 use cortado_protocol::rights::Right;
-use cortado_sdk::blocking;
 use cortado_sdk::publisher::newest_rules;
+use cortado_sdk::{Error, blocking};
 use cortado_stream::{Column, hidden_columns};
 
 use crate::input::Input;
@@ -20,7 +20,7 @@ use crate::streams::lines::{Form, Lines};
 use crate::streams::port::StreamPort;
 use crate::transaction::{NewEvents, Transaction};
 use crate::views::named::{NamedStream, StreamSchema};
-use crate::{Answer, Error, Kind, Runner, StatementContext, streams};
+use crate::{Answer, Kind, Runner, StatementContext, streams};
 
 /// A stream that a statement may change.
 pub(crate) struct ChangedStream {

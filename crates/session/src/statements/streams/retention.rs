@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use cortado_protocol::view::{FOREVER_MS, ViewOptions, ViewRequest};
+use cortado_sdk::Error;
 
 use crate::statements::views::successors::ChangedView;
 use crate::views::{options, requests};
-use crate::{Error, StatementContext, Transaction};
+use crate::{StatementContext, Transaction};
 
 /// A stream's retention is about to change. A view without a retention of its own gets the old one, if that is longer.
 pub(super) async fn keep_history(

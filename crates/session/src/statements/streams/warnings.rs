@@ -6,13 +6,14 @@ use cortado_engine::sql::SqlState;
 use cortado_protocol::gaps::ViewGaps;
 use cortado_protocol::rights::Right;
 use cortado_protocol::view::{ALL_TIMES, Acknowledgement, KeyRange, Snapshot, ViewRequest};
+use cortado_sdk::Error;
 
 use crate::names::undefined;
 use crate::sources::lacks_of_view;
 use crate::statements::views::successors::{ChangedView, changed_view};
 use crate::views::named::{NamedStream, OpenView};
 use crate::views::{late, requests as views, snapshots};
-use crate::{Answer, Error, Kind, StatementContext, Transaction, streams};
+use crate::{Answer, Kind, StatementContext, Transaction, streams};
 
 /// Ends the warnings of the events that came too late, for a stream and all its views.
 pub(crate) async fn acknowledge_stream(

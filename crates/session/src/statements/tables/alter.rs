@@ -4,13 +4,14 @@ use cortado_engine::sql::{
     Assignment, Constraints, HIDDEN, Query, SqlState, StoredColumn, TableChange,
 };
 use cortado_protocol::catalog::{ObjectKind, Stripes};
+use cortado_sdk::Error;
 
 use crate::names::{check_free_temporary, make_room, nothing_to_drop, take_name, target_table};
 use crate::runner::writes::warn_of_values;
 use crate::statements::plain_views::{check_meanings, check_views};
 use crate::tables::Table;
 use crate::work::{PLAN, unrounded};
-use crate::{Answer, Error, Kind, Runner, StatementContext, Transaction};
+use crate::{Answer, Kind, Runner, StatementContext, Transaction};
 
 /// Most columns, with the dropped ones.
 const COLUMNS: usize = 1_024;

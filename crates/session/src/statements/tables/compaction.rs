@@ -6,11 +6,12 @@ use std::collections::BTreeMap;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{ObjectKind, Stripes};
 use cortado_protocol::part::Part;
+use cortado_sdk::Error;
 
 use crate::idempotency::kept_of;
 use crate::tables::{Table, compaction};
 use crate::transaction::attempts::Attempts;
-use crate::{Error, Runner, StatementContext, Transaction};
+use crate::{Runner, StatementContext, Transaction};
 
 /// What a merge takes.
 #[derive(Clone, Copy)]

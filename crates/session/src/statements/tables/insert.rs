@@ -10,6 +10,7 @@ use cortado_engine::sql::{
 };
 use cortado_protocol::catalog::{Content, ObjectKind, Stripes};
 use cortado_protocol::part::Part;
+use cortado_sdk::Error;
 
 use super::alter::{check_defaults, with_settings};
 use super::returning::returned_rows;
@@ -24,7 +25,7 @@ use crate::runner::writes::warn_of_values;
 use crate::statements::plain_views::check_views;
 use crate::tables::Table;
 use crate::work::columns_of;
-use crate::{Answer, Error, Runner, Transaction};
+use crate::{Answer, Runner, Transaction};
 
 pub(crate) async fn create_table(
     txn: &mut Transaction,
@@ -36,7 +37,7 @@ pub(crate) async fn create_table(
     let has_room = match temporary {
         Some(_) => make_temporary_room(txn, cx, name, *if_not_exists, *replaces)?,
         None if *replaces && txn.temporary().named(name).is_some() => {
-            return Err(Error::BadInput(format!(
+            return Err(Error::bad_input(format!(
                 "'{name}' is a temporary table; write CREATE OR REPLACE TEMP TABLE, or drop it before you replace the stored one"
             )));
         }

@@ -5,7 +5,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Object, ObjectKind, Stripes};
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::rights::Right;
-use cortado_sdk::requests;
+use cortado_sdk::{Error, requests};
 
 use super::update::{replace_rows, store_table};
 use crate::statements::dependents::drop_readers;
@@ -13,7 +13,7 @@ use crate::statements::plain_views::check_views;
 use crate::tables::Table;
 use crate::transaction::attempts::Attempts;
 use crate::work::work_of;
-use crate::{Error, Planner, Runner, StatementContext, Transaction};
+use crate::{Planner, Runner, StatementContext, Transaction};
 
 /// What goes with a load.
 #[derive(Clone, Copy)]

@@ -10,6 +10,7 @@ use cortado_engine::blocks::Written;
 use cortado_engine::sql::{StoredColumn, Write};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Fate, ObjectKind, Stripes};
+use cortado_sdk::Error;
 
 use super::insert::{add_rows, create_with};
 use crate::context::{Rest, StatementContext};
@@ -20,7 +21,7 @@ use crate::runner::writes::{forgotten, warn_of_values};
 use crate::runner::{Intake, Runner};
 use crate::tables::Table;
 use crate::transaction::attempts::Attempts;
-use crate::{Answer, Error, Transaction};
+use crate::{Answer, Transaction};
 
 /// Commits the statement of a job that is done, and whose client was stopped.
 pub(crate) async fn resume(
@@ -44,7 +45,7 @@ pub(crate) async fn resume(
 /// What the plan of a job writes, if another client can finish its statement.
 pub(crate) fn resumable(job: JobId, plan: &Plan) -> Result<&Write, Error> {
     plan.write().filter(|write| write.rest.is_some()).ok_or_else(|| {
-        Error::BadInput(format!(
+        Error::bad_input(format!(
             "only the statement of job {job} can commit its rows; run that statement again"
         ))
     })
@@ -68,7 +69,7 @@ async fn finish_statement(
         }
         Fate::Unknown => return Err(forgotten(job)),
         Fate::GivenUp | Fate::Overtaken => {
-            return Err(Error::Ended(format!(
+            return Err(Error::ended(format!(
                 "the statement of job {job} was given up, and has stored nothing; run it again"
             )));
         }
@@ -87,7 +88,7 @@ async fn finish_statement(
         Rest::Create { replaces, constraints } => {
             let (name, owner) = (write.target.name.clone(), write.owner.clone());
             if owner != txn.me() {
-                return Err(Error::Forbidden(format!(
+                return Err(Error::forbidden(format!(
                     "only '{owner}' can resume the creation of its table"
                 )));
             }

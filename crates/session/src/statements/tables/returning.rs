@@ -3,10 +3,11 @@
 
 use cortado_engine::sql::{Change, Insert, SqlError, SqlState, Statement};
 use cortado_protocol::part::Part;
+use cortado_sdk::Error;
 
 use crate::tables::Table;
 use crate::work::{PLAN, work_of};
-use crate::{Answer, Error, Rows, Runner, StatementContext, Transaction};
+use crate::{Answer, Rows, Runner, StatementContext, Transaction};
 
 /// The answer of a statement with `RETURNING` that has changed the rows in these parts.
 pub(super) async fn returned_rows(

@@ -3,13 +3,14 @@
 use cortado_engine::blocks::Written;
 use cortado_engine::sql::{Assignment, Change};
 use cortado_protocol::catalog::Stripes;
+use cortado_sdk::Error;
 
 use super::compaction::merge_parts;
 use super::returning::returned_rows;
 use crate::names::target_table;
 use crate::runner::writes::warn_of_values;
 use crate::tables::{Step, Table, compaction};
-use crate::{Answer, Error, Runner, StatementContext, Transaction};
+use crate::{Answer, Runner, StatementContext, Transaction};
 
 pub(crate) async fn change_rows(
     txn: &mut Transaction,

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use cortado_engine::sql::{Change, NewView, Query, SqlState, ViewChange, quoted};
 use cortado_engine::view::View;
 use cortado_protocol::view::{ViewOptions, ViewRequest};
+use cortado_sdk::Error;
 
 use super::definition::{define_view, draft_view};
 use super::successors::{ChangedView, Successor, changed_view, install_successor};
@@ -16,7 +17,7 @@ use crate::names::{claim_name, undefined};
 use crate::sources::KEYS_OF;
 use crate::statements::dependents::{NewColumns, check_readers, check_renaming};
 use crate::views::{options, requests};
-use crate::{Answer, Error, Kind, Runner, StatementContext, Transaction};
+use crate::{Answer, Kind, Runner, StatementContext, Transaction};
 
 /// Most keys that one successor forgets.
 const FORGOTTEN: usize = 20_000;
@@ -85,7 +86,7 @@ pub(super) async fn replace_view(
     }
     cx.warn_all(draft.warnings());
     let definition = define_view(txn, runner, cx, draft).await?;
-    let view = View::open(&definition).map_err(|error| Error::BadInput(error.message))?;
+    let view = View::open(&definition)?;
     check_readers(txn, runner.planner(), cx, old.named.name_id(), NewColumns::OfView(&view))
         .await?;
     install_successor(txn, cx, &old, Successor { options, definition, forgotten: Vec::new() })

@@ -3,11 +3,12 @@
 use bytes::Bytes;
 use cortado_engine::sql::{Query, SqlState};
 use cortado_engine::view::Draft;
+use cortado_sdk::Error;
 
 use crate::names::check_lasting;
 use crate::sources::StreamSource;
 use crate::work::{not_planned, unrounded};
-use crate::{Error, Planner, Runner, StatementContext, Transaction};
+use crate::{Planner, Runner, StatementContext, Transaction};
 
 /// Plans the query of a view. Returns its stream, too.
 pub(super) async fn draft_view(

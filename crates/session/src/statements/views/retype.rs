@@ -8,10 +8,11 @@ use std::sync::Arc;
 use cortado_engine::sql::SqlState;
 use cortado_engine::view::{EventColumn, Heir, View};
 use cortado_protocol::rights::Right;
+use cortado_sdk::Error;
 
 use super::successors::{ChangedView, Successor, has_retired, install_successor};
 use crate::views::requests;
-use crate::{Error, StatementContext, Transaction};
+use crate::{StatementContext, Transaction};
 
 /// Replaces the views that read a column with another type, and removes them from `views`. It changes none unless all
 /// keep their history.

@@ -7,11 +7,12 @@ use cortado_engine::sql::SqlState;
 use cortado_engine::view::{Heir, View};
 use cortado_protocol::rights::Right;
 use cortado_protocol::view::{KeyRange, Succession, ViewOptions, ViewRequest};
+use cortado_sdk::Error;
 use cortado_stream::time_text;
 
 use crate::views::named::{NamedView, OpenView};
 use crate::views::{gaps, requests};
-use crate::{Error, Kind, Port, StatementContext, Transaction, streams, terms};
+use crate::{Kind, Port, StatementContext, Transaction, streams, terms};
 
 /// A view that a statement may change.
 pub(crate) struct ChangedView {
@@ -57,7 +58,7 @@ pub(super) async fn install_successor(
 ) -> Result<(), Error> {
     let (port, job) = (Arc::clone(&txn.remote()?.port), named.stream.job());
     let new = (!definition.is_empty()).then(|| View::open(&definition));
-    let new = new.transpose().map_err(|error| Error::BadInput(error.message))?;
+    let new = new.transpose()?;
     let heir = Heir::new(&old.view, new.as_ref().unwrap_or(&old.view));
     if let Some(heir) = heir.as_ref().filter(|_| new.is_some())
         && (!heir.has_same_spelling_of_keys()

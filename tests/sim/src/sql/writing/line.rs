@@ -45,8 +45,8 @@ impl Stop {
     }
 }
 
-impl From<cortado_session::Error> for Stop {
-    fn from(error: cortado_session::Error) -> Self {
+impl From<cortado_sdk::Error> for Stop {
+    fn from(error: cortado_sdk::Error) -> Self {
         Self::of(error)
     }
 }
