@@ -55,6 +55,11 @@ impl Error {
         Self::Io { action, path: path.to_owned(), source }
     }
 
+    /// An argument that is not `what` it must be. The command line's parser adds its name and value.
+    pub(crate) fn expected(what: impl std::fmt::Display) -> Self {
+        Self::BadInput(format!("expected {what}"))
+    }
+
     /// The process exit code.
     #[must_use]
     pub const fn exit_code(&self) -> u8 {

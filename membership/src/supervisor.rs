@@ -15,6 +15,7 @@ mod decision;
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::error::Error;
 use std::time::Duration;
 
 use cortado_protocol::NodeId;
@@ -270,7 +271,7 @@ impl Supervisor {
     ///
     /// A node that could not be started has not crashed: the attempt does not count as a revival,
     /// and is repeated after growing pauses.
-    pub fn revived(&mut self, now: Duration, node: NodeId, result: Result<(), impl ToString>) {
+    pub fn revived(&mut self, now: Duration, node: NodeId, result: Result<(), impl Error>) {
         let started = result.is_ok();
         let what = match result {
             Ok(()) => Happening::Revived(node),

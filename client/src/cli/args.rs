@@ -15,6 +15,7 @@ use cortado_protocol::{JobId, NodeId};
 
 use super::read_options::ReadOption;
 use super::rejects::MaxRejects;
+use crate::Error;
 use crate::generate::coffee::Month;
 
 pub(super) use backup::{BackupCommand, NameArguments, OfflineCommand};
@@ -406,10 +407,12 @@ pub(super) struct CoffeeArguments {
 }
 
 /// Parses an id for a new job.
-fn new_id(text: &str) -> Result<JobId, String> {
-    let id: JobId = text.parse().map_err(|error| format!("{error}"))?;
+fn new_id(text: &str) -> Result<JobId, Error> {
+    let id = text.parse::<JobId>().map_err(|error| Error::BadInput(error.to_string()))?;
     if id == JobId(0) {
-        return Err("the nil UUID stands for no job; without --job an id is made".to_owned());
+        return Err(Error::BadInput(
+            "the nil UUID stands for no job; without --job an id is made".to_owned(),
+        ));
     }
     Ok(id)
 }

@@ -22,11 +22,13 @@ pub(super) struct ReadOption {
 }
 
 impl FromStr for ReadOption {
-    type Err = String;
+    type Err = Error;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self, Error> {
         let (name, value) = text.split_once('=').ok_or_else(|| {
-            format!("'{text}': expected KEY=VALUE or TABLE.KEY=VALUE, such as delimiter=;")
+            Error::BadInput(format!(
+                "'{text}': expected KEY=VALUE or TABLE.KEY=VALUE, such as delimiter=;"
+            ))
         })?;
         let (table, key) = match name.rsplit_once('.') {
             Some((table, key)) => (Some(table.to_owned()), key),

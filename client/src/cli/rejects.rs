@@ -17,10 +17,12 @@ pub(super) enum MaxRejects {
 }
 
 impl FromStr for MaxRejects {
-    type Err = String;
+    type Err = Error;
 
-    fn from_str(text: &str) -> Result<Self, String> {
-        let expected = || format!("'{text}': expected a number of rows, or a share such as 0.5%");
+    fn from_str(text: &str) -> Result<Self, Error> {
+        let expected = || {
+            Error::BadInput(format!("'{text}': expected a number of rows, or a share such as 0.5%"))
+        };
         match text.strip_suffix('%') {
             Some(share) => {
                 let percent: f64 = share.parse().map_err(|_| expected())?;
@@ -124,8 +126,8 @@ mod tests {
 
     #[test]
     fn limits_are_numbers_or_shares() {
-        assert_eq!("7".parse(), Ok(MaxRejects::Rows(7)));
-        assert_eq!("0.5%".parse(), Ok(MaxRejects::Percent(0.5)));
+        assert_eq!("7".parse::<MaxRejects>().unwrap(), MaxRejects::Rows(7));
+        assert_eq!("0.5%".parse::<MaxRejects>().unwrap(), MaxRejects::Percent(0.5));
         for wrong in ["", "-1", "101%", "x", "%", "NaN%", "1.5"] {
             assert!(wrong.parse::<MaxRejects>().is_err(), "{wrong}");
         }

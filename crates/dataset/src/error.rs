@@ -58,6 +58,16 @@ impl Error {
     }
 }
 
+/// What is wrong with the content of a file. [`Error::in_file`] adds its path.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct Unreadable(pub(crate) String);
+
+/// Why the values of a column get no other type than text: a clause whose subject is the column.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct Untyped(pub(crate) String);
+
 /// An error of a reader about the content of its file.
 pub(crate) fn invalid(problem: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, problem.into())

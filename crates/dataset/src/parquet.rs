@@ -16,7 +16,7 @@ use parquet::file::metadata::{ParquetMetaData, ParquetMetaDataReader, RowGroupMe
 use parquet::schema::types::SchemaDescriptor;
 
 use crate::converter::Converter;
-use crate::error::invalid;
+use crate::error::{Unreadable, invalid};
 use values::Column;
 
 /// Rows whose values are read at once.
@@ -31,8 +31,8 @@ pub(super) fn is_parquet(head: &[u8]) -> bool {
 }
 
 /// The error about a Parquet file in an archive, in which nobody can jump to its parts.
-pub(super) fn packed_again(archive: &str) -> String {
-    format!("this is a Parquet file, packed with {archive} once more: unpack it")
+pub(super) fn packed_again(archive: &str) -> Unreadable {
+    Unreadable(format!("this is a Parquet file, packed with {archive} once more: unpack it"))
 }
 
 /// Where a column of the table has its values.
@@ -58,7 +58,7 @@ impl Schema {
     ///
     /// # Errors
     /// What is wrong with the file.
-    pub(super) fn of(file: &File) -> Result<Self, String> {
+    pub(super) fn of(file: &File) -> Result<Self, Unreadable> {
         let (metadata, rows) = footer(file)?;
         let schema = metadata.file_metadata().schema_descr();
         let mut plain: Vec<_> = fields(schema, true)?
@@ -73,7 +73,7 @@ impl Schema {
                     left_out.push(format!("two columns are called '{name}'"));
                 }
                 Ok(ty) => columns.push((name.clone(), ty)),
-                Err(problem) => left_out.push(problem),
+                Err(problem) => left_out.push(problem.0),
             }
         }
         let repeated =
@@ -108,7 +108,7 @@ impl Rows {
     ///
     /// # Errors
     /// What is wrong with the file, or why it does not fit the table.
-    pub(super) fn open(file: File, name: &str, table: &TableSchema) -> Result<Self, String> {
+    pub(super) fn open(file: File, name: &str, table: &TableSchema) -> Result<Self, Unreadable> {
         let (metadata, _) = footer(&file)?;
         let (layout, origins) = origins(metadata.file_metadata().schema_descr(), name, table)?;
         for origin in &origins {
@@ -167,7 +167,7 @@ impl Rows {
 impl Converter for Rows {
     fn next(&mut self, target: usize) -> io::Result<&mut Columns<'static>> {
         while self.at < self.weights.len()
-            || self.read_rows().map_err(|error| invalid(damaged(&error)))?
+            || self.read_rows().map_err(|error| invalid(damaged(&error).0))?
         {
             let weights = &self.weights[self.at..];
             let rows = self.batch.fitting(target, weights.iter().copied());
@@ -183,17 +183,17 @@ impl Converter for Rows {
     }
 }
 
-fn damaged(error: &ParquetError) -> String {
-    format!(
+fn damaged(error: &ParquetError) -> Unreadable {
+    Unreadable(format!(
         "this is no Parquet file, or it is damaged or cut off, or it has encrypted columns ({error}): copy or make it again"
-    )
+    ))
 }
 
 /// The footer of a file, and its number of rows.
-fn footer(file: &File) -> Result<(ParquetMetaData, u64), String> {
+fn footer(file: &File) -> Result<(ParquetMetaData, u64), Unreadable> {
     let reader = ParquetMetaDataReader::new();
     let metadata = reader.parse_and_finish(file).map_err(|error| damaged(&error))?;
-    let bytes = file.metadata().map_err(|error| error.to_string())?.len();
+    let bytes = file.metadata().map_err(|error| Unreadable(error.to_string()))?.len();
     check_rows(&metadata, bytes)?;
     let rows = claimed_rows(&metadata);
     Ok((metadata, rows))
@@ -206,25 +206,25 @@ fn claimed_rows(metadata: &ParquetMetaData) -> u64 {
 
 /// Refuses a file that claims more rows than files of its size have: it may be made to keep the
 /// cluster busy.
-fn check_rows(metadata: &ParquetMetaData, bytes: u64) -> Result<(), String> {
+fn check_rows(metadata: &ParquetMetaData, bytes: u64) -> Result<(), Unreadable> {
     let rows = claimed_rows(metadata);
     if rows / bytes.max(1) > MOST_RATIO {
-        return Err(format!(
+        return Err(Unreadable(format!(
             "the file claims {rows} rows in {bytes} bytes, which can't be: make it again"
-        ));
+        )));
     }
     Ok(())
 }
 
 /// Checks that a column of a row group can be read, and has a value or a null for each row.
-fn check_column(group: &RowGroupMetaData, leaf: usize) -> Result<(), String> {
+fn check_column(group: &RowGroupMetaData, leaf: usize) -> Result<(), Unreadable> {
     let column = group.column(leaf);
     let (name, packing) = (column.column_descr().name(), column.compression());
     if !pages::is_known(packing) {
-        return Err(format!(
+        return Err(Unreadable(format!(
             "column '{name}' is packed with {packing}, which can't be read: write the file with snappy, \
              gzip, zstd, LZ4 or Brotli"
-        ));
+        )));
     }
     // The crate ends the program if one of them is negative.
     let start = column.dictionary_page_offset().unwrap_or(column.data_page_offset());
@@ -244,10 +244,10 @@ fn check_column(group: &RowGroupMetaData, leaf: usize) -> Result<(), String> {
 fn fields(
     schema: &SchemaDescriptor,
     with_nested: bool,
-) -> Result<Vec<(String, Option<usize>)>, String> {
+) -> Result<Vec<(String, Option<usize>)>, Unreadable> {
     let fields = schema.root_schema().get_fields();
     if fields.is_empty() {
-        return Err("the file has no columns".to_owned());
+        return Err(Unreadable("the file has no columns".to_owned()));
     }
     let mut names: Vec<_> = fields.iter().map(|field| field.name().to_owned()).collect();
     let plain = (0..schema.num_columns()).filter(|leaf| schema.column(*leaf).max_rep_level() == 0);
@@ -269,10 +269,11 @@ fn origins(
     schema: &SchemaDescriptor,
     path: &str,
     table: &TableSchema,
-) -> Result<(Layout, Vec<Origin>), String> {
+) -> Result<(Layout, Vec<Origin>), Unreadable> {
     let (names, leaves): (Vec<_>, Vec<_>) =
         fields(schema, table.files.rules.checks_files())?.into_iter().unzip();
-    let layout = table.bind_file(path, &names.into()).map_err(|error| error.to_string())?;
+    let layout =
+        table.bind_file(path, &names.into()).map_err(|error| Unreadable(error.to_string()))?;
     let mut origins = vec![Origin::Constant(None); table.columns.len()];
     for (column, filler) in layout.fillers() {
         origins[*column] = Origin::Constant(filler.text().map(str::to_owned));
@@ -280,7 +281,7 @@ fn origins(
     for &(field, column) in layout.columns() {
         let name = &layout.header()[field];
         let leaf = leaves[field].ok_or_else(|| {
-            format!("column '{name}' has lists or fields of its own; only plain columns can be read, also within others as '{name}.FIELD'")
+            Unreadable(format!("column '{name}' has lists or fields of its own; only plain columns can be read, also within others as '{name}.FIELD'"))
         })?;
         values::check(&schema.column(leaf), &table.columns[column])?;
         let has_zone = table.columns[column].has_zone() && table.files.rules.checks_files();

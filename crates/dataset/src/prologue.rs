@@ -7,6 +7,7 @@ use std::sync::Arc;
 use cortado_engine::csv::{HeaderRead, ROW_END, Records, read_header_in};
 use cortado_protocol::limits::RECORD_BYTES;
 
+use crate::error::Unreadable;
 use crate::names;
 
 /// Number of records that show whether the rows of a file end like its header.
@@ -32,7 +33,7 @@ pub(super) fn read(
     (buffer, eof): (&[u8], bool),
     name: &str,
     table: &TableSchema,
-) -> Result<Option<Prologue>, String> {
+) -> Result<Option<Prologue>, Unreadable> {
     let options = &table.files;
     if options.is_converted() {
         let columns = table.columns.iter().map(|column| column.name.clone());
@@ -45,15 +46,16 @@ pub(super) fn read(
             Some(offset) => skipped += offset + 1,
             None if eof => skipped = buffer.len(),
             None if buffer.len() > RECORD_BYTES => {
-                return Err(format!(
+                return Err(Unreadable(format!(
                     "the {lines} lines to skip have more than {RECORD_BYTES} bytes"
-                ));
+                )));
             }
             None => return Ok(None),
         }
     }
     let rest = &buffer[skipped..];
-    let read = read_header_in(&options.dialect(), rest, eof).map_err(|error| error.to_string())?;
+    let read = read_header_in(&options.dialect(), rest, eof)
+        .map_err(|error| Unreadable(error.to_string()))?;
     let HeaderRead::Header { fields, bytes, .. } = read else { return Ok(None) };
     let (fields, bytes) = if options.has_header() {
         (fields, skipped + bytes)
@@ -102,7 +104,7 @@ impl Prologue {
 
 /// The names of `count` columns without a header: the plan's columns, in the plan's order. Those that
 /// follow have no name that a plan could use. A file that is too narrow for all lacks those that its folders name.
-fn of_plan(path: &str, table: &TableSchema, count: usize) -> Result<Vec<String>, String> {
+fn of_plan(path: &str, table: &TableSchema, count: usize) -> Result<Vec<String>, Unreadable> {
     if count == 0 {
         return Ok(Vec::new());
     }
@@ -110,11 +112,11 @@ fn of_plan(path: &str, table: &TableSchema, count: usize) -> Result<Vec<String>,
         |column: &&_| count >= table.columns.len() || table.filler(path, column) == Filler::Absent;
     let columns: Vec<_> = table.columns.iter().filter(is_own).collect();
     if count < columns.len() {
-        return Err(format!(
+        return Err(Unreadable(format!(
             "the first record has {count} columns, and the plan has {}: with header = false they are \
              the file's first columns, in the same order",
             columns.len()
-        ));
+        )));
     }
     let named = columns.iter().map(|column| column.name.clone());
     let others = (columns.len()..count).map(|at| format!("(column {})", at + 1));

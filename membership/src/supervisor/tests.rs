@@ -1,7 +1,7 @@
 use super::*;
 use crate::{Identity, Member};
 
-const STARTED: Result<(), &str> = Ok(());
+const STARTED: Result<(), std::convert::Infallible> = Ok(());
 
 fn id(n: usize) -> NodeId {
     format!("node-{n}").parse().unwrap()
@@ -295,7 +295,7 @@ fn starts_that_fail_are_no_crashes_and_are_tried_further_and_further_apart() {
         assert_eq!(deeds(&mut supervisor), [Step::Inspect(id(2))]);
         supervisor.inspected(now, id(2), Evidence::Exited);
         assert_eq!(deeds(&mut supervisor), [start(id(2))]);
-        supervisor.revived(now, id(2), Err("no space left"));
+        supervisor.revived(now, id(2), Err(std::io::Error::other("no space left")));
         assert_eq!(supervisor.next_deadline(), Some(now + s(pause)));
         now += s(pause);
         supervisor.tick(now);

@@ -7,6 +7,7 @@ use clap::{Args, Subcommand};
 use cortado_protocol::chaos::{LONGEST_DELAY_MS, LONGEST_MS};
 use cortado_protocol::{IdError, NodeId};
 
+use crate::Error;
 use crate::chaos::{Kind, Way};
 
 /// `cortado chaos …`
@@ -144,9 +145,10 @@ impl FromStr for Group {
     }
 }
 
-fn lasting(text: &str) -> Result<Duration, String> {
+fn lasting(text: &str) -> Result<Duration, Error> {
+    let wrong = || Error::expected("a time like 500ms, 30s or 2m, an hour at most");
     let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
-    let number: u64 = digits.parse().map_err(|_| EXPECTED_TIME.to_owned())?;
+    let number: u64 = digits.parse().map_err(|_| wrong())?;
     let millis = match &text[digits.len()..] {
         "ms" => Some(number),
         "s" => number.checked_mul(1_000),
@@ -154,10 +156,8 @@ fn lasting(text: &str) -> Result<Duration, String> {
         _ => None,
     };
     let millis = millis.filter(|millis| (1..=LONGEST_MS.into()).contains(millis));
-    millis.map(Duration::from_millis).ok_or_else(|| EXPECTED_TIME.to_owned())
+    millis.map(Duration::from_millis).ok_or_else(wrong)
 }
-
-const EXPECTED_TIME: &str = "expected a time like 500ms, 30s or 2m, an hour at most";
 
 #[cfg(test)]
 mod tests {
@@ -165,8 +165,8 @@ mod tests {
 
     #[test]
     fn times_have_units_and_bounds() {
-        assert_eq!(lasting("500ms"), Ok(Duration::from_millis(500)));
-        assert_eq!(lasting("2m"), Ok(Duration::from_secs(120)));
+        assert_eq!(lasting("500ms").unwrap(), Duration::from_millis(500));
+        assert_eq!(lasting("2m").unwrap(), Duration::from_secs(120));
         for wrong in ["", "3", "s", "0s", "61m", "-1s", "1h", "99999999999999999999s", "9é"] {
             assert!(lasting(wrong).is_err(), "{wrong}");
         }

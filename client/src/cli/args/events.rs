@@ -5,6 +5,8 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use cortado_protocol::stream::{Cursor, Place};
 
+use crate::Error;
+
 /// `cortado events …`
 #[derive(Debug, Subcommand)]
 pub(crate) enum EventsCommand {
@@ -307,62 +309,61 @@ pub(crate) struct PublishArguments {
     pub(crate) stream: StreamArgument,
 }
 
-fn region(text: &str) -> Result<String, String> {
+fn region(text: &str) -> Result<String, Error> {
     if text.contains(['"', '\\']) {
-        return Err("expected a name without quotes and backslashes".to_owned());
+        return Err(Error::expected("a name without quotes and backslashes"));
     }
     name(text)
 }
 
-fn place(text: &str) -> Result<Place, String> {
-    Place::from_text(text).ok_or_else(|| "expected the dead_id of a dead letter".to_owned())
+fn place(text: &str) -> Result<Place, Error> {
+    Place::from_text(text).ok_or_else(|| Error::expected("the dead_id of a dead letter"))
 }
 
-fn time(text: &str) -> Result<i64, String> {
-    let expected = "expected a time such as 2026-11-30T12:00:00Z";
-    cortado_stream::parse_time(text).ok_or_else(|| expected.to_owned())
+fn time(text: &str) -> Result<i64, Error> {
+    cortado_stream::parse_time(text)
+        .ok_or_else(|| Error::expected("a time such as 2026-11-30T12:00:00Z"))
 }
 
-fn pair(text: &str) -> Result<(String, String), String> {
+fn pair(text: &str) -> Result<(String, String), Error> {
     let pair = text.split_once('=').map(|(field, text)| (field.to_owned(), text.to_owned()));
-    pair.ok_or_else(|| "expected FIELD=TEXT".to_owned())
+    pair.ok_or_else(|| Error::expected("FIELD=TEXT"))
 }
 
-fn cursor(text: &str) -> Result<Cursor, String> {
-    Cursor::from_text(text)
-        .ok_or_else(|| "expected the cursor of a line that was printed".to_owned())
+fn cursor(text: &str) -> Result<Cursor, Error> {
+    Cursor::from_text(text).ok_or_else(|| Error::expected("the cursor of a line that was printed"))
 }
 
-fn name(text: &str) -> Result<String, String> {
+fn name(text: &str) -> Result<String, Error> {
     let most = cortado_protocol::limits::NAME_BYTES;
     let fine = !text.is_empty() && text.len() <= most && !text.chars().any(char::is_control);
-    if fine { Ok(text.to_owned()) } else { Err(format!("expected 1 to {most} bytes")) }
+    if fine { Ok(text.to_owned()) } else { Err(Error::expected(format!("1 to {most} bytes"))) }
 }
 
-fn number(text: &str) -> Result<f64, String> {
+fn number(text: &str) -> Result<f64, Error> {
     let number = text.parse::<f64>().ok().filter(|number| (0.0..=1e9).contains(number));
-    number.ok_or_else(|| "expected a number that is not negative".to_owned())
+    number.ok_or_else(|| Error::expected("a number that is not negative"))
 }
 
-fn rate(text: &str) -> Result<f64, String> {
+fn rate(text: &str) -> Result<f64, Error> {
     let rate = number(text)?;
     if (0.001..=1e7).contains(&rate) {
         return Ok(rate);
     }
-    Err("expected 0.001 to 10000000 events in a second".to_owned())
+    Err(Error::expected("0.001 to 10000000 events in a second"))
 }
 
-fn chance(text: &str) -> Result<f64, String> {
-    number(text).ok().filter(|chance| *chance <= 1.0).ok_or_else(|| "expected 0 to 1".to_owned())
+fn chance(text: &str) -> Result<f64, Error> {
+    number(text).ok().filter(|chance| *chance <= 1.0).ok_or_else(|| Error::expected("0 to 1"))
 }
 
-fn seconds(text: &str) -> Result<f64, String> {
+fn seconds(text: &str) -> Result<f64, Error> {
     let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
     let unit = match &text[digits.len()..] {
         "" | "s" => 1.0,
         "m" => 60.0,
         "h" => 3_600.0,
-        _ => return Err("expected a time such as 60s, 5m or 1h".to_owned()),
+        _ => return Err(Error::expected("a time such as 60s, 5m or 1h")),
     };
     Ok(number(digits)? * unit)
 }

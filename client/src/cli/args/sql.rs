@@ -5,6 +5,7 @@ use std::str::FromStr;
 
 use clap::{Args, ValueEnum};
 
+use crate::Error;
 use crate::cli::read_options::ReadOption;
 
 /// Arguments of `sql`.
@@ -50,9 +51,9 @@ pub(in crate::cli) struct SqlArguments {
 }
 
 /// Statements may begin with a comment, so they may begin like an option. A single word like that is none.
-fn statements(text: &str) -> Result<String, String> {
+fn statements(text: &str) -> Result<String, Error> {
     if text.starts_with('-') && !text.contains(char::is_whitespace) {
-        return Err("there is no such option; see cortado sql --help".to_owned());
+        return Err(Error::BadInput("there is no such option; see cortado sql --help".to_owned()));
     }
     Ok(text.to_owned())
 }
@@ -79,13 +80,15 @@ pub(in crate::cli) struct Types {
 }
 
 impl FromStr for Types {
-    type Err = String;
+    type Err = Error;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self, Error> {
         let (mut pairs, mut rest) = (Vec::new(), text);
         while !rest.trim().is_empty() {
             let (name, behind) = rest.split_once('=').ok_or_else(|| {
-                format!("'{rest}': expected COLUMN=TYPE, such as zip=text,price=decimal(10,2)")
+                Error::BadInput(format!(
+                    "'{rest}': expected COLUMN=TYPE, such as zip=text,price=decimal(10,2)"
+                ))
             })?;
             // A type's parentheses may hold commas.
             let mut is_within = false;
@@ -110,6 +113,12 @@ mod tests {
         let types: Types = "zip=text, price (€)=decimal(10, 2),a,b=date,".parse().unwrap();
         let pairs: Vec<_> = types.pairs.iter().map(|(a, b)| (a.as_str(), b.as_str())).collect();
         assert_eq!(pairs, [("zip", "text"), ("price (€)", "decimal(10, 2)"), ("a,b", "date")]);
-        assert!("zip=text,price".parse::<Types>().unwrap_err().starts_with("'price': expected"));
+        assert!(
+            "zip=text,price"
+                .parse::<Types>()
+                .unwrap_err()
+                .to_string()
+                .starts_with("'price': expected")
+        );
     }
 }

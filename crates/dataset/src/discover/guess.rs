@@ -13,6 +13,7 @@ use super::separators::{Separators, spellings};
 use super::times;
 use super::witnesses::is_uuid;
 use crate::Error;
+use crate::error::Untyped;
 use crate::sniff::numbers::Spelling;
 use crate::sniff::sample::Findings;
 use crate::text::is_bool;
@@ -154,7 +155,7 @@ impl Choice {
 }
 
 /// The numbers of a column with their decimal separator, or the reason why they have none.
-type Spelled<'n> = Result<(&'n Numbers<'n>, u8), String>;
+type Spelled<'n> = Result<(&'n Numbers<'n>, u8), Untyped>;
 
 struct Chooser<'c> {
     /// A column that reads any number.
@@ -226,28 +227,31 @@ impl Chooser<'_> {
     }
 
     /// Fails with the reason why the numbers stay text.
-    fn of_numbers(&mut self, numbers: Spelled<'_>) -> Result<Type, String> {
+    fn of_numbers(&mut self, numbers: Spelled<'_>) -> Result<Type, Untyped> {
         let (numbers, point) = numbers?;
         if !numbers.add_up() {
             let mut units = Vec::from_iter(numbers.units.iter().map(|unit| format!("in {unit}")));
             units.extend((units.len() == 1).then(|| "without a unit".to_owned()));
-            return Err(format!("has numbers {}, which do not add up", units.join(" and ")));
+            return Err(Untyped(format!(
+                "has numbers {}, which do not add up",
+                units.join(" and ")
+            )));
         }
 
         let ty = numbers.ty(point);
         self.is_in_doubt |= ty != Type::Float && numbers.has_computed(point);
         match ty {
             Type::Numeric(_) if self.has_rules_3 => Ok(ty),
-            Type::Text | Type::Numeric(_) if numbers.scale(point) > 0 => Err(
+            Type::Text | Type::Numeric(_) if numbers.scale(point) > 0 => Err(Untyped(
                 "has numbers that need more than 38 digits together; a cast to double rounds them"
                     .to_owned(),
-            ),
+            )),
             ty => Ok(ty),
         }
     }
 
     /// Fails with the reason why the column stays text, if the user may not expect that.
-    fn of_others(&mut self, column: &Column) -> Result<Choice, String> {
+    fn of_others(&mut self, column: &Column) -> Result<Choice, Untyped> {
         if column.values().next().is_none() {
             Ok(Type::Text.into())
         } else if column.values().all(is_bool) && !column.is_quoted {
@@ -268,7 +272,7 @@ impl Chooser<'_> {
                 return Ok(Choice { format: Some(formats.into()), ..ty.into() });
             }
 
-            Err("has times in several spellings; read their files one by one, or convert them in the query".to_owned())
+            Err(Untyped("has times in several spellings; read their files one by one, or convert them in the query".to_owned()))
         } else if column.has_text_cells
             && column.values().all(|value| !value.iter().any(u8::is_ascii_alphabetic))
         {
@@ -279,7 +283,7 @@ impl Chooser<'_> {
     }
 
     /// The reason, if only a few words or blanks keep a column from having numbers or times.
-    fn stray_words(&self, column: &Column) -> Option<String> {
+    fn stray_words(&self, column: &Column) -> Option<Untyped> {
         let spelling = [self.spelling];
         // Words may have digits, as `#DIV/0!` and `about 12` do.
         let is_value = |value: &&[u8]| {
@@ -310,7 +314,9 @@ impl Chooser<'_> {
             None => "times",
         };
         if words.is_empty() {
-            return Some(format!("has blanks beside {what}; --read trim=true removes them"));
+            return Some(Untyped(format!(
+                "has blanks beside {what}; --read trim=true removes them"
+            )));
         }
         Some(null_advice(words.iter().map(|word| &**word), what))
     }
@@ -321,7 +327,7 @@ impl Chooser<'_> {
         wanted: &Wanted,
         column: &Column,
         numbers: Option<Spelled<'_>>,
-    ) -> Result<Choice, String> {
+    ) -> Result<Choice, Untyped> {
         let numbers = numbers.transpose()?;
         Ok(match wanted {
             Wanted::Plain(ty) => (*ty).into(),
@@ -362,18 +368,18 @@ impl Chooser<'_> {
 }
 
 /// Says how some words become null. Empty fields stay null with it.
-fn null_advice<'w>(words: impl Iterator<Item = &'w str>, among: &str) -> String {
+fn null_advice<'w>(words: impl Iterator<Item = &'w str>, among: &str) -> Untyped {
     // A string of JSON is one of TOML, and never stands in the single quotes that the shell needs.
     let words =
         Vec::from_iter(words.map(|word| serde_json::Value::from(word).to_string())).join(", ");
     let quoted = words.replace('\'', r"\u0027");
-    format!(
+    Untyped(format!(
         "has [{words}] among {among}; if that means no value, say --read 'null=[\"\", {quoted}]'"
-    )
+    ))
 }
 
 /// The type of a column of dates or timestamps. Fails if day and month can't be told apart.
-fn of_times(column: &Column) -> Result<Option<Choice>, String> {
+fn of_times(column: &Column) -> Result<Option<Choice>, Untyped> {
     match times::find(column.values())[..] {
         [] => Ok(None),
         [only] => {
@@ -385,9 +391,9 @@ fn of_times(column: &Column) -> Result<Option<Choice>, String> {
                 let format = of.format.as_deref().unwrap_or_default();
                 format!("--types '{}={}({format})'", column.name, of.ty)
             });
-            Err(format!(
+            Err(Untyped(format!(
                 "has {example}, whose parts can be read in more than one order; say {one} or {other}"
-            ))
+            )))
         }
     }
 }

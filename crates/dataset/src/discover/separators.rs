@@ -6,6 +6,7 @@ use cortado_protocol::Rules;
 
 use super::columns::Contents;
 use super::numbers::Numbers;
+use crate::error::Untyped;
 use crate::sniff::numbers::{self, SPELLINGS, Spelling};
 use crate::sniff::sample::{Findings, shown};
 
@@ -15,7 +16,7 @@ const ADVICE: &str = "say --read decimal_separator=. or --read decimal_separator
 /// The separators of a table's columns.
 pub(super) struct Separators {
     /// Those of each column, or the reason why its numbers can't be read.
-    pub(super) columns: Vec<Result<Spelling, String>>,
+    pub(super) columns: Vec<Result<Spelling, Untyped>>,
     /// Those of the columns that do not name their own.
     pub(super) usual: Spelling,
     /// Whether more rows may give others, even if no value contradicts these.
@@ -62,7 +63,7 @@ impl Separators {
             numbers::adopt(table, usual, false, found);
         }
         let may_differ = table.files.rules >= Rules::V3;
-        let choose = |(name, own): (&String, Result<Vec<Spelling>, String>)| {
+        let choose = |(name, own): (&String, Result<Vec<Spelling>, Untyped>)| {
             let own = own?;
             let first = own.first().copied().unwrap_or(usual);
             match (own.contains(&usual), may_differ) {
@@ -87,8 +88,8 @@ impl Separators {
     }
 }
 
-fn other_separators() -> String {
-    format!("has other separators than the other numbers; {ADVICE}")
+fn other_separators() -> Untyped {
+    Untyped(format!("has other separators than the other numbers; {ADVICE}"))
 }
 
 struct Judge<'j> {
@@ -105,7 +106,7 @@ impl Judge<'_> {
         name: &str,
         numbers: &Numbers<'_>,
         found: &mut Findings,
-    ) -> Result<Vec<Spelling>, String> {
+    ) -> Result<Vec<Spelling>, Untyped> {
         let mut fitting = numbers.fitting(self.allowed);
         let &(first, between) = fitting.first().ok_or_else(other_separators)?;
         let with_point = numbers.examples.iter().find(|of| of.contains(&b'.'));
@@ -136,7 +137,7 @@ impl Judge<'_> {
     }
 
     /// The decimal separator of a column whose values are like `1.250` or `1,250`, and whether nothing speaks against it.
-    fn point_of(&self, value: &[u8], numbers: &Numbers<'_>) -> Result<(u8, bool), String> {
+    fn point_of(&self, value: &[u8], numbers: &Numbers<'_>) -> Result<(u8, bool), Untyped> {
         let (has_points, has_commas) =
             (self.witnesses(b'.').next().is_some(), self.witnesses(b',').next().is_some());
         if value.contains(&b'.') && self.delimiter != b';' {
@@ -157,7 +158,7 @@ impl Judge<'_> {
             (false, true) => Ok((b',', is_usual(b','))),
             _ => {
                 let value = String::from_utf8_lossy(value);
-                Err(format!("has {value}, which may have decimals or thousands; {ADVICE}"))
+                Err(Untyped(format!("has {value}, which may have decimals or thousands; {ADVICE}")))
             }
         }
     }

@@ -20,10 +20,10 @@ fn table(columns: &str) -> TableSchema {
     cortado_engine::Plan::parse(&plan).unwrap().tables()[0].clone()
 }
 
-fn read(file: File, columns: &str) -> Result<Vec<u8>, String> {
+fn read(file: File, columns: &str) -> Result<Vec<u8>, Unreadable> {
     let mut text = Vec::new();
     let mut rows = Converted::new(Rows::open(file, "t", &table(columns))?);
-    rows.read_to_end(&mut text).map_err(|error| error.to_string())?;
+    rows.read_to_end(&mut text).map_err(|error| Unreadable(error.to_string()))?;
     Ok(text)
 }
 
@@ -126,7 +126,7 @@ fn columns_that_can_not_be_read_are_named() {
         ("types", "time = 'int?'", "holds times of day, and the plan says int: say text"),
     ] {
         let file = File::open(data(&format!("{name}.parquet"))).unwrap();
-        let error = read(file, columns).unwrap_err();
+        let error = read(file, columns).unwrap_err().to_string();
         assert!(error.contains(expected), "{name}: {error}");
     }
 }
@@ -142,9 +142,9 @@ fn more_rows_than_a_file_can_hold_are_refused() {
         .cloned()
         .map(|group| group.into_builder().set_num_rows(50_000).build().unwrap());
     let metadata = ParquetMetaData::new(metadata.file_metadata().clone(), groups.collect());
-    let error = check_rows(&metadata, 1).unwrap_err();
+    let error = check_rows(&metadata, 1).unwrap_err().to_string();
     assert!(error.contains("claims 150000 rows in 1 bytes"), "{error}");
-    let error = check_column(metadata.row_group(0), 1).unwrap_err();
+    let error = check_column(metadata.row_group(0), 1).unwrap_err().to_string();
     assert!(error.contains("column 'n' has 50 values for 50000 rows"), "{error}");
 }
 

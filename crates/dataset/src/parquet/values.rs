@@ -15,6 +15,8 @@ use parquet::data_type::{
 use parquet::errors::{ParquetError, Result};
 use parquet::schema::types::{ColumnDescPtr, ColumnDescriptor};
 
+use crate::error::Unreadable;
+
 /// Most digits of a decimal.
 const DIGITS: i32 = 38;
 /// The weight of a value that is spelled here: no such text is longer.
@@ -49,10 +51,7 @@ enum Meaning {
 }
 
 /// Checks that a column can be read for a column of the plan. Texts fit any type, as in CSV.
-pub(super) fn check(
-    found: &ColumnDescriptor,
-    wanted: &ColumnSchema,
-) -> std::result::Result<(), String> {
+pub(super) fn check(found: &ColumnDescriptor, wanted: &ColumnSchema) -> Result<(), Unreadable> {
     use Wanted::{Bool, Date, Text, Timestamp, Uuid};
     let (name, wants) = (found.name(), wanted.ty.ty);
     // A column of the type null has no value that could be wrong.
@@ -74,20 +73,20 @@ pub(super) fn check(
         _ => ("numbers", "int, decimal or float64", !matches!(wants, Date | Timestamp | Uuid)),
     };
     if !fits && wants != Text {
-        return Err(format!(
+        return Err(Unreadable(format!(
             "column '{name}' holds {holds}, and the plan says {wants}: say {usual} there"
-        ));
+        )));
     }
     if wanted.has_format() {
-        return Err(format!(
+        return Err(Unreadable(format!(
             "column '{name}' holds {holds}, not texts: leave out its 'format' in the plan"
-        ));
+        )));
     }
     Ok(())
 }
 
 /// The type that holds all values of a column; `None` if the column has the type null.
-pub(super) fn usual_type(column: &ColumnDescriptor) -> std::result::Result<Option<Wanted>, String> {
+pub(super) fn usual_type(column: &ColumnDescriptor) -> Result<Option<Wanted>, Unreadable> {
     if column.logical_type_ref() == Some(&LogicalType::Unknown) {
         return Ok(None);
     }
@@ -104,9 +103,10 @@ pub(super) fn usual_type(column: &ColumnDescriptor) -> std::result::Result<Optio
     }))
 }
 
-fn meaning(column: &ColumnDescriptor) -> std::result::Result<Meaning, String> {
-    let cannot =
-        |what: &str| Err(format!("column '{}' {what}, which can't be read", column.name()));
+fn meaning(column: &ColumnDescriptor) -> Result<Meaning, Unreadable> {
+    let cannot = |what: &str| {
+        Err(Unreadable(format!("column '{}' {what}, which can't be read", column.name())))
+    };
     let nanos = |unit: &TimeUnit| match unit {
         TimeUnit::MILLIS => 1_000_000,
         TimeUnit::MICROS => 1_000,
@@ -155,7 +155,7 @@ fn meaning(column: &ColumnDescriptor) -> std::result::Result<Meaning, String> {
 }
 
 /// How a column travels in batches.
-pub(super) fn kind(column: &ColumnDescriptor) -> std::result::Result<Kind, String> {
+pub(super) fn kind(column: &ColumnDescriptor) -> Result<Kind, Unreadable> {
     Ok(match (column.physical_type(), meaning(column)?) {
         (Type::BOOLEAN, _) => Kind::Bool,
         (Type::DOUBLE, _) => Kind::Float,

@@ -2,6 +2,7 @@
 
 use cortado_engine::{Compression, Format, TableSchema};
 
+use crate::error::Unreadable;
 use crate::source::Source;
 use crate::{ndjson, parquet};
 
@@ -9,7 +10,7 @@ use crate::{ndjson, parquet};
 ///
 /// # Errors
 /// What to do with JSON that is not one object on each line, and with a packed Parquet file.
-pub(super) fn of(source: &Source, table: &TableSchema) -> Result<Option<Format>, String> {
+pub(super) fn of(source: &Source, table: &TableSchema) -> Result<Option<Format>, Unreadable> {
     let (text, whole) = source.sample();
     if table.files.format.is_some() || table.files.says_csv() {
         return Ok(Some(table.files.format.unwrap_or_default()));
@@ -29,11 +30,10 @@ pub(super) fn of(source: &Source, table: &TableSchema) -> Result<Option<Format>,
     let fence = start.starts_with(b"```").then(|| memchr::memchr(b'\n', start)).flatten();
     match ndjson::guess(ndjson::behind_comments(fence.map_or(text, |end| &start[end + 1..]))) {
         ndjson::Guess::Lines => Ok(Some(Format::Ndjson)),
-        ndjson::Guess::Document => Err(
+        ndjson::Guess::Document => Err(Unreadable(
             "this is JSON, but not one object on each line: convert it, for example with jq -c '.[]' \
              if it is a list"
-                .to_owned(),
-        ),
+                .to_owned())),
         ndjson::Guess::Other => Ok(Some(Format::Csv)),
     }
 }

@@ -36,7 +36,7 @@ impl FileTable {
     /// A sentence that says what is wrong with the pattern, an option or the type of a needed column.
     pub fn schema(&self, needed: &[usize]) -> Result<TableSchema, String> {
         let name = format!("'{}'", self.pattern);
-        tables::check_pattern(&self.pattern)?;
+        tables::check_pattern(&self.pattern).map_err(|error| error.to_string())?;
         if self.columns.len() > Self::COLUMNS {
             let (count, most) = (self.columns.len(), Self::COLUMNS);
             return Err(format!("{name} has {count} columns, and a table has at most {most}"));
@@ -47,7 +47,7 @@ impl FileTable {
             options.only(&files::KEYS)?;
             FileOptions::parse(options, None, None)
         });
-        let mut files = options.map_err(|message| format!("{name}: {message}"))?;
+        let mut files = options.map_err(|error| format!("{name}: {}", error.message))?;
         let mut columns = Vec::with_capacity(needed.len());
         for at in needed {
             let (column, ty) =
@@ -67,7 +67,9 @@ impl FileTable {
                 ];
                 tables::column(column.clone(), &entry.required("type")?, &keys)
             });
-            columns.push(parsed.map_err(|why| format!("{name}: column '{column}': {why}"))?);
+            columns.push(
+                parsed.map_err(|error| format!("{name}: column '{column}': {}", error.message))?,
+            );
         }
         files
             .units
@@ -83,8 +85,9 @@ fn read<T>(
     keys: &toml::Table,
     name: &str,
     parse: impl FnOnce(&Table<'_>) -> Result<T, PlanError>,
-) -> Result<T, String> {
-    let text = toml::to_string(keys).map_err(|error| error.to_string())?;
-    let document = DeTable::parse(&text).map_err(|error| error.message().to_owned())?;
-    parse(&Table::named(Source(&text), name, &document)).map_err(|error| error.message)
+) -> Result<T, PlanError> {
+    let text = toml::to_string(keys).map_err(|error| Source("").error(0, error))?;
+    let document =
+        DeTable::parse(&text).map_err(|error| Source(&text).error(0, error.message()))?;
+    parse(&Table::named(Source(&text), name, &document))
 }

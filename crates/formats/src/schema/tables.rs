@@ -200,7 +200,7 @@ pub fn parse(
                 .error(format!("'units' names '{name}', which is no column of numbers")));
         }
         let path = pattern.text()?.text;
-        check_pattern(&path).map_err(|message| pattern.error(message))?;
+        check_pattern(&path).map_err(|error| pattern.error(error))?;
         tables.push(TableSchema { name: name.text.clone(), pattern: path, columns, files });
     }
     if tables.is_empty() || tables.len() > TABLES {
@@ -213,12 +213,15 @@ pub fn parse(
     Ok(tables)
 }
 
+/// A pattern that names nothing below the dataset's directory.
+#[derive(Debug, thiserror::Error)]
+#[error("'{0}' is no file pattern; expected a path below the dataset such as 'sales/*.csv'")]
+pub(super) struct BadPattern<'p>(&'p str);
+
 /// Refuses a pattern that leaves the dataset's directory.
-pub(super) fn check_pattern(path: &str) -> Result<(), String> {
+pub(super) fn check_pattern(path: &str) -> Result<(), BadPattern<'_>> {
     if path.is_empty() || path.starts_with('/') || path.split('/').any(|part| part == "..") {
-        return Err(format!(
-            "'{path}' is no file pattern; expected a path below the dataset such as 'sales/*.csv'"
-        ));
+        return Err(BadPattern(path));
     }
     Ok(())
 }
