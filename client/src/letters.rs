@@ -9,7 +9,7 @@ use cortado_protocol::stream::{Place, PublisherStatus};
 use cortado_report::text_of;
 use cortado_sdk::publisher::now_ms;
 use cortado_sdk::requests;
-use cortado_stream::{SchemaSet, parse_time, valid_event};
+use cortado_stream::{LetterCause, SchemaSet, parse_time, valid_event};
 use serde_json::{Map, Value};
 
 use crate::{Cluster, Error, history, stream};
@@ -122,7 +122,7 @@ impl Letter {
             },
         };
         let tag = u128::from_str_radix(text_of(row, "tag"), 16).unwrap_or_else(|_| tag_of(place));
-        let has_bad_time = text_of(row, "reason").starts_with("the time ");
+        let has_bad_time = LetterCause::of_reason(text_of(row, "reason")) == LetterCause::BadTime;
         Ok(Some(Self { place, sent_at_ms, raw, tag, has_bad_time }))
     }
 }

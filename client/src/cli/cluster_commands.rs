@@ -79,9 +79,8 @@ pub(super) async fn risk_of_forgetting(
     if tolerance.is_some_and(|of| of.map.out().contains(&node)) {
         return Ok(None);
     }
-    let is_refilled =
-        |of: &&MemberView| of.reason.as_ref().is_some_and(|why| why.starts_with("being refilled"));
-    let lacking = 1 + view.members.iter().filter(|of| of.id != node).filter(is_refilled).count();
+    let others = view.members.iter().filter(|member| member.id != node);
+    let lacking = 1 + others.filter(|member| member.is_recovering()).count();
     let is_dead = view.members.iter().all(|of| of.id != node || of.state == MemberState::Down);
     Ok((is_dead && lacking >= view.min_copies.into()).then(|| {
         format!("{node} may have the last copy of acknowledged data. Without {node}, queries may leave that data out.")

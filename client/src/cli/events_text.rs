@@ -1,5 +1,6 @@
 //! The status of a stream, as text.
 
+use cortado_protocol::stream::Wait;
 use cortado_report::{Publisher, Stream, View};
 use cortado_stream::parse_time;
 
@@ -118,7 +119,10 @@ fn lines(stream: &Stream) -> Vec<String> {
         ));
     }
     if let Some(why) = &stream.waits_for {
-        lines.push(format!("it waits: {}", why.strip_prefix("waits ").unwrap_or(why)));
+        lines.push(match Wait::of(why) {
+            Wait::For(thing) => format!("it waits: for {thing}"),
+            Wait::Because(cause) => format!("it waits: {cause}"),
+        });
     }
     lines
 }

@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use cortado_engine::Receipt;
+use cortado_engine::{Misspelled, Receipt};
 use cortado_protocol::JobId;
 
 use crate::Error;
@@ -91,12 +91,10 @@ pub(super) fn check(receipt: &Receipt, limit: Option<MaxRejects>, job: JobId) ->
             let most = table.rejected.iter().max_by_key(|reason| reason.rows);
             let why = most.map_or("", |reason| reason.reason.as_str());
             // The values do not show whether the day or the month comes first.
-            let is_time = why.ends_with("not a timestamp") || why.ends_with("not a date");
-            let is_number = why.ends_with("not a decimal") || why.ends_with("not an int");
-            let hint = match (is_time, is_number) {
-                (true, _) => " (the plan's column may name its `format`)",
-                (_, true) => " (the plan's table may name `units` and separators)",
-                _ => "",
+            let hint = match Misspelled::of_reason(why) {
+                Some(Misspelled::Time) => " (the plan's column may name its `format`)",
+                Some(Misspelled::Number) => " (the plan's table may name `units` and separators)",
+                None => "",
             };
             Err(Error::Ended(format!(
                 "table {}: all {} rows were rejected, most of them because of {why}{hint}; see them with: \

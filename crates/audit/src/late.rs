@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use cortado_protocol::stream::{Cursor, Place, Row};
+use cortado_stream::LetterCause;
 use rusqlite::{Connection, params};
 use serde_json::Value;
 
@@ -27,7 +28,8 @@ impl LateLetters {
     pub fn take(&mut self, rows: &[Row], cursor: Cursor) {
         let place = |row: &Row| {
             let letter: Value = serde_json::from_str(&row.json).ok()?;
-            let is_late = letter.get("reason")?.as_str()?.starts_with("retired");
+            let is_late =
+                LetterCause::of_reason(letter.get("reason")?.as_str()?) == LetterCause::TooLate;
             Place::from_text(letter.get("dead_id")?.as_str()?).filter(|_| is_late)
         };
         self.places.extend(rows.iter().filter_map(place));

@@ -7,7 +7,7 @@ use cortado_core::coordinator::{Facts, JobLog, StreamLog};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::limits::RESULT_NUMBERS;
 use cortado_protocol::stream::{
-    EndedStatus, Lateness, Publisher, PublisherStatus, Stall, StallCause, StreamStatus,
+    EndedStatus, Lateness, Publisher, PublisherStatus, Stall, StallCause, StreamStatus, Wait,
 };
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, SlotSet, content_hash};
 
@@ -200,7 +200,7 @@ fn waits_for(
         return Some(held.why.clone());
     }
     if log.stream().schemas.is_empty() {
-        return Some("waits for a schema set: cortado events reload".to_owned());
+        return Some(Wait::For("a schema set: cortado events reload").to_string());
     }
     if let Some(trouble) = &stream.trouble {
         return Some(format!("a round could not be published: {trouble}"));
@@ -229,15 +229,18 @@ fn waits_for(
     };
     let gaps = status.publishers.iter().filter(has_gap);
     if let Some(gaps) = names(gaps.map(named)) {
-        return Some(format!(
-            "waits for missing batches of {gaps}: start it again under its name, with the same options"
-        ));
+        return Some(
+            Wait::For(&format!(
+                "missing batches of {gaps}: start it again under its name, with the same options"
+            ))
+            .to_string(),
+        );
     }
     let few = |publisher: &&PublisherStatus| {
         stream.committed.is_overdue(publisher.publisher.edge()) && !publisher.ended
     };
     if let Some(few) = names(status.publishers.iter().filter(few).map(named)) {
-        return Some(format!("waits for batches of {few} to be on enough disks"));
+        return Some(Wait::For(&format!("batches of {few} to be on enough disks")).to_string());
     }
     if log.stream().stopping {
         let open = status.publishers.iter().filter(|publisher| !publisher.ended);
@@ -267,7 +270,9 @@ fn waits_for(
         ));
     }
     match &stream.step {
-        Step::Fold { slots, .. } => Some(format!("waits for {} slots", slots.open.len())),
+        Step::Fold { slots, .. } => {
+            Some(Wait::For(&format!("{} slots", slots.open.len())).to_string())
+        }
         Step::Write { .. } | Step::Record { .. } | Step::Store { .. } => {
             Some("writes what it publishes to the replicas".to_owned())
         }

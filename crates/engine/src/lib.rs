@@ -41,6 +41,7 @@ pub use cortado_exec::stored::cached::CachedBlock;
 pub use cortado_expr::CompileError;
 pub use cortado_expr::fuel::{Budget, STACK_BYTES, lend_stack};
 pub use cortado_formats::columns;
+pub use cortado_formats::decode::Misspelled;
 pub use cortado_formats::schema::{
     ColumnSchema, Compression, FileOptions, FilePattern, Filler, Format, HeaderError, Layout,
     PlanError, TableSchema,

@@ -24,7 +24,7 @@ use crate::schema::{Layout, TableSchema};
 use columns::{ColumnReader, NULL_SPAN};
 pub use guessed::is_code;
 use no_data::NoData;
-pub use problem::Problem;
+pub use problem::{Misspelled, Problem};
 use rows::RowSpans;
 pub use value::ValueProblem;
 

@@ -510,6 +510,17 @@ pub struct MemberView {
     pub reason: Option<String>,
 }
 
+impl MemberView {
+    /// How the reason of a recovering member begins. The view has no field for that state.
+    pub const REFILLING: &str = "being refilled";
+
+    /// Whether it may have lost acknowledged data, and counts for no quorum yet.
+    #[must_use]
+    pub fn is_recovering(&self) -> bool {
+        self.reason.as_ref().is_some_and(|reason| reason.starts_with(Self::REFILLING))
+    }
+}
+
 /// The state of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -23,7 +23,7 @@ pub use digest::Digest;
 pub use late::{Lateness, RetirementHold};
 pub use place::Place;
 pub use rows::{Cursor, GOES_ON, Row, RowPages};
-pub use stall::{Stall, StallCause};
+pub use stall::{Stall, StallCause, Wait};
 pub use vacuum::{LetterFilter, Vacuum, Vacuumed};
 
 pub use crate::late_times::{LateSpan, LateTimes};

@@ -11,14 +11,12 @@ use crate::compaction::Contents;
 use crate::cut::Cut;
 use crate::delta::events_of_part;
 use crate::letter_rows::{dead_row, shortened};
+use crate::letters::TOO_LATE;
 use crate::mismatch::Mismatch;
 use crate::outputs::OutputRow;
 use crate::plan::{DEAD_VALIDATION, StreamPlan};
 use crate::retirement::LateBatch;
 use crate::time::time_text;
-
-/// Why such an event is not counted.
-pub const TOO_LATE: &str = "retired: the event came after the time of retention of its window";
 
 /// Batches of a publisher, or a part, with events that came too late.
 #[derive(Clone, Debug)]

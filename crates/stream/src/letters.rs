@@ -18,6 +18,37 @@ pub(crate) const ID: &str = "the id is no text of";
 pub(crate) const TIME: &str = "the time is not RFC 3339";
 /// The start of the reason for a time that is later than the plan allows.
 pub(crate) const FUTURE: &str = "the time is too far in the future";
+/// The start of the reason for an event without a time.
+const NO_TIME: &str = "the time is missing";
+/// The start of the reason for a time in another format than the plan's.
+const TIME_FORMAT: &str = "the time does not have the plan's format";
+/// The reason for an event whose window is retired.
+pub const TOO_LATE: &str = "retired: the event came after the time of retention of its window";
+
+/// Why the event of a published dead letter is not counted, as far as its readers act on that.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LetterCause {
+    /// Its time is missing, unreadable or too far in the future.
+    BadTime,
+    /// Its window was retired before it came.
+    TooLate,
+    /// Anything else.
+    Other,
+}
+
+impl LetterCause {
+    /// Decodes the field `reason`, which is all that a published row keeps of the cause.
+    #[must_use]
+    pub fn of_reason(reason: &str) -> Self {
+        if [TIME, FUTURE, NO_TIME, TIME_FORMAT].iter().any(|start| reason.starts_with(start)) {
+            Self::BadTime
+        } else if reason.split(':').next() == TOO_LATE.split(':').next() {
+            Self::TooLate
+        } else {
+            Self::Other
+        }
+    }
+}
 
 /// The output for a dead letter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -146,12 +177,12 @@ pub(crate) fn explain(defect: &Defect, line: &[u8], schemas: &SchemaSet) -> Inva
         }
         Defect::NoTime { path } => at(
             &pointer(path),
-            "the time is missing: send it, or say time = { arrival = true } in the plan".to_owned(),
+            format!("{NO_TIME}: send it, or say time = {{ arrival = true }} in the plan"),
         ),
         Defect::TimeFormat { path, format } => at(
             &pointer(path),
             match format {
-                Some(format) => format!("the time does not have the plan's format '{format}'"),
+                Some(format) => format!("{TIME_FORMAT} '{format}'"),
                 None => format!(
                     "{TIME}, such as 2024-01-31T10:06:50Z; for other times the plan names a format"
                 ),

@@ -42,11 +42,11 @@ pub mod zoned;
 mod zones;
 
 pub use column_type::{ColumnType, Element, Field, MAX_SCALE, Type};
+pub use diagnostic::Diagnostic;
 pub use item::{Item, OBJECT_PARTS, PARTS};
 pub use language::Language;
 pub use numeric::Numeric;
 pub use settings::{CatalogObject, Choice, Context, Dialect, ObjectKind, Settings};
-pub use diagnostic::Diagnostic;
 pub use sql_state::SqlState;
 pub use tally::Tally;
 pub use time_reader::TimeReader;

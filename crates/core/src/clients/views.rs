@@ -2,7 +2,7 @@
 //! whether a member may be forgotten. The router calls these functions.
 
 use cortado_protocol::client::{
-    ClientError, ClientResponse, ClusterView, ErrorKind, MemberState, Overdue, RingView,
+    ClientError, ClientResponse, ClusterView, ErrorKind, MemberState, MemberView, Overdue, RingView,
 };
 use cortado_protocol::version::Versions;
 use cortado_protocol::{JobId, META_SLOT, NodeId, Slot};
@@ -68,7 +68,7 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>, awaited: &[NodeId]) -> Cl
 
 fn being_refilled(awaited: &[NodeId]) -> String {
     let waits = (!awaited.is_empty()).then(|| format!("; waits for {}", names_of(awaited)));
-    format!("being refilled, counts for no quorum{}", waits.unwrap_or_default())
+    format!("{}, counts for no quorum{}", MemberView::REFILLING, waits.unwrap_or_default())
 }
 
 /// Adds the cause to the answer "unavailable", if a quorum is missing because of recovering members.

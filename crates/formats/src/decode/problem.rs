@@ -101,8 +101,34 @@ fn of_value(problem: ValueProblem, ty: Type) -> String {
         (ValueProblem::TooPrecise, Type::Decimal(scale)) => {
             format!("more than {scale} fractional digits")
         }
-        (_, Type::Decimal(_)) => "not a decimal".to_owned(),
-        (_, Type::Int) => format!("not an {ty}"),
-        (_, ty) => format!("not a {ty}"),
+        (_, ty) => not_of_type(ty),
+    }
+}
+
+fn not_of_type(ty: Type) -> String {
+    match ty {
+        Type::Decimal(_) => "not a decimal".to_owned(),
+        Type::Int => format!("not an {ty}"),
+        _ => format!("not a {ty}"),
+    }
+}
+
+/// What a rejected value should have been, where a plan can say how such values are spelled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Misspelled {
+    /// A date or a timestamp.
+    Time,
+    /// An integer or a decimal.
+    Number,
+}
+
+impl Misspelled {
+    /// Decodes a [reason](Problem::reason), which is all that a receipt keeps of a problem.
+    pub fn of_reason(reason: &str) -> Option<Self> {
+        let names = |types: [Type; 2]| types.iter().any(|ty| reason.ends_with(&not_of_type(*ty)));
+        if names([Type::Timestamp, Type::Date]) {
+            return Some(Self::Time);
+        }
+        names([Type::Decimal(0), Type::Int]).then_some(Self::Number)
     }
 }
