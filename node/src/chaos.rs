@@ -54,7 +54,7 @@ impl Chaos {
     #[must_use]
     pub fn disk(&self, disk: Arc<dyn Storage>) -> Arc<dyn Storage> {
         let (full, hangs) = (self.disk_full.clone(), self.disk_hangs.clone());
-        Arc::new(FaultyDisk::new(disk, full, hangs, self.reserve_bytes / 2))
+        Arc::new(FaultyDisk { disk, full, hangs, left_bytes: self.reserve_bytes / 2 })
     }
 
     /// The switch that blocks the node's event loop while it is on.

@@ -152,10 +152,10 @@ pub struct Settings {
     #[serde(default)]
     pub http_hosts: Vec<String>,
     /// Most MiB of a request with events, packed and unpacked.
-    #[serde(default = "sixteen")]
+    #[serde(default = "small::<_, 16>")]
     pub http_events_mib: u16,
     /// A statement over HTTP that takes so many milliseconds is logged; 0 logs none.
-    #[serde(default = "thousand")]
+    #[serde(default = "large::<1_000>")]
     pub slow_statement_ms: u64,
     /// Certificate and chain for HTTP (PEM); with it everything goes through TLS.
     pub http_cert: Option<PathBuf>,
@@ -172,40 +172,40 @@ pub struct Settings {
     #[serde(default)]
     pub join: Vec<String>,
     /// Members that must have joined before the first job is accepted.
-    #[serde(default = "one")]
+    #[serde(default = "small::<_, 1>")]
     pub expected_nodes: u16,
     /// Copies aimed at (R).
-    #[serde(default = "three")]
+    #[serde(default = "small::<_, 3>")]
     pub replicas: u8,
     /// Copies needed before an acknowledgement (W).
-    #[serde(default = "two")]
+    #[serde(default = "small::<_, 2>")]
     pub min_copies: u8,
     /// The name of the nodes that may fail together with this one.
     pub zone: Option<Zone>,
     /// The newest version of the protocol that this node speaks; the program's newest if not given.
     pub max_protocol: Option<u32>,
     /// Slots of new jobs.
-    #[serde(default = "sixty_four")]
+    #[serde(default = "small::<_, 64>")]
     pub slots: u8,
     /// Timing of the failure detector: `lan` or `shared`.
     #[serde(default = "lan")]
     pub profile: String,
     /// Jobs that run at once.
-    #[serde(default = "four")]
+    #[serde(default = "small::<_, 4>")]
     pub max_running_jobs: u32,
     /// Memory for jobs, in MiB. Default: half of the machine's or of the control group's memory.
     pub memory_mib: Option<u64>,
     /// Time without a batch after which an upload loses its place in the queue.
-    #[serde(default = "thirty")]
+    #[serde(default = "large::<30>")]
     pub upload_idle_seconds: u64,
     /// How long a member may be away before its copies are made anew elsewhere, while W others are left.
-    #[serde(default = "sixty")]
+    #[serde(default = "large::<60>")]
     pub rereplicate_after_seconds: u64,
     /// How long a job is kept after its last sign of life.
-    #[serde(default = "one_day")]
+    #[serde(default = "large::<86_400>")]
     pub job_ttl_seconds: u64,
     /// Time limit for the handover after SIGTERM.
-    #[serde(default = "twenty")]
+    #[serde(default = "large::<20>")]
     pub drain_seconds: u64,
     /// Log filter, overridden by `CORTADO_LOG`; see `EnvFilter` in the crate `tracing-subscriber`.
     #[serde(default = "log")]
@@ -217,7 +217,7 @@ pub struct Settings {
     /// not given.
     pub otlp_endpoint: Option<String>,
     /// Free space below which the node takes no batches, in MiB.
-    #[serde(default = "reserve")]
+    #[serde(default = "large::<256>")]
     pub disk_reserve_mib: u64,
     /// How this node brings other nodes back: `process` (those with folders beside its own),
     /// `docker` (those in labelled containers) or `none` (another program does it).
@@ -264,42 +264,15 @@ const fn local() -> Readers {
 const fn loopback() -> IpAddr {
     IpAddr::V4(std::net::Ipv4Addr::LOCALHOST)
 }
-const fn one() -> u16 {
-    1
+/// A default of at most 255, in any type of integers.
+fn small<T: From<u8>, const N: u8>() -> T {
+    N.into()
 }
-const fn two() -> u8 {
-    2
+
+const fn large<const N: u64>() -> u64 {
+    N
 }
-const fn three() -> u8 {
-    3
-}
-const fn four() -> u32 {
-    4
-}
-const fn sixty_four() -> u8 {
-    64
-}
-const fn sixteen() -> u16 {
-    16
-}
-const fn thousand() -> u64 {
-    1_000
-}
-const fn twenty() -> u64 {
-    20
-}
-const fn thirty() -> u64 {
-    30
-}
-const fn sixty() -> u64 {
-    60
-}
-const fn one_day() -> u64 {
-    86_400
-}
-const fn reserve() -> u64 {
-    256
-}
+
 fn docker_socket() -> String {
     "unix:///var/run/docker.sock".to_owned()
 }
@@ -338,9 +311,7 @@ impl Settings {
         if let Some(data) = &flags.data {
             settings.data.clone_from(data);
         }
-        if let Some(bind) = flags.bind {
-            settings.bind = bind;
-        }
+        settings.bind = flags.bind.unwrap_or(settings.bind);
         if let Some(join) = &flags.join {
             settings.join.clone_from(join);
         }
@@ -513,18 +484,6 @@ impl Settings {
         self.max_protocol.map_or(Protocols::ALL, Protocols::up_to)
     }
 
-    /// Time without a batch after which an upload loses its place in the queue.
-    #[must_use]
-    pub fn upload_idle(&self) -> Duration {
-        Duration::from_secs(self.upload_idle_seconds)
-    }
-
-    /// How long a member may be away before its copies are made anew elsewhere.
-    #[must_use]
-    pub fn rereplicate_after(&self) -> Duration {
-        Duration::from_secs(self.rereplicate_after_seconds)
-    }
-
     /// Bytes of memory for jobs.
     #[must_use]
     pub fn memory(&self) -> usize {
@@ -538,18 +497,6 @@ impl Settings {
     #[must_use]
     pub fn threads(&self) -> usize {
         self.workers.unwrap_or_else(crate::system::machine::cores).max(1)
-    }
-
-    /// How long a job is kept after its last sign of life.
-    #[must_use]
-    pub fn job_ttl(&self) -> Duration {
-        Duration::from_secs(self.job_ttl_seconds)
-    }
-
-    /// Time limit for the handover after SIGTERM.
-    #[must_use]
-    pub fn drain_limit(&self) -> Duration {
-        Duration::from_secs(self.drain_seconds)
     }
 }
 

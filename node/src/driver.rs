@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -27,6 +27,7 @@ use crate::network::refused::{self, Refused};
 use crate::network::webhooks::{Delivered, Webhooks};
 use crate::storage::state_writer::Keeper;
 use crate::system::clock::unix_ms;
+use crate::system::lock::lock;
 use crate::telemetry::health::Ping;
 use crate::telemetry::log_throttle::Seldom;
 use crate::telemetry::monitor::Snapshot;
@@ -186,7 +187,7 @@ impl Driver {
             }
             {
                 let _within = span.enter();
-                let mut core = self.core.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut core = lock(&self.core);
                 let ticked = matches!(next[..], [Input::Tick]);
                 for input in next {
                     core.handle(start.elapsed(), unix_ms(), input, &mut effects);
@@ -208,7 +209,7 @@ impl Driver {
                 if self.refused.is_empty() {
                     break;
                 }
-                let mut core = self.core.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut core = lock(&self.core);
                 for ticket in self.refused.drain(..) {
                     let input = Input::AppendRefused(ticket);
                     core.handle(start.elapsed(), unix_ms(), input, &mut effects);
@@ -242,7 +243,7 @@ impl Driver {
     }
 
     fn snapshot(&self, inputs: &Inputs) -> Snapshot {
-        let core = self.core.lock().unwrap_or_else(PoisonError::into_inner);
+        let core = lock(&self.core);
         let metrics = core.metrics();
         drop(core);
         let mut load = self.clients.load().to_vec();
@@ -342,16 +343,7 @@ fn from_peer(event: PeerEvent, inputs: &mut Vec<Input>) {
         PeerEvent::Inbound { conn, hello, terms } => {
             inputs.extend([Input::Terms(hello.node, Some(terms)), Input::Inbound(conn, hello)]);
         }
-        PeerEvent::Outdated { peer } => inputs.push(Input::Terms(peer, None)),
-        PeerEvent::LinkDown { peer, refused } => inputs.push(Input::LinkDown { peer, refused }),
-        PeerEvent::LinkAck { peer, next } => inputs.push(Input::LinkAck(peer, next)),
-        PeerEvent::Message { conn, from, seq, message, tail } => {
-            inputs.push(Input::Message { conn, from, seq, message, tail });
-        }
-        PeerEvent::Unknown { conn, from, seq, head } => {
-            inputs.push(Input::Unknown { conn, from, seq, head });
-        }
-        PeerEvent::InboundClosed { conn } => inputs.push(Input::InboundClosed(conn)),
+        PeerEvent::Input(input) => inputs.push(input),
     }
 }
 
@@ -390,7 +382,8 @@ fn from_log(committed: &mut Vec<Committed<u64>>, full: &mut Seldom) -> Vec<Input
                 if !appended.is_empty() {
                     inputs.push(Input::Appended(std::mem::take(&mut appended)));
                 }
-                let records = moved.into_iter().map(moved_record).collect();
+                let record = |Moved { from, to, head, .. }| MovedRecord { from, to, head };
+                let records = moved.into_iter().map(record).collect();
                 inputs.push(Input::Moved { segment, records });
             }
             Committed::Purged(ticket) => inputs.push(Input::Purged(ticket)),
@@ -401,11 +394,6 @@ fn from_log(committed: &mut Vec<Committed<u64>>, full: &mut Seldom) -> Vec<Input
         inputs.push(Input::Appended(appended));
     }
     inputs
-}
-
-fn moved_record(moved: Moved) -> MovedRecord {
-    let Moved { from, to, head, .. } = moved;
-    MovedRecord { from, to, head }
 }
 
 /// After a failed fsync the page cache can't be trusted: stop at once, restart from what is on disk.

@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::mpsc::RecvTimeoutError;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
@@ -41,6 +41,7 @@ use crate::storage::scrub::{Pace, Scrub};
 use crate::storage::state_writer::Keeper;
 use crate::supervision::supervisor::{Supervision, Surroundings};
 use crate::system::clock::unix_ms;
+use crate::system::lock::lock;
 use crate::system::priority::behind;
 use crate::system::runtime::SideRuntime;
 use crate::system::{confinement, machine};
@@ -200,7 +201,7 @@ pub async fn run(
     let (to_peers, peer_events) = mpsc::channel(peers::EVENTS);
     let resume = {
         let core = Arc::clone(&core);
-        let ask = move |peer| core.lock().unwrap_or_else(PoisonError::into_inner).resume(peer);
+        let ask = move |peer| lock(&core).resume(peer);
         // The core may be busy for a while, so the runtime moves this thread's other tasks to
         // another thread.
         Arc::new(move |peer| tokio::task::block_in_place(|| ask(peer)))
@@ -274,7 +275,7 @@ pub async fn run(
         pings: health.started(),
         snapshots,
     };
-    let beat = Beat::new();
+    let beat = Beat::default();
     let watch = Watch::start(beat.clone(), committer.busy(), gossip.health())
         .context("can't watch this node's health")?;
     let driver = Driver {
@@ -298,7 +299,8 @@ pub async fn run(
         released: VecDeque::new(),
     };
     // As a task, the driver takes turns with the sockets on one thread, and a message wakes no other.
-    let running = tokio::spawn(run_bounded(driver, inputs, stop, settings.drain_limit()));
+    let drain_limit = Duration::from_secs(settings.drain_seconds);
+    let running = tokio::spawn(run_bounded(driver, inputs, stop, drain_limit));
     let (driver, ended) = running.await.context("the node's loop failed")?;
     drop(supervision);
     drop(watch);
@@ -429,12 +431,12 @@ fn core_config(settings: &Settings, generation: u64) -> Config {
         slots: settings.slots,
         expected_nodes: settings.expected_nodes,
         max_running_jobs: settings.max_running_jobs,
-        upload_idle: settings.upload_idle(),
+        upload_idle: Duration::from_secs(settings.upload_idle_seconds),
         zone: settings.zone.clone(),
         pg_addr: settings.pg_addr(),
-        rereplicate_after: settings.rereplicate_after(),
+        rereplicate_after: Duration::from_secs(settings.rereplicate_after_seconds),
         memory: Budget::of(settings.memory(), long_tasks(settings.threads())),
-        job_ttl: settings.job_ttl(),
+        job_ttl: Duration::from_secs(settings.job_ttl_seconds),
         streams: cortado_core::StreamLimits {
             quota: settings.stream_quota_mib.map(|mib| mib.saturating_mul(1 << 20)),
             webhooks: settings.webhook_allow.clone(),

@@ -4,7 +4,7 @@ mod lanes;
 
 use std::cell::Cell;
 use std::io;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -19,6 +19,7 @@ pub use self::lanes::long_tasks;
 use self::lanes::{Lanes, Waiting};
 use crate::storage::crash_marker::AtWork;
 use crate::storage::scratch::ScratchSpace;
+use crate::system::lock::lock;
 use crate::system::priority::step_back;
 use crate::telemetry::meters::Meters;
 
@@ -100,12 +101,12 @@ impl Records for LogRecords {
     }
 
     fn alone(&self, work: &mut dyn FnMut()) {
-        let _turn = self.queue.alone.lock().unwrap_or_else(PoisonError::into_inner);
+        let _turn = lock(&self.queue.alone);
         work();
     }
 
     fn is_stopping(&self) -> bool {
-        self.queue.lanes().closed
+        lock(&self.queue.lanes).closed
     }
 
     fn between(&self) {
@@ -144,7 +145,7 @@ impl LogRecords {
         let all = began.elapsed();
         self.meters.task(kind, all.saturating_sub(self.within.get()));
         self.within.set(outer + all);
-        if let Some(of) = of.filter(|_| traces.is_on()) {
+        if let Some(of) = of {
             traces.task(kind, of, all);
         }
         output
@@ -160,18 +161,14 @@ impl Queue {
         })
     }
 
-    fn lanes(&self) -> MutexGuard<'_, Lanes> {
-        self.lanes.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn push(&self, id: u64, task: Task) {
-        self.lanes().push(id, task, Instant::now());
+        lock(&self.lanes).push(id, task, Instant::now());
         self.news.notify_one();
     }
 
     /// Waits for the next task; `None` once the queue is closed and empty.
     fn next(&self) -> Option<Waiting> {
-        let mut lanes = self.lanes();
+        let mut lanes = lock(&self.lanes);
         loop {
             if let Some(task) = lanes.next(Instant::now()) {
                 return Some(task);
@@ -184,18 +181,18 @@ impl Queue {
     }
 
     fn between(&self, reads: u64) -> Option<Waiting> {
-        self.lanes().between(reads, Instant::now())
+        lock(&self.lanes).between(reads, Instant::now())
     }
 
     fn done(&self, short: bool) {
-        self.lanes().done(short, Instant::now());
+        lock(&self.lanes).done(short, Instant::now());
         if !short {
             self.news.notify_one();
         }
     }
 
     fn close(&self) {
-        self.lanes().closed = true;
+        lock(&self.lanes).closed = true;
         self.news.notify_all();
     }
 }

@@ -9,22 +9,11 @@ use super::switch::Switch;
 
 /// A disk that is full, or hangs, while a switch is on. It writes no data to become full.
 pub(super) struct FaultyDisk {
-    disk: Arc<dyn Storage>,
-    full: Switch,
-    hangs: Switch,
+    pub(super) disk: Arc<dyn Storage>,
+    pub(super) full: Switch,
+    pub(super) hangs: Switch,
     /// Free bytes that it reports while it is full.
-    left_bytes: u64,
-}
-
-impl FaultyDisk {
-    pub(super) fn new(
-        disk: Arc<dyn Storage>,
-        full: Switch,
-        hangs: Switch,
-        left_bytes: u64,
-    ) -> Self {
-        Self { disk, full, hangs, left_bytes }
-    }
+    pub(super) left_bytes: u64,
 }
 
 impl Storage for FaultyDisk {
@@ -91,7 +80,12 @@ mod tests {
         let full = Switch::default();
         let reserve_bytes = 16 << 20;
         let inner = Arc::new(FileStorage::open(root.path()).unwrap());
-        let disk = FaultyDisk::new(inner, full.clone(), Switch::default(), reserve_bytes / 2);
+        let disk = FaultyDisk {
+            disk: inner,
+            full: full.clone(),
+            hangs: Switch::default(),
+            left_bytes: reserve_bytes / 2,
+        };
         full.set(Some(Instant::now() + Duration::from_secs(60)));
         let config = LogConfig { reserve_bytes, ..LogConfig::default() };
         let (mut log, _) = Log::open(Arc::new(disk), config, 1, &mut |_, _, _| {}).unwrap();
@@ -108,7 +102,12 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let hangs = Switch::default();
         let inner = Arc::new(FileStorage::open(root.path()).unwrap());
-        let disk = Arc::new(FaultyDisk::new(inner, Switch::default(), hangs.clone(), 0));
+        let disk = Arc::new(FaultyDisk {
+            disk: inner,
+            full: Switch::default(),
+            hangs: hangs.clone(),
+            left_bytes: 0,
+        });
         disk.create("file").unwrap();
         hangs.set(Some(Instant::now() + Duration::from_secs(60)));
         let (done, synced) = std::sync::mpsc::channel();

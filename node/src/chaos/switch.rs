@@ -1,7 +1,9 @@
 //! A switch that turns itself off after a time. The disturbances of a node use it.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
+
+use crate::system::lock::lock;
 
 /// Pause between two looks at the switch.
 const GO_ON_WITHIN: Duration = Duration::from_millis(20);
@@ -13,13 +15,13 @@ pub struct Switch(Arc<Mutex<Option<Instant>>>);
 impl Switch {
     /// Turns it on until this time, or off.
     pub fn set(&self, until: Option<Instant>) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = until;
+        *lock(&self.0) = until;
     }
 
     /// Whether it is on now.
     #[must_use]
     pub fn is_on(&self) -> bool {
-        let until = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let until = *lock(&self.0);
         until.is_some_and(|until| Instant::now() < until)
     }
 

@@ -32,7 +32,7 @@ use gate::Gate;
 pub use inside::InsideGate;
 use share::Shares;
 pub use shared::ClientEvent;
-use shared::{BATCHES, InsideBatch, Shared, Waiting, WaitingBatch};
+use shared::{BATCHES, Shared, Waiting};
 
 use crate::chaos::Chaos;
 use crate::telemetry::history::History;
@@ -114,13 +114,13 @@ impl Clients {
     pub fn batch_reply(&self, ticket: u64, reply: &BatchReply) {
         let waiting = lock(&self.shared.waiting).remove(&ticket);
         match waiting {
-            Some(Waiting::Batch(WaitingBatch { answers, room, since, bytes, of })) => {
-                self.shared.meters.batch(of, reply.outcome.name(), bytes, since.elapsed());
+            Some(Waiting::Batch(arrival, answers, room)) => {
+                arrival.answered(&self.shared.meters, &reply.outcome);
                 // The client may have left meanwhile.
                 let _ = answers.send((cortado_protocol::frame::encode(reply, b""), room));
             }
-            Some(Waiting::InsideBatch(InsideBatch { answer, since, bytes, of })) => {
-                self.shared.meters.batch(of, reply.outcome.name(), bytes, since.elapsed());
+            Some(Waiting::InsideBatch(arrival, answer)) => {
+                arrival.answered(&self.shared.meters, &reply.outcome);
                 // The requester may have given up.
                 let _ = answer.send(reply.outcome.clone());
             }

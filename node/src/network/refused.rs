@@ -4,7 +4,7 @@
 //! logs the counts.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
+
 use std::time::{Duration, Instant};
 
 use cortado_membership::Counters;
@@ -75,13 +75,8 @@ pub(crate) fn totals(
 }
 
 fn sentence(totals: &Totals) -> String {
-    let mut text = String::new();
-    for ((port, kind), count) in totals {
-        let comma = if text.is_empty() { "" } else { ", " };
-        // Writing to memory does not fail.
-        let _ = write!(text, "{comma}{port} {kind} {count}");
-    }
-    text
+    let count = |((port, kind), count): (&(&str, String), &u64)| format!("{port} {kind} {count}");
+    totals.iter().map(count).collect::<Vec<_>>().join(", ")
 }
 
 #[cfg(test)]

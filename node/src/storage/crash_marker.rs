@@ -20,7 +20,7 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -29,6 +29,7 @@ use cortado_protocol::{JobId, NodeId, frame};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::system::lock::lock;
 use crate::system::machine::{self, MemoryKills};
 
 /// The jobs at work.
@@ -96,12 +97,6 @@ struct Shared {
     news: Condvar,
 }
 
-impl Shared {
-    fn tasks(&self) -> MutexGuard<'_, Tasks> {
-        self.tasks.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 /// Workers report their tasks here. Clones share it.
 #[derive(Clone, Debug)]
 pub struct AtWork(Arc<Shared>);
@@ -120,7 +115,7 @@ impl AtWork {
     #[must_use]
     pub fn begin(&self, job: JobId, task: &'static str) -> Task<'_> {
         let at = At { job, task, taken: 0 };
-        let mut tasks = self.0.tasks();
+        let mut tasks = lock(&self.0.tasks);
         tasks.next += 1;
         let number = tasks.next;
         tasks.all.insert(number, at);
@@ -135,7 +130,7 @@ impl AtWork {
     pub fn takes(&self, bytes: usize) {
         let Some((_, number, _)) = HERE.get() else { return };
         // The next note contains it.
-        if let Some(at) = self.0.tasks().all.get_mut(&number) {
+        if let Some(at) = lock(&self.0.tasks).all.get_mut(&number) {
             at.taken = bytes as u64;
         }
     }
@@ -144,7 +139,7 @@ impl AtWork {
 impl Drop for Task<'_> {
     fn drop(&mut self) {
         HERE.set(self.outer);
-        let mut tasks = self.at_work.0.tasks();
+        let mut tasks = lock(&self.at_work.0.tasks);
         tasks.all.remove(&self.number);
         tasks.changed = true;
         drop(tasks);
@@ -191,7 +186,7 @@ impl Notes {
 
 impl Drop for Notes {
     fn drop(&mut self) {
-        self.at_work.0.tasks().closed = true;
+        lock(&self.at_work.0.tasks).closed = true;
         self.at_work.0.news.notify_one();
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();
@@ -207,7 +202,7 @@ impl Drop for Notes {
 fn write_down(shared: &Shared, file: &File, most: Option<u64>) {
     let (mut told, mut was_large) = (false, false);
     loop {
-        let tasks = shared.tasks();
+        let tasks = lock(&shared.tasks);
         let idle = |tasks: &mut Tasks| !tasks.changed && !tasks.closed;
         let mut tasks = if tasks.all.is_empty() {
             shared.news.wait_while(tasks, idle).unwrap_or_else(PoisonError::into_inner)

@@ -3,13 +3,15 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_log::StateError;
 use tokio::sync::mpsc::UnboundedSender;
+
+use crate::system::lock::lock;
 
 /// Pause before a failed write is repeated. Each failure doubles it, up to [`LONGEST_PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
@@ -38,12 +40,6 @@ struct Shared {
     news: Condvar,
 }
 
-impl Shared {
-    fn slots(&self) -> MutexGuard<'_, Slots> {
-        self.slots.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 /// A handle to the thread. Clones use the same thread.
 #[derive(Clone)]
 pub struct Keeper(Arc<Shared>);
@@ -70,7 +66,7 @@ impl Keeper {
     /// Queues a file. It replaces a waiting file of the same name; then the newer ticket stands for
     /// both.
     pub fn write(&self, name: &str, ticket: Option<u64>, bytes: Bytes) {
-        self.0.slots().files.insert(name.to_owned(), (ticket, bytes));
+        lock(&self.0.slots).files.insert(name.to_owned(), (ticket, bytes));
         self.0.news.notify_one();
     }
 }
@@ -85,7 +81,7 @@ impl KeeperThread {
 
 impl Drop for KeeperThread {
     fn drop(&mut self) {
-        self.keeper.0.slots().closed = true;
+        lock(&self.keeper.0.slots).closed = true;
         self.keeper.0.news.notify_one();
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();
@@ -96,7 +92,7 @@ impl Drop for KeeperThread {
 fn run(shared: &Shared, files: &impl Files, saved: &UnboundedSender<u64>) {
     let mut pause = FIRST_PAUSE;
     loop {
-        let mut slots = shared.slots();
+        let mut slots = lock(&shared.slots);
         let (name, (ticket, bytes)) = loop {
             if let Some(next) = slots.files.pop_first() {
                 break next;
@@ -117,7 +113,7 @@ fn run(shared: &Shared, files: &impl Files, saved: &UnboundedSender<u64>) {
             }
             Err(error) => {
                 tracing::error!(%error, file = name, "can't write a state file; trying again");
-                let mut slots = shared.slots();
+                let mut slots = lock(&shared.slots);
                 if slots.closed {
                     return;
                 }

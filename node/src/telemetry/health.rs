@@ -10,7 +10,7 @@ use std::io::{self, Read};
 use std::os::fd::AsRawFd;
 use std::os::unix::net::UnixStream as StdUnixStream;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use tokio::io::AsyncWriteExt;
@@ -20,6 +20,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 
 use crate::storage::disk::NodeState;
+use crate::system::lock::lock;
 use crate::system::runtime::SideRuntime;
 
 /// The socket's name in the data folder.
@@ -189,9 +190,7 @@ async fn examine(pings: &mpsc::Sender<Ping>, state: Arc<Mutex<NodeState>>) -> He
         Ok(false) => return Health::Ill("the node is stopping".into()),
         Err(_) => return Health::Ill("the node's loop is stalled".into()),
     }
-    let written = tokio::task::spawn_blocking(move || {
-        state.lock().unwrap_or_else(PoisonError::into_inner).probe()
-    });
+    let written = tokio::task::spawn_blocking(move || lock(&state).probe());
     match tokio::time::timeout(LIMIT, written).await {
         Ok(Ok(Ok(()))) => Health::Ok,
         Ok(Ok(Err(error))) => Health::Ill(format!("the disk can't be written: {error}")),

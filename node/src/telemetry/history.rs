@@ -1,7 +1,7 @@
 //! The latest events of this node. The request `Log` of clients (`cortado log`) reads them.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use cortado_protocol::client::ClientResponse;
@@ -10,6 +10,7 @@ use cortado_protocol::limits::{EVENTS_KEPT, EVENTS_PER_ANSWER};
 use tokio::sync::watch;
 
 use crate::system::clock::unix_ms;
+use crate::system::lock::lock;
 
 /// Longest wait for a new event.
 const WAIT_LIMIT: Duration = Duration::from_secs(5);
@@ -39,10 +40,10 @@ impl History {
     /// Keeps an event and logs it.
     pub fn record(&self, what: Happening) {
         tracing::info!(event = what.name(), "{what}");
-        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = lock(&self.counts);
         *counts.entry(what.name()).or_default() += 1;
         drop(counts);
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = lock(&self.kept);
         let number = kept.back().map_or(1, |event| event.number + 1);
         if kept.len() == EVENTS_KEPT {
             kept.pop_front();
@@ -54,7 +55,7 @@ impl History {
     /// How often each kind of event was recorded.
     #[must_use]
     pub fn counts(&self) -> BTreeMap<&'static str, u64> {
-        self.counts.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        lock(&self.counts).clone()
     }
 
     /// The events after a number, oldest first; all events if the number belongs to another run. If
@@ -65,7 +66,7 @@ impl History {
         let news = newest.wait_for(|newest| *newest > number);
         // Neither a timeout nor the node's end changes the answer.
         let _ = tokio::time::timeout(wait.min(WAIT_LIMIT), news).await;
-        let kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let kept = lock(&self.kept);
         let events = kept.iter().filter(|event| event.number > number);
         let events = events.take(EVENTS_PER_ANSWER).cloned().collect();
         ClientResponse::Log { boot: self.boot, events }

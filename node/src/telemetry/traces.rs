@@ -77,12 +77,6 @@ impl Traces {
         (Self(Some(On { node, spans, overflown })), exporter)
     }
 
-    /// Whether spans are sent.
-    #[must_use]
-    pub fn is_on(&self) -> bool {
-        self.0.is_some()
-    }
-
     /// A batch with this trace id was answered.
     pub fn batch(&self, (job, trace): (JobId, u64), outcome: &str, bytes: usize, took: Duration) {
         let Some(on) = &self.0 else { return };

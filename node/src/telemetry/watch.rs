@@ -27,12 +27,6 @@ pub struct Beat {
 }
 
 impl Beat {
-    /// The clock of a loop that has just turned.
-    #[must_use]
-    pub fn new() -> Self {
-        Self { start: Instant::now(), turned_ms: Arc::default() }
-    }
-
     /// Call it at each turn of the loop.
     pub fn turn(&self) {
         self.turned_ms.store(self.start.elapsed().as_millis() as u64, Ordering::Relaxed);
@@ -45,8 +39,9 @@ impl Beat {
 }
 
 impl Default for Beat {
+    /// The clock of a loop that has just turned.
     fn default() -> Self {
-        Self::new()
+        Self { start: Instant::now(), turned_ms: Arc::default() }
     }
 }
 

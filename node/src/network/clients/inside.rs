@@ -2,7 +2,6 @@
 //! so they take no room from clients.
 
 use std::sync::Arc;
-use std::time::Instant;
 
 use bytes::Bytes;
 use cortado_protocol::JobId;
@@ -15,7 +14,7 @@ use cortado_session::inside::{Answer, Node};
 use tokio::sync::oneshot;
 
 use super::gate::Gate;
-use super::shared::{ClientEvent, InsideBatch, Shared, Waiting, next_ticket, report};
+use super::shared::{Arrival, ClientEvent, Shared, Waiting, next_ticket, report};
 use crate::system::lock::lock;
 
 /// Requests under way.
@@ -57,8 +56,7 @@ impl Node for InsideGate {
         Box::pin(async move {
             let (answer, answered) = oneshot::channel();
             let (ticket, caller) = (next_ticket(&self.shared), Arc::new(caller));
-            let (since, bytes, of) = (Instant::now(), payload.len(), (job, header.trace));
-            let waiting = Waiting::InsideBatch(InsideBatch { answer, since, bytes, of });
+            let waiting = Waiting::InsideBatch(Arrival::now(job, &header, &payload), answer);
             let event = ClientEvent::Batch { ticket, job, caller, header, payload };
             self.report(ticket, waiting, event, answered).await
         })

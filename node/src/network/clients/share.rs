@@ -3,11 +3,12 @@
 //! name are one client.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::gate::Gate;
+use crate::system::lock::lock;
 
 /// The part of everything that one client may have.
 const PART: (usize, usize) = (3, 4);
@@ -58,7 +59,7 @@ impl Shares {
 
     /// The limits of the client of this name.
     pub(super) fn of(&self, name: &str) -> Arc<Share> {
-        let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut clients = lock(&self.clients);
         if let Some(share) = clients.get(name).and_then(Weak::upgrade) {
             return share;
         }

@@ -125,33 +125,28 @@ pub(super) enum Waiting {
     Request(oneshot::Sender<Bytes>),
     /// The answer and its tail, for a part of this process.
     Inside(oneshot::Sender<(ClientResponse, Bytes)>),
-    Batch(WaitingBatch),
+    /// The room is given back when the answer is written.
+    Batch(Arrival, mpsc::UnboundedSender<(Bytes, Room)>, Room),
     /// The outcome of a batch, for a part of this process.
-    InsideBatch(InsideBatch),
+    InsideBatch(Arrival, oneshot::Sender<BatchOutcome>),
 }
 
-/// A batch of a part of this process that waits for its answer.
-pub(super) struct InsideBatch {
-    pub(super) answer: oneshot::Sender<BatchOutcome>,
-    /// When it arrived.
-    pub(super) since: Instant,
-    /// Its size.
-    pub(super) bytes: usize,
-    /// Its job, and its trace id.
-    pub(super) of: (JobId, u64),
+/// What the meters say about a batch once it is answered.
+pub(super) struct Arrival {
+    at: Instant,
+    bytes: usize,
+    job: JobId,
+    trace: u64,
 }
 
-/// A batch that waits for its answer.
-pub(super) struct WaitingBatch {
-    pub(super) answers: mpsc::UnboundedSender<(Bytes, Room)>,
-    /// Given back when the answer is written.
-    pub(super) room: Room,
-    /// When it arrived.
-    pub(super) since: Instant,
-    /// Its size.
-    pub(super) bytes: usize,
-    /// Its job, and its trace id.
-    pub(super) of: (JobId, u64),
+impl Arrival {
+    pub(super) fn now(job: JobId, header: &BatchHeader, payload: &Bytes) -> Self {
+        Self { at: Instant::now(), bytes: payload.len(), job, trace: header.trace }
+    }
+
+    pub(super) fn answered(self, meters: &Meters, outcome: &BatchOutcome) {
+        meters.batch((self.job, self.trace), outcome.name(), self.bytes, self.at.elapsed());
+    }
 }
 
 impl std::fmt::Debug for Shared {

@@ -2,7 +2,6 @@
 
 use std::collections::HashSet;
 use std::sync::{Arc, Mutex};
-use std::time::Instant;
 
 use bytes::Bytes;
 use cortado_protocol::client::{BatchOutcome, BatchReply, ClientError, ErrorKind};
@@ -17,7 +16,7 @@ use tokio::sync::mpsc;
 use super::gate::Room;
 use super::share::Share;
 use super::shared::{
-    BATCHES, ClientEvent, Ended, FRAME_TIMEOUT, Shared, Waiting, WaitingBatch, next_ticket, report,
+    Arrival, BATCHES, ClientEvent, Ended, FRAME_TIMEOUT, Shared, Waiting, next_ticket, report,
 };
 use crate::system::lock::lock;
 
@@ -81,10 +80,8 @@ async fn read(
         let ticket = next_ticket(shared);
         {
             let mut waiting = lock(&shared.waiting);
-            let (answers, since, bytes) = (answers.clone(), Instant::now(), payload.len());
-            let of = (job, header.trace);
-            let batch = WaitingBatch { answers, room, since, bytes, of };
-            waiting.insert(ticket, Waiting::Batch(batch));
+            let arrival = Arrival::now(job, &header, &payload);
+            waiting.insert(ticket, Waiting::Batch(arrival, answers.clone(), room));
             let mut tickets = lock(tickets);
             tickets.insert(ticket);
             // Removes answered tickets, seldom enough to cost little.

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use cortado_core::Input;
 use cortado_protocol::NodeId;
 use cortado_protocol::peer::{Hello, LinkFrame};
 use cortado_protocol::version::Terms;
@@ -165,7 +166,7 @@ async fn run(
     reason?;
     let by_them = ConnectError::Refused { refusal: Refusal::Misbehaved, side: Side::Them };
     let refused = lost(&connection) == by_them;
-    shared.report(PeerEvent::LinkDown { peer, refused }).await
+    shared.report(PeerEvent::Input(Input::LinkDown { peer, refused })).await
 }
 
 async fn write(
@@ -217,7 +218,7 @@ async fn read(
     loop {
         match reader.message::<LinkFrame>().await {
             Ok(Some((LinkFrame::Ack { next }, _))) => {
-                shared.report(PeerEvent::LinkAck { peer, next }).await?;
+                shared.report(PeerEvent::Input(Input::LinkAck(peer, next))).await?;
             }
             Ok(Some(_)) | Err(ReadError::Frame(_)) => {
                 connection.close(Refusal::Misbehaved.code(), b"not an acknowledgement");

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
+use cortado_core::Input;
 use cortado_protocol::NodeId;
 use cortado_protocol::frame::{FrameError, encode, from_postcard, split};
 use cortado_protocol::limits::PEER_FRAME_BYTES;
@@ -66,7 +67,7 @@ pub(super) async fn serve(shared: Arc<Shared>, handshake: Handshake) {
     connection.close(code, b"closed");
     if alive {
         // If the core has ended, there is no receiver.
-        let _ = shared.report(PeerEvent::InboundClosed { conn }).await;
+        let _ = shared.report(PeerEvent::Input(Input::InboundClosed(conn))).await;
     }
 }
 
@@ -166,11 +167,11 @@ fn event_of(conn: u64, from: NodeId, frame: &Bytes) -> Option<PeerEvent> {
     let (head, tail) = split(frame).ok()?;
     match from_postcard(head) {
         Ok(LinkFrame::Message { seq, message }) => {
-            Some(PeerEvent::Message { conn, from, seq, message, tail })
+            Some(PeerEvent::Input(Input::Message { conn, from, seq, message, tail }))
         }
         Err(FrameError::Unknown) => {
             let (seq, head) = (LinkFrame::number_in(head)?, Bytes::copy_from_slice(head));
-            Some(PeerEvent::Unknown { conn, from, seq, head })
+            Some(PeerEvent::Input(Input::Unknown { conn, from, seq, head }))
         }
         Ok(LinkFrame::Ack { .. }) | Err(_) => None,
     }

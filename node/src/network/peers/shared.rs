@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
+use cortado_core::Input;
 use cortado_protocol::peer::{Hello, PeerMessage};
 use cortado_protocol::version::Terms;
 use cortado_protocol::{LogId, NodeId, frame};
@@ -26,21 +27,6 @@ pub enum PeerEvent {
         /// Its terms.
         terms: Terms,
     },
-    /// This node's link to the peer is lost. Messages without an acknowledgement may be lost with
-    /// it.
-    LinkDown {
-        /// The peer.
-        peer: NodeId,
-        /// The peer closed it because of a frame that it calls misbehaviour.
-        refused: bool,
-    },
-    /// The peer has handled everything below `next`.
-    LinkAck {
-        /// The peer.
-        peer: NodeId,
-        /// The next number it expects.
-        next: u64,
-    },
     /// A peer has dialled this node. Answer with [`super::Peers::welcome`].
     Inbound {
         /// The connection.
@@ -50,40 +36,9 @@ pub enum PeerEvent {
         /// Its terms.
         terms: Terms,
     },
-    /// A peer has greeted without terms, and was refused: its program knows no ranges of versions.
-    Outdated {
-        /// The peer.
-        peer: NodeId,
-    },
-    /// A message of a peer.
-    Message {
-        /// The connection.
-        conn: u64,
-        /// The peer, as its certificate proves.
-        from: NodeId,
-        /// The message's number.
-        seq: u64,
-        /// The message.
-        message: PeerMessage,
-        /// Its tail.
-        tail: Bytes,
-    },
-    /// A message of a kind that this program does not know.
-    Unknown {
-        /// The connection.
-        conn: u64,
-        /// The peer, as its certificate proves.
-        from: NodeId,
-        /// The message's number.
-        seq: u64,
-        /// The head of its frame.
-        head: Bytes,
-    },
-    /// The connection is closed; no event of it follows.
-    InboundClosed {
-        /// The connection.
-        conn: u64,
-    },
+    /// Anything else, as the core takes it. A link's messages come in order, between its `Inbound` and its
+    /// [`Input::InboundClosed`].
+    Input(Input),
 }
 
 /// Settings of the links.
@@ -172,7 +127,7 @@ impl Shared {
         }
         if tail.is_empty() {
             // If the core has ended, nobody asks who does not fit.
-            let _ = self.report(PeerEvent::Outdated { peer: node }).await;
+            let _ = self.report(PeerEvent::Input(Input::Terms(node, None))).await;
             return Err(Refusal::OtherVersion);
         }
         frame::first_of_postcard(tail).map_err(|_| Refusal::Misbehaved)

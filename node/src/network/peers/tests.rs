@@ -2,6 +2,7 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
+use cortado_core::Input;
 use cortado_protocol::frame::encode;
 use cortado_protocol::frame::to_postcard;
 use cortado_protocol::peer::{Hello, LinkFrame, PeerMessage};
@@ -72,7 +73,7 @@ impl Node {
                     self.peers.send(*peer, frame.clone());
                 }
             }
-            PeerEvent::LinkAck { next, .. } => {
+            PeerEvent::Input(Input::LinkAck(_, next)) => {
                 let mut held = lock(&self.unacknowledged);
                 *held = held.split_off(next);
             }
@@ -80,17 +81,14 @@ impl Node {
                 let next = *self.handled.entry(hello.node).or_insert(hello.seq);
                 self.peers.welcome(*conn, next);
             }
-            PeerEvent::Message { conn, from, seq, .. } => {
+            PeerEvent::Input(Input::Message { conn, from, seq, .. }) => {
                 let next = self.handled.entry(*from).or_default();
                 assert!(*seq <= *next, "gap: {seq} after {next}");
                 new = *seq == *next;
                 *next = (*seq + 1).max(*next);
                 self.peers.ack(*conn, *next);
             }
-            PeerEvent::LinkDown { .. }
-            | PeerEvent::InboundClosed { .. }
-            | PeerEvent::Outdated { .. }
-            | PeerEvent::Unknown { .. } => {}
+            PeerEvent::Input(_) => {}
         }
         (event, new)
     }
@@ -104,6 +102,13 @@ impl Node {
             }
         }
     }
+}
+
+fn first_dials_second() -> (Node, Node) {
+    let certificates = Certificates::new();
+    let [a, b] = [1, 2].map(|number| Node::start(&certificates, number, 1));
+    a.peers.set_targets(vec![(node(2), b.address())]);
+    (a, b)
 }
 
 fn message(seq: u64, tail: &[u8]) -> Bytes {
@@ -134,7 +139,7 @@ async fn sequences_resume_after_the_other_side_was_restarted() {
     let receiving = async {
         let mut tails = Vec::new();
         while tails.len() < 50 {
-            if let (PeerEvent::Message { from, tail, .. }, true) = b.step().await {
+            if let (PeerEvent::Input(Input::Message { from, tail, .. }), true) = b.step().await {
                 assert_eq!(from, node(1));
                 tails.push(u64::from_le_bytes(tail[..].try_into().unwrap()));
             }
@@ -142,12 +147,12 @@ async fn sequences_resume_after_the_other_side_was_restarted() {
         assert_eq!(tails, (0..50).collect::<Vec<_>>());
         b
     };
-    let acknowledged = a.until(|event| matches!(event, PeerEvent::LinkAck { next: 50, .. }));
+    let acknowledged = a.until(|event| matches!(event, PeerEvent::Input(Input::LinkAck(_, 50))));
     let (b, _) = tokio::join!(receiving, acknowledged);
 
     let handled = b.handled.clone();
     b.peers.stop().await;
-    a.until(|event| matches!(event, PeerEvent::LinkDown { .. })).await;
+    a.until(|event| matches!(event, PeerEvent::Input(Input::LinkDown { .. }))).await;
     // While the link is down, these messages wait in the core.
     for n in 50..60u64 {
         a.say(to_b, &n.to_le_bytes());
@@ -156,11 +161,11 @@ async fn sequences_resume_after_the_other_side_was_restarted() {
     let mut b = Node::start(&certificates, 2, 2);
     b.handled = handled;
     a.peers.set_targets(vec![(to_b, b.address())]);
-    let again = a.until(|event| matches!(event, PeerEvent::LinkAck { next: 60, .. }));
+    let again = a.until(|event| matches!(event, PeerEvent::Input(Input::LinkAck(_, 60))));
     let receiving = async {
         let mut new = Vec::new();
         while new.len() < 10 {
-            if let (PeerEvent::Message { seq, .. }, true) = b.step().await {
+            if let (PeerEvent::Input(Input::Message { seq, .. }), true) = b.step().await {
                 new.push(seq);
             }
         }
@@ -170,8 +175,8 @@ async fn sequences_resume_after_the_other_side_was_restarted() {
     assert_eq!(new, (50..60).collect::<Vec<_>>());
 
     a.peers.set_targets(Vec::new());
-    a.until(|event| matches!(event, PeerEvent::LinkDown { .. })).await;
-    b.until(|event| matches!(event, PeerEvent::InboundClosed { .. })).await;
+    a.until(|event| matches!(event, PeerEvent::Input(Input::LinkDown { .. }))).await;
+    b.until(|event| matches!(event, PeerEvent::Input(Input::InboundClosed(..)))).await;
 }
 
 #[tokio::test]
@@ -191,7 +196,7 @@ async fn three_nodes_talk_to_each_other() {
                     assert_eq!(hello.node, peer);
                     me.peers.send(peer, message(hello.seq, b"hello"));
                 }
-                PeerEvent::Message { from, tail, .. } => {
+                PeerEvent::Input(Input::Message { from, tail, .. }) => {
                     heard.insert(from, tail);
                 }
                 _ => {}
@@ -220,19 +225,19 @@ async fn a_second_link_of_the_same_node_replaces_the_first() {
     let second = Node::start(&certificates, 1, 2);
     second.peers.set_targets(vec![(node(2), b.address())]);
     let closed = b.step().await.0;
-    assert!(matches!(closed, PeerEvent::InboundClosed { conn: old } if old == conn), "{closed:?}");
+    assert!(
+        matches!(closed, PeerEvent::Input(Input::InboundClosed(old)) if old == conn),
+        "{closed:?}"
+    );
     let PeerEvent::Inbound { conn: newer, hello, .. } = b.step().await.0 else { panic!() };
     assert!(newer > conn);
     assert_eq!(hello.boot, 2);
-    first.until(|event| matches!(event, PeerEvent::LinkDown { .. })).await;
+    first.until(|event| matches!(event, PeerEvent::Input(Input::LinkDown { .. }))).await;
 }
 
 #[tokio::test]
 async fn a_close_for_misbehaviour_is_distinguished_from_a_broken_link() {
-    let certificates = Certificates::new();
-    let mut a = Node::start(&certificates, 1, 1);
-    let mut b = Node::start(&certificates, 2, 1);
-    a.peers.set_targets(vec![(node(2), b.address())]);
+    let (mut a, mut b) = first_dials_second();
     let serving = tokio::spawn(async move {
         loop {
             b.step().await;
@@ -240,20 +245,17 @@ async fn a_close_for_misbehaviour_is_distinguished_from_a_broken_link() {
     });
     a.until(|event| matches!(event, PeerEvent::LinkUp { .. })).await;
     a.peers.send(node(2), Bytes::from_static(&[8, 0, 0, 0, 4, 0, 0, 0, 0xff, 0xff, 0xff, 0xff]));
-    let down = a.until(|event| matches!(event, PeerEvent::LinkDown { .. })).await;
-    assert!(matches!(down, PeerEvent::LinkDown { refused: true, .. }), "{down:?}");
+    let down = a.until(|event| matches!(event, PeerEvent::Input(Input::LinkDown { .. }))).await;
+    assert!(matches!(down, PeerEvent::Input(Input::LinkDown { refused: true, .. })), "{down:?}");
     a.until(|event| matches!(event, PeerEvent::LinkUp { .. })).await;
     serving.abort();
-    let down = a.until(|event| matches!(event, PeerEvent::LinkDown { .. })).await;
-    assert!(matches!(down, PeerEvent::LinkDown { refused: false, .. }), "{down:?}");
+    let down = a.until(|event| matches!(event, PeerEvent::Input(Input::LinkDown { .. }))).await;
+    assert!(matches!(down, PeerEvent::Input(Input::LinkDown { refused: false, .. })), "{down:?}");
 }
 
 #[tokio::test]
 async fn a_message_of_an_unknown_kind_reaches_the_core_and_the_link_goes_on() {
-    let certificates = Certificates::new();
-    let mut a = Node::start(&certificates, 1, 1);
-    let mut b = Node::start(&certificates, 2, 1);
-    a.peers.set_targets(vec![(node(2), b.address())]);
+    let (mut a, mut b) = first_dials_second();
     let up = a.until(|event| matches!(event, PeerEvent::LinkUp { .. }));
     let (up, _) = tokio::join!(up, b.step());
     assert!(matches!(up, PeerEvent::LinkUp { terms: said, .. } if said == terms()));
@@ -261,17 +263,14 @@ async fn a_message_of_an_unknown_kind_reaches_the_core_and_the_link_goes_on() {
     let unknown = (0_u32, 0_u64, 1_000_u32, "a field");
     a.peers.send(node(2), encode(&unknown, b""));
     a.peers.send(node(2), message(1, b""));
-    let PeerEvent::Unknown { seq: 0, head, .. } = b.event().await else { panic!() };
+    let PeerEvent::Input(Input::Unknown { seq: 0, head, .. }) = b.event().await else { panic!() };
     assert_eq!(head, to_postcard(&unknown));
-    assert!(matches!(b.event().await, PeerEvent::Message { seq: 1, .. }));
+    assert!(matches!(b.event().await, PeerEvent::Input(Input::Message { seq: 1, .. })));
 }
 
 #[tokio::test]
 async fn a_gap_is_not_sent() {
-    let certificates = Certificates::new();
-    let mut a = Node::start(&certificates, 1, 1);
-    let mut b = Node::start(&certificates, 2, 1);
-    a.peers.set_targets(vec![(node(2), b.address())]);
+    let (mut a, mut b) = first_dials_second();
     let up = a.until(|event| matches!(event, PeerEvent::LinkUp { .. }));
     let (_, inbound) = tokio::join!(up, b.step());
     assert!(matches!(inbound.0, PeerEvent::Inbound { .. }));
@@ -279,7 +278,7 @@ async fn a_gap_is_not_sent() {
         a.peers.send(node(2), message(seq, b""));
     }
     for expected in [0, 1] {
-        let PeerEvent::Message { seq, .. } = b.step().await.0 else { panic!() };
+        let PeerEvent::Input(Input::Message { seq, .. }) = b.step().await.0 else { panic!() };
         assert_eq!(seq, expected);
     }
 }
@@ -319,7 +318,10 @@ async fn a_connection_that_breaks_the_protocol_is_closed_and_counted() {
         assert_eq!(count(&b.peers.refusals()), count(&before) + 1, "{expected:?}");
     }
     let outdated = b.event().await;
-    assert!(matches!(outdated, PeerEvent::Outdated { peer } if peer == node(3)), "{outdated:?}");
+    assert!(
+        matches!(outdated, PeerEvent::Input(Input::Terms(peer, None)) if peer == node(3)),
+        "{outdated:?}"
+    );
     assert!(b.events.try_recv().is_err(), "the core must not hear of the others");
 
     // The greeting is correct; the frame after it is not.
@@ -327,7 +329,7 @@ async fn a_connection_that_breaks_the_protocol_is_closed_and_counted() {
     let (mut send, _recv) = connection.open_bi().await.unwrap();
     send.write_all(&encode(&hello, &to_postcard(&terms()))).await.unwrap();
     send.write_all(&encode(&LinkFrame::Ack { next: 7 }, b"")).await.unwrap();
-    b.until(|event| matches!(event, PeerEvent::InboundClosed { .. })).await;
+    b.until(|event| matches!(event, PeerEvent::Input(Input::InboundClosed(..)))).await;
 }
 
 /// Run it with `cargo test -p cortado-node throughput -- --ignored --nocapture`.
@@ -335,14 +337,11 @@ async fn a_connection_that_breaks_the_protocol_is_closed_and_counted() {
 #[ignore = "a measurement, not a check"]
 async fn throughput_of_a_link() {
     const MESSAGES: u64 = 2048;
-    let certificates = Certificates::new();
-    let mut a = Node::start(&certificates, 1, 1);
-    let mut b = Node::start(&certificates, 2, 1);
-    a.peers.set_targets(vec![(node(2), b.address())]);
+    let (mut a, mut b) = first_dials_second();
     let receiving = tokio::spawn(async move {
         let mut started = None;
         loop {
-            if let (PeerEvent::Message { seq, .. }, true) = b.step().await {
+            if let (PeerEvent::Input(Input::Message { seq, .. }), true) = b.step().await {
                 let started = *started.get_or_insert_with(Instant::now);
                 if seq == MESSAGES - 1 {
                     return started.elapsed();
@@ -357,7 +356,7 @@ async fn throughput_of_a_link() {
         a.peers.send(node(2), message(seq, &payload));
         // A window of 16 messages, as the core has one.
         while acknowledged + 16 <= seq {
-            if let PeerEvent::LinkAck { next, .. } = a.step().await.0 {
+            if let PeerEvent::Input(Input::LinkAck(_, next)) = a.step().await.0 {
                 acknowledged = next;
             }
         }

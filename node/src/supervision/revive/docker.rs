@@ -11,7 +11,7 @@ mod socket;
 use std::collections::{BTreeSet, HashMap};
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bollard::Docker;
@@ -30,6 +30,7 @@ use tokio::time::{Instant, timeout};
 use self::choice::NODE_LABEL;
 use super::reviver::{Action, ENDS, ReviveError, Reviver};
 use crate::system::clock::unix_ms;
+use crate::system::lock::lock;
 
 /// The label with the name of a container's cluster.
 const CLUSTER_LABEL: &str = "cortado.cluster";
@@ -99,7 +100,7 @@ impl DockerReviver {
         let options = ListContainersOptionsBuilder::default().all(true).filters(&filters).build();
         let found = engine.list_containers(Some(options)).await?;
         let chosen = choice::container_of(node, &found, self.own.as_deref());
-        let mut unfound = self.unfound.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut unfound = lock(&self.unfound);
         if let Err(why) = &chosen {
             if unfound.insert(node) {
                 tracing::warn!(%node, "a node can't be brought back: {why}");

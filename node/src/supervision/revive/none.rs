@@ -33,8 +33,6 @@ impl Reviver for NoReviver {
         self.start(node)
     }
 
-    fn retire(&self, _: NodeId) {}
-
     fn ends(self: Arc<Self>) -> mpsc::Receiver<NodeId> {
         mpsc::channel(1).1
     }

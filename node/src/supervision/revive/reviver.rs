@@ -77,7 +77,7 @@ pub trait Reviver: Send + Sync + 'static {
     fn restart(&self, node: NodeId) -> Action<'_, Result<(), ReviveError>>;
 
     /// Notes that this node ends on purpose and must not be started.
-    fn retire(&self, me: NodeId);
+    fn retire(&self, _me: NodeId) {}
 
     /// Nodes that end from now on, reported sooner than by the failure detector. These are hints:
     /// some may be missing or wrong.
