@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use cortado_protocol::access::{Access, AccessRequest, Scopes, ScramKeys, Token};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
@@ -124,7 +123,7 @@ fn new_token(name: &str, role: Role) -> Result<(Token, NewToken), Error> {
     let secret: String = secret.iter().map(|byte| format!("{byte:02x}")).collect();
     let mut hash = [0; 32];
     hash.copy_from_slice(digest(&SHA256, secret.as_bytes()).as_ref());
-    let made = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let made = cortado_sdk::terms::now();
     let made_ms = u64::try_from(made.as_millis()).unwrap_or_default();
     let token = Token { id, hash, name: name.to_owned(), role, made_ms };
     Ok((token, NewToken { id, text: format!("{TOKEN}{id:016x}_{secret}"), has_scram: false }))

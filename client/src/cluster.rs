@@ -12,15 +12,14 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::access::AccessRequest;
 use cortado_protocol::catalog::CatalogStatus;
 use cortado_protocol::client::{
-    ANSWER_TIMEOUT, ClientError, ClientRequest, ClientResponse, ClusterView, ErrorKind,
-    MemberState, MemberView,
+    ANSWER_TIMEOUT, ClientRequest, ClientResponse, ClusterView, ErrorKind, MemberState, MemberView,
 };
 use cortado_protocol::limits::BATCH_TARGET_BYTES;
 use cortado_protocol::rights::Caller;
@@ -38,6 +37,8 @@ use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
 use crate::Error;
+use crate::authorities::internal;
+use crate::lock::lock;
 use connections::Connections;
 pub(crate) use revocations::FILE as REVOKED_FILE;
 use revocations::Revocations;
@@ -127,14 +128,14 @@ impl Cluster {
                     .into(),
             )
         })?;
-        let bad = |error: &dyn std::error::Error| Error::BadInput(error.to_string());
-        let profile = Profile::load(dir).map_err(|error| bad(&error))?;
-        let tls = profile.tls().map_err(|error| bad(&error))?;
+
+        let profile = Profile::load(dir).map_err(internal)?;
+        let tls = profile.tls().map_err(internal)?;
         let others = profile.addresses.iter().filter(|address| !target.addresses.contains(address));
         let witnesses = target.addresses.iter().chain(others).take(WITNESSES).cloned().collect();
         let seeds =
             if target.addresses.is_empty() { profile.addresses } else { target.addresses.clone() };
-        if let Some(wrong) = seeds.iter().find(|seed| !address::is_address(seed)) {
+        if let Some(wrong) = seeds.iter().find(|seed| !cortado_transport::is_address(seed)) {
             return Err(Error::BadInput(format!("'{wrong}' is not host:port")));
         }
         Ok(Self {
@@ -207,7 +208,7 @@ impl Cluster {
         if self.any_node && 2 * alive(&seen.0).count() <= seen.0.members.len() {
             seen = self.widest_view(seen).await;
         }
-        self.known().view = Some(seen.0.clone());
+        lock(&self.known).view = Some(seen.0.clone());
         Ok(seen)
     }
 
@@ -226,7 +227,7 @@ impl Cluster {
         let answers = asked.await.into_iter().flatten();
         match answers.max_by_key(|(_, (other, ..))| alive(other).count()) {
             Some((addr, other)) if alive(&other.0).count() > alive(view).count() => {
-                self.known().last = Some(addr);
+                lock(&self.known).last = Some(addr);
                 other
             }
             _ => first,
@@ -260,7 +261,7 @@ impl Cluster {
     /// The members in a state, in the last [`Cluster::view`].
     #[must_use]
     pub fn members(&self, state: MemberState) -> Vec<(NodeId, SocketAddr)> {
-        let known = self.known();
+        let known = lock(&self.known);
         let members = known.view.iter().flat_map(|view| &view.members);
         members
             .filter(|member| member.state == state)
@@ -355,7 +356,7 @@ impl Cluster {
                 };
                 match answer {
                     Ok((ClientResponse::Error(error), _)) => {
-                        self.known().last = Some(addr);
+                        lock(&self.known).last = Some(addr);
                         if error.kind != ErrorKind::Unavailable {
                             return Err(error.into());
                         }
@@ -363,11 +364,11 @@ impl Cluster {
                         said = Some(error.message);
                     }
                     Ok(answer) => {
-                        self.known().last = Some(addr);
+                        lock(&self.known).last = Some(addr);
                         return Ok(answer);
                     }
                     Err(error) => {
-                        self.known().last.take_if(|last| *last == addr);
+                        lock(&self.known).last.take_if(|last| *last == addr);
                         silence.add(addr, &error);
                     }
                 }
@@ -434,7 +435,7 @@ impl Cluster {
             return false;
         }
         asks_view
-            || self.known().last == Some(addr)
+            || lock(&self.known).last == Some(addr)
             || self.check(addr, VIEW_TIMEOUT.min(left)).await.is_ok()
     }
 
@@ -466,7 +467,7 @@ impl Cluster {
     async fn candidates(&self, causes: &mut Causes) -> Vec<SocketAddr> {
         let mut candidates: Vec<SocketAddr> = Vec::new();
         {
-            let known = self.known();
+            let known = lock(&self.known);
             let mut members: Vec<_> = known.view.iter().flat_map(|view| &view.members).collect();
             let is_ill = |addr: &SocketAddr| {
                 let mut ill = members.iter().filter(|member| member.state == MemberState::Ill);
@@ -499,13 +500,9 @@ impl Cluster {
 
     /// Where a member takes clients, by the last [`Cluster::view`].
     fn address_of(&self, node: NodeId) -> Option<SocketAddr> {
-        let known = self.known();
+        let known = lock(&self.known);
         let member = known.view.as_ref()?.members.iter().find(|member| member.id == node)?;
         Some(member.client_addr)
-    }
-
-    fn known(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -598,9 +595,7 @@ fn answer_timeout(request: &ClientRequest) -> Duration {
 /// broken.
 pub(crate) fn unexpected(response: &ClientResponse) -> Error {
     match response {
-        ClientResponse::Error(ClientError { kind, message }) => {
-            ClientError::new(*kind, message.clone()).into()
-        }
+        ClientResponse::Error(error) => error.clone().into(),
         _ => cortado_sdk::Error::unexpected().into(),
     }
 }

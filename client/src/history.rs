@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 use crate::parts::Parts;
-use crate::stream::{self, POLL_EVERY};
+use crate::stream::{self, Events, POLL_EVERY};
 use crate::{Cluster, Error};
 
 /// Number of batches in the first request.
@@ -61,7 +61,7 @@ pub async fn each_event(
     reading.spawn(read_pages(Arc::clone(cluster), job, (publisher.edge(), batches), sender));
     let (mut end, mut all_lost, mut all_gone) = (from, 0, 0);
     while let Some(page) = pages.recv().await {
-        let Page { events, next, lost, gone } = page?;
+        let Events { events, next, lost, gone, .. } = page?;
         tokio::task::block_in_place(|| visit(events, next))?;
         // The next page may always be ready, and the caller may have more to do.
         tokio::task::yield_now().await;
@@ -72,19 +72,11 @@ pub async fn each_event(
     Ok((end, all_lost, all_gone))
 }
 
-/// Events of some batches.
-struct Page {
-    events: Vec<StoredEvent>,
-    next: u64,
-    lost: u64,
-    gone: u64,
-}
-
 async fn read_pages(
     cluster: Arc<Cluster>,
     job: JobId,
     (edge, Range { start: mut from, end }): (Edge, Range<u64>),
-    sender: mpsc::Sender<Result<Page, Error>>,
+    sender: mpsc::Sender<Result<Events, Error>>,
 ) {
     let mut batches = BATCHES;
     while from < end {
@@ -94,8 +86,7 @@ async fn read_pages(
                 if answer.bytes < SMALL_ANSWER {
                     batches = MOST_BATCHES.min(2 * batches);
                 }
-                let stream::Events { events, lost, gone, .. } = answer;
-                Ok(Page { events, next: from, lost, gone })
+                Ok(answer)
             }
             Ok(answer) if answer.prefix <= from => return,
             // The events do not fit one answer.

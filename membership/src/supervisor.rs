@@ -61,9 +61,10 @@ pub enum Step {
     Tell(Vec<Trouble>),
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Phase {
     /// Nothing to do.
+    #[default]
     Idle,
     /// To be inspected at this time.
     Due(Duration),
@@ -71,7 +72,7 @@ enum Phase {
     Busy,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Target {
     /// The view has it as a member.
     member: bool,
@@ -128,7 +129,7 @@ impl Supervisor {
                 continue;
             }
             named.insert(id);
-            let target = self.targets.entry(id).or_insert_with(Target::new);
+            let target = self.targets.entry(id).or_default();
             target.member = true;
             let is_down = member.state == MemberState::Down;
             if is_down && !target.down && matches!(target.phase, Phase::Due(_)) {
@@ -347,20 +348,6 @@ impl Supervisor {
 }
 
 impl Target {
-    fn new() -> Self {
-        Self {
-            member: false,
-            down: false,
-            phase: Phase::Idle,
-            ill_since: None,
-            says_ill_since: None,
-            budget: Budget::default(),
-            given_up: false,
-            told: None,
-            failed_starts: 0,
-        }
-    }
-
     /// Whether the view says that something is wrong with it.
     fn is_watched(&self) -> bool {
         self.down || self.says_ill_since.is_some()

@@ -3,7 +3,7 @@
 use std::future::pending;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use cortado_protocol::NodeId;
 use serde_json::{Value, json};
@@ -157,7 +157,7 @@ fn act_text(act: &Act) -> String {
 
 /// A fault as JSON; see docs/reference/cli.md.
 fn fault_json(fault: &Fault, lasts: Duration, silent: &[NodeId]) -> Value {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let now = cortado_sdk::terms::now();
     json!({
         "unix_ms": now.as_millis() as u64,
         "fault": fault.kind().name(),

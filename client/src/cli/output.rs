@@ -196,6 +196,12 @@ pub(super) fn table(header: &[&str], right: &[usize], rows: Vec<Vec<String>>) ->
     table.lines().map(|line| line.trim_end().to_owned()).collect::<Vec<_>>().join("\n")
 }
 
+/// A table of files, each with its name, its rows and its size.
+pub(super) fn files_table<'f>(files: impl Iterator<Item = (&'f str, u64, u64)>) -> String {
+    let rows = files.map(|(name, rows, size)| vec![name.to_owned(), grouped(rows), bytes(size)]);
+    table(&["FILE", "ROWS", "SIZE"], &[1, 2], rows.collect())
+}
+
 /// A line of text, broken between words where it is longer than the terminal is wide.
 pub(super) fn fit(line: &str) -> String {
     width().map_or_else(|| line.to_owned(), |width| broken(line, width.into()))

@@ -1,7 +1,7 @@
 //! Progress on standard error: a bar on a terminal, otherwise a plain line every few seconds.
 
 use std::io::IsTerminal;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use cortado_protocol::job::{JobState, JobStatus};
@@ -9,6 +9,7 @@ use cortado_report::escaped_inline;
 use indicatif::{ProgressBar as Bar, ProgressDrawTarget, ProgressStyle};
 
 use super::output::{self, bytes, grouped};
+use crate::lock::lock;
 use crate::{Observer, Progress};
 
 /// Time between plain lines.
@@ -82,7 +83,7 @@ impl ProgressBar {
 
     /// Shows how many steps of some work are done.
     pub(super) fn steps(&self, done: u64, total: u64, text: String) {
-        self.draw(&mut self.state(), (STEPS, done, total), text);
+        self.draw(&mut lock(&self.state), (STEPS, done, total), text);
     }
 
     /// Shows the state of the upload.
@@ -111,10 +112,6 @@ impl ProgressBar {
             state.last_line = Some(Instant::now());
             state.last_text = text;
         }
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -154,7 +151,7 @@ impl State {
 
 impl Observer for ProgressBar {
     fn note(&self, progress: Progress<'_>) {
-        let mut state = self.state();
+        let mut state = lock(&self.state);
         match progress {
             Progress::Job(_) => {}
             Progress::Upload { total_bytes, resumed_bytes } => {

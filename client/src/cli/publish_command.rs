@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use cortado_engine::Compression;
@@ -15,6 +15,7 @@ use super::output::{self, Output, grouped};
 use crate::dataset::Charset;
 use crate::generate::events::{Bursts, EventOptions};
 use crate::job::new_job_id;
+use crate::lock::lock;
 use crate::publish::outcome::{Run, TooLate};
 use crate::publish::{Input, Options, Source, Synthetic, now_ms, publish};
 use crate::{Cluster, Error, Observer, Progress, history, stream};
@@ -43,7 +44,7 @@ impl Observer for Counts {
     fn note(&self, progress: Progress<'_>) {
         match progress {
             Progress::Durable { rows, rejected, took, .. } => {
-                let mut all = locked(&self.took);
+                let mut all = lock(&self.took);
                 if all.len() < TIMES {
                     all.push(took.as_micros().try_into().unwrap_or(u32::MAX));
                 }
@@ -65,7 +66,7 @@ impl Observer for Counts {
 impl Counts {
     /// The time in milliseconds within which this share of the batches was acknowledged.
     fn within(&self, share: f64) -> f64 {
-        let mut all = locked(&self.took);
+        let mut all = lock(&self.took);
         all.sort_unstable();
         let at = (all.len() as f64 * share) as usize;
         let micros = all.get(at.min(all.len().saturating_sub(1))).copied().unwrap_or_default();
@@ -73,16 +74,12 @@ impl Counts {
     }
 
     fn line(&self, text: &str) {
-        let mut printed = locked(&self.printed);
+        let mut printed = lock(&self.printed);
         if printed.is_none_or(|at| at.elapsed() >= LINE_EVERY) {
             *printed = Some(Instant::now());
             output::note(text);
         }
     }
-}
-
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// A name that no publisher has.

@@ -85,7 +85,8 @@ pub(super) async fn finish(
         return Ok(receipt);
     }
     if let Some(out) = &to.out {
-        output::note(&files_table(&files));
+        let rows = files.iter().map(|file| (&*file.name, file.rows, file.bytes));
+        output::note(&output::files_table(rows));
         output::note(&format!("written to {}", out.display()));
     }
     output.or_note(to.is_pipe(), &format!("{}{hint}", output::receipt_line(&receipt)))?;
@@ -131,14 +132,6 @@ fn shown(file: &ResultFile, rows: &[Vec<String>]) -> String {
         some => format!("{} of {}", grouped(some), output::row_count(file.rows)),
     };
     format!("{}: {count}\n{}\n", file.name, table(&names, &right, rows))
-}
-
-fn files_table(files: &[ResultFile]) -> String {
-    let rows = files
-        .iter()
-        .map(|file| vec![file.name.clone(), grouped(file.rows), output::bytes(file.bytes)])
-        .collect();
-    table(&["FILE", "ROWS", "SIZE"], &[1, 2], rows)
 }
 
 #[cfg(test)]

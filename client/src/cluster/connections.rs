@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::net::SocketAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use cortado_protocol::{NodeId, limits};
@@ -14,6 +14,7 @@ use cortado_transport::{
 use quinn::Connection;
 
 use super::race::prefer_own;
+use crate::lock::lock;
 
 /// Longest wait until the ends of connections are sent.
 const GOODBYE: Duration = Duration::from_millis(20);
@@ -59,7 +60,7 @@ impl Connections {
 
     /// Notes that the node at a published address has another address of its own.
     pub(super) fn learn(&self, published: SocketAddr, node: NodeId, addr: SocketAddr) {
-        let own = &mut self.open().own;
+        let own = &mut lock(&self.open).own;
         if own.get(&published).is_none_or(|known| (known.node, known.addr) != (node, addr)) {
             own.insert(published, OwnAddress { node, addr, is_tried: false });
         }
@@ -68,7 +69,7 @@ impl Connections {
     /// The connection to the node at `addr`; dials if none is alive. It may lead to the node's own address.
     pub(super) async fn get(&self, addr: SocketAddr) -> Result<Connection, NoAnswer> {
         let (alive, own) = {
-            let open = self.open();
+            let open = lock(&self.open);
             let alive = open.connections.get(&addr).filter(|known| known.close_reason().is_none());
             (alive.cloned(), open.own.get(&addr).copied())
         };
@@ -86,7 +87,7 @@ impl Connections {
                 prefer_own(self.dial(own.addr, Some(own.node)), published).await?
             }
         };
-        let mut open = self.open();
+        let mut open = lock(&self.open);
         if let Some(tried) = open.own.get_mut(&addr).filter(|now| Some(**now) == own) {
             tried.is_tried = true;
         }
@@ -105,40 +106,40 @@ impl Connections {
     }
 
     async fn dial(&self, addr: SocketAddr, expect: Option<NodeId>) -> Result<Connection, NoAnswer> {
-        let endpoint = match self.open().endpoints.entry((addr.is_ipv4(), addr.ip().is_loopback()))
-        {
-            Entry::Occupied(known) => known.get().clone(),
-            Entry::Vacant(new) => {
-                new.insert(Endpoint::client(addr, &self.tls).map_err(NoAnswer::new)?).clone()
-            }
-        };
+        let endpoint =
+            match lock(&self.open).endpoints.entry((addr.is_ipv4(), addr.ip().is_loopback())) {
+                Entry::Occupied(known) => known.get().clone(),
+                Entry::Vacant(new) => {
+                    new.insert(Endpoint::client(addr, &self.tls).map_err(NoAnswer::new)?).clone()
+                }
+            };
         endpoint.dial(addr, expect).await.map_err(no_answer)
     }
 
     /// Why the connection to a node was closed by the other side: under TLS 1.3 a node that refuses
     /// the client's certificate says so only after the handshake (RFC 8446 §4.4).
     pub(super) fn refusal(&self, addr: SocketAddr) -> Option<NoAnswer> {
-        let reason = self.open().connections.get(&addr)?.close_reason()?;
+        let reason = lock(&self.open).connections.get(&addr)?.close_reason()?;
         Some(no_answer(reason.into()))
     }
 
     /// Closes the connection to a node, if there is one.
     pub(super) fn drop(&self, addr: SocketAddr) {
-        if let Some(connection) = self.open().connections.remove(&addr) {
+        if let Some(connection) = lock(&self.open).connections.remove(&addr) {
             connection.close(0u32.into(), b"given up");
         }
     }
 
     /// Closes the connections to nodes whose certificates are barred.
     pub(super) fn drop_barred(&self) {
-        self.open()
+        lock(&self.open)
             .connections
             .retain(|_, connection| !self.tls.register().close_if_barred(connection));
     }
 
     /// Whether the connection to a node has the certificate with this fingerprint.
     pub(super) fn shows(&self, addr: SocketAddr, certificate: u64) -> bool {
-        let shown = self.open().connections.get(&addr).map(peer_certificate);
+        let shown = lock(&self.open).connections.get(&addr).map(peer_certificate);
         matches!(shown, Some(Ok(shown)) if fingerprint(&shown) == certificate)
     }
 
@@ -146,7 +147,7 @@ impl Connections {
     /// its `wait_idle` takes three probe timeouts, longer than most commands.
     pub(super) async fn close(&self) {
         let sent = |connection: &Connection| connection.stats().udp_tx.datagrams;
-        let all = std::mem::take(&mut self.open().connections).into_values();
+        let all = std::mem::take(&mut lock(&self.open).connections).into_values();
         let alive = all.filter(|connection| connection.close_reason().is_none());
         let closing: Vec<_> = alive.map(|connection| (sent(&connection), connection)).collect();
         for (_, connection) in &closing {
@@ -162,15 +163,11 @@ impl Connections {
         // It fails only while the runtime ends.
         let _ = waiting.await;
     }
-
-    fn open(&self) -> MutexGuard<'_, Open> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Drop for Connections {
     fn drop(&mut self) {
-        for endpoint in self.open().endpoints.values() {
+        for endpoint in lock(&self.open).endpoints.values() {
             endpoint.close();
         }
     }

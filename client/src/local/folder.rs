@@ -38,16 +38,11 @@ pub(super) struct Settings {
     #[serde(default)]
     pub(super) timing: Timing,
     /// The means to start dead nodes: `process` or `none`.
-    #[serde(default = "nobody")]
+    #[serde(default = "nodes::nobody")]
     pub(super) reviver: String,
     /// Whether clients may disturb the nodes.
     #[serde(default)]
     pub(super) allow_chaos: bool,
-}
-
-/// Clusters of earlier versions have no reviver.
-fn nobody() -> String {
-    "none".into()
 }
 
 /// A local cluster's folder.

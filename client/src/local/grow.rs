@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use cortado_protocol::NodeId;
 use cortado_protocol::rights::Role;
@@ -123,6 +122,6 @@ fn write_profile(
 
 /// A seed that differs at each start of the program.
 pub(super) fn seed() -> u64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let now = cortado_sdk::terms::now();
     (now.as_nanos() as u64) ^ (u64::from(std::process::id()) << 32)
 }

@@ -57,7 +57,7 @@ pub(super) struct NodeConfig {
 }
 
 /// Nodes of earlier versions have no reviver.
-fn nobody() -> String {
+pub(super) fn nobody() -> String {
     "none".into()
 }
 

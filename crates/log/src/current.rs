@@ -2,7 +2,7 @@
 
 use std::io;
 
-use crate::footer::{Builder, Origin};
+use crate::footer::Builder;
 use crate::format::{
     DATA_START, RECORD_HEADER_BYTES, RecordMeta, RecordRef, SegmentHeader, segment_name,
 };
@@ -64,7 +64,7 @@ impl Current {
             return Ok(());
         }
         let (segment, first_sequence) = (self.segment, self.first_sequence);
-        let origin = Origin { log_id, segment, first_sequence };
+        let origin = SegmentHeader { log_id, segment, first_sequence };
         let footer = std::mem::take(&mut self.footer).finish(origin, self.end);
         let end = match storage.write_at(&self.name, self.end.into(), &footer) {
             // Some file systems reserve no space. Without a footer the next start reads the records.

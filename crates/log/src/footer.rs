@@ -18,11 +18,10 @@ use std::io;
 use std::ops::Range;
 
 use bytes::Bytes;
-use crc32fast::Hasher;
 
 use crate::format::{
-    DATA_START, HIGHEST_SEQUENCE, PAYLOAD_BYTES, RecordMeta, RecordRef, frame_bytes, segment_name,
-    u32_at, u64_at, u128_at,
+    DATA_START, HIGHEST_SEQUENCE, PAYLOAD_BYTES, RecordMeta, RecordRef, SegmentHeader, frame_bytes,
+    payload_crc, segment_name, u32_at, u64_at, u128_at,
 };
 use crate::storage::{Storage, read_full};
 
@@ -71,43 +70,23 @@ impl Builder {
     }
 
     /// The footer, to be written at `start`.
-    pub(crate) fn finish(mut self, origin: Origin, start: u32) -> Vec<u8> {
+    pub(crate) fn finish(mut self, origin: SegmentHeader, start: u32) -> Vec<u8> {
         let mut trailer = [0; TRAILER_BYTES];
         trailer[..8].copy_from_slice(&MAGIC);
         trailer[8..12].copy_from_slice(&start.to_le_bytes());
         trailer[12..16].copy_from_slice(&self.entries.to_le_bytes());
         trailer[16..24].copy_from_slice(&origin.first_sequence.to_le_bytes());
-        let crc = origin.crc(&self.bytes, &trailer);
+        let crc = checksum(origin, &self.bytes, &trailer);
         trailer[28..].copy_from_slice(&crc.to_le_bytes());
         self.bytes.extend_from_slice(&trailer);
         self.bytes
     }
 }
 
-/// The segment of a footer.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Origin {
-    pub(crate) log_id: u128,
-    pub(crate) segment: u32,
-    /// Sequence number of the segment's first record.
-    pub(crate) first_sequence: u64,
-}
-
-impl Origin {
-    fn crc(self, entries: &[u8], trailer: &[u8; TRAILER_BYTES]) -> u32 {
-        let mut hasher = Hasher::new();
-        hasher.update(&self.log_id.to_le_bytes());
-        hasher.update(&self.segment.to_le_bytes());
-        hasher.update(entries);
-        hasher.update(&trailer[..28]);
-        hasher.finalize()
-    }
-}
-
 /// A footer that was read and is valid.
 #[derive(Debug)]
 pub(crate) struct Footer {
-    origin: Origin,
+    origin: SegmentHeader,
     bytes: Bytes,
     entries: u32,
     /// Where it begins, and the segment's records end.
@@ -125,7 +104,7 @@ impl Footer {
     /// The footer of a segment whose file has this length, if there is a valid one.
     pub(crate) fn read(
         storage: &dyn Storage,
-        origin: Origin,
+        origin: SegmentHeader,
         len: u64,
     ) -> io::Result<Option<Self>> {
         let name = segment_name(origin.segment);
@@ -138,7 +117,7 @@ impl Footer {
         let Some(bytes) = bytes else { return Ok(None) };
         let mut all = vec![0; bytes as usize];
         let read = read_full(storage, &name, start.into(), &mut all)?;
-        if read < all.len() || u32_at(&trailer, 28) != origin.crc(&all, &trailer) {
+        if read < all.len() || u32_at(&trailer, 28) != checksum(origin, &all, &trailer) {
             return Ok(None);
         }
         let footer = Self { origin, bytes: all.into(), entries, start };
@@ -210,6 +189,12 @@ pub(crate) fn skim(storage: &dyn Storage, segment: u32, len: u64) -> io::Result<
         (at, expected) = (at + ENTRY_BYTES as u64 + u64::from(head), next);
     }
     Ok(records)
+}
+
+/// The checksum in a trailer. It binds the footer to its log and its segment.
+fn checksum(origin: SegmentHeader, entries: &[u8], trailer: &[u8; TRAILER_BYTES]) -> u32 {
+    let SegmentHeader { log_id, segment, .. } = origin;
+    payload_crc(&[&log_id.to_le_bytes(), &segment.to_le_bytes(), entries, &trailer[..28]])
 }
 
 /// The record of a footer's entry, and the length of its head.

@@ -94,16 +94,6 @@ pub(crate) struct Address {
     pub(crate) offset: u32,
 }
 
-impl Address {
-    fn hasher(self) -> Hasher {
-        let mut hasher = Hasher::new();
-        hasher.update(&self.log_id.to_le_bytes());
-        hasher.update(&self.segment.to_le_bytes());
-        hasher.update(&self.offset.to_le_bytes());
-        hasher
-    }
-}
-
 impl RecordHeader {
     /// The header's bytes and its checksum, to which the next record is chained.
     pub(crate) fn encode(&self, place: Address) -> ([u8; RECORD_HEADER_BYTES], u32) {
@@ -153,9 +143,8 @@ impl RecordHeader {
 }
 
 fn header_crc(place: Address, bytes: &[u8]) -> u32 {
-    let mut hasher = place.hasher();
-    hasher.update(&bytes[8..RECORD_HEADER_BYTES]);
-    hasher.finalize()
+    let (log_id, segment) = (place.log_id.to_le_bytes(), place.segment.to_le_bytes());
+    payload_crc(&[&log_id, &segment, &place.offset.to_le_bytes(), &bytes[8..RECORD_HEADER_BYTES]])
 }
 
 /// CRC-32 of a payload given in parts.
@@ -217,10 +206,7 @@ impl SegmentHeader {
 }
 
 fn segment_crc(bytes: &[u8]) -> u32 {
-    let mut hasher = Hasher::new();
-    hasher.update(&bytes[..12]);
-    hasher.update(&bytes[16..SEGMENT_HEADER_BYTES]);
-    hasher.finalize()
+    payload_crc(&[&bytes[..12], &bytes[16..SEGMENT_HEADER_BYTES]])
 }
 
 /// File name of a segment.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use golden::{Format, Golden};
 
-use crate::footer::{Builder, Footer, Origin};
+use crate::footer::{Builder, Footer};
 use crate::format::{
     Address, DATA_START, RecordHeader, RecordMeta, RecordRef, frame_bytes, payload_crc,
     segment_name,
@@ -50,7 +50,7 @@ fn records_and_footers_have_their_released_bytes() {
 
 /// The footer of a segment with one record. Checks that it can be read.
 fn footer() -> Vec<u8> {
-    let origin = Origin { log_id: LOG_ID, segment: 3, first_sequence: META.sequence };
+    let origin = SegmentHeader { log_id: LOG_ID, segment: 3, first_sequence: META.sequence };
     let record = RecordRef { segment: 3, offset: DATA_START, len: 9 };
     let start = u64::from(DATA_START) + frame_bytes(record);
     let mut builder = Builder::default();

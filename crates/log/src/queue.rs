@@ -2,9 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::mpsc::{
-    self, Receiver, RecvTimeoutError, SendError, SyncSender, TryRecvError, TrySendError,
-};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender, TryRecvError, TrySendError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -32,9 +30,7 @@ pub struct Append<T> {
 /// The committer has stopped; the request is given back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the log's queue is {}", if *full { "full" } else { "closed" })]
-pub struct QueueClosed<R> {
-    /// The request that was not queued.
-    pub request: R,
+pub struct QueueClosed {
     /// Whether it was only full (never from the blocking methods).
     pub full: bool,
 }
@@ -90,76 +86,60 @@ impl<T> CommitQueue<T> {
         (self.length.load(Ordering::Relaxed), self.limit)
     }
 
-    fn send(&self, request: Request<T>) -> Result<(), SendError<Request<T>>> {
+    fn send(&self, request: Request<T>) -> Result<(), QueueClosed> {
         self.length.fetch_add(1, Ordering::Relaxed);
-        self.sender.send(request).inspect_err(|_| self.not_sent())
+        self.sender.send(request).map_err(|_| self.not_sent(false))
     }
 
-    fn try_send(&self, request: Request<T>) -> Result<(), TrySendError<Request<T>>> {
+    fn try_send(&self, request: Request<T>) -> Result<(), QueueClosed> {
         self.length.fetch_add(1, Ordering::Relaxed);
-        self.sender.try_send(request).inspect_err(|_| self.not_sent())
+        let sent = self.sender.try_send(request);
+        sent.map_err(|error| self.not_sent(matches!(error, TrySendError::Full(_))))
     }
 
-    fn not_sent(&self) {
+    fn not_sent(&self, full: bool) -> QueueClosed {
         self.length.fetch_sub(1, Ordering::Relaxed);
+        QueueClosed { full }
     }
 
     /// Queues a record; waits while the queue is full.
     ///
     /// # Errors
     /// If the committer has stopped.
-    pub fn append(&self, append: Append<T>) -> Result<(), QueueClosed<Append<T>>> {
-        self.send(Request::Append(append)).map_err(|error| closed(error.0, false))
+    pub fn append(&self, append: Append<T>) -> Result<(), QueueClosed> {
+        self.send(Request::Append(append))
     }
 
     /// Queues a record if there is room.
     ///
     /// # Errors
     /// If the queue is full or the committer has stopped.
-    pub fn try_append(&self, append: Append<T>) -> Result<(), QueueClosed<Append<T>>> {
-        self.try_send(Request::Append(append)).map_err(|error| match error {
-            TrySendError::Full(request) => closed(request, true),
-            TrySendError::Disconnected(request) => closed(request, false),
-        })
+    pub fn try_append(&self, append: Append<T>) -> Result<(), QueueClosed> {
+        self.try_send(Request::Append(append))
     }
 
     /// Queues [`crate::Log::forget`] if there is room; it happens after everything queued before is durable.
     ///
     /// # Errors
     /// If the queue is full or the committer has stopped.
-    pub fn try_forget(&self, group: u128) -> Result<(), QueueClosed<u128>> {
-        self.try_send(Request::Forget(group)).map_err(|error| {
-            let full = matches!(error, TrySendError::Full(_));
-            QueueClosed { request: group, full }
-        })
+    pub fn try_forget(&self, group: u128) -> Result<(), QueueClosed> {
+        self.try_send(Request::Forget(group))
     }
 
     /// Queues [`crate::Log::release`] if there is room.
     ///
     /// # Errors
     /// If the queue is full or the committer has stopped.
-    pub fn try_release(&self, segment: u32) -> Result<(), QueueClosed<u32>> {
-        self.try_send(Request::Release(segment)).map_err(|error| {
-            let full = matches!(error, TrySendError::Full(_));
-            QueueClosed { request: segment, full }
-        })
+    pub fn try_release(&self, segment: u32) -> Result<(), QueueClosed> {
+        self.try_send(Request::Release(segment))
     }
 
     /// Queues [`crate::Log::forget`]; it happens after everything queued before is durable.
     ///
     /// # Errors
     /// If the committer has stopped.
-    pub fn forget(&self, group: u128) -> Result<(), QueueClosed<u128>> {
-        self.send(Request::Forget(group)).map_err(|_| QueueClosed { request: group, full: false })
-    }
-}
-
-fn closed<T>(request: Request<T>, full: bool) -> QueueClosed<Append<T>> {
-    match request {
-        Request::Append(request) => QueueClosed { request, full },
-        Request::Forget(_) | Request::Release(_) | Request::Purge(_) => {
-            unreachable!("only appends are given back through here")
-        }
+    pub fn forget(&self, group: u128) -> Result<(), QueueClosed> {
+        self.send(Request::Forget(group))
     }
 }
 

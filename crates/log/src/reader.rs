@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::error::ReadError;
-use crate::footer::{self, Footer, Origin};
+use crate::footer::{self, Footer};
 use crate::format::{
     Address, PAYLOAD_BYTES, RECORD_HEADER_BYTES, RecordHeader, RecordMeta, RecordRef,
     SEGMENT_HEADER_BYTES, SegmentHeader, payload_crc, segment_name, segment_number,
@@ -77,7 +77,7 @@ impl LogReader {
         let Ok(SegmentHeader { first_sequence, .. }) = SegmentHeader::decode(&header) else {
             return Ok(None);
         };
-        let origin = Origin { log_id: self.log_id, segment, first_sequence };
+        let origin = SegmentHeader { log_id: self.log_id, segment, first_sequence };
         Footer::read(&*self.storage, origin, len)
     }
 

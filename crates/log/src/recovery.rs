@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use crate::current::{discard_spare, is_full};
 use crate::error::{OpenError, StateError};
-use crate::footer::{Builder, Footer, Listed, Origin};
+use crate::footer::{Builder, Footer, Listed};
 use crate::format::{
     BadHeader, DATA_START, FORMAT_VERSION, RecordMeta, RecordRef, SegmentHeader, frame_bytes,
     segment_number,
@@ -201,7 +201,7 @@ impl Replay<'_, '_> {
         }
         // Footers number records from the header's number on: it must be the one that is expected.
         let numbered = file.header.filter(|header| header.first_sequence == self.expected);
-        let origin = numbered.map(|header| Origin {
+        let origin = numbered.map(|header| SegmentHeader {
             log_id: self.log_id,
             segment: file.number,
             first_sequence: header.first_sequence,
@@ -231,7 +231,7 @@ impl Replay<'_, '_> {
     fn footer(
         &self,
         file: &Segment,
-        origin: Option<Origin>,
+        origin: Option<SegmentHeader>,
         end: Option<u64>,
     ) -> io::Result<Option<Footer>> {
         let Some(origin) = origin else { return Ok(None) };
@@ -283,7 +283,7 @@ impl Replay<'_, '_> {
         &mut self,
         scanner: &mut Scanner<'_>,
         file: &Segment,
-        origin: Option<Origin>,
+        origin: Option<SegmentHeader>,
     ) -> io::Result<()> {
         self.cut_footer(scanner, file, origin)?;
         let mut offset = DATA_START;
@@ -343,7 +343,7 @@ impl Replay<'_, '_> {
         &self,
         scanner: &mut Scanner<'_>,
         file: &Segment,
-        origin: Option<Origin>,
+        origin: Option<SegmentHeader>,
     ) -> io::Result<()> {
         let Some(origin) = origin else { return Ok(()) };
         if let Some(footer) = Footer::read(self.storage, origin, file.len)? {

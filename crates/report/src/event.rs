@@ -7,7 +7,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 /// Something that happened, as one node saw it. Fields that do not apply are left out.
-#[derive(Clone, Debug, Serialize, ToSchema)]
+#[derive(Clone, Debug, Default, Serialize, ToSchema)]
 pub struct Event {
     /// When (RFC 3339).
     pub time: String,
@@ -70,15 +70,7 @@ impl Event {
             event: what.name(),
             message: what.to_string(),
             node: what.node().map(|node| node.to_string()),
-            generation: None,
-            term: None,
-            illness: None,
-            kill: None,
-            attempt: None,
-            attempts: None,
-            reviver: None,
-            reason: None,
-            for_ms: None,
+            ..Self::default()
         };
         event.add(what);
         event

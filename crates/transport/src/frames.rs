@@ -89,10 +89,7 @@ impl FrameReader {
     /// # Errors
     /// As [`FrameReader::next`], or if the head is not a `T`.
     pub async fn message<T: DeserializeOwned>(&mut self) -> Result<Option<(T, Bytes)>, ReadError> {
-        match self.next().await? {
-            Some(frame) => Ok(Some(decode(&frame)?)),
-            None => Ok(None),
-        }
+        Ok(self.next().await?.as_ref().map(decode).transpose()?)
     }
 
     /// Length of the next frame, once its prefix has arrived; `None` if the stream ended. It does
@@ -205,12 +202,6 @@ impl FrameWriter {
         async move {
             let _ = stopped.await;
         }
-    }
-
-    /// Abandons the stream: the other side gets an error instead of an end.
-    pub fn reset(&mut self, code: u32) {
-        // Fails only if the stream is already closed.
-        let _ = self.0.reset(code.into());
     }
 }
 

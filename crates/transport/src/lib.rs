@@ -28,7 +28,7 @@ pub use frames::{FrameReader, FrameWriter, ReadError, WriteError};
 pub use identity::{
     Identity, IdentityError, Party, checked_name, peer_certificate, peer_identity, peer_node,
 };
-pub use profile::{Profile, ProfileError};
+pub use profile::{Profile, ProfileError, is_address};
 pub use refusal::{ConnectError, Refusal, RefusalLog, Side};
 pub use register::{Register, fingerprint};
 pub use settings::{DATAGRAM_BUFFER_BYTES, Kind};

@@ -82,6 +82,13 @@ pub enum ProfileError {
     },
 }
 
+/// Whether a text has the form `host:port`.
+#[must_use]
+pub fn is_address(text: &str) -> bool {
+    text.rsplit_once(':')
+        .is_some_and(|(host, port)| !host.is_empty() && port.parse::<u16>().is_ok())
+}
+
 impl Profile {
     /// Name of the file in the directory.
     pub const FILE: &str = "profile.toml";
@@ -116,13 +123,8 @@ impl Profile {
         if profile.addresses.is_empty() {
             return Err(malformed("`addresses` is empty: expected at least one host:port".into()));
         }
-        for address in &profile.addresses {
-            let port = address.rsplit_once(':').and_then(|(host, port)| {
-                (!host.is_empty()).then(|| port.parse::<u16>().ok()).flatten()
-            });
-            if port.is_none() {
-                return Err(malformed(format!("`addresses`: '{address}' is not host:port")));
-            }
+        if let Some(address) = profile.addresses.iter().find(|address| !is_address(address)) {
+            return Err(malformed(format!("`addresses`: '{address}' is not host:port")));
         }
         Ok(profile)
     }
@@ -209,5 +211,13 @@ mod tests {
         fs::remove_file(&file).unwrap();
         let error = Profile::load(dir.path()).unwrap_err().to_string();
         assert!(error.contains("does not exist"), "{error}");
+    }
+
+    #[test]
+    fn host_and_port_are_needed() {
+        assert!(is_address("127.0.0.1:7000") && is_address("[::1]:7000") && is_address("a.b:1"));
+        for wrong in ["", "host", ":1", "host:", "host:99999", "host:x"] {
+            assert!(!is_address(wrong), "{wrong}");
+        }
     }
 }

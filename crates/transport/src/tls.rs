@@ -9,8 +9,9 @@ use std::{fs, io};
 use cortado_protocol::NodeId;
 use cortado_protocol::rights::Caller;
 use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
+
 use rustls::client::Resumption;
-use rustls::client::danger::HandshakeSignatureValid;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerifier};
 use rustls::crypto::CryptoProvider;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{ClientHello, ResolvesServerCert};
@@ -153,7 +154,7 @@ impl ClientCertVerifier for Newest {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        ClientCertVerifier::verify_tls12_signature(&*self.verifier(), message, cert, dss)
+        self.verifier().verify_tls12_signature(message, cert, dss)
     }
 
     fn verify_tls13_signature(
@@ -162,11 +163,11 @@ impl ClientCertVerifier for Newest {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        ClientCertVerifier::verify_tls13_signature(&*self.verifier(), message, cert, dss)
+        self.verifier().verify_tls13_signature(message, cert, dss)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        ClientCertVerifier::supported_verify_schemes(&*self.verifier())
+        self.verifier().supported_verify_schemes()
     }
 }
 
@@ -367,12 +368,6 @@ impl ClientTls {
     #[must_use]
     pub fn caller(&self) -> &Caller {
         &self.caller
-    }
-
-    /// The cluster's name.
-    #[must_use]
-    pub fn cluster(&self) -> &str {
-        &self.cluster
     }
 
     /// The register with the certificates of nodes that this client refuses.

@@ -90,6 +90,22 @@ impl Verifier {
         }
         Ok(())
     }
+
+    /// Checks the certificate of a side that has dialled.
+    pub(crate) fn verify_client_cert(
+        &self,
+        end_entity: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<ClientCertVerified, Error> {
+        let identity = self.check_identity(end_entity)?;
+        let verified = self
+            .clients
+            .verify_client_cert(end_entity, intermediates, now)
+            .map_err(wrong_signature_is_unknown_authority)?;
+        self.check_register(&identity, end_entity)?;
+        Ok(verified)
+    }
 }
 
 /// With a forged issuer name the signature is wrong and the issuer is not unknown. For the user
@@ -158,48 +174,5 @@ impl ServerCertVerifier for Verifier {
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.provider.signature_verification_algorithms.supported_schemes()
-    }
-}
-
-impl ClientCertVerifier for Verifier {
-    fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.clients.root_hint_subjects()
-    }
-
-    fn verify_client_cert(
-        &self,
-        end_entity: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        now: UnixTime,
-    ) -> Result<ClientCertVerified, Error> {
-        let identity = self.check_identity(end_entity)?;
-        let verified = self
-            .clients
-            .verify_client_cert(end_entity, intermediates, now)
-            .map_err(wrong_signature_is_unknown_authority)?;
-        self.check_register(&identity, end_entity)?;
-        Ok(verified)
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        dss: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        ServerCertVerifier::verify_tls12_signature(self, message, cert, dss)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        dss: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        ServerCertVerifier::verify_tls13_signature(self, message, cert, dss)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        ServerCertVerifier::supported_verify_schemes(self)
     }
 }

@@ -5,7 +5,7 @@ use std::fs::DirBuilder;
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use rustix::termios::{self, OptionalActions};
 use rustyline::error::ReadlineError;
@@ -16,6 +16,7 @@ use super::completion::{Completion, command_of};
 use crate::Error;
 use crate::cli::output;
 use crate::cli::signals::{Interruption, Signals};
+use crate::lock::lock;
 
 /// Statements that the history keeps.
 const HISTORY: usize = 1_000;
@@ -60,7 +61,7 @@ impl Prompt {
 
     /// Replaces the names that are completed.
     pub(super) fn learn(&mut self, names: BTreeSet<String>) {
-        if let Some(completion) = locked(&self.editor).helper_mut() {
+        if let Some(completion) = lock(&self.editor).helper_mut() {
             completion.names = names;
         }
     }
@@ -87,7 +88,7 @@ impl Prompt {
 
     async fn line(&self, signals: &mut Signals) -> Result<rustyline::Result<String>, Error> {
         let (editor, usual) = (Arc::clone(&self.editor), termios::tcgetattr(io::stdin()));
-        let mut line = tokio::task::spawn_blocking(move || locked(&editor).readline("sql> "));
+        let mut line = tokio::task::spawn_blocking(move || lock(&editor).readline("sql> "));
         loop {
             tokio::select! {
                 line = &mut line => return line.map_err(|error| Error::Incomplete(error.to_string())),
@@ -101,7 +102,7 @@ impl Prompt {
     }
 
     fn remember(&mut self, text: &str) {
-        let mut editor = locked(&self.editor);
+        let mut editor = lock(&self.editor);
         let added = editor.add_history_entry(text.trim());
         let Some(path) = &self.history else { return };
         let saved = added.and_then(|_| {
@@ -113,10 +114,6 @@ impl Prompt {
             self.history = None;
         }
     }
-}
-
-fn locked(editor: &Mutex<LineEditor>) -> MutexGuard<'_, LineEditor> {
-    editor.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The place that the XDG Base Directory Specification gives a history.
