@@ -39,10 +39,10 @@ pub fn make_client(dir: &Path, name: &str, role: Role, out: &Path) -> Result<Pat
         )));
     }
     checked_name(name).map_err(internal)?;
-    let of = Profile::load(dir).map_err(internal)?;
+    let original = Profile::load(dir).map_err(internal)?;
     fs::create_dir_all(out).map_err(|source| Error::io("create", out, source))?;
-    let mut profile = Profile::new(out, &of.cluster, of.addresses);
-    profile.published = of.published;
+    let mut profile = Profile::new(out, &original.cluster, original.addresses);
+    profile.published = original.published;
     let kept = authorities.write_client(&profile, name, role)?;
     // Written last: a folder with a profile is complete.
     profile.save().map_err(internal)?;

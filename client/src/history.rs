@@ -156,13 +156,13 @@ async fn published_now(
                 // The lists may be long.
                 cortado_report::strip_lists(&mut json);
                 let text = |field: &str| json.get(field).and_then(Value::as_str);
-                let Some(of) = text("metric_id").or(text("window_start")) else { continue };
-                let of = (output.to_owned(), of.to_owned());
+                let Some(key) = text("metric_id").or(text("window_start")) else { continue };
+                let key = (output.to_owned(), key.to_owned());
                 let is_newer = |known: &Last| {
                     cortado_report::rank_of(&known.json) < cortado_report::rank_of(&json)
                 };
-                if last.get(&of).is_none_or(is_newer) {
-                    last.insert(of, Last { batch: (row.edge, row.batch), json });
+                if last.get(&key).is_none_or(is_newer) {
+                    last.insert(key, Last { batch: (row.edge, row.batch), json });
                 }
             }
             if answer.cursor == cursor {
@@ -182,7 +182,7 @@ async fn published_now(
         cuts => cuts?,
     };
     let mut cut = Cut::default();
-    cuts.values().for_each(|of| cut.join(of));
+    cuts.values().for_each(|published| cut.join(published));
     let row = |((output, _), last): ((String, String), Last)| RowAt {
         output,
         row: last.json,
@@ -257,12 +257,15 @@ pub(crate) async fn events_of(
             }
         }
         read.join(&floors);
-        for of in status.publishers.iter().filter(|of| is_wanted(&of.publisher.name)) {
-            let publisher = &of.publisher;
+        for listed in status.publishers.iter().filter(|listed| is_wanted(&listed.publisher.name)) {
+            let publisher = &listed.publisher;
             let from = read.of(publisher.edge());
             // A publisher may be faster than this reader, which would then never come to the next one.
-            let end =
-                if of.ended || of.sealed.is_some() { u64::MAX } else { of.prefix.max(from + 1) };
+            let end = if listed.ended || listed.sealed.is_some() {
+                u64::MAX
+            } else {
+                listed.prefix.max(from + 1)
+            };
             let reading = each_event(cluster, job, (publisher, from..end), |events, next| {
                 visit(publisher, events, next)
             });
@@ -273,7 +276,7 @@ pub(crate) async fn events_of(
         }
         if let Some(retired) = &status.retired {
             // The cut may contain publishers that were dropped since it was published.
-            let edges = status.publishers.iter().map(|of| of.publisher.edge());
+            let edges = status.publishers.iter().map(|listed| listed.publisher.edge());
             let read_of = edges.map(|edge| (edge, read.of(edge)));
             read.join(&Cut::new(retired.known_below, retired.batches, read_of.collect::<Vec<_>>()));
         }

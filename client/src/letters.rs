@@ -20,8 +20,8 @@ pub(crate) async fn await_rows(cluster: &Cluster, job: JobId) -> Result<(), Erro
     let mut lateness = first.lateness;
     loop {
         let unlettered = lateness.unwrap_or_default().unlettered;
-        let is_open = |of: &PublisherStatus| {
-            unlettered.get(&of.publisher.edge()).is_some_and(|at| *at < of.prefix)
+        let is_open = |listed: &PublisherStatus| {
+            unlettered.get(&listed.publisher.edge()).is_some_and(|at| *at < listed.prefix)
         };
         if !first.publishers.iter().any(is_open) {
             return Ok(());

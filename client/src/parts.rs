@@ -77,7 +77,7 @@ impl<'c> Parts<'c> {
     pub(crate) fn floors(&self) -> Cut {
         self.floors
             .iter()
-            .flat_map(|of| &of.floors)
+            .flat_map(|stored| &stored.floors)
             .copied()
             .filter(|(edge, _)| edge.is_publisher())
             .collect()

@@ -106,8 +106,9 @@ impl Publishing<'_> {
             let (known, floor) = stream::known(cluster, job, (edge, true)).await?;
             let lateness =
                 if floor > 0 { stream::status(cluster, job).await?.lateness } else { None };
-            let compacted =
-                lateness.and_then(|mut of| of.digests.remove(&edge)).unwrap_or_default();
+            let compacted = lateness
+                .and_then(|mut lateness| lateness.digests.remove(&edge))
+                .unwrap_or_default();
             if floor > 0 && known.is_empty() && compacted.batches.is_empty() {
                 let why = format!(
                     "the batches that publisher '{}' has sent are retired, so this input can't be compared with them; its first {floor} batches are skipped",

@@ -143,8 +143,10 @@ impl Replay<'_> {
         };
         let mut live =
             Live::new(PublisherPort::new(cluster.clone(), job, observer), plan.clone(), options);
-        let date_of = |of: &Candidate| plan.has_arrival_times().then_some(of.at_ms);
-        for some in all.chunk_by(|a, b| date_of(a) == date_of(b)).flat_map(|of| of.chunks(AT_ONCE))
+        let date_of = |candidate: &Candidate| plan.has_arrival_times().then_some(candidate.at_ms);
+        for some in all
+            .chunk_by(|a, b| date_of(a) == date_of(b))
+            .flat_map(|same_date| same_date.chunks(AT_ONCE))
         {
             let now = Instant::now();
             if now >= search_at {
@@ -152,12 +154,12 @@ impl Replay<'_> {
                 search_at = now + 2 * now.elapsed();
             }
             let mut batches = Vec::new();
-            for of in some.iter().filter(|of| !candidates.is_superseded(of)) {
+            for candidate in some.iter().filter(|candidate| !candidates.is_superseded(candidate)) {
                 Events::push_to(
                     &mut batches,
-                    Line { text: &of.line, claimed: Some(Claimed::At(of.at_ms)) },
+                    Line { text: &candidate.line, claimed: Some(Claimed::At(candidate.at_ms)) },
                 );
-                sent.push(of);
+                sent.push(candidate);
             }
             for events in &batches {
                 live.send_dated(events, date_of(&some[0])).await?;
@@ -166,7 +168,8 @@ impl Replay<'_> {
         live.end().await?;
         counts.too_late += run.too_late(sent.len() as u64).await?.events;
         candidates.search(cluster, job).await?;
-        counts.contested = sent.iter().filter(|of| candidates.is_superseded(of)).count() as u64;
+        counts.contested =
+            sent.iter().filter(|candidate| candidates.is_superseded(candidate)).count() as u64;
         Ok(())
     }
 }

@@ -363,11 +363,11 @@ pub async fn dead(
         Ok((other, _)) => Err(unexpected(&other)),
         Err(Error::NotFound(message)) if place.edge.is_publisher() => {
             let events = events(cluster, job, (place.edge, place.batch, 1)).await?.events;
-            let of = |event: &StoredEvent| {
+            let is_wanted = |event: &StoredEvent| {
                 (event.batch, event.position) == (place.batch, place.position)
                     && !event.raw.is_empty()
             };
-            let event = events.into_iter().find(of).ok_or(Error::NotFound(message))?;
+            let event = events.into_iter().find(is_wanted).ok_or(Error::NotFound(message))?;
             let reason =
                 "a valid event: if it does not count, its row in deadletter.validation says why";
             Ok((reason.to_owned(), String::new(), event.raw))
@@ -458,9 +458,9 @@ async fn compacted_events(
         events.extend(more);
         Ok(())
     };
-    parts.visit(|of, _| if of == edge { first..next } else { 0..0 }, add).await?;
-    let listed = status.publishers.iter().find(|of| of.publisher.edge() == edge);
-    let prefix = listed.map_or(0, |of| of.prefix).max(kept.end);
+    parts.visit(|other, _| if other == edge { first..next } else { 0..0 }, add).await?;
+    let listed = status.publishers.iter().find(|listed| listed.publisher.edge() == edge);
+    let prefix = listed.map_or(0, |listed| listed.prefix).max(kept.end);
     let gone = if status.has_retired_events() { first - from } else { 0 };
     let bytes = events.iter().map(|event: &StoredEvent| event.raw.len()).sum();
     Ok(Some(Events { events, next, prefix, lost: 0, gone, bytes }))

@@ -119,7 +119,7 @@ pub struct Counters {
     pub stalls: u64,
 }
 
-/// The failure detector of one node. The module's description says how to drive it.
+/// The failure detector of one node: it takes datagrams and the time, and gives datagrams and views.
 pub struct Detector {
     config: DetectorConfig,
     swim: Swim,

@@ -90,9 +90,9 @@ impl Compactor {
     /// Returns whether a table was due.
     async fn look(&mut self, session: &mut Session) -> Result<bool, Error> {
         let status = CatalogStatus::decode(&self.inside.ask(ClientRequest::Cluster).await?.1);
-        let Some(status) =
-            status.filter(|of| of.leader == Some(self.me) && self.idle_at != Some(of.version))
-        else {
+        let Some(status) = status.filter(|status| {
+            status.leader == Some(self.me) && self.idle_at != Some(status.version)
+        }) else {
             return Ok(false);
         };
         let pinned = session.pin_views(&mut self.pinned).await;

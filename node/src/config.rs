@@ -358,7 +358,9 @@ impl Settings {
         if usize::from(self.replicas) > limits::MEMBERS {
             bail!("replicas = {}: expected at most {}", self.replicas, limits::MEMBERS);
         }
-        if let Some(version) = self.max_protocol.filter(|of| !Protocols::ALL.contains(*of)) {
+        if let Some(version) =
+            self.max_protocol.filter(|version| !Protocols::ALL.contains(*version))
+        {
             let advice = match version < Protocols::ALL.oldest {
                 true => {
                     "; finish the upgrade to release 0.2.0 with its own program, or stop all nodes, \

@@ -122,7 +122,7 @@ pub enum Ended {
     /// The operator stopped it.
     Stopped,
     /// The failure detector ended by itself; the process must not go on without it.
-    Deaf,
+    DetectorStopped,
 }
 
 impl Driver {
@@ -162,7 +162,7 @@ impl Driver {
                 }
                 changed = inputs.views.changed() => {
                     if changed.is_err() {
-                        return Ended::Deaf;
+                        return Ended::DetectorStopped;
                     }
                     let view = inputs.views.borrow_and_update().clone();
                     next.push(Input::Members(self.on_view(&view)));

@@ -305,7 +305,7 @@ pub async fn run(
     drop(supervision);
     drop(watch);
     drop(scrub);
-    if ended != Ended::Deaf {
+    if ended != Ended::DetectorStopped {
         // Before other nodes can see that this one ends.
         reviver.retire(settings.node);
     }
@@ -393,7 +393,7 @@ async fn run_bounded(
 }
 
 async fn shut_down(driver: Driver, committer: Committer<u64>, ended: Ended) -> anyhow::Result<()> {
-    if ended != Ended::Deaf {
+    if ended != Ended::DetectorStopped {
         driver.gossip.leave().await;
     }
     // After the departure, which brings the detector's counts up to date.
@@ -410,7 +410,7 @@ async fn shut_down(driver: Driver, committer: Committer<u64>, ended: Ended) -> a
     match ended {
         Ended::Drained => tracing::info!("handed over and left"),
         Ended::Stopped => tracing::info!("stopped"),
-        Ended::Deaf => {
+        Ended::DetectorStopped => {
             gossip.stop().context("the failure detector ended")?;
             bail!("the failure detector ended");
         }

@@ -137,16 +137,16 @@ impl LogRecords {
     /// Runs a task, and measures its time without that of the tasks within it.
     fn perform(&self, task: Task) -> TaskOutput {
         let (kind, began, traces) = (task.name(), Instant::now(), self.meters.traces());
-        let of = task.of();
+        let trace = task.of();
         let outer = self.within.replace(Duration::ZERO);
-        let at_work = of.map(|(job, _)| self.at_work.begin(job, kind));
+        let at_work = trace.map(|(job, _)| self.at_work.begin(job, kind));
         let output = execute(task, self);
         drop(at_work);
         let all = began.elapsed();
         self.meters.task(kind, all.saturating_sub(self.within.get()));
         self.within.set(outer + all);
-        if let Some(of) = of {
-            traces.task(kind, of, all);
+        if let Some(trace) = trace {
+            traces.task(kind, trace, all);
         }
         output
     }

@@ -65,7 +65,8 @@ pub(super) async fn run(
     output: Output,
 ) -> Result<(), Error> {
     let temporary = out.is_none().then(Temporary::new);
-    let path = out.or(temporary.as_ref().map(|of| of.0.as_path())).unwrap_or_else(|| Path::new(""));
+    let path =
+        out.or(temporary.as_ref().map(|file| file.0.as_path())).unwrap_or_else(|| Path::new(""));
     let plan = history::plan(cluster, job).await?;
     let mut file = AuditFile::open(path, &job.to_string(), &plan).map_err(wrong)?;
     let written = AtomicU64::new(file.counts().map_err(wrong)?.events());
@@ -142,7 +143,10 @@ async fn lag_of(cluster: &Cluster, job: JobId, written: &AtomicU64) -> Result<u6
 
 /// It includes the invalid events of the publishers that the status does not list.
 fn valid_events(status: &StreamStatus) -> u64 {
-    status.events.received.saturating_sub(status.publishers.iter().map(|of| of.dead).sum())
+    status
+        .events
+        .received
+        .saturating_sub(status.publishers.iter().map(|publisher| publisher.dead).sum())
 }
 
 /// Reports the lag by the clock: a step takes the longer, the further the file is behind.
@@ -217,7 +221,7 @@ async fn advance(
         let batches: BTreeSet<_> = answer.rows.iter().map(|row| (row.edge, row.batch)).collect();
         for batch in batches {
             match stream::cut(cluster, job, batch).await {
-                Ok(of) => cut.join(&of),
+                Ok(published) => cut.join(&published),
                 // The batch was retired after its rows were read, and so were its events.
                 Err(Error::NotFound(_)) => {}
                 Err(error) => return Err(error),

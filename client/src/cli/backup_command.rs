@@ -59,13 +59,13 @@ pub(super) async fn run(
                     cortado_backup::create(cluster, &mut session, &target, &selection, bar).await
                 })
                 .await?;
-            output.show(&created, |of| {
+            output.show(&created, |created| {
                 format!(
                     "{}created backup {} with {}, of which {} are new",
-                    lines("saved", &of.backup),
-                    of.backup.id,
-                    bytes(of.backup.bytes),
-                    bytes(of.written_bytes.min(of.backup.bytes))
+                    lines("saved", &created.backup),
+                    created.backup.id,
+                    bytes(created.backup.bytes),
+                    bytes(created.written_bytes.min(created.backup.bytes))
                 )
             })
         }
@@ -97,12 +97,12 @@ pub(super) async fn run(
                     quoted(stream.as_ref())
                 ));
             }
-            output.show(&restored, |of| {
+            output.show(&restored, |restored| {
                 format!(
                     "{}backup {} has what was acknowledged by {}",
-                    lines("restored", &of.backup),
-                    of.backup.id,
-                    of.backup.created
+                    lines("restored", &restored.backup),
+                    restored.backup.id,
+                    restored.backup.created
                 )
             })
         }
@@ -114,12 +114,12 @@ pub(super) async fn run_offline(command: OfflineCommand, output: Output) -> Resu
     match command {
         OfflineCommand::List { target } => {
             let (backups, faults) = Repository::at(&target.place)?.list().await?;
-            let row = |of: &Summary| {
+            let row = |backup: &Summary| {
                 vec![
-                    of.id.clone(),
-                    of.created.clone(),
-                    of.objects.len().to_string(),
-                    bytes(of.bytes),
+                    backup.id.clone(),
+                    backup.created.clone(),
+                    backup.objects.len().to_string(),
+                    bytes(backup.bytes),
                 ]
             };
             output.show(&backups, |all| {
@@ -133,8 +133,8 @@ pub(super) async fn run_offline(command: OfflineCommand, output: Output) -> Resu
                 target.verify(backup.as_deref(), bar).await
             })
             .await?;
-            output.show(&verified, |of| {
-                of.whole.iter().map(|id| format!("backup {id} is whole\n")).collect()
+            output.show(&verified, |verified| {
+                verified.whole.iter().map(|id| format!("backup {id} is whole\n")).collect()
             })?;
             check(&Vec::from_iter(verified.damaged.iter().flat_map(|(id, faults)| {
                 faults.iter().map(move |why| format!("backup {id}: {why}"))
@@ -142,12 +142,12 @@ pub(super) async fn run_offline(command: OfflineCommand, output: Output) -> Resu
         }
         OfflineCommand::Prune { target, keep } => {
             let pruned = Repository::at(&target.place)?.prune(keep.get()).await?;
-            output.show(&pruned, |of| {
+            output.show(&pruned, |pruned| {
                 format!(
                     "kept {} of {} backups, and freed {}",
-                    of.kept.len(),
-                    of.kept.len() + of.deleted.len(),
-                    bytes(of.freed_bytes)
+                    pruned.kept.len(),
+                    pruned.kept.len() + pruned.deleted.len(),
+                    bytes(pruned.freed_bytes)
                 )
             })
         }

@@ -39,10 +39,11 @@ pub(super) async fn recover(
 ) -> Result<(), Error> {
     let (view, _, before, ..) = cluster.overview().await?;
     let is_here = |node: &NodeId| {
-        view.members.iter().any(|of| of.id == *node && of.state != MemberState::Down)
+        view.members.iter().any(|member| member.id == *node && member.state != MemberState::Down)
     };
-    let absent =
-        Vec::from_iter(before.iter().flat_map(|of| &of.voters).filter(|node| !is_here(node)));
+    let absent = Vec::from_iter(
+        before.iter().flat_map(|status| &status.voters).filter(|node| !is_here(node)),
+    );
     let absent = NodeId::join(absent, ", ");
     if !confirmed && !absent.is_empty() {
         return Err(Error::BadInput(format!(
@@ -57,7 +58,7 @@ pub(super) async fn recover(
     let after = cluster.overview().await?.2;
     let is_recovered =
         after.as_ref().zip(before).is_none_or(|(after, before)| after.epoch != before.epoch);
-    unlisted.retain(|of| of.job.is_load() && !listed.contains(&of.job));
+    unlisted.retain(|load| load.job.is_load() && !listed.contains(&load.job));
     if is_recovered {
         warn(LOSS);
         if !absent.is_empty() {
@@ -69,14 +70,17 @@ pub(super) async fn recover(
         }
     }
     let loads = Vec::from_iter(
-        unlisted.iter().map(|of| json!({ "job": of.job, "table": of.plan, "owner": of.owner })),
+        unlisted
+            .iter()
+            .map(|load| json!({ "job": load.job, "table": load.plan, "owner": load.owner })),
     );
     let mut text = match is_recovered {
         true => line(after.as_ref()),
         false => "the catalog has a majority, and stays as it is".to_owned(),
     };
     if !unlisted.is_empty() {
-        let rows = unlisted.into_iter().map(|of| vec![of.job.to_string(), of.plan, of.owner]);
+        let rows =
+            unlisted.into_iter().map(|load| vec![load.job.to_string(), load.plan, load.owner]);
         text += "\nno table has these loads; `cortado delete JOB` frees their space\n";
         text += &table(&["JOB", "TABLE", "OWNER"], &[], rows.collect());
     }
@@ -95,11 +99,13 @@ async fn listed_loads(cluster: &Cluster) -> Result<BTreeSet<JobId>, Error> {
             ClientResponse::Objects(Some(all)) => all.objects,
             other => return Err(unexpected(&other)),
         };
-        for (id, content) in objects.iter().filter_map(|of| Some((of.id, of.content.as_ref()?))) {
+        for (id, content) in
+            objects.iter().filter_map(|object| Some((object.id, object.content.as_ref()?)))
+        {
             listed.extend(content.parts.iter().map(|part| part.id).chain([id]));
             listed.extend(content.loads.iter().chain(&content.other_loads));
         }
-        match objects.iter().find(|of| !listed.contains(&of.id)) {
+        match objects.iter().find(|object| !listed.contains(&object.id)) {
             Some(next) => wanted = vec![next.id],
             None => return Ok(listed),
         }

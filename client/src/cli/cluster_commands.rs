@@ -17,14 +17,14 @@ use crate::{Cluster, Error};
 
 pub(super) async fn nodes(cluster: &Cluster, output: Output) -> Result<(), Error> {
     let (view, versions, status, pg_addrs, tolerance) = cluster.overview().await?;
-    let zones = tolerance.as_ref().map(|of| of.zones.clone()).unwrap_or_default();
+    let zones = tolerance.as_ref().map(|tolerance| tolerance.zones.clone()).unwrap_or_default();
     let catalog = catalog_command::line(status.as_ref());
     let report = cortado_report::Cluster::new(&view, &versions)
         .with_catalog(status)
         .with_pg_addrs(&pg_addrs)
         .with_tolerance(tolerance);
     output.show(&report, |report| {
-let tolerance = report.tolerance.as_ref().map(|of| format!("\nthe cluster {}", of.summary)).unwrap_or_default();
+let tolerance = report.tolerance.as_ref().map(|tolerance| format!("\nthe cluster {}", tolerance.summary)).unwrap_or_default();
 let zones = zones_text(&zones);
         let protocol = versions.in_force.map(|version| format!(", protocol {version}"));
         let protocol = protocol.unwrap_or_default();
@@ -76,12 +76,13 @@ pub(super) async fn risk_of_forgetting(
     node: NodeId,
 ) -> Result<Option<String>, Error> {
     let (view, .., tolerance) = cluster.overview().await?;
-    if tolerance.is_some_and(|of| of.map.out().contains(&node)) {
+    if tolerance.is_some_and(|tolerance| tolerance.map.out().contains(&node)) {
         return Ok(None);
     }
     let others = view.members.iter().filter(|member| member.id != node);
     let lacking = 1 + others.filter(|member| member.is_recovering()).count();
-    let is_dead = view.members.iter().all(|of| of.id != node || of.state == MemberState::Down);
+    let is_dead =
+        view.members.iter().all(|member| member.id != node || member.state == MemberState::Down);
     Ok((is_dead && lacking >= view.min_copies.into()).then(|| {
         format!("{node} may have the last copy of acknowledged data. Without {node}, queries may leave that data out.")
     }))

@@ -182,7 +182,7 @@ async fn status(cluster: &Cluster, name: &str, over: Duration) -> Result<Stream,
     if over.is_zero() || first.ended {
         return Ok(first);
     }
-    if first.publishers.iter().all(|of| of.ended) {
+    if first.publishers.iter().all(|publisher| publisher.ended) {
         return Ok(first.clone().since(&first, over));
     }
     tokio::time::sleep(over).await;

@@ -89,8 +89,15 @@ fn lines(stream: &Stream) -> Vec<String> {
         lines.push(format!("backlog: {batches} batches on disk are in no published window yet"));
     }
     lines.extend(held_back(stream));
-    let slowed = stream.publishers.iter().filter_map(|of| Some((of, of.slowed.as_ref()?)));
-    lines.extend(slowed.take(NAMES).map(|(of, why)| format!("slowed down: {}: {why}", name(of))));
+    let slowed = stream
+        .publishers
+        .iter()
+        .filter_map(|publisher| Some((publisher, publisher.slowed.as_ref()?)));
+    lines.extend(
+        slowed
+            .take(NAMES)
+            .map(|(publisher, why)| format!("slowed down: {}: {why}", name(publisher))),
+    );
     if let Some(before) = &stream.retired_before {
         lines.push(format!("retired: windows that end by {before}; they get no revision"));
     }
@@ -107,15 +114,15 @@ fn lines(stream: &Stream) -> Vec<String> {
     if stream.kept_bytes > 0 {
         lines.push(format!("kept: {} bytes of events", grouped(stream.kept_bytes)));
     }
-    for of in &stream.webhooks {
-        let error = of.error.as_ref().map_or_else(String::new, |error| format!(" ({error})"));
+    for hook in &stream.webhooks {
+        let error = hook.error.as_ref().map_or_else(String::new, |error| format!(" ({error})"));
         lines.push(format!(
             "webhook of {}: {}: {} delivered, {} failed, {} waiting{error}",
-            of.output,
-            of.webhook,
-            row_count(of.delivered),
-            grouped(of.failed),
-            grouped(of.waiting)
+            hook.output,
+            hook.webhook,
+            row_count(hook.delivered),
+            grouped(hook.failed),
+            grouped(hook.waiting)
         ));
     }
     if let Some(why) = &stream.waits_for {
@@ -128,16 +135,16 @@ fn lines(stream: &Stream) -> Vec<String> {
 }
 
 /// Whether windows wait for a publisher.
-fn holds(of: &Publisher) -> bool {
-    !(of.ended || of.idle || of.sealed || of.backfill)
+fn holds(publisher: &Publisher) -> bool {
+    !(publisher.ended || publisher.idle || publisher.sealed || publisher.backfill)
 }
 
 /// The publishers whose watermark open windows wait for, and since when.
 fn held_back(stream: &Stream) -> Option<String> {
-    let by: Vec<_> = stream.publishers.iter().filter(|of| of.holds_windows).collect();
-    let still_ms = by.iter().map(|of| of.still_ms).max()?;
+    let by: Vec<_> = stream.publishers.iter().filter(|publisher| publisher.holds_windows).collect();
+    let still_ms = by.iter().map(|publisher| publisher.still_ms).max()?;
     let since = span(still_ms);
-    let names = first_names(by.iter().map(|of| name(of)).collect());
+    let names = first_names(by.iter().map(|publisher| name(publisher)).collect());
     Some(match by[0].watermark {
         Some(_) if still_ms < STILL_MS => format!("open windows wait for the watermark of {names}"),
         Some(_) => format!(
@@ -159,15 +166,15 @@ fn views(views: &[View]) -> String {
     if views.is_empty() {
         return "no views: CREATE MATERIALIZED VIEW adds one".to_owned();
     }
-    let row = |of: &View| {
+    let row = |view: &View| {
         let filling = |batches| format!("filling, {} batches left", grouped(batches));
-        let from = of.complete_from.as_deref().max(of.expired_before.as_deref());
+        let from = view.complete_from.as_deref().max(view.expired_before.as_deref());
         vec![
-            of.name.clone(),
-            of.filling.map_or_else(|| "ready".to_owned(), filling),
+            view.name.clone(),
+            view.filling.map_or_else(|| "ready".to_owned(), filling),
             from.unwrap_or("-").to_owned(),
-            grouped(of.failed),
-            of.error.clone().unwrap_or_default(),
+            grouped(view.failed),
+            view.error.clone().unwrap_or_default(),
         ]
     };
     table(
@@ -178,30 +185,30 @@ fn views(views: &[View]) -> String {
 }
 
 fn publishers(stream: &Stream, now_ms: i64) -> String {
-    let row = |of: &Publisher| {
-        let state = match of {
-            _ if of.sealed => "sealed",
-            _ if of.ended => "ended",
-            _ if of.beyond_gap > 0 && of.idle => "has a gap",
-            _ if of.slowed.is_some() => "slowed",
-            _ if of.idle => "idle",
+    let row = |publisher: &Publisher| {
+        let state = match publisher {
+            _ if publisher.sealed => "sealed",
+            _ if publisher.ended => "ended",
+            _ if publisher.beyond_gap > 0 && publisher.idle => "has a gap",
+            _ if publisher.slowed.is_some() => "slowed",
+            _ if publisher.idle => "idle",
             _ => "open",
         };
-        let behind_ms = of.watermark.as_deref().and_then(parse_time).map(|at| now_ms - at);
-        let watermark = match (&of.watermark, behind_ms) {
+        let behind_ms = publisher.watermark.as_deref().and_then(parse_time).map(|at| now_ms - at);
+        let watermark = match (&publisher.watermark, behind_ms) {
             // The time is enough for a watermark of the last day, and the date for others.
             (Some(time), Some(0..DAY_MS)) => time.get(11..19),
             (Some(time), _) => time.get(..10),
             (None, _) => None,
         };
-        let lag = behind_ms.filter(|_| holds(of)).map(|ms| span(ms.max(0).unsigned_abs()));
+        let lag = behind_ms.filter(|_| holds(publisher)).map(|ms| span(ms.max(0).unsigned_abs()));
         vec![
-            name(of),
+            name(publisher),
             state.into(),
-            grouped(of.prefix),
-            grouped(of.events),
-            of.events_per_second.map_or_else(|| "-".to_owned(), number),
-            grouped(of.dead),
+            grouped(publisher.prefix),
+            grouped(publisher.events),
+            publisher.events_per_second.map_or_else(|| "-".to_owned(), number),
+            grouped(publisher.dead),
             watermark.unwrap_or("-").to_owned(),
             lag.unwrap_or_else(|| "-".to_owned()),
         ]
@@ -210,10 +217,10 @@ fn publishers(stream: &Stream, now_ms: i64) -> String {
     table(&header, &[2, 3, 4, 5, 7], stream.publishers.iter().map(row).collect())
 }
 
-fn name(of: &Publisher) -> String {
-    match of.generation {
-        0 => of.name.clone(),
-        generation => format!("{} ({generation})", of.name),
+fn name(publisher: &Publisher) -> String {
+    match publisher.generation {
+        0 => publisher.name.clone(),
+        generation => format!("{} ({generation})", publisher.name),
     }
 }
 
@@ -267,7 +274,8 @@ mod tests {
     }
 
     fn stream(publishers: Vec<PublisherStatus>) -> StreamStatus {
-        let watermark_ms = publishers.iter().map(|of| of.watermark_ms).min().flatten();
+        let watermark_ms =
+            publishers.iter().map(|publisher| publisher.watermark_ms).min().flatten();
         StreamStatus {
             publishers,
             watermark_ms,
@@ -282,7 +290,7 @@ mod tests {
     }
 
     fn has(text: &str, line: &str) {
-        assert!(text.lines().any(|of| of == line), "no line '{line}' in\n{text}");
+        assert!(text.lines().any(|shown| shown == line), "no line '{line}' in\n{text}");
     }
 
     #[test]

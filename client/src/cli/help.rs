@@ -23,7 +23,8 @@ const GROUPS: [(&str, &[&str]); 5] = [
 /// Replaces the program's list of commands by the groups.
 pub(super) fn in_groups(program: Command) -> Command {
     let (header, literal) = (program.get_styles().get_header(), program.get_styles().get_literal());
-    let width = program.get_subcommands().map(|of| of.get_name().len()).max().unwrap_or(0);
+    let width =
+        program.get_subcommands().map(|command| command.get_name().len()).max().unwrap_or(0);
     let mut list = String::new();
     for (title, names) in GROUPS {
         list.push_str(&format!("\n {header}{title}{header:#}\n"));
@@ -51,7 +52,9 @@ mod tests {
     fn each_command_has_one_line_in_a_group() {
         let help = in_groups(Arguments::command()).render_help().to_string();
         assert!(help.contains("\n Operate a cluster\n  nodes  "), "{help}");
-        for command in Arguments::command().get_subcommands().filter(|of| !of.is_hide_set()) {
+        for command in
+            Arguments::command().get_subcommands().filter(|command| !command.is_hide_set())
+        {
             let start = format!("  {}  ", command.get_name());
             let lines: Vec<_> = help.lines().filter(|line| line.starts_with(&start)).collect();
             assert!(matches!(lines[..], [line] if line.len() <= 100), "{start}: {lines:?}");

@@ -205,10 +205,10 @@ async fn report(
             "the events are on disk, but some may have come too late ({why}): see `cortado events status`"
         ));
     }
-    for (late, of) in [(too_late, ""), (earlier, " of the interrupted run")] {
+    for (late, whose) in [(too_late, ""), (earlier, " of the interrupted run")] {
         if late > 0 {
             output::warn(&format!(
-                "{} of the events{of} came too late and do not count: their windows are retired. Import old events before \
+                "{} of the events{whose} came too late and do not count: their windows are retired. Import old events before \
                  newer ones, as one --backfill, or into a stream with a longer retention",
                 grouped(late)
             ));

@@ -75,7 +75,7 @@ pub(super) fn overrule(
     let tables: Vec<_> = source.plan.tables().iter().map(|table| table.name.as_str()).collect();
     let mut sections: BTreeMap<&str, Table> = BTreeMap::new();
     for option in options {
-        let of = match &option.table {
+        let meant = match &option.table {
             Some(table) => match tables.iter().find(|name| *name == table) {
                 Some(table) => vec![*table],
                 None => {
@@ -86,7 +86,7 @@ pub(super) fn overrule(
             },
             None => tables.clone(),
         };
-        for table in of {
+        for table in meant {
             let section = sections.entry(table).or_default();
             section.insert(option.key.clone(), option.value.clone());
         }

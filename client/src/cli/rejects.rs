@@ -51,8 +51,11 @@ pub(super) fn hint(receipt: &Receipt, job: JobId) -> String {
     }
     let mut left_out = String::new();
     for table in receipt.tables.iter().filter(|table| !table.left_out.is_empty()) {
-        let reasons: Vec<_> =
-            table.left_out.iter().map(|of| format!("{} × {}", of.rows, of.reason)).collect();
+        let reasons: Vec<_> = table
+            .left_out
+            .iter()
+            .map(|cause| format!("{} × {}", cause.rows, cause.reason))
+            .collect();
         left_out.push_str(&format!(
             "; left out of {} as no data: {}",
             table.name,
@@ -65,8 +68,8 @@ pub(super) fn hint(receipt: &Receipt, job: JobId) -> String {
 /// Checks that the rejected rows are within the limit. Without a limit, each table that is not
 /// empty must have an accepted row, and each query must compute one of the rows that it takes.
 pub(super) fn check(receipt: &Receipt, limit: Option<MaxRejects>, job: JobId) -> Result<(), Error> {
-    let sum = |of: fn(&cortado_engine::TableReceipt) -> u64| -> u64 {
-        receipt.tables.iter().map(of).fold(0, u64::saturating_add)
+    let sum = |count: fn(&cortado_engine::TableReceipt) -> u64| -> u64 {
+        receipt.tables.iter().map(count).fold(0, u64::saturating_add)
     };
     let (rows, rejected) = (sum(|table| table.rows_in), sum(|table| table.rows_rejected));
     let too_many = |limit: &str| {
@@ -108,7 +111,8 @@ pub(super) fn check(receipt: &Receipt, limit: Option<MaxRejects>, job: JobId) ->
 fn check_queries(receipt: &Receipt, job: JobId) -> Result<(), Error> {
     let mut queries = receipt.queries.chunk_by(|one, next| one.output == next.output);
     let failed = queries.find(|tables| {
-        tables.iter().all(|of| of.rows_passed == 0) && tables.iter().any(|of| of.rows_rejected > 0)
+        tables.iter().all(|table| table.rows_passed == 0)
+            && tables.iter().any(|table| table.rows_rejected > 0)
     });
     failed.map_or(Ok(()), |tables| {
         Err(Error::Ended(format!(

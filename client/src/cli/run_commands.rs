@@ -92,19 +92,20 @@ async fn attempt(
     let typed = types.iter().map(|types| format!(" --types {}", quoted(types.text.as_ref())));
     let options: String = read.iter().map(|option| format!(" {option}")).chain(typed).collect();
     let mut staged = None;
-    let (source, tables) =
-        if Path::new(&plan).extension().is_some_and(|of| of.eq_ignore_ascii_case("sql")) {
-            let Planned { prepared, tables, root, staging } =
-                plan_sql(&cluster, &plan, &rest.data, (read, types), (depth, job)).await?;
-            (rest.data, staged) = (root, staging);
-            (PlanSource { plan: prepared.plan, text: prepared.text }, Some(tables))
-        } else if types.is_empty() {
-            (overrule(PlanSource::load(&plan)?, &read, &plan)?, None)
-        } else {
-            let message =
-                format!("--types is for SQL; {plan} says the types of its columns itself");
-            return Err(Error::BadInput(message));
-        };
+    let (source, tables) = if Path::new(&plan)
+        .extension()
+        .is_some_and(|extension| extension.eq_ignore_ascii_case("sql"))
+    {
+        let Planned { prepared, tables, root, staging } =
+            plan_sql(&cluster, &plan, &rest.data, (read, types), (depth, job)).await?;
+        (rest.data, staged) = (root, staging);
+        (PlanSource { plan: prepared.plan, text: prepared.text }, Some(tables))
+    } else if types.is_empty() {
+        (overrule(PlanSource::load(&plan)?, &read, &plan)?, None)
+    } else {
+        let message = format!("--types is for SQL; {plan} says the types of its columns itself");
+        return Err(Error::BadInput(message));
+    };
     rest.to.check(source.plan.outputs().count(), output.json)?;
     let mut spool = Spool::of(id, &rest.data);
     if Spool::is_meant(&rest.data) {

@@ -204,8 +204,8 @@ pub(super) async fn trace(
     }
     let counted = count_again(cluster, job, &plan, (ALL, Some(metric))).await?;
     let SecondCount { count, published, stood } = counted;
-    let of = |row: &&cortado_stream::RowAt| row.row.get("metric_id") == Some(&metric.into());
-    let Some(row) = published.rows.iter().find(of) else {
+    let is_traced = |row: &&cortado_stream::RowAt| row.row.get("metric_id") == Some(&metric.into());
+    let Some(row) = published.rows.iter().find(is_traced) else {
         let message = format!("there is no metric '{metric}': cortado events metrics lists them");
         return Err(Error::NotFound(message));
     };
@@ -260,12 +260,12 @@ pub(super) async fn replay(
                 cluster,
                 job,
                 (Cut::default(), &Cut::default()),
-                |of| of == name,
+                |other| other == name,
                 add,
             )
             .await?;
             if newest.is_none()
-                && stood.status.publishers.iter().all(|of| of.publisher.name != name)
+                && stood.status.publishers.iter().all(|listed| listed.publisher.name != name)
             {
                 return Err(Error::NotFound(format!(
                     "there is no publisher '{name}': cortado events status"

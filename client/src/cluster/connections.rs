@@ -156,7 +156,9 @@ impl Connections {
         let until = Instant::now() + GOODBYE;
         // As a task it takes turns with those that send.
         let waiting = tokio::spawn(async move {
-            while Instant::now() < until && closing.iter().any(|(was, of)| sent(of) == *was) {
+            while Instant::now() < until
+                && closing.iter().any(|(was, connection)| sent(connection) == *was)
+            {
                 tokio::task::yield_now().await;
             }
         });

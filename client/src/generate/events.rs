@@ -258,11 +258,11 @@ mod tests {
     fn events_name_the_regions_that_are_asked_for() {
         let regions = vec!["north".to_owned(), "south".to_owned()];
         let options = EventOptions { regions: regions.clone(), invalid: 0.0, ..options() };
-        let of = |region: &str| {
+        let in_region = |region: &str| {
             let text = format!("\"region\":\"{region}\"");
             (0..1_000).filter(|n| options.event(*n).line.contains(&text)).count()
         };
-        let [north, south] = [of("north"), of("south")];
+        let [north, south] = [in_region("north"), in_region("south")];
         assert!(north + south == 1_000 && north > south && south > 100, "{north} and {south}");
     }
 

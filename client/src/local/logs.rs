@@ -28,16 +28,17 @@ pub(super) fn tail(path: &Path, lines: usize) -> String {
 
 /// A line of a node's log for people: `TIME LEVEL MESSAGE NAME=VALUE …`.
 fn plain(line: &str) -> String {
-    let Ok(mut of) = serde_json::from_str::<Map<String, Value>>(line) else {
+    let Ok(mut entry) = serde_json::from_str::<Map<String, Value>>(line) else {
         return line.to_owned();
     };
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    let fields = of.remove("fields");
+    let fields = entry.remove("fields");
     let mut words: Vec<_> = ["timestamp", "level", "message"]
         .iter()
-        .filter_map(|name| of.get(*name).map(text))
+        .filter_map(|name| entry.get(*name).map(text))
         .collect();
-    let ids = ["job", "stream", "request"].iter().filter_map(|name| Some((*name, of.get(*name)?)));
+    let ids =
+        ["job", "stream", "request"].iter().filter_map(|name| Some((*name, entry.get(*name)?)));
     let fields = fields.as_ref().and_then(Value::as_object);
     let fields = fields.into_iter().flatten().map(|(name, value)| (&**name, value));
     words.extend(ids.chain(fields).map(|(name, value)| format!("{name}={}", text(value))));

@@ -353,7 +353,8 @@ mod tests {
         let again = Again { from: 3, left: Arc::clone(&left) };
         let reads = reads(&"{}\n".repeat(6_500), |maker| Maker { publisher, set, again, ..maker });
         let headers = reads.into_iter().filter_map(batch).map(|batch| batch.header);
-        let sent: Vec<_> = headers.map(|of| (of.number, of.stream.unwrap().schema_set)).collect();
+        let sent: Vec<_> =
+            headers.map(|header| (header.number, header.stream.unwrap().schema_set)).collect();
         assert_eq!(sent, [(0, 1), (1, 1), (2, 1)]);
         assert_eq!(left.get(), Some(&5), "the next generation begins with the sixth one");
     }
@@ -365,7 +366,9 @@ mod tests {
         let seal = |end: u64, void: &[u64]| (Seal { end, void: void.iter().copied().collect() }, 0);
         let before = vec![seal(4, &[1]), seal(2, &[])];
         let reads = reads(&"{}\n".repeat(6_500), |maker| Maker { before, ..maker });
-        let sent = reads.into_iter().map(|read| batch(read).map(|of| (of.header.number, of.lines)));
+        let sent = reads
+            .into_iter()
+            .map(|read| batch(read).map(|batch| (batch.header.number, batch.lines)));
         let sent: Vec<_> = sent.collect();
         let last = [Some((0, 1_000)), Some((1, 500)), Some((2, 0))];
         assert_eq!((&sent[..5], &sent[5..]), (&[None; 5][..], &last[..]));

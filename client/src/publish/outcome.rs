@@ -51,7 +51,7 @@ impl<'r> Run<'r> {
         &self,
         status: &'s StreamStatus,
     ) -> impl Iterator<Item = &'s PublisherStatus> {
-        status.publishers.iter().filter(|of| of.publisher.name == self.publisher)
+        status.publishers.iter().filter(|listed| listed.publisher.name == self.publisher)
     }
 
     /// Waits until the coordinator has read the publisher's last batch, as long as the coordinator advances.
@@ -60,10 +60,10 @@ impl<'r> Run<'r> {
         let (mut read, mut advanced_at) = (0, began);
         loop {
             let status = stream::status(self.cluster, self.job).await?;
-            if status.ended || self.generations(&status).all(|of| of.ended) {
+            if status.ended || self.generations(&status).all(|listed| listed.ended) {
                 return Ok(status);
             }
-            let events: u64 = self.generations(&status).map(|of| of.events).sum();
+            let events: u64 = self.generations(&status).map(|listed| listed.events).sum();
             if events != read {
                 (read, advanced_at) = (events, Instant::now());
             } else if advanced_at.elapsed() >= self.cluster.patience() {
@@ -77,15 +77,16 @@ impl<'r> Run<'r> {
     pub(crate) async fn too_late(&self, valid: u64) -> Result<TooLate, Error> {
         let after = self.status_at_end().await?;
         // All generations with one input were opened at one time. Those of a pipe are new since the run began.
-        let opened_ms = self.generations(&after).last().map(|of| of.publisher.opened_ms);
+        let opened_ms = self.generations(&after).last().map(|listed| listed.publisher.opened_ms);
         let first_new = self.before.next_generation(self.publisher);
-        let is_own = |of: &&PublisherStatus| {
-            Some(of.publisher.opened_ms) == opened_ms || of.publisher.generation >= first_new
+        let is_own = |listed: &&PublisherStatus| {
+            Some(listed.publisher.opened_ms) == opened_ms
+                || listed.publisher.generation >= first_new
         };
         let count = |status: &StreamStatus| -> Option<u64> {
             let known = &opened_ms.and(status.lateness.as_ref())?.too_late;
             let own = self.generations(status).filter(is_own);
-            own.map(|of| known.get(&of.publisher.edge()).copied().unwrap_or(Some(0))).sum()
+            own.map(|listed| known.get(&listed.publisher.edge()).copied().unwrap_or(Some(0))).sum()
         };
         let earlier = count(&self.before);
         let (from, to) = earlier

@@ -84,7 +84,7 @@ impl<'p> Candidates<'p> {
             // A merge may have replaced one of the wanted parts, and a compaction some of the batches.
             let is_there = |edge: &Edge| {
                 parts.all.iter().any(|(part, _)| part == edge)
-                    || status.publishers.iter().any(|of| of.publisher.edge() == *edge)
+                    || status.publishers.iter().any(|listed| listed.publisher.edge() == *edge)
             };
             if unread.keys().all(is_there) {
                 parts.all.retain(|(part, _)| unread.contains_key(part));
@@ -96,17 +96,17 @@ impl<'p> Candidates<'p> {
             };
             parts.visit_after(&Cut::default(), is_wanted, compare).await?;
             let mut publishers = status.publishers;
-            publishers.retain(|of| is_wanted(&of.publisher.name));
-            for of in publishers {
+            publishers.retain(|listed| is_wanted(&listed.publisher.name));
+            for listed in publishers {
                 for &(from, to) in
-                    unread.get(&of.publisher.edge()).into_iter().flat_map(Coverage::intervals)
+                    unread.get(&listed.publisher.edge()).into_iter().flat_map(Coverage::intervals)
                 {
                     let compare = |events: Vec<_>, _| {
                         events.into_iter().for_each(|event| self.supersede(event));
                         Ok(())
                     };
                     let (next, ..) =
-                        history::each_event(cluster, job, (&of.publisher, from..to), compare)
+                        history::each_event(cluster, job, (&listed.publisher, from..to), compare)
                             .await?;
                     if next < to {
                         return Err(cluster
@@ -126,8 +126,11 @@ impl<'p> Candidates<'p> {
     fn supersede(&mut self, event: StoredEvent) {
         let (at_ms, key) = (event.at_ms, self.key_of(event));
         let Some(of_key) = self.by_key.get_mut(&key) else { return };
-        self.superseded
-            .extend(of_key.extract_if(.., |of| of.reach.contains(&at_ms)).map(|of| of.number));
+        self.superseded.extend(
+            of_key
+                .extract_if(.., |candidate| candidate.reach.contains(&at_ms))
+                .map(|candidate| candidate.number),
+        );
     }
 
     /// Whether a search has found an event with the key of a candidate.
@@ -146,15 +149,16 @@ impl<'p> Candidates<'p> {
             let status = stream::status(cluster, job).await?;
             let parts = Parts::of(cluster, job, &status).await?;
             let floors = parts.floors();
-            let tail = status.publishers.iter().map(|of| {
-                let edge = of.publisher.edge();
-                (edge, Coverage::range(floors.of(edge).min(of.prefix), of.prefix))
+            let tail = status.publishers.iter().map(|listed| {
+                let edge = listed.publisher.edge();
+                (edge, Coverage::range(floors.of(edge).min(listed.prefix), listed.prefix))
             });
             return Ok(tail
                 .chain(parts.all.iter().map(|(part, _)| batch_set::whole(*part)))
                 .collect());
         }
-        let mut spans: Vec<_> = self.by_key.values().flatten().map(|of| &of.reach).collect();
+        let mut spans: Vec<_> =
+            self.by_key.values().flatten().map(|candidate| &candidate.reach).collect();
         spans.sort_unstable_by_key(|span| span.start);
         let mut batches = BatchSet::new();
         for near in spans.chunk_by(|a, b| b.start <= a.end.saturating_add(GAP_MS)) {
@@ -167,7 +171,7 @@ impl<'p> Candidates<'p> {
     /// The other candidates in the order of deduplication, so that none displaces one that was sent before it.
     pub(super) fn sorted(&self) -> Vec<Candidate> {
         let mut all: Vec<_> = self.by_key.values().flatten().cloned().collect();
-        all.sort_unstable_by_key(|of| (of.at_ms, of.number));
+        all.sort_unstable_by_key(|candidate| (candidate.at_ms, candidate.number));
         all
     }
 }

@@ -74,7 +74,9 @@ async fn download(url: &str, folder: &Path) -> Result<String, Error> {
         FilePattern::new(of_objects, Rules::NEWEST),
     );
     // The reader warns of the folders that a pattern leaves out.
-    for parent in listed.iter().filter_map(|of| Some(folder.join(Path::new(&of.key).parent()?))) {
+    for parent in
+        listed.iter().filter_map(|object| Some(folder.join(Path::new(&object.key).parent()?)))
+    {
         fs::create_dir_all(&parent).map_err(|source| Error::io("create", &parent, source))?;
     }
     let mut wanted = Vec::new();

@@ -34,16 +34,19 @@ pub(crate) async fn wait(
             changed_at = Instant::now();
         }
         // Publishers in nodes end by themselves.
-        let outside =
-            now.publishers.iter().filter(|of| !of.ended && !is_of_node(&of.publisher.name));
-        let sends =
-            began.elapsed() >= LAST_BATCH && outside.clone().any(|of| has_sent(of, &before));
+        let outside = now
+            .publishers
+            .iter()
+            .filter(|listed| !listed.ended && !is_of_node(&listed.publisher.name));
+        let sends = began.elapsed() >= LAST_BATCH
+            && outside.clone().any(|listed| has_sent(listed, &before));
         let is_silent = changed_at.elapsed() >= PUBLISHERS_END && outside.count() > 0;
-        let fails = now.webhooks.iter().any(|of| of.waiting > 0 && of.error.is_some());
+        let fails = now.webhooks.iter().any(|hook| hook.waiting > 0 && hook.error.is_some());
         if !for_all && (sends || is_silent || fails && is_done(&now)) {
             return Ok(now);
         }
-        let is_suspended = now.stall.as_ref().is_some_and(|of| of.cause == StallCause::Suspended);
+        let is_suspended =
+            now.stall.as_ref().is_some_and(|stall| stall.cause == StallCause::Suspended);
         if is_suspended || !for_all && changed_at.elapsed() >= cluster.patience() {
             let why = now.waits_for.unwrap_or_else(|| "it does not advance".to_owned());
             let message = format!("stream '{name}' was stopped and has not ended yet: {why}");
@@ -55,19 +58,20 @@ pub(crate) async fn wait(
 }
 
 /// Whether a batch of a publisher has arrived since an earlier status.
-fn has_sent(of: &PublisherStatus, before: &StreamStatus) -> bool {
-    let earlier = before.publishers.iter().find(|earlier| earlier.publisher == of.publisher);
-    earlier.is_some_and(|earlier| earlier.prefix < of.prefix)
+fn has_sent(listed: &PublisherStatus, before: &StreamStatus) -> bool {
+    let earlier = before.publishers.iter().find(|earlier| earlier.publisher == listed.publisher);
+    earlier.is_some_and(|earlier| earlier.prefix < listed.prefix)
 }
 
 /// The rows that wait for webhooks.
 fn webhook_rows(status: &StreamStatus) -> u64 {
-    status.webhooks.iter().map(|of| of.waiting).sum()
+    status.webhooks.iter().map(|hook| hook.waiting).sum()
 }
 
 /// Whether all publishers have ended, and all their events are published.
 fn is_done(status: &StreamStatus) -> bool {
-    status.publishers.iter().all(|of| of.ended && of.waiting == 0) && status.events.open == 0
+    status.publishers.iter().all(|listed| listed.ended && listed.waiting == 0)
+        && status.events.open == 0
 }
 
 /// Whether a publisher is the one of a node, for events that come over HTTP.

@@ -76,9 +76,9 @@ impl AuditFile {
         drop(adding);
         rekeying.map_or(Ok(()), Rekeying::end).map_err(failed)?;
         known.write(&transaction).map_err(failed)?;
-        let of = params![publisher.name, publisher.generation, next];
+        let progress = params![publisher.name, publisher.generation, next];
         let put = "INSERT OR REPLACE INTO publishers VALUES (?1, ?2, ?3)";
-        transaction.execute(put, of).map_err(failed)?;
+        transaction.execute(put, progress).map_err(failed)?;
         transaction.commit().map_err(failed)?;
         *ids = known;
         Ok(())
@@ -192,7 +192,7 @@ impl<'t> Adding<'t> {
                 self.demote.execute(params![id, window.start, content])?;
                 COUNTED
             }
-            Some((_, of)) if of == content => DUPLICATE,
+            Some((_, counted)) if counted == content => DUPLICATE,
             Some(_) => CONFLICT,
         })
     }
@@ -289,7 +289,7 @@ pub(crate) fn sql_of(value: Option<&Value>) -> Sql {
         None | Some(Value::Null) => Sql::Null,
         Some(Value::Bool(truth)) => i64::from(*truth).into(),
         Some(Value::String(text)) => text.clone().into(),
-        Some(number @ Value::Number(of)) => match (of.as_i64(), of.as_f64()) {
+        Some(number @ Value::Number(digits)) => match (digits.as_i64(), digits.as_f64()) {
             (Some(int), _) => int.into(),
             (None, Some(float)) => float.into(),
             (None, None) => number.to_string().into(),

@@ -50,11 +50,11 @@ impl AuditFile {
             db.execute_batch(&Self::schema(stream, plan)).map_err(failed)?;
         }
         let get = "SELECT value FROM audit WHERE key = 'stream'";
-        let of = db.query_row(get, [], |row| row.get::<_, String>(0)).optional();
-        match of {
-            Ok(Some(of)) if of == format!("{stream} {FORMAT}") => {}
-            Ok(Some(of)) if of.starts_with(&format!("{stream} ")) => {
-                let (path, found) = (path.display(), &of[stream.len() + 1..]);
+        let owner = db.query_row(get, [], |row| row.get::<_, String>(0)).optional();
+        match owner {
+            Ok(Some(owner)) if owner == format!("{stream} {FORMAT}") => {}
+            Ok(Some(owner)) if owner.starts_with(&format!("{stream} ")) => {
+                let (path, found) = (path.display(), &owner[stream.len() + 1..]);
                 let cure = match found.parse().is_ok_and(|found: u32| found > FORMAT) {
                     true => "continue it with the newer program that wrote it",
                     false => "keep it, and go on in a new file",
@@ -65,10 +65,10 @@ impl AuditFile {
                 );
                 return Err(AuditError::Other(message));
             }
-            Ok(of) => {
-                let of = of.unwrap_or_default();
+            Ok(owner) => {
+                let owner = owner.unwrap_or_default();
                 let message =
-                    format!("{} is the audit file of another stream: {of}", path.display());
+                    format!("{} is the audit file of another stream: {owner}", path.display());
                 return Err(AuditError::Other(message));
             }
             Err(_) => {

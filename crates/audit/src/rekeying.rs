@@ -157,8 +157,11 @@ impl<'t> Rekeying<'t> {
             return Ok(());
         }
         events.sort_unstable();
-        for (at, event) in events.iter().enumerate().filter(|(_, of)| at_ms - of.at_ms <= pane_ms) {
-            let mut near = events[..at].iter().filter(|of| event.at_ms - of.at_ms <= horizon_ms);
+        for (at, event) in
+            events.iter().enumerate().filter(|(_, other)| at_ms - other.at_ms <= pane_ms)
+        {
+            let mut near =
+                events[..at].iter().filter(|other| event.at_ms - other.at_ms <= horizon_ms);
             let label = near.find_map(|earlier| event.label_behind(earlier)).unwrap_or(COUNTED);
             self.label.execute(params![event.number, label])?;
         }

@@ -33,11 +33,11 @@ impl AuditFile {
         for row in rows {
             let Ok(row) = serde_json::from_str::<Map<String, Value>>(&row.json) else { continue };
             let metrics = row.get("metrics").map(Value::to_string).map(Value::String);
-            let of = |field: &str| sql_of(row.get(field));
+            let value_of = |field: &str| sql_of(row.get(field));
             let date = row.get("date").or_else(|| row.get("start"));
-            let values = [of("metric_id"), sql_of(date)];
-            let values = values.into_iter().chain(fields.iter().map(|field| of(field)));
-            let last = [of("revision"), of("cut"), sql_of(metrics.as_ref())];
+            let values = [value_of("metric_id"), sql_of(date)];
+            let values = values.into_iter().chain(fields.iter().map(|field| value_of(field)));
+            let last = [value_of("revision"), value_of("cut"), sql_of(metrics.as_ref())];
             insert.execute(params_from_iter(values.chain(last))).map_err(failed)?;
         }
         drop(insert);

@@ -114,7 +114,7 @@ fn each_event_is_there_once_and_the_one_with_the_smallest_origin_counts() {
 #[test]
 fn of_events_with_one_id_and_several_times_the_first_counts_within_the_horizon() {
     let folder = tempfile::tempdir().unwrap();
-    let of = publisher("a");
+    let sender = publisher("a");
     let at = |batch: u64, by_ms: i64| later(event(batch, 0, "x", "pending"), by_ms);
     // Ten minutes are the horizon: the third is close to the second, which does not count.
     let times = [0, 590_000, 1_180_000, 1_790_000];
@@ -124,7 +124,7 @@ fn of_events_with_one_id_and_several_times_the_first_counts_within_the_horizon()
         let path = folder.path().join(format!("{number}.db"));
         let mut file = AuditFile::open(&path, "job", &plan()).unwrap();
         for (batch, which) in (0..).zip(order) {
-            file.add_events(&of, &[at(batch, times[which])], batch + 1).unwrap();
+            file.add_events(&sender, &[at(batch, times[which])], batch + 1).unwrap();
         }
         let kinds = "SELECT contribution_type FROM events_in ORDER BY timestamp";
         assert_eq!(all(&path, kinds), expected.map(|kind| vec![json!(kind)]), "{order:?}");
@@ -138,10 +138,10 @@ fn of_events_with_one_id_and_several_times_the_first_counts_within_the_horizon()
         position,
         ..event
     });
-    file.add_events(&of, &events.collect::<Vec<_>>(), 1).unwrap();
+    file.add_events(&sender, &events.collect::<Vec<_>>(), 1).unwrap();
     let counts = file.counts().unwrap();
     assert_eq!((counts.counted, counts.duplicates, counts.conflicts), (1, 1, 1));
-    file.add_events(&of, &[at(1, 0)], 2).unwrap();
+    file.add_events(&sender, &[at(1, 0)], 2).unwrap();
     let counts = file.counts().unwrap();
     assert_eq!((counts.counted, counts.duplicates, counts.conflicts), (1, 0, 3));
 }
@@ -151,18 +151,18 @@ fn what_fails_in_the_middle_adds_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("a.db");
     let mut file = AuditFile::open(&path, "job", &plan()).unwrap();
-    let of = publisher("a");
+    let sender = publisher("a");
     let bad = StoredEvent {
         terms: Default::default(),
         raw: Bytes::from_static(b"{"),
         ..event(0, 1, "y", "pending")
     };
-    let failed = file.add_events(&of, &[event(0, 0, "x", "pending"), bad], 1);
+    let failed = file.add_events(&sender, &[event(0, 0, "x", "pending"), bad], 1);
     assert!(matches!(failed, Err(AuditError::Event(_))), "{failed:?}");
     assert_eq!(file.counts().unwrap(), AuditCounts::default());
-    assert_eq!(file.read_so_far().unwrap().of(of.edge()), 0);
+    assert_eq!(file.read_so_far().unwrap().of(sender.edge()), 0);
     // The metric that the failed transaction named gets its number now.
-    file.add_events(&of, &[event(0, 0, "x", "pending")], 1).unwrap();
+    file.add_events(&sender, &[event(0, 0, "x", "pending")], 1).unwrap();
     assert_eq!(all(&path, "SELECT count(*) FROM trace"), [vec![json!(1)]]);
 }
 
@@ -219,22 +219,26 @@ fn only_the_audit_file_of_the_same_stream_goes_on_and_queries_do_not_write() {
 #[test]
 fn pruning_drops_retired_events_and_their_metrics_but_keeps_the_horizon() {
     let folder = tempfile::tempdir().unwrap();
-    let (path, of) = (folder.path().join("a.db"), publisher("a"));
+    let (path, sender) = (folder.path().join("a.db"), publisher("a"));
     let at = |batch, id, minutes: i64| later(event(batch, 0, id, "pending"), minutes * 60_000);
     let mut file = AuditFile::open(&path, "job", &plan()).unwrap();
-    file.add_events(&of, &[at(0, "yesterday", -1_440), at(1, "old", -11), at(2, "near", -9)], 3)
-        .unwrap();
+    file.add_events(
+        &sender,
+        &[at(0, "yesterday", -1_440), at(1, "old", -11), at(2, "near", -9)],
+        3,
+    )
+    .unwrap();
     let rows = ["2023-12-31", "2024-01-01"].map(|date| {
         let id = format!("metrics.daily/{date}/norte");
         let json =
             json!({ "metric_id": id, "date": date, "revision": 3, "cut": "aa", "metrics": {} });
-        Row { edge: of.edge(), batch: 0, row: 0, json: json.to_string() }
+        Row { edge: sender.edge(), batch: 0, row: 0, json: json.to_string() }
     });
     file.add_rows("metrics.daily", &rows, &Cursor::default()).unwrap();
     file.prune(AT_MS).unwrap();
     assert_eq!(all(&path, "SELECT event_id FROM trace"), [[json!("near")]]);
     assert_eq!(all(&path, "SELECT date FROM metrics_out"), [[json!("2024-01-01")]]);
-    file.add_events(&of, &[at(3, "near", 0)], 4).unwrap();
+    file.add_events(&sender, &[at(3, "near", 0)], 4).unwrap();
     let expected = AuditCounts {
         counted: 1,
         duplicates: 0,
@@ -248,7 +252,7 @@ fn pruning_drops_retired_events_and_their_metrics_but_keeps_the_horizon() {
 
     // SQLite gives the numbers of dropped events and metrics to new ones.
     file.prune(AT_MS + 3_600_000).unwrap();
-    file.add_events(&of, &[at(4, "new", 61)], 5).unwrap();
+    file.add_events(&sender, &[at(4, "new", 61)], 5).unwrap();
     assert_eq!(all(&path, "SELECT event_id FROM trace"), [[json!("new")]]);
     assert_eq!(all(&path, "SELECT count(*) FROM event_metrics"), [[json!(1)]]);
     assert_eq!(AuditFile::open(&path, "job", &plan()).unwrap().counts().unwrap().pruned, 4);
@@ -257,15 +261,15 @@ fn pruning_drops_retired_events_and_their_metrics_but_keeps_the_horizon() {
 #[test]
 fn a_slow_reader_does_not_block_the_writer_and_one_plain_file_remains() {
     let folder = tempfile::tempdir().unwrap();
-    let (path, of) = (folder.path().join("a.db"), publisher("a"));
+    let (path, sender) = (folder.path().join("a.db"), publisher("a"));
     let mut file = AuditFile::open(&path, "job", &plan()).unwrap();
     let reader = rusqlite::Connection::open(&path).unwrap();
     reader.execute_batch("BEGIN; SELECT count(*) FROM events_in").unwrap();
-    file.add_events(&of, &[event(0, 0, "x", "pending")], 1).unwrap();
+    file.add_events(&sender, &[event(0, 0, "x", "pending")], 1).unwrap();
     // The reader delays neither the end of a writer nor the start of the next one.
     drop(file);
     let mut file = AuditFile::open(&path, "job", &plan()).unwrap();
-    file.add_events(&of, &[event(1, 0, "y", "pending")], 2).unwrap();
+    file.add_events(&sender, &[event(1, 0, "y", "pending")], 2).unwrap();
     drop(reader);
     drop(file);
     assert_eq!(all(&path, "SELECT count(*) FROM events_in"), [[json!(2)]]);
@@ -283,8 +287,8 @@ fn a_late_event_neither_counts_nor_displaces_the_one_that_came_in_time() {
     file.add_events(&in_time, &[event(0, 0, "x", "pending"), event(0, 1, "x", "pending")], 1)
         .unwrap();
     file.add_events(&late, &[event(0, 0, "x", "lost"), event(0, 1, "y", "lost")], 1).unwrap();
-    let letter = |of: &Publisher, position, reason: &str| {
-        let id = Place { edge: of.edge(), batch: 0, position }.to_text();
+    let letter = |sender: &Publisher, position, reason: &str| {
+        let id = Place { edge: sender.edge(), batch: 0, position }.to_text();
         let json = json!({ "dead_id": id, "reason": reason }).to_string();
         Row { edge: Edge(1 << 62), batch: 0, row: 0, json }
     };

@@ -88,7 +88,7 @@ pub(super) fn headers(
     let mut with_header = files.iter().filter(|file| !file.spec.header.is_empty());
     let Some(first) = with_header.next() else { return Ok(files) };
     let is_nowhere = |column: &usize| {
-        with_header.clone().all(|file| file.layout.absent().any(|of| of == *column))
+        with_header.clone().all(|file| file.layout.absent().any(|absent| absent == *column))
     };
     let Some(column) = first.layout.absent().find(is_nowhere) else { return Ok(files) };
     let (name, column) = (&first.spec.name, table.columns[column].name.clone());

@@ -60,11 +60,12 @@ pub fn decode<'a>(
     let RowSpans { starts, problems, spans, .. } =
         RowSpans::find(layout, dialect, payload, &mut side);
     let no_data = NoData::of(table, layout, payload);
-    let mut bad = no_data.as_ref().map_or_else(Vec::new, |of| of.among(&starts, &spans, &side));
+    let mut bad =
+        no_data.as_ref().map_or_else(Vec::new, |no_data| no_data.among(&starts, &spans, &side));
     let mut columns: Vec<_> = table.columns.iter().map(|c| Column::new(c.ty)).collect();
     let wanted = layout.wanted.iter().zip(spans).map(|((_, index), spans)| (*index, Ok(spans)));
     for (index, spans) in
-        wanted.chain(layout.fillers().iter().map(|(index, of)| (*index, Err(of.text()))))
+        wanted.chain(layout.fillers().iter().map(|(index, filler)| (*index, Err(filler.text()))))
     {
         let on_problem =
             |row: usize, problem| bad.push((row as u32, Problem::Value { column: index, problem }));

@@ -56,24 +56,25 @@ pub struct Tolerance {
 }
 
 impl Tolerance {
-    fn new(of: &topology::Tolerance, members: &[Member]) -> Self {
-        let (out, leaving) = (names(&of.map.out()), names(&Vec::from_iter(of.map.leaving())));
-        let mut summary = match of.losses {
+    fn new(tolerance: &topology::Tolerance, members: &[Member]) -> Self {
+        let (out, leaving) =
+            (names(&tolerance.map.out()), names(&Vec::from_iter(tolerance.map.leaving())));
+        let mut summary = match tolerance.losses {
             0 => "cannot lose another node".to_owned(),
             1 => "can lose 1 more node".to_owned(),
             losses => format!("can lose {losses} more nodes at once"),
         };
-        summary += match (of.survives_zone, &of.map.next) {
-            _ if of.zones.is_empty() || of.losses == 0 => "",
+        summary += match (tolerance.survives_zone, &tolerance.map.next) {
+            _ if tolerance.zones.is_empty() || tolerance.losses == 0 => "",
             (true, _) => ", or a whole zone",
             (false, Some(_)) => ", but no whole zone while data is being spread",
             (false, None) => ", but no whole zone",
         };
         let lacks_zone = |member: &&Member| {
-            !of.zones.is_empty() && member.zone.is_none() && !out.contains(&member.id)
+            !tolerance.zones.is_empty() && member.zone.is_none() && !out.contains(&member.id)
         };
         let unzoned = members.iter().filter(lacks_zone).map(|member| member.id.clone()).collect();
-        let mut stopped = names(&of.away);
+        let mut stopped = names(&tolerance.away);
         stopped.retain(|id| !out.contains(id) && members.iter().all(|member| member.id != *id));
         for (what, nodes) in [
             ("without a zone", &unzoned),
@@ -85,7 +86,13 @@ impl Tolerance {
                 summary += &format!("; {what}: {}", nodes.join(", "));
             }
         }
-        Self { losses: of.losses, survives_zone: of.survives_zone, out, leaving, summary }
+        Self {
+            losses: tolerance.losses,
+            survives_zone: tolerance.survives_zone,
+            out,
+            leaving,
+            summary,
+        }
     }
 }
 

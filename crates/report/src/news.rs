@@ -84,13 +84,13 @@ impl News {
     }
 
     /// Whether a row is news: of several revisions, only a newer one is.
-    fn is_news(&mut self, Revision { of, rank }: Revision) -> bool {
+    fn is_news(&mut self, Revision { subject, rank }: Revision) -> bool {
         if self.ranks.len() >= REMEMBERED {
             self.ranks.clear();
         }
-        let is_news = self.ranks.get(&of).is_none_or(|known| *known < rank);
+        let is_news = self.ranks.get(&subject).is_none_or(|known| *known < rank);
         if is_news {
-            self.ranks.insert(of, rank);
+            self.ranks.insert(subject, rank);
         }
         is_news
     }
@@ -98,7 +98,7 @@ impl News {
 
 /// What a row is a revision of, and its [rank](rank_of).
 struct Revision {
-    of: String,
+    subject: String,
     rank: (u64, String),
 }
 
@@ -108,9 +108,9 @@ impl Revision {
         let text = |field: &str| fields.get(field)?.as_str().map(str::to_owned);
         // A roll-up may have a key with the name `alert_id`.
         let metric = fields.contains_key("metric_id").then(|| metric_key(fields));
-        let of = metric.or_else(|| ["alert_id", "window_start"].into_iter().find_map(text))?;
+        let subject = metric.or_else(|| ["alert_id", "window_start"].into_iter().find_map(text))?;
         let (revision, cut) = rank_of(fields);
-        fields.contains_key("revision").then(|| Self { of, rank: (revision, cut.to_owned()) })
+        fields.contains_key("revision").then(|| Self { subject, rank: (revision, cut.to_owned()) })
     }
 }
 
@@ -125,7 +125,7 @@ impl Parsed {
     fn new(row: Row) -> Option<Self> {
         let place = Place { edge: row.edge, batch: row.batch, position: row.row };
         if let Some(ViewRow { key, revision, cut, .. }) = ViewRow::parse(&row.json) {
-            let revision = Some(Revision { of: key, rank: (revision, cut) });
+            let revision = Some(Revision { subject: key, rank: (revision, cut) });
             return Some(Self { place, revision, content: Content::Verbatim(row.json) });
         }
         let fields = object_of(&row)?;

@@ -225,13 +225,13 @@ impl Stream {
     /// The report on a stream.
     #[must_use]
     pub fn new(stream: &str, job: JobId, status: &StreamStatus) -> Self {
-        let webhook = |of: &cortado_protocol::stream::WebhookStatus| Webhook {
-            output: of.output.clone(),
-            webhook: of.webhook.clone(),
-            delivered: of.delivered,
-            failed: of.failed,
-            waiting: of.waiting,
-            error: of.error.clone(),
+        let webhook = |hook: &cortado_protocol::stream::WebhookStatus| Webhook {
+            output: hook.output.clone(),
+            webhook: hook.webhook.clone(),
+            delivered: hook.delivered,
+            failed: hook.failed,
+            waiting: hook.waiting,
+            error: hook.error.clone(),
         };
         Self {
             stream: stream.to_owned(),
@@ -257,17 +257,21 @@ impl Stream {
             kept_bytes: status.kept_bytes,
             webhooks: status.webhooks.iter().map(webhook).collect(),
             waits_for: status.waits_for.clone(),
-            stall: status.stall.clone().map(|of| Stall {
-                cause: of.cause.name(),
-                for_ms: of.for_ms,
-                why: of.why,
+            stall: status.stall.clone().map(|stall| Stall {
+                cause: stall.cause.name(),
+                for_ms: stall.for_ms,
+                why: stall.why,
             }),
-            publishers: status.publishers.iter().map(|of| Publisher::new(status, of)).collect(),
+            publishers: status
+                .publishers
+                .iter()
+                .map(|listed| Publisher::new(status, listed))
+                .collect(),
             retirement_hold: status
                 .lateness
                 .as_ref()
-                .and_then(|of| of.hold.clone())
-                .map(|of| RetirementHold { publishers: of.publishers, left_ms: of.left_ms }),
+                .and_then(|lateness| lateness.hold.clone())
+                .map(|hold| RetirementHold { publishers: hold.publishers, left_ms: hold.left_ms }),
             views: None,
         }
     }
@@ -286,8 +290,8 @@ impl Stream {
         };
         self.events_per_second = rate(self.events.received, before.events.received);
         for publisher in &mut self.publishers {
-            let of = (&publisher.name, publisher.generation);
-            let old = before.publishers.iter().find(|old| (&old.name, old.generation) == of);
+            let key = (&publisher.name, publisher.generation);
+            let old = before.publishers.iter().find(|old| (&old.name, old.generation) == key);
             publisher.events_per_second = rate(publisher.events, old.map_or(0, |old| old.events));
         }
         self
@@ -302,39 +306,41 @@ impl From<EventCounts> for Events {
 }
 
 impl Publisher {
-    fn new(stream: &StreamStatus, of: &PublisherStatus) -> Self {
-        let sends = !(of.ended || of.idle || of.sealed.is_some());
-        let holds = sends && !of.publisher.backfill && stream.watermark_ms == of.watermark_ms;
+    fn new(stream: &StreamStatus, listed: &PublisherStatus) -> Self {
+        let sends = !(listed.ended || listed.idle || listed.sealed.is_some());
+        let holds =
+            sends && !listed.publisher.backfill && stream.watermark_ms == listed.watermark_ms;
         Self {
-            name: of.publisher.name.clone(),
-            generation: of.publisher.generation,
-            backfill: of.publisher.backfill,
-            opened_ms: of.publisher.opened_ms,
-            prefix: of.prefix,
-            beyond_gap: of.beyond_gap,
-            watermark: time(of.watermark_ms),
-            events: of.events,
-            dead: of.dead,
-            ended: of.ended,
-            idle: of.idle,
-            sealed: of.sealed.is_some(),
-            void: of.sealed.as_ref().map_or(0, |seal| seal.void.count()),
+            name: listed.publisher.name.clone(),
+            generation: listed.publisher.generation,
+            backfill: listed.publisher.backfill,
+            opened_ms: listed.publisher.opened_ms,
+            prefix: listed.prefix,
+            beyond_gap: listed.beyond_gap,
+            watermark: time(listed.watermark_ms),
+            events: listed.events,
+            dead: listed.dead,
+            ended: listed.ended,
+            idle: listed.idle,
+            sealed: listed.sealed.is_some(),
+            void: listed.sealed.as_ref().map_or(0, |seal| seal.void.count()),
             events_per_second: None,
-            waiting: of.waiting,
+            waiting: listed.waiting,
             holds_windows: holds && stream.open_windows > 0,
-            still_ms: of.still_ms,
-            slowed: slowed(of, sends),
+            still_ms: listed.still_ms,
+            slowed: slowed(listed, sends),
         }
     }
 }
 
 /// Why a publisher is slowed down. One that no node takes batches of seems to send nothing.
-fn slowed(of: &PublisherStatus, sends: bool) -> Option<String> {
-    if let Some(Refusal { node, lack, for_ms }) = of.refused.as_ref().filter(|_| !of.ended) {
+fn slowed(listed: &PublisherStatus, sends: bool) -> Option<String> {
+    if let Some(Refusal { node, lack, for_ms }) = listed.refused.as_ref().filter(|_| !listed.ended)
+    {
         return Some(format!("{node} has refused its batches for {} s: {lack}", for_ms / 1_000));
     }
-    (sends && of.late_ms >= LATE_MS).then(|| {
-        let late = of.late_ms / 1_000;
+    (sends && listed.late_ms >= LATE_MS).then(|| {
+        let late = listed.late_ms / 1_000;
         format!(
             "its batches are {late} s late: it catches up, or has more events than the nodes take"
         )

@@ -44,12 +44,12 @@ pub struct Listed {
 }
 
 impl From<ObjectMeta> for Listed {
-    fn from(of: ObjectMeta) -> Self {
+    fn from(object: ObjectMeta) -> Self {
         Self {
-            key: of.location.into(),
-            bytes: of.size,
-            written_ms: of.last_modified.timestamp_millis(),
-            tag: of.e_tag,
+            key: object.location.into(),
+            bytes: object.size,
+            written_ms: object.last_modified.timestamp_millis(),
+            tag: object.e_tag,
         }
     }
 }
@@ -96,7 +96,7 @@ impl Bucket {
             .with_bucket_name(name)
             .with_region(
                 Some(region)
-                    .filter(|of| is_name(of))
+                    .filter(|region| is_name(region))
                     .ok_or_else(|| refused("AWS_REGION is no region"))?,
             )
             .with_skip_signature(keys.0.is_none())
@@ -107,9 +107,9 @@ impl Bucket {
             builder = builder.with_token(token);
         }
         if let Some(endpoint) = variable(&["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"])? {
-            let parsed = url::Url::parse(&endpoint).ok().filter(|of| {
-                ["http", "https"].contains(&of.scheme())
-                    && of.as_str().parse::<hyper::Uri>().is_ok()
+            let parsed = url::Url::parse(&endpoint).ok().filter(|address| {
+                ["http", "https"].contains(&address.scheme())
+                    && address.as_str().parse::<hyper::Uri>().is_ok()
             });
             builder =
                 builder.with_endpoint(parsed.ok_or_else(|| {

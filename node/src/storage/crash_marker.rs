@@ -299,7 +299,7 @@ fn suspects(note: WorkNote, node: NodeId, now: &MemoryKills) -> Vec<(JobId, Cras
         let cause = Cause::Memory { taken };
         Crash { node, generation, task, suspects, cause }
     };
-    jobs.into_iter().map(|(job, of)| (job, crash(of))).collect()
+    jobs.into_iter().map(|(job, work)| (job, crash(work))).collect()
 }
 
 /// Removes the notes of the last process, once they are kept elsewhere.

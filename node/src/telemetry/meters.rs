@@ -66,8 +66,8 @@ impl Meters {
     }
 
     /// A batch of this size was answered.
-    pub fn batch(&self, of: (JobId, u64), outcome: &'static str, bytes: usize, took: Duration) {
-        self.traces.batch(of, outcome, bytes, took);
+    pub fn batch(&self, trace: (JobId, u64), outcome: &'static str, bytes: usize, took: Duration) {
+        self.traces.batch(trace, outcome, bytes, took);
         self.batches.get_or_create(&[("outcome", outcome)]).inc();
         if outcome == "durable" {
             self.batch_bytes.inc_by(bytes as u64);

@@ -245,8 +245,8 @@ fn encode(resource: &Value, spans: &[Span]) -> Value {
     }] })
 }
 
-fn span(of: &Span) -> Value {
-    let Span { job, id, parent, name, ended, took, fields } = of;
+fn span(span: &Span) -> Value {
+    let Span { job, id, parent, name, ended, took, fields } = span;
     let attributes: Vec<_> = fields.iter().map(|(key, value)| attribute(key, value)).collect();
     json!({
         "traceId": format!("{:032x}", job.0),
@@ -343,9 +343,9 @@ mod tests {
         let spans = [taken.recv().await.unwrap(), taken.recv().await.unwrap()];
         assert!(taken.try_recv().is_err());
         let sent = encode(&resource("c", node), &spans);
-        let of = &sent["resourceSpans"][0];
-        assert_eq!(of["resource"]["attributes"][2]["value"]["stringValue"], "node-1");
-        let [map, batch] = [0, 1].map(|n| &of["scopeSpans"][0]["spans"][n]);
+        let exported = &sent["resourceSpans"][0];
+        assert_eq!(exported["resource"]["attributes"][2]["value"]["stringValue"], "node-1");
+        let [map, batch] = [0, 1].map(|n| &exported["scopeSpans"][0]["spans"][n]);
         assert_eq!(
             (&map["traceId"], &map["name"]),
             (&json!(format!("{:032x}", 0xabc)), &json!("map"))
@@ -355,7 +355,7 @@ mod tests {
         assert_ne!(map["spanId"], batch["spanId"]);
         let bytes = json!({ "key": "bytes", "value": { "intValue": "100" } });
         assert_eq!(batch["attributes"][1], bytes);
-        let at = |of: &Value, name: &str| of[name].as_str().unwrap().parse::<u128>().unwrap();
+        let at = |span: &Value, name: &str| span[name].as_str().unwrap().parse::<u128>().unwrap();
         assert_eq!(at(batch, "endTimeUnixNano") - at(batch, "startTimeUnixNano"), 3_000);
     }
 }

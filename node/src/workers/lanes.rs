@@ -126,14 +126,15 @@ impl Lanes {
 
 /// The bytes that a long task reads, and those that it has already.
 fn bytes_read(task: &Task) -> u64 {
-    let of = |records: &[Located]| records.iter().map(|(_, at, _)| u64::from(at.len)).sum::<u64>();
+    let size =
+        |records: &[Located]| records.iter().map(|(_, at, _)| u64::from(at.len)).sum::<u64>();
     match task {
-        Task::Fold(fold) => of(&fold.entries),
-        Task::ReadEvents { entries, .. } => of(entries),
-        Task::Rejects { summaries, .. } => of(summaries),
+        Task::Fold(fold) => size(&fold.entries),
+        Task::ReadEvents { entries, .. } => size(entries),
+        Task::Rejects { summaries, .. } => size(summaries),
         Task::Stage { pieces, batches, .. } => cortado_core::task::input_bytes(pieces, batches),
         Task::End(ending, merged) => {
-            of(&ending.summaries)
+            size(&ending.summaries)
                 + merged.reports.iter().map(|report| report.content.len()).sum::<u64>()
         }
         Task::Map { .. }

@@ -65,7 +65,8 @@ fn extent(status: &StreamStatus, times: Option<Range<i64>>) -> Extent {
 impl Source<'_> {
     async fn published(self, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<Published>, Error> {
         let (Self { cluster, job, .. }, mut all) = (self, Vec::new());
-        for status in views::list(cluster, job).await?.into_iter().filter(|of| is_wanted(&of.name))
+        for status in
+            views::list(cluster, job).await?.into_iter().filter(|view| is_wanted(&view.name))
         {
             let view = views::open(cluster, job, status.id).await?;
             let rows = views::last_rows(cluster, job, &status.name).await?;
@@ -84,18 +85,20 @@ impl Source<'_> {
         mut visit: impl FnMut(RecountedView<'_, '_>) -> Result<(), FinalError>,
     ) -> Result<Totals, Error> {
         let Self { cluster, job, plan } = self;
-        let cuts = views::cuts(cluster, job, published.iter().map(|of| &of.rows)).await?;
+        let cuts = views::cuts(cluster, job, published.iter().map(|view| &view.rows)).await?;
         let mut least = Cut::default();
-        cuts.values().chain(published.iter().map(|of| &of.settled)).for_each(|cut| least.join(cut));
+        cuts.values()
+            .chain(published.iter().map(|view| &view.settled))
+            .for_each(|cut| least.join(cut));
         let columns =
             plan.columns_in(&stream::schemas(cluster, job).await?.1).map_err(Error::BadInput)?;
-        let partials = published.iter().map(|of| Partials::new(&of.view, &columns));
+        let partials = published.iter().map(|view| Partials::new(&view.view, &columns));
         let mut partials: Vec<_> = partials.collect::<Result<_, _>>().map_err(failed)?;
         let mut kept = KeptEvents::default();
         let reading =
             history::all_events(cluster, job, (Cut::default(), &least), |publisher, events, _| {
                 kept.add(plan, publisher.edge(), &events);
-                partials.iter_mut().try_for_each(|of| of.add(&events)).map_err(failed)?;
+                partials.iter_mut().try_for_each(|partial| partial.add(&events)).map_err(failed)?;
                 events.into_iter().for_each(|event| take_id(event.id));
                 Ok(())
             });
@@ -165,7 +168,7 @@ impl Source<'_> {
             }
             let (mut ids, mut traced) = (Vec::new(), Default::default());
             let visit = |view: RecountedView<'_, '_>| {
-                view.trace(key, &extent(status, None)).map(|of| traced = of)
+                view.trace(key, &extent(status, None)).map(|found| traced = found)
             };
             self.recount(&published, |id| ids.push(id), visit).await?;
             let (events, is_whole): (Vec<usize>, bool) = traced;
@@ -209,29 +212,29 @@ impl Compared {
     pub(super) fn differences(&self) -> Vec<Difference> {
         self.verdicts
             .iter()
-            .flat_map(|(_, of)| of.wrong.iter().chain(&of.missing))
+            .flat_map(|(_, verdict)| verdict.wrong.iter().chain(&verdict.missing))
             .cloned()
             .collect()
     }
 
     pub(super) fn json(&self) -> Value {
-        let view = |(name, of): &(String, Verdict)| json!({ "name": name, "rows": of.compared, "skipped": of.skipped, "pending": of.pending, "failed": of.failed, "unreadable": of.misfits });
+        let view = |(name, verdict): &(String, Verdict)| json!({ "name": name, "rows": verdict.compared, "skipped": verdict.skipped, "pending": verdict.pending, "failed": verdict.failed, "unreadable": verdict.misfits });
         self.verdicts.iter().map(view).collect()
     }
 
     /// A line for each view, and one for the stream.
     pub(super) fn text(&self) -> String {
-        let line = |(name, of): &(String, Verdict)| {
+        let line = |(name, verdict): &(String, Verdict)| {
             let remarks = [
-                (of.skipped, "rows were skipped because events of their windows are retired"),
-                (of.pending, "rows wait for their next revision"),
-                (of.failed, "events fail"),
-                (of.misfits, "events have a value that an added column can't read"),
+                (verdict.skipped, "rows were skipped because events of their windows are retired"),
+                (verdict.pending, "rows wait for their next revision"),
+                (verdict.failed, "events fail"),
+                (verdict.misfits, "events have a value that an added column can't read"),
             ];
             let remarks = remarks.into_iter().filter(|(count, _)| *count > 0);
             let remarks: String =
                 remarks.map(|(count, what)| format!(", {} {what}", grouped(count))).collect();
-            format!("view {name}: {} recomputed{remarks}\n", output::row_count(of.compared))
+            format!("view {name}: {} recomputed{remarks}\n", output::row_count(verdict.compared))
         };
         let lines: String = self.verdicts.iter().map(line).collect();
         format!(

@@ -83,7 +83,8 @@ impl Completion {
             false if before.ends_with('"') => format!("{}\"", name.replace('"', "\"\"")),
             false => format!("\"{}\"", name.replace('"', "\"\"")),
         };
-        let names = self.names.iter().map(String::as_str).filter(fits).filter(|of| is_plain(of));
+        let names =
+            self.names.iter().map(String::as_str).filter(fits).filter(|name| is_plain(name));
         let cased = |key: &str| if word == lower { key.to_lowercase() } else { key.to_uppercase() };
         let keywords: BTreeSet<_> =
             KEYWORDS.split_whitespace().chain(function_names()).filter(fits).map(cased).collect();
@@ -176,7 +177,7 @@ mod tests {
             let (found_start, found) = completion.candidates(text);
             assert_eq!(
                 (found_start, found),
-                (start, expected.iter().map(|of| of.to_string()).collect())
+                (start, expected.iter().map(|word| word.to_string()).collect())
             );
         }
     }

@@ -48,8 +48,9 @@ impl Printer {
 
     /// Checks that the rows of a script, or of a prompt, fit `--out`.
     pub(super) fn check(&self, script: Option<&Script>) -> Result<(), Error> {
-        let results =
-            script.map(|script| script.statements().iter().filter(|of| of.has_rows()).count());
+        let results = script.map(|script| {
+            script.statements().iter().filter(|statement| statement.has_rows()).count()
+        });
         let found = match results {
             _ if self.out.is_none() => return Ok(()),
             Some(1) => return Ok(()),

@@ -38,8 +38,9 @@ pub(super) fn settle(
     samples: &[Sample],
     found: &mut Findings,
 ) -> Result<(), Error> {
-    let verdicts =
-        Vec::from_iter(samples.iter().filter_map(|of| Some((&of.name, judge(table, of)?))));
+    let verdicts = Vec::from_iter(
+        samples.iter().filter_map(|sample| Some((&sample.name, judge(table, sample)?))),
+    );
     let Some(verdict) = verdicts.iter().map(|(_, verdict)| *verdict).max() else { return Ok(()) };
     let has_title = found.keys.iter().any(|(key, _)| *key == "skip");
     if has_title && !matches!(verdict, Verdict::Header | Verdict::LikelyHeader) {
@@ -48,7 +49,8 @@ pub(super) fn settle(
     if table.files.header.is_some() {
         return Ok(());
     }
-    let file = |wanted| verdicts.iter().find(|(_, of)| *of == wanted).map(|(name, _)| name);
+    let file =
+        |wanted| verdicts.iter().find(|(_, verdict)| *verdict == wanted).map(|(name, _)| name);
     if let (Some(with), Some(without)) = (file(Verdict::Header), file(Verdict::Data)) {
         return Err(Error::BadInput(format!(
             "table {}: {with} begins with a header, and {without} with data: give all files a \
@@ -125,7 +127,11 @@ fn judge(table: &TableSchema, sample: &Sample) -> Option<Verdict> {
         others.push(first.clone());
     }
     let of_field = |field: usize| {
-        judge_field(field, &first[field], &Vec::from_iter(others.iter().map(|of| &*of[field])))
+        judge_field(
+            field,
+            &first[field],
+            &Vec::from_iter(others.iter().map(|record| &*record[field])),
+        )
     };
     (0..first.len()).map(of_field).max()
 }

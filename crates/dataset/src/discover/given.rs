@@ -28,13 +28,14 @@ impl Wanted {
         };
         let name = name.split_whitespace().collect::<Vec<_>>().join(" ").to_lowercase();
         let is_length = inner.is_none_or(|inner| inner.parse::<u32>().is_ok());
-        let format = inner.filter(|_| !is_length).map(|of| of.trim_matches('\'').to_owned());
+        let format =
+            inner.filter(|_| !is_length).map(|format| format.trim_matches('\'').to_owned());
         Some(match name.as_str() {
             // One number is the scale in plans, and the digits in SQL.
             "decimal" => Self::Decimal(inner.map(str::to_owned)),
-            "numeric" | "dec" | "number" => {
-                Self::Decimal(inner.map(|of| format!("{of}{}", if is_length { ", 0" } else { "" })))
-            }
+            "numeric" | "dec" | "number" => Self::Decimal(
+                inner.map(|size| format!("{size}{}", if is_length { ", 0" } else { "" })),
+            ),
             "hugeint" | "ubigint" if inner.is_none() => Self::Decimal(Some("0".to_owned())),
             "int32" | "long" if is_length => Self::Plain(Type::Int),
             "char" | "character" if is_length => Self::Plain(Type::Text),

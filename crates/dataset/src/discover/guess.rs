@@ -70,7 +70,7 @@ pub(super) fn types(
             })?,
             None => chooser.guess(column, spelled),
         };
-        let said = said.iter().rfind(|(of, _)| of == name).map(|(_, unit)| unit);
+        let said = said.iter().rfind(|(other, _)| other == name).map(|(_, unit)| unit);
         let unit = said.or_else(|| numbers.as_ref()?.units.first()).filter(|_| choice.is_number);
         if let Some(unit) = unit.filter(|unit| !unit.is_empty()) {
             found.words.push(format!("'{name}' in {unit}"));
@@ -263,12 +263,13 @@ impl Chooser<'_> {
         } else if column.values().all(times::is_time) {
             self.is_in_doubt = true;
             if let Some(all) = times::find_mixed(column.values()).filter(|_| self.has_rules_3) {
-                let ty = if all.iter().all(|of| of.ty == Type::Date) {
+                let ty = if all.iter().all(|spelling| spelling.ty == Type::Date) {
                     Type::Date
                 } else {
                     Type::Timestamp
                 };
-                let formats = Vec::from_iter(all.iter().filter_map(|of| of.format.clone()));
+                let formats =
+                    Vec::from_iter(all.iter().filter_map(|spelling| spelling.format.clone()));
                 return Ok(Choice { format: Some(formats.into()), ..ty.into() });
             }
 
@@ -336,9 +337,10 @@ impl Chooser<'_> {
             }
             Wanted::Decimal(None)
                 if self.has_rules_3
-                    && numbers.map_or(column.declared == Some(Type::Float), |(of, point)| {
-                        !of.fit_decimals(point)
-                    }) =>
+                    && numbers
+                        .map_or(column.declared == Some(Type::Float), |(numbers, point)| {
+                            !numbers.fit_decimals(point)
+                        }) =>
             {
                 Type::Numeric(0).into()
             }
@@ -387,9 +389,9 @@ fn of_times(column: &Column) -> Result<Option<Choice>, Untyped> {
         }
         [one, other, ..] => {
             let example = String::from_utf8_lossy(column.values().next().unwrap_or_default());
-            let [one, other] = [one, other].map(|of| {
-                let format = of.format.as_deref().unwrap_or_default();
-                format!("--types '{}={}({format})'", column.name, of.ty)
+            let [one, other] = [one, other].map(|spelling| {
+                let format = spelling.format.as_deref().unwrap_or_default();
+                format!("--types '{}={}({format})'", column.name, spelling.ty)
             });
             Err(Untyped(format!(
                 "has {example}, whose parts can be read in more than one order; say {one} or {other}"

@@ -94,7 +94,8 @@ impl<'c> Numbers<'c> {
                 }
             }
         }
-        numbers.examples = greatest.values().map(|of| numbers.without_unit(of, said)).collect();
+        numbers.examples =
+            greatest.values().map(|example| numbers.without_unit(example, said)).collect();
         (!numbers.examples.is_empty()).then_some(numbers)
     }
 
@@ -102,7 +103,7 @@ impl<'c> Numbers<'c> {
         let mut number = Vec::new();
         // Spreadsheets write zero as the currency and a dash.
         let with_zero: Vec<_> =
-            value.iter().map(|of| if *of == b'-' { b'0' } else { *of }).collect();
+            value.iter().map(|byte| if *byte == b'-' { b'0' } else { *byte }).collect();
         let unit = said.or_else(|| unit::find(value)).or_else(|| unit::find(&with_zero));
         let Some(unit) = unit.filter(|unit| unit::remove(value, unit, &mut number)) else {
             self.has_bare |= value.iter().any(|byte| matches!(byte, b'1'..=b'9'));
@@ -119,14 +120,15 @@ impl<'c> Numbers<'c> {
 
     /// Those of some spellings that read all values.
     pub(super) fn fitting(&self, spellings: &[Spelling]) -> Vec<Spelling> {
-        let fits =
-            |of: &Spelling| self.examples.iter().all(|number| self.read(number, *of).is_some());
+        let fits = |spelling: &Spelling| {
+            self.examples.iter().all(|number| self.read(number, *spelling).is_some())
+        };
         spellings.iter().copied().filter(fits).collect()
     }
 
     /// Whether a value has both.
     pub(super) fn have_point_and_comma(&self) -> bool {
-        self.examples.iter().any(|of| of.contains(&b'.') && of.contains(&b','))
+        self.examples.iter().any(|example| example.contains(&b'.') && example.contains(&b','))
     }
 
     /// A value that has different meanings in two of these spellings, which both read all values.
@@ -141,10 +143,11 @@ impl<'c> Numbers<'c> {
     /// Whether the values only look like numbers: `007`, `+4930123456`, `R5`, addresses, or `555 123 456` all along.
     pub(super) fn are_codes(&self) -> bool {
         let is_code = |number: &Vec<u8>| {
-            let start = number.iter().position(|of| of.is_ascii_digit() || b".,".contains(of));
+            let start =
+                number.iter().position(|byte| byte.is_ascii_digit() || b".,".contains(byte));
             let digits = &number[start.unwrap_or(0)..];
             let is_long = digits.len() >= PHONE_DIGITS
-                && digits.iter().all(|of| of.is_ascii_digit() || *of == b' ');
+                && digits.iter().all(|byte| byte.is_ascii_digit() || *byte == b' ');
             matches!(digits, [b'0', b'0'..=b'9', ..]) || (number.starts_with(b"+") && is_long)
         };
         let is_grouped = |number: &[u8], by: u8| {
@@ -184,8 +187,8 @@ impl<'c> Numbers<'c> {
     /// Whether one scale holds all values within 38 digits.
     pub(super) fn fit_decimals(&self, point: u8) -> bool {
         let digits = self.examples.iter().map(|number| Digits::of(number, point));
-        let (whole, scale) =
-            digits.fold((0, 0), |most, of| (of.whole.max(most.0), of.fraction.max(most.1)));
+        let (whole, scale) = digits
+            .fold((0, 0), |most, number| (number.whole.max(most.0), number.fraction.max(most.1)));
         whole + scale <= DECIMAL_DIGITS
     }
 
@@ -196,21 +199,25 @@ impl<'c> Numbers<'c> {
 
     /// The type that holds all values; text if none does.
     pub(super) fn ty(&self, point: u8) -> Type {
-        let digits: Vec<_> = self.examples.iter().map(|of| Digits::of(of, point)).collect();
+        let digits: Vec<_> =
+            self.examples.iter().map(|example| Digits::of(example, point)).collect();
         let most = |count: fn(&Digits) -> usize| digits.iter().map(count).max().unwrap_or(0);
-        let fit_floats = digits.iter().all(|of| {
-            let limit = if of.fraction == 0 { FLOAT_DIGITS.start() } else { FLOAT_DIGITS.end() };
-            of.significant <= if of.has_exponent { PRINTED_DIGITS } else { *limit }
+        let fit_floats = digits.iter().all(|number| {
+            let limit =
+                if number.fraction == 0 { FLOAT_DIGITS.start() } else { FLOAT_DIGITS.end() };
+            number.significant <= if number.has_exponent { PRINTED_DIGITS } else { *limit }
         });
-        let scale = most(|of| of.fraction);
-        let is_too_long = most(|of| of.whole) + scale > DECIMAL_DIGITS;
-        if digits.iter().any(|of| of.has_exponent) || is_too_long {
-            let is_float =
-                fit_floats && digits.iter().any(|of| of.has_exponent || of.is_computed());
+        let scale = most(|number| number.fraction);
+        let is_too_long = most(|number| number.whole) + scale > DECIMAL_DIGITS;
+        if digits.iter().any(|number| number.has_exponent) || is_too_long {
+            let is_float = fit_floats
+                && digits.iter().any(|number| number.has_exponent || number.is_computed());
             return match is_float {
                 true => Type::Float,
                 false
-                    if is_too_long && scale > 0 && most(|of| of.significant) <= DECIMAL_DIGITS =>
+                    if is_too_long
+                        && scale > 0
+                        && most(|number| number.significant) <= DECIMAL_DIGITS =>
                 {
                     Type::Numeric(0)
                 }

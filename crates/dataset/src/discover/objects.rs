@@ -76,7 +76,7 @@ impl Key {
     fn add_members(&mut self, Object(members): Object<'_>, table: &TableSchema, depth: usize) {
         for (position, (Text(key), value)) in members.into_iter().enumerate() {
             // Most objects have their keys in the same order.
-            let usual = self.members.get(position).filter(|of| of.column.name == key);
+            let usual = self.members.get(position).filter(|member| member.column.name == key);
             let at = usual.map(|_| position).or_else(|| self.places.get(&*key).copied());
             let at = at.unwrap_or_else(|| {
                 let mut column = Column::named(&key);
@@ -122,7 +122,8 @@ impl Key {
     fn flatten(mut self, name: String, path: Option<String>, columns: &mut Columns) {
         let own = |member: &Self| in_path(&member.column.name);
         let opens = !self.is_map && !self.members.is_empty();
-        let path = path.filter(|_| opens && self.members.iter().all(|of| own(of).is_some()));
+        let path =
+            path.filter(|_| opens && self.members.iter().all(|member| own(member).is_some()));
         if self.has_objects {
             self.column.declare(Some(Type::Text));
         }

@@ -96,7 +96,7 @@ fn collect(
                 .zip(&record)
                 .for_each(|(column, value)| columns.at(*column).add(value, nulls));
             for (field, texts) in
-                text_cells.get(at).into_iter().flat_map(|of| of.range(..places[at].len()))
+                text_cells.get(at).into_iter().flat_map(|cells| cells.range(..places[at].len()))
             {
                 columns.at(places[at][*field]).has_text_cells |= texts.contains(&*record[*field]);
             }

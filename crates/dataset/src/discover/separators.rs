@@ -27,9 +27,10 @@ pub(super) struct Separators {
 pub(super) fn spellings(table: &TableSchema) -> Vec<Spelling> {
     let said = table.files.thousands_separator.into_iter();
     match table.files.format.unwrap_or_default() {
-        Format::Csv => {
-            said.flat_map(|of| [(b'.', Some(of)), (b',', Some(of))]).chain(SPELLINGS).collect()
-        }
+        Format::Csv => said
+            .flat_map(|between| [(b'.', Some(between)), (b',', Some(between))])
+            .chain(SPELLINGS)
+            .collect(),
         Format::Ndjson | Format::Parquet => vec![SPELLINGS[0]],
     }
 }
@@ -44,20 +45,21 @@ impl Separators {
     ) -> Self {
         let (point, thousands) = (table.files.decimal_separator, table.files.thousands_separator);
         let mut allowed = spellings(table);
-        allowed.retain(|of| {
-            point.is_none_or(|said| said == of.0)
-                && (thousands.is_none() || thousands == of.1)
-                && of.1 != Some(char::from(of.0))
+        allowed.retain(|spelling| {
+            point.is_none_or(|said| said == spelling.0)
+                && (thousands.is_none() || thousands == spelling.1)
+                && spelling.1 != Some(char::from(spelling.0))
         });
         let judge =
             Judge { allowed: &allowed, delimiter: table.files.dialect().delimiter, numbers };
         let names = || contents.columns.all().iter().map(|column| &column.name);
-        let readings = Vec::from_iter(names().zip(numbers).map(|(name, of)| match of {
+        let readings = Vec::from_iter(names().zip(numbers).map(|(name, own)| match own {
             Some(numbers) => judge.readings(name, numbers, found),
             None => Ok(allowed.clone()),
         }));
-        let shared =
-            allowed.iter().find(|of| readings.iter().flatten().all(|own| own.contains(of)));
+        let shared = allowed
+            .iter()
+            .find(|spelling| readings.iter().flatten().all(|own| own.contains(spelling)));
         let usual = shared.or(allowed.first()).copied().unwrap_or(PLAIN);
         if !table.files.is_converted() {
             numbers::adopt(table, usual, false, found);
@@ -83,7 +85,8 @@ impl Separators {
                 (false, false) => Err(other_separators()),
             }
         };
-        let is_in_doubt = numbers.iter().flatten().any(|of| of.in_doubt(&allowed).is_some());
+        let is_in_doubt =
+            numbers.iter().flatten().any(|column| column.in_doubt(&allowed).is_some());
         Self { columns: names().zip(readings).map(choose).collect(), usual, is_in_doubt }
     }
 }
@@ -109,7 +112,7 @@ impl Judge<'_> {
     ) -> Result<Vec<Spelling>, Untyped> {
         let mut fitting = numbers.fitting(self.allowed);
         let &(first, between) = fitting.first().ok_or_else(other_separators)?;
-        let with_point = numbers.examples.iter().find(|of| of.contains(&b'.'));
+        let with_point = numbers.examples.iter().find(|example| example.contains(&b'.'));
         let (value, (point, is_sure)) = match (numbers.in_doubt(self.allowed), with_point) {
             (Some(value), _) => (value, self.point_of(value, numbers)?),
             // Only a value such as `1,5` says that `1.250` has thousands.
@@ -132,7 +135,7 @@ impl Judge<'_> {
                 "column '{name}' has {value}, which is read with {meaning}; {ADVICE}"
             ));
         }
-        fitting.retain(|of| of.0 == point);
+        fitting.retain(|spelling| spelling.0 == point);
         Ok(fitting)
     }
 
@@ -165,9 +168,9 @@ impl Judge<'_> {
 
     /// The columns that can only be read with this decimal separator.
     fn witnesses(&self, point: u8) -> impl Iterator<Item = &Numbers<'_>> {
-        self.numbers.iter().flatten().filter(move |of| {
-            let fitting = of.fitting(self.allowed);
-            !fitting.is_empty() && fitting.iter().all(|of| of.0 == point)
+        self.numbers.iter().flatten().filter(move |column| {
+            let fitting = column.fitting(self.allowed);
+            !fitting.is_empty() && fitting.iter().all(|spelling| spelling.0 == point)
         })
     }
 }

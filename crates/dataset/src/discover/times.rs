@@ -73,7 +73,7 @@ pub(super) fn find_mixed<'v>(
     let mut needed: Vec<&Spelling> = Vec::new();
     for value in values.clone() {
         if let [only] = find(std::iter::once(value))[..]
-            && !needed.iter().any(|of| std::ptr::eq(*of, only))
+            && !needed.iter().any(|spelling| std::ptr::eq(*spelling, only))
         {
             needed.push(only);
         }
@@ -81,11 +81,12 @@ pub(super) fn find_mixed<'v>(
     let has_first = |part| {
         needed
             .iter()
-            .filter_map(|of| of.format.as_ref())
+            .filter_map(|spelling| spelling.format.as_ref())
             .any(|format| format.starts_with(part) && format.contains("%m"))
     };
     let has_one_order = ["%d", "%m", "%y"].into_iter().filter(|part| has_first(*part)).count() <= 1;
-    (has_one_order && values.all(|value| needed.iter().any(|of| of.reads(value)))).then_some(needed)
+    (has_one_order && values.all(|value| needed.iter().any(|spelling| spelling.reads(value))))
+        .then_some(needed)
 }
 
 /// Whether a value is a date or a timestamp in any spelling.
@@ -95,7 +96,8 @@ pub(super) fn is_time(value: &[u8]) -> bool {
 
 /// The spellings that read all values: none, one, or two that differ in the order of their parts.
 pub(super) fn find<'v>(values: impl Iterator<Item = &'v [u8]> + Clone) -> Vec<&'static Spelling> {
-    let mut fitting = SPELLINGS.iter().filter(|of| values.clone().all(|value| of.reads(value)));
+    let mut fitting =
+        SPELLINGS.iter().filter(|spelling| values.clone().all(|value| spelling.reads(value)));
     match fitting.next() {
         Some(iso) if iso.format.is_none() => vec![iso],
         first => first.into_iter().chain(fitting.next()).collect(),

@@ -34,7 +34,7 @@ impl Columns {
         let all = table
             .columns
             .iter()
-            .map(|of| Column { path: path(&of.name), filler: table.filler(name, of) });
+            .map(|column| Column { path: path(&column.name), filler: table.filler(name, column) });
         Self { all: all.collect(), keys }
     }
 

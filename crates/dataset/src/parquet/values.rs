@@ -120,7 +120,7 @@ fn meaning(column: &ColumnDescriptor) -> Result<Meaning, Unreadable> {
     };
     match column.logical_type_ref() {
         Some(LogicalType::Integer(int)) if !int.is_signed => Ok(Meaning::Unsigned),
-        Some(LogicalType::Decimal(of)) => decimal(of.precision, of.scale),
+        Some(LogicalType::Decimal(size)) => decimal(size.precision, size.scale),
         Some(LogicalType::Date) => Ok(Meaning::Date),
         Some(LogicalType::Time(time)) => Ok(Meaning::Time(nanos(&time.unit))),
         Some(LogicalType::Timestamp(time)) => {
@@ -222,8 +222,8 @@ impl<T: DataType, A: Fn(&[T::T], &mut Values<'_>) + Send> Column for Typed<T, A>
         let end = self.row + rows;
         while self.row < end {
             let levels = self.levels.get(self.row..end);
-            let present = levels.map_or(end - self.row, |of| {
-                of.iter().take_while(|of| **of == self.present).count()
+            let present = levels.map_or(end - self.row, |levels| {
+                levels.iter().take_while(|level| **level == self.present).count()
             });
             let values = &self.values[self.value..];
             let values = &values[..present.min(values.len())];
@@ -304,7 +304,7 @@ impl Leaf {
                     write!(out, "{}", uuid::Uuid::from_slice(value.as_bytes()).unwrap_or_default());
             }),
             _ => self.typed::<T>(None, |values, to| {
-                values.iter().for_each(|of| to.push(Some(text(of.as_bytes()))))
+                values.iter().for_each(|value| to.push(Some(text(value.as_bytes()))))
             }),
         }
     }

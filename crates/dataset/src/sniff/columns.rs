@@ -37,11 +37,11 @@ pub(super) fn of_headers(table: &TableSchema, files: &[Scanned], found: &mut Fin
 /// A warning if a file lacks a column, and has another one in its place.
 fn renamed(table: &TableSchema, column: usize, files: &[Scanned]) -> Option<String> {
     let field_in = |file: &Scanned| {
-        file.layout.columns().iter().find(|(_, of)| *of == column).map(|(field, _)| *field)
+        file.layout.columns().iter().find(|(_, other)| *other == column).map(|(field, _)| *field)
     };
     let (usual, field) =
         files.iter().find_map(|file| Some((file.layout.header(), field_in(file)?)))?;
-    let mut lacking = files.iter().filter(|file| file.layout.absent().any(|of| of == column));
+    let mut lacking = files.iter().filter(|file| file.layout.absent().any(|other| other == column));
     let (file, other) = lacking.find_map(|file| {
         let other = file
             .layout

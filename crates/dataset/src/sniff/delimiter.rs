@@ -77,13 +77,13 @@ fn fit(schema: &TableSchema, samples: &[Sample], delimiter: u8) -> Option<Fit> {
 
 /// The error that the files of a table have different delimiters, if that is why none fits all.
 fn mixed(schema: &TableSchema, samples: &[Sample]) -> Option<Error> {
-    let of = |sample: &Sample| {
+    let of_sample = |sample: &Sample| {
         let one = std::slice::from_ref(sample);
         CANDIDATES.iter().copied().find(|byte| fit(schema, one, *byte).is_some())
     };
-    let first = samples.iter().find_map(|sample| Some((sample, of(sample)?)))?;
+    let first = samples.iter().find_map(|sample| Some((sample, of_sample(sample)?)))?;
     let other = samples.iter().find_map(|sample| {
-        let delimiter = of(sample)?;
+        let delimiter = of_sample(sample)?;
         (delimiter != first.1).then_some((sample, delimiter))
     })?;
     Some(Error::BadInput(format!(

@@ -78,7 +78,9 @@ impl Quoting {
         } else if may_not_quote && has_signs && is_better(self.unquoted) {
             table.files.quote = Some(None);
             found.add("quote", "", "nothing quotes");
-        } else if may_not_quote && usual.joined > 0 && !found.warnings.iter().any(|of| of == JOINED)
+        } else if may_not_quote
+            && usual.joined > 0
+            && !found.warnings.iter().any(|warning| warning == JOINED)
         {
             found.warnings.push(JOINED.to_owned());
         }

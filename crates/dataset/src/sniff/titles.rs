@@ -19,8 +19,11 @@ pub(super) fn find(table: &TableSchema, samples: &[Sample]) -> Result<Option<u64
     let delimiters = table.files.delimiter.map_or_else(|| CANDIDATES.to_vec(), |said| vec![said]);
     let of_file = |sample: &Sample| {
         let dialect = |delimiter: &u8| Dialect { delimiter: *delimiter, ..table.files.dialect() };
-        let readings = delimiters.iter().filter_map(|of| Reading::of(dialect(of), sample));
-        readings.max_by_key(|of| (of.records, of.fields)).map(|of| of.titles(sample))
+        let readings =
+            delimiters.iter().filter_map(|delimiter| Reading::of(dialect(delimiter), sample));
+        readings
+            .max_by_key(|reading| (reading.records, reading.fields))
+            .map(|reading| reading.titles(sample))
     };
     let mut counts = samples.iter().filter_map(|sample| Some((&sample.name, of_file(sample)?)));
     let Some((first, lines)) = counts.next() else { return Ok(None) };
@@ -86,7 +89,7 @@ impl Reading {
         let is_sparse = |(_, record): &(u64, Vec<Cow<'_, [u8]>>)| {
             record.len() == self.fields
                 && self.is_title(record)
-                && record.iter().take(2).all(|of| !of.is_empty())
+                && record.iter().take(2).all(|field| !field.is_empty())
         };
         let are_rows = is_sparse(&titles[0])
             && 2 * rows.iter().filter(|row| is_sparse(row)).count() >= rows.len();
@@ -110,7 +113,7 @@ impl Reading {
         let is_comment = record.first().is_some_and(|field| field.starts_with(b"#"));
         // The names of groups of columns, each in the first of its merged cells.
         let has_groups =
-            (2..=self.fields / 2).contains(&record.iter().filter(|of| is_filled(of)).count());
+            (2..=self.fields / 2).contains(&record.iter().filter(|field| is_filled(field)).count());
         match record.len() == self.fields {
             true => has_groups || (reach <= 2 && 2 * reach <= self.fields),
             false => is_comment || reach <= 1 || reach + 1 < self.fields,

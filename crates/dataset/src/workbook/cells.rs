@@ -56,7 +56,8 @@ fn number(value: f64, codes: &str, ty: Option<Type>) -> String {
     let (value, sign) = if codes.contains('%') { (value * 100.0, "%") } else { (value, "") };
     let stored = format!("{value:.*e}", DIGITS - 1).parse().unwrap_or(value) + 0.0;
     let (whole, fraction) = codes.split_once('.').unwrap_or((codes, ""));
-    let count = |codes: &str, of: &str| codes.chars().filter(|code| of.contains(*code)).count();
+    let count =
+        |codes: &str, wanted: &str| codes.chars().filter(|code| wanted.contains(*code)).count();
     let shown = (count(codes, "0#") > 0 && count(codes, "e/") == 0)
         .then(|| count(fraction, "0#?").min(DIGITS));
     let decimals = stored.to_string().split_once('.').map_or(0, |(_, fraction)| fraction.len());

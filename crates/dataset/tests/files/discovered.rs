@@ -19,7 +19,8 @@ fn of_csv(text: &str) -> Discovered {
 
 fn columns(found: &Discovered) -> String {
     let schema = found.table.schema(&Vec::from_iter(0..found.table.columns.len())).unwrap();
-    Vec::from_iter(schema.columns.iter().map(|of| format!("{} {}", of.name, of.ty.ty))).join(", ")
+    Vec::from_iter(schema.columns.iter().map(|column| format!("{} {}", column.name, column.ty.ty)))
+        .join(", ")
 }
 
 #[test]

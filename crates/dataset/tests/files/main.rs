@@ -105,8 +105,11 @@ impl Case {
             (rows, rejected),
             "{outcome:?}"
         );
-        let mut reasons = outcome.table.rejected.iter().map(|of| &of.reason);
-        assert!(outcome.told.contains(told) || reasons.any(|of| of.contains(told)), "{outcome:?}");
+        let mut reasons = outcome.table.rejected.iter().map(|cause| &cause.reason);
+        assert!(
+            outcome.told.contains(told) || reasons.any(|reason| reason.contains(told)),
+            "{outcome:?}"
+        );
         outcome
     }
 

@@ -14,7 +14,7 @@ fn a_wrong_quote_costs_its_line_wherever_batches_are_cut() {
             "quote = \"\"",
         );
         let counts: Vec<_> =
-            outcome.table.rejected.iter().map(|of| (&of.reason[..12], of.rows)).collect();
+            outcome.table.rejected.iter().map(|cause| (&cause.reason[..12], cause.rows)).collect();
         assert_eq!(counts, [("a quote is n", 2), ("text follows", 1)]);
     }
 }

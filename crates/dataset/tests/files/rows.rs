@@ -7,7 +7,7 @@ fn headers_and_rows_of_delimiters_are_left_out_and_counted() {
     {
         let table = Case::file(text).with(columns).gives("a,1|,2", 0, "").table;
         let counts: Vec<_> =
-            table.left_out.iter().map(|of| (of.reason.as_str(), of.rows)).collect();
+            table.left_out.iter().map(|cause| (cause.reason.as_str(), cause.rows)).collect();
         assert_eq!(
             (table.rows_in, counts),
             (2, vec![("delimiters only", 2), ("the header again", 2)])

@@ -71,9 +71,9 @@ impl FileTable {
                 parsed.map_err(|error| format!("{name}: column '{column}': {}", error.message))?,
             );
         }
-        files
-            .units
-            .retain(|(unit, _)| columns.iter().any(|of| of.name == *unit && of.is_numeric()));
+        files.units.retain(|(unit, _)| {
+            columns.iter().any(|column| column.name == *unit && column.is_numeric())
+        });
         files.is_sampled = is_sampled;
         files.discovered = Some(self.columns.iter().map(|(name, _)| name.clone()).collect());
         Ok(TableSchema { name, pattern: self.pattern.clone(), columns, files })

@@ -194,7 +194,8 @@ pub fn parse(
         if columns.is_empty() || columns.len() > COLUMNS {
             return Err(columns_value.error(format!("a table has 1 to {COLUMNS} columns")));
         }
-        let is_numeric = |name: &str| columns.iter().any(|of| of.name == name && of.is_numeric());
+        let is_numeric =
+            |name: &str| columns.iter().any(|column| column.name == name && column.is_numeric());
         if let Some((name, _)) = files.units.iter().find(|(name, _)| !is_numeric(name)) {
             return Err(columns_value
                 .error(format!("'units' names '{name}', which is no column of numbers")));
@@ -259,7 +260,7 @@ pub(super) fn column(
     let text = ty_value.text()?.text;
     let is_of_sql = keys.contains(&"guessed");
     let (ty, digits) = ColumnType::parse(&text)
-        .filter(|(of, _)| is_of_sql || !of.ty.is_numeric())
+        .filter(|(parsed, _)| is_of_sql || !parsed.ty.is_numeric())
         .ok_or_else(|| ty_value.error(format!("'{text}' is no type; expected {TYPES}")))?;
     let time = match format {
         None => TimeFormat::Iso,
@@ -270,7 +271,7 @@ pub(super) fn column(
             };
             match format.text() {
                 Err(_) if is_of_sql => {
-                    let all = format.texts()?.into_iter().map(|of| parse(&of.text));
+                    let all = format.texts()?.into_iter().map(|spelled| parse(&spelled.text));
                     TimeFormat::Any(
                         std::iter::once(Ok(TimeFormat::Iso))
                             .chain(all)

@@ -93,8 +93,8 @@ impl<'s> OldLog<'s> {
                 records += 1;
                 visit(record);
             }
-            let (number, of) = (at + 1, self.segments.len());
-            tracing::info!(file = segment.name, records, number, of, "read an old segment");
+            let (number, all) = (at + 1, self.segments.len());
+            tracing::info!(file = segment.name, records, number, of = all, "read an old segment");
             if damaged > 0 {
                 tracing::warn!(
                     file = segment.name,

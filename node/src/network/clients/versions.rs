@@ -56,8 +56,10 @@ pub(super) fn with_stand_in(answer: &Bytes) -> Option<Bytes> {
         return None;
     };
     let prefix = status.retired.filter(|retired| retired.publishers > 0)?.batches;
-    let events =
-        status.events.received.saturating_sub(status.publishers.iter().map(|of| of.events).sum());
+    let events = status
+        .events
+        .received
+        .saturating_sub(status.publishers.iter().map(|listed| listed.events).sum());
     let publisher = Publisher { name: "(earlier publishers)".to_owned(), ..Publisher::default() };
     status.publishers.insert(
         0,

@@ -266,8 +266,11 @@ impl Driver {
     /// Doubts the connections to members that have a new generation in this view.
     fn doubt_renewed(&mut self, view: &View) {
         let before = self.news.views.borrow();
-        let known: HashMap<_, _> =
-            before.members.iter().map(|of| (of.identity.id, of.identity.generation)).collect();
+        let known: HashMap<_, _> = before
+            .members
+            .iter()
+            .map(|member| (member.identity.id, member.identity.generation))
+            .collect();
         for now in view.members.iter().map(|member| &member.identity) {
             if known.get(&now.id) != Some(&now.generation) {
                 self.links.doubt(now.id);

@@ -146,8 +146,10 @@ impl Links {
         let connections = self.alive.get_mut(&node)?;
         connections.retain(Watched::is_open);
         let now = Instant::now();
-        let newest =
-            connections.iter_mut().rev().find(|of| fits(&of.connection) && of.answers(now))?;
+        let newest = connections
+            .iter_mut()
+            .rev()
+            .find(|link| fits(&link.connection) && link.answers(now))?;
         newest.await_answer(now + ANSWER_WITHIN);
         Some(&newest.connection)
     }
@@ -155,7 +157,9 @@ impl Links {
     /// The node has a new generation, so its earlier process may have ended.
     pub(super) fn doubt(&mut self, node: NodeId) {
         let (now, connections) = (Instant::now(), self.alive.get_mut(&node).into_iter().flatten());
-        connections.filter(|of| now >= of.made_at + FRESH_FOR).for_each(|of| of.await_answer(now));
+        connections
+            .filter(|link| now >= link.made_at + FRESH_FOR)
+            .for_each(|link| link.await_answer(now));
     }
 
     /// Completes a handshake that another node began.
@@ -238,10 +242,10 @@ impl Links {
     /// Whether connections still have datagrams to send.
     pub(super) fn busy(&self) -> bool {
         let now = Instant::now();
-        self.alive.values().flatten().any(|of| {
-            of.is_open()
-                && of.answers(now)
-                && of.connection.datagram_send_buffer_space() < DATAGRAM_BUFFER_BYTES
+        self.alive.values().flatten().any(|link| {
+            link.is_open()
+                && link.answers(now)
+                && link.connection.datagram_send_buffer_space() < DATAGRAM_BUFFER_BYTES
         })
     }
 

@@ -31,13 +31,13 @@ const HIERARCHIES: [Hierarchy; 2] = [
 ];
 
 /// The folders of this process's group and of those above it, the innermost first.
-fn folders(root: &Path, of: &Hierarchy) -> Vec<PathBuf> {
-    let top = root.join(of.folder);
+fn folders(root: &Path, hierarchy: &Hierarchy) -> Vec<PathBuf> {
+    let top = root.join(hierarchy.folder);
     let groups = std::fs::read_to_string(root.join("proc/self/cgroup")).unwrap_or_default();
     // `4:memory:/system.slice/cortado.service`, or `0::/…` of version 2.
     let path = groups.lines().find_map(|line| {
         let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
-        controllers.split(',').any(|name| name == of.controller).then_some(path)
+        controllers.split(',').any(|name| name == hierarchy.controller).then_some(path)
     });
     let path = path.unwrap_or_default().trim_start_matches('/');
     // In a container the path may be the host's, while the group itself is mounted at the top.
@@ -49,10 +49,10 @@ fn folders(root: &Path, of: &Hierarchy) -> Vec<PathBuf> {
 
 /// The lowest limit of this process's group and of those above it, in bytes.
 pub(super) fn limit(root: &Path) -> Option<u64> {
-    let limits = HIERARCHIES.iter().flat_map(|of| {
+    let limits = HIERARCHIES.iter().flat_map(|hierarchy| {
         // Without a limit, the file has "max" or a number beyond any machine.
-        let read = |folder: PathBuf| std::fs::read_to_string(folder.join(of.limit)).ok();
-        folders(root, of).into_iter().filter_map(read)
+        let read = |folder: PathBuf| std::fs::read_to_string(folder.join(hierarchy.limit)).ok();
+        folders(root, hierarchy).into_iter().filter_map(read)
     });
     limits.filter_map(|text| text.trim().parse().ok()).min()
 }
@@ -92,8 +92,8 @@ impl MemoryKills {
 
     fn below(root: &Path) -> Self {
         let read = |file: &str| std::fs::read_to_string(root.join(file)).unwrap_or_default();
-        let in_group = |of: &Hierarchy| {
-            let file = folders(root, of).first()?.join(of.events);
+        let in_group = |hierarchy: &Hierarchy| {
+            let file = folders(root, hierarchy).first()?.join(hierarchy.events);
             let count = count(&std::fs::read_to_string(&file).ok()?)?;
             Some((std::fs::metadata(&file).ok()?.ino(), count))
         };
