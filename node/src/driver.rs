@@ -157,8 +157,8 @@ impl Driver {
                     next.push(Input::Delivered { ticket, job, result });
                 }
                 Some(event) = inputs.clients.recv() => {
-                    span = event.span();
-                    next.push(from_client(event));
+                    span = event.span;
+                    next.push(event.input);
                 }
                 changed = inputs.views.changed() => {
                     if changed.is_err() {
@@ -344,18 +344,6 @@ fn from_peer(event: PeerEvent, inputs: &mut Vec<Input>) {
             inputs.extend([Input::Terms(hello.node, Some(terms)), Input::Inbound(conn, hello)]);
         }
         PeerEvent::Input(input) => inputs.push(input),
-    }
-}
-
-fn from_client(event: ClientEvent) -> Input {
-    match event {
-        ClientEvent::Request { ticket, caller, request, span: _ } => {
-            Input::Request { ticket, caller, request }
-        }
-        ClientEvent::Batch { ticket, job, caller, header, payload } => {
-            Input::Batch { ticket, job, caller, header, payload }
-        }
-        ClientEvent::ClientLeft { ticket } => Input::ClientLeft(ticket),
     }
 }
 

@@ -28,7 +28,7 @@ use crate::chaos::Chaos;
 use crate::compactor;
 use crate::config::{Settings, TlsFiles};
 use crate::driver::{Driver, Ended, Inputs, Stop};
-use crate::network::clients::{self, Clients};
+use crate::network::clients::{self, Clients, ClientsConfig};
 use crate::network::gossip::{Gossip, GossipConfig, Memory};
 use crate::network::peers::{self, Peers, PeersConfig};
 use crate::network::post::{Authorities, Gate, Post};
@@ -216,9 +216,13 @@ pub async fn run(
     };
     let peers = Peers::start(config, resume, to_peers)?;
     let (to_clients, client_events) = mpsc::channel(clients::EVENTS);
-    let (client_port, events) =
-        ((bind(settings.client_port), &tls, protocols), (history.clone(), chaos.clone()));
-    let clients = Clients::start(client_port, memory.clients, events, meters, to_clients)?;
+    let config = ClientsConfig {
+        bind: bind(settings.client_port),
+        tls: &tls,
+        protocols,
+        room: memory.clients,
+    };
+    let clients = Clients::start(config, history.clone(), chaos.clone(), meters, to_clients)?;
 
     let (peer_port, client_port) = (peers.local_addr()?.port(), clients.local_addr()?.port());
     let me = Identity { starting: false, peer_port, client_port, ..me };

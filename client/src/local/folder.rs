@@ -38,7 +38,7 @@ pub(super) struct Settings {
     #[serde(default)]
     pub(super) timing: Timing,
     /// The means to start dead nodes: `process` or `none`.
-    #[serde(default = "nodes::nobody")]
+    #[serde(default = "super::nodes::nobody")]
     pub(super) reviver: String,
     /// Whether clients may disturb the nodes.
     #[serde(default)]

@@ -27,7 +27,7 @@ pub struct Append<T> {
     pub tag: T,
 }
 
-/// The committer has stopped; the request is given back.
+/// The queue has not taken a request: it is full, or the committer has stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the log's queue is {}", if *full { "full" } else { "closed" })]
 pub struct QueueClosed {

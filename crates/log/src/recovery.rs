@@ -200,12 +200,8 @@ impl Replay<'_, '_> {
             None => self.lost(file.number, 0, DATA_START, Some(self.expected)),
         }
         // Footers number records from the header's number on: it must be the one that is expected.
-        let numbered = file.header.filter(|header| header.first_sequence == self.expected);
-        let origin = numbered.map(|header| SegmentHeader {
-            log_id: self.log_id,
-            segment: file.number,
-            first_sequence: header.first_sequence,
-        });
+        let origin = file.header.filter(|header| header.first_sequence == self.expected);
+
         let (records, damage) = (self.report.records, self.report.damage.len());
         match next {
             Some(next) => {

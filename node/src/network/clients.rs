@@ -47,6 +47,19 @@ const REQUESTS: usize = 1024;
 /// Connected clients.
 const CONNECTIONS: usize = 1024;
 
+/// The settings of the port for clients.
+#[derive(Clone, Copy, Debug)]
+pub struct ClientsConfig<'c> {
+    /// Its address.
+    pub bind: SocketAddr,
+    /// This node's certificate and the authorities.
+    pub tls: &'c NodeTls,
+    /// The versions that this node speaks.
+    pub protocols: Protocols,
+    /// Most bytes of requests, and as many of batches, that are read and not answered.
+    pub room: usize,
+}
+
 /// The port for clients. Dropping it closes the port; [`Clients::stop`] also waits for the tasks.
 #[derive(Debug)]
 pub struct Clients {
@@ -57,14 +70,14 @@ pub struct Clients {
 
 impl Clients {
     /// Starts to listen. Must be called within a tokio runtime. Without `chaos`, clients can't disturb
-    /// this node. At most `room` bytes of requests, and as many of batches, are read and not answered.
+    /// this node.
     ///
     /// # Errors
     /// If the port or the certificates can't be used.
     pub fn start(
-        (bind, tls, protocols): (SocketAddr, &NodeTls, Protocols),
-        room: usize,
-        (history, chaos): (History, Option<Chaos>),
+        ClientsConfig { bind, tls, protocols, room }: ClientsConfig<'_>,
+        history: History,
+        chaos: Option<Chaos>,
         meters: Arc<Meters>,
         events: mpsc::Sender<ClientEvent>,
     ) -> Result<Self, EndpointError> {

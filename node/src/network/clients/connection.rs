@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_core::Input;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::frame;
 use cortado_protocol::limits::CLIENT_FRAME_BYTES;
@@ -121,7 +122,8 @@ async fn request(
     let caller = Caller::clone(&caller);
     let job = request.job().map(tracing::field::display);
     let span = tracing::error_span!("client", request = ticket, job, client = caller.name);
-    report(&shared, ClientEvent::Request { ticket, caller, request, span }).await?;
+    report(&shared, ClientEvent { input: Input::Request { ticket, caller, request }, span })
+        .await?;
     tokio::select! {
         frame = answered => {
             // The sender is dropped only after an answer, or when the node stops.
@@ -131,7 +133,7 @@ async fn request(
         }
         () = &mut gone => {
             if lock(&shared.waiting).remove(&ticket).is_some() {
-                report(&shared, ClientEvent::ClientLeft { ticket }).await?;
+                report(&shared, ClientEvent::left(ticket)).await?;
             }
             Err(Ended::ClientLeft)
         }

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cortado_core::Input;
 use cortado_protocol::JobId;
 use cortado_protocol::client::{
     ANSWER_TIMEOUT, BatchOutcome, ClientError, ClientRequest, ClientResponse, ErrorKind,
@@ -38,7 +39,7 @@ impl Node for InsideGate {
             // Below that of the request over HTTP, which has its id.
             let span =
                 tracing::error_span!("inside", job = request.job().map(tracing::field::display));
-            let event = ClientEvent::Request { ticket, caller, request, span };
+            let event = ClientEvent { input: Input::Request { ticket, caller, request }, span };
             match self.report(ticket, Waiting::Inside(sender), event, answered).await? {
                 (ClientResponse::Error(error), _) => Err(error),
                 answer => Ok(answer),
@@ -57,7 +58,7 @@ impl Node for InsideGate {
             let (answer, answered) = oneshot::channel();
             let (ticket, caller) = (next_ticket(&self.shared), Arc::new(caller));
             let waiting = Waiting::InsideBatch(Arrival::now(job, &header, &payload), answer);
-            let event = ClientEvent::Batch { ticket, job, caller, header, payload };
+            let event = ClientEvent::batch(ticket, job, caller, header, payload);
             self.report(ticket, waiting, event, answered).await
         })
     }
@@ -109,6 +110,6 @@ impl Drop for Asked {
             return;
         }
         let (shared, ticket) = (Arc::clone(&self.shared), self.ticket);
-        tokio::spawn(async move { report(&shared, ClientEvent::ClientLeft { ticket }).await });
+        tokio::spawn(async move { report(&shared, ClientEvent::left(ticket)).await });
     }
 }

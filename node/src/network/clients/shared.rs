@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use cortado_core::Input;
 use cortado_protocol::JobId;
 use cortado_protocol::client::{BatchOutcome, ClientRequest, ClientResponse};
 use cortado_protocol::job::BatchHeader;
@@ -54,52 +55,31 @@ impl From<ReadError> for Ended {
 
 /// What clients send to the core.
 #[derive(Debug)]
-pub enum ClientEvent {
-    /// A request; answer with [`super::Clients::reply`].
-    Request {
-        /// Its ticket.
-        ticket: u64,
-        /// The client.
-        caller: Caller,
-        /// The request. Uploads, `Log` and `Chaos` are handled in this module and never get here.
-        request: ClientRequest,
-        /// The span for log lines about it.
-        span: Span,
-    },
-    /// A batch, whose payload matches the hash in its header; answer with
-    /// [`super::Clients::batch_reply`].
-    Batch {
-        /// Its ticket.
-        ticket: u64,
-        /// Its job.
-        job: JobId,
-        /// The client.
-        caller: Arc<Caller>,
-        /// Its header.
-        header: BatchHeader,
-        /// Its bytes.
-        payload: Bytes,
-    },
-    /// The client has left, and does not need this answer any more.
-    ClientLeft {
-        /// The request's or batch's ticket.
-        ticket: u64,
-    },
+pub struct ClientEvent {
+    /// A request, which [`super::Clients::reply`] answers; a batch whose payload matches its hash, which
+    /// [`super::Clients::batch_reply`] answers; or that a client has left. Uploads, `Log` and `Chaos` are
+    /// handled in this module, and never get here.
+    pub input: Input,
+    /// The span for log lines about it.
+    pub span: Span,
 }
 
 impl ClientEvent {
-    /// The span in which it is handled.
-    #[must_use]
-    pub fn span(&self) -> Span {
-        match self {
-            Self::Request { span, .. } => span.clone(),
-            Self::Batch { job, header, .. } => {
-                // All nodes that log something about the batch have its trace id.
-                let trace = format_args!("{:016x}", header.trace);
-                tracing::error_span!("batch", request = %trace, %job)
-            }
-            Self::ClientLeft { .. } => Span::none(),
-        }
+    pub(super) fn batch(
+        ticket: u64,
+        job: JobId,
+        caller: Arc<Caller>,
+        header: BatchHeader,
+        payload: Bytes,
+    ) -> Self {
+        // All nodes that log something about the batch have its trace id.
+        let trace = format_args!("{:016x}", header.trace);
+        let span = tracing::error_span!(parent: None, "batch", request = %trace, %job);
+        Self { input: Input::Batch { ticket, job, caller, header, payload }, span }
+    }
+
+    pub(super) fn left(ticket: u64) -> Self {
+        Self { input: Input::ClientLeft(ticket), span: Span::none() }
     }
 }
 

@@ -2,6 +2,7 @@ use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use cortado_core::Input;
 use cortado_protocol::client::{BatchOutcome, ClientError, ClientRequest, ErrorKind};
 use cortado_protocol::frame::encode;
 use cortado_protocol::job::BatchHeader;
@@ -32,14 +33,10 @@ impl Port {
         let certificates = Certificates::new();
         let (to_core, events) = mpsc::channel(EVENTS);
         let bind = (Ipv4Addr::LOCALHOST, 0).into();
-        let clients = Clients::start(
-            (bind, &certificates.node(node(1)), Protocols::ALL),
-            ROOM,
-            (History::new(1), None),
-            Arc::default(),
-            to_core,
-        )
-        .unwrap();
+        let tls = &certificates.node(node(1));
+        let config = ClientsConfig { bind, tls, protocols: Protocols::ALL, room: ROOM };
+        let clients =
+            Clients::start(config, History::new(1), None, Arc::default(), to_core).unwrap();
         Self { clients, events, certificates, endpoints: Vec::new() }
     }
 
@@ -51,13 +48,13 @@ impl Port {
         connection
     }
 
-    async fn event(&mut self) -> ClientEvent {
-        tokio::time::timeout(DEADLINE, self.events.recv()).await.unwrap().unwrap()
+    async fn event(&mut self) -> Input {
+        tokio::time::timeout(DEADLINE, self.events.recv()).await.unwrap().unwrap().input
     }
 
     async fn batch(&mut self) -> (u64, BatchHeader, Bytes) {
         match self.event().await {
-            ClientEvent::Batch { ticket, header, payload, .. } => (ticket, header, payload),
+            Input::Batch { ticket, header, payload, .. } => (ticket, header, payload),
             other => panic!("not a batch: {other:?}"),
         }
     }
@@ -112,11 +109,11 @@ async fn requests_are_answered_in_any_order() {
     let (mut one, mut answer_one) = open(&connection).await;
     let (mut two, mut answer_two) = open(&connection).await;
     one.write(ClientRequest::Jobs { after: None }.encode()).await.unwrap();
-    let ClientEvent::Request { ticket: first, request, .. } = port.event().await else { panic!() };
+    let Input::Request { ticket: first, request, .. } = port.event().await else { panic!() };
     assert_eq!(request, ClientRequest::Jobs { after: None });
     let chunk = ClientRequest::Result { job: JobId(7), chunk: 3 };
     two.write(chunk.encode()).await.unwrap();
-    let ClientEvent::Request { ticket: second, request, .. } = port.event().await else { panic!() };
+    let Input::Request { ticket: second, request, .. } = port.event().await else { panic!() };
     assert_eq!(request, chunk);
 
     port.clients.reply(second, &ClientResponse::Chunk, &[5; 1 << 20]);
@@ -206,7 +203,7 @@ async fn a_client_that_vanishes_frees_everything() {
     let connection = port.connect().await;
     let (mut asking, _answer) = open(&connection).await;
     asking.write(ClientRequest::Cluster.encode()).await.unwrap();
-    let ClientEvent::Request { ticket: asked, .. } = port.event().await else { panic!() };
+    let Input::Request { ticket: asked, .. } = port.event().await else { panic!() };
     let (mut writer, _reader) = upload(&connection).await;
     writer.write_many(&mut [batch(0, b"a"), batch(1, b"b"), batch(2, b"c")]).await.unwrap();
     let batches = [port.batch().await, port.batch().await, port.batch().await];
@@ -215,7 +212,7 @@ async fn a_client_that_vanishes_frees_everything() {
     connection.close(0u32.into(), b"bye");
     let mut gone = Vec::new();
     while gone.len() < 3 {
-        let ClientEvent::ClientLeft { ticket } = port.event().await else { panic!() };
+        let Input::ClientLeft(ticket) = port.event().await else { panic!() };
         gone.push(ticket);
     }
     gone.sort_unstable();
@@ -230,13 +227,13 @@ async fn a_request_given_up_is_reported_and_others_go_on() {
     let connection = port.connect().await;
     let (mut writer, mut reader) = open(&connection).await;
     writer.write(ClientRequest::Ring.encode()).await.unwrap();
-    let ClientEvent::Request { ticket, .. } = port.event().await else { panic!() };
+    let Input::Request { ticket, .. } = port.event().await else { panic!() };
     reader.stop(0);
-    let ClientEvent::ClientLeft { ticket: gone } = port.event().await else { panic!() };
+    let Input::ClientLeft(gone) = port.event().await else { panic!() };
     assert_eq!(gone, ticket);
     let (mut writer, mut reader) = open(&connection).await;
     writer.write(ClientRequest::Jobs { after: None }.encode()).await.unwrap();
-    let ClientEvent::Request { ticket, .. } = port.event().await else { panic!() };
+    let Input::Request { ticket, .. } = port.event().await else { panic!() };
     port.clients.reply(ticket, &ClientResponse::Accepted, b"");
     assert!(reader.next().await.unwrap().is_some());
 }
@@ -258,7 +255,7 @@ async fn hostile_bytes_cost_the_connection_and_a_counter() {
     let connection = port.connect().await;
     let (mut writer, mut reader) = open(&connection).await;
     writer.write(ClientRequest::Jobs { after: None }.encode()).await.unwrap();
-    assert!(matches!(port.event().await, ClientEvent::Request { .. }));
+    assert!(matches!(port.event().await, Input::Request { .. }));
     port.clients.stop().await;
     assert!(reader.next().await.is_err());
 }

@@ -54,7 +54,7 @@ pub(super) async fn serve(
             lock(&tickets).drain().filter(|ticket| waiting.remove(ticket).is_some()).collect()
         };
         for ticket in open {
-            report(shared, ClientEvent::ClientLeft { ticket }).await?;
+            report(shared, ClientEvent::left(ticket)).await?;
         }
     }
     ended
@@ -90,7 +90,7 @@ async fn read(
             }
         }
         let caller = Arc::clone(&caller);
-        report(shared, ClientEvent::Batch { ticket, job, caller, header, payload }).await?;
+        report(shared, ClientEvent::batch(ticket, job, caller, header, payload)).await?;
     }
     Ok(())
 }
