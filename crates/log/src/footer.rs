@@ -133,7 +133,7 @@ impl Footer {
         }
         let last = self.origin.first_sequence.saturating_add(self.entries.into());
         let whole = at == self.bytes.len() && entries == self.entries;
-        whole && offset == self.start.into() && last <= HIGHEST_SEQUENCE
+        whole && offset == u64::from(self.start) && last <= HIGHEST_SEQUENCE
     }
 
     fn entry(&self, at: usize) -> Option<(RawEntry, usize)> {

@@ -6,8 +6,8 @@ use golden::{Format, Golden};
 
 use crate::footer::{Builder, Footer};
 use crate::format::{
-    Address, DATA_START, RecordHeader, RecordMeta, RecordRef, frame_bytes, payload_crc,
-    segment_name,
+    Address, DATA_START, RecordHeader, RecordMeta, RecordRef, SegmentHeader, frame_bytes,
+    payload_crc, segment_name,
 };
 use crate::storage::{Storage, len_of, read_full};
 use crate::{Log, LogConfig, MemStorage, StateFiles, mark};

@@ -6,17 +6,16 @@ mod event;
 mod job;
 mod metrics;
 mod news;
-mod number;
 mod stream;
 mod terminal;
 mod text;
 
 pub use cluster::{Catalog, Cluster, Member, Move, Overdue, Ring, Slot, Supervisor};
+pub use cortado_engine::thousands as grouped;
 pub use event::{Event, time_of};
 pub use job::{File, Job, Rejected, Stage, Table};
 pub use metrics::{MetricFilter, latest_metrics};
 pub use news::{Content, Line, News};
-pub use number::grouped;
 pub use stream::{
     Events, Publisher, RetirementHold, Stream, StreamName, View, newest, of_name, streams,
 };

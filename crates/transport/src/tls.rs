@@ -9,7 +9,6 @@ use std::{fs, io};
 use cortado_protocol::NodeId;
 use cortado_protocol::rights::Caller;
 use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
-
 use rustls::client::Resumption;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerifier};
 use rustls::crypto::CryptoProvider;
@@ -368,6 +367,12 @@ impl ClientTls {
     #[must_use]
     pub fn caller(&self) -> &Caller {
         &self.caller
+    }
+
+    /// The cluster.
+    #[must_use]
+    pub fn cluster(&self) -> &str {
+        &self.cluster
     }
 
     /// The register with the certificates of nodes that this client refuses.

@@ -4,7 +4,6 @@
 //! logs the counts.
 
 use std::collections::BTreeMap;
-
 use std::time::{Duration, Instant};
 
 use cortado_membership::Counters;

@@ -316,9 +316,9 @@ pub(super) fn column(
     pages: Box<dyn PageReader>,
     has_zone: bool,
 ) -> Result<Box<dyn Column>> {
-    let (meaning, physical) =
-        (meaning(&column).map_err(ParquetError::General)?, column.physical_type());
-    let leaf = Leaf { kind: kind(&column).map_err(ParquetError::General)?, column, pages };
+    let failed = |Unreadable(problem)| ParquetError::General(problem);
+    let (meaning, physical) = (meaning(&column).map_err(failed)?, column.physical_type());
+    let leaf = Leaf { kind: kind(&column).map_err(failed)?, column, pages };
     Ok(match (physical, meaning) {
         (Type::BOOLEAN, _) => leaf.numbers::<BoolType>(|value| i64::from(*value)),
         (Type::INT32, Meaning::Unsigned) => {

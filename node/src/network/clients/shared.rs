@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use cortado_core::Input;
 use cortado_protocol::JobId;
-use cortado_protocol::client::{BatchOutcome, ClientRequest, ClientResponse};
+use cortado_protocol::client::{BatchOutcome, ClientResponse};
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::version::Protocols;

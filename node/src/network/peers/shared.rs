@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use cortado_core::Input;
-use cortado_protocol::peer::{Hello, PeerMessage};
+use cortado_protocol::peer::Hello;
 use cortado_protocol::version::Terms;
 use cortado_protocol::{LogId, NodeId, frame};
 use cortado_transport::{Endpoint, NetworkFaults, NodeTls, Refusal, RefusalLog};
