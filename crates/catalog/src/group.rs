@@ -187,10 +187,7 @@ impl Group {
             // Learners ask, too: the answer may be a later epoch.
             self.supporters = self.log.config().votes(self.log.voter_id()).then(BTreeSet::new);
             let config = self.log.config();
-            let voters = config
-                .voters
-                .union(&config.next)
-                .filter_map(|voter_id| voter_id.among(&view.reachable));
+            let voters = config.voters_among(&view.reachable);
             out.extend(voters.map(|node| (node, Message::PreVote(self.log.last()))));
         }
     }

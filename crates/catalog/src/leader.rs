@@ -68,10 +68,7 @@ impl Leader {
             self.asked.insert(node, Asked { id, index: log.last().index, round: Some(self.round) });
         }
         let config = log.config();
-        let voters = config
-            .voters
-            .union(&config.next)
-            .filter_map(|voter_id| voter_id.among(&view.reachable));
+        let voters = config.voters_among(&view.reachable);
         out.extend(
             voters.map(|voter| (voter, Message::Confirm { term: log.term(), round: self.round })),
         );

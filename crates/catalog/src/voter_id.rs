@@ -44,6 +44,11 @@ impl Configuration {
         self.voters.contains(&voter_id) || self.next.contains(&voter_id)
     }
 
+    /// Those of these nodes that vote.
+    pub(crate) fn voters_among(&self, nodes: &[NodeId]) -> impl Iterator<Item = NodeId> {
+        self.voters.union(&self.next).filter_map(|voter_id| voter_id.among(nodes))
+    }
+
     /// Whether the voters with some property can decide.
     pub(crate) fn is_majority(&self, counts: impl Fn(VoterId) -> bool) -> bool {
         let decides = |all: &BTreeSet<VoterId>| {

@@ -8,12 +8,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{FileSpec, JobEntry, JobSpec, TableFiles};
-use cortado_protocol::peer::StreamNeeds;
+use cortado_protocol::peer::{Hello, StreamNeeds};
 use cortado_protocol::stream::{Floors, StreamRequest};
 use cortado_protocol::version::Protocols;
-use cortado_protocol::{EntryKey, JobId, LogId, NodeId};
+use cortado_protocol::{EntryKey, JobId, LogId, NodeId, PROTOCOL_VERSION};
 #[cfg(test)]
-use cortado_protocol::{PROTOCOL_VERSION, peer::Hello, peer::PeerMessage};
+use cortado_protocol::{job::BatchHeader, peer::PeerMessage};
 
 use crate::cluster::placement::Members;
 use crate::config::{Config, StreamLimits};
@@ -79,11 +79,24 @@ pub fn facts_of(names: &[&str]) -> Facts {
 }
 
 /// The first hello of a peer with this log.
-#[cfg(test)]
-pub(crate) fn hello(peer: &str, log: u128) -> Hello {
+#[must_use]
+pub fn hello(peer: &str, log: u128) -> Hello {
     let (cluster, node) = ("c".to_owned(), node(peer));
     Hello { version: PROTOCOL_VERSION, cluster, node, boot: 1, log: LogId(log), seq: 0 }
 }
+
+/// The head of the first batch of the first table.
+#[cfg(test)]
+pub(crate) const FIRST_BATCH: BatchHeader = BatchHeader {
+    table: 0,
+    number: 0,
+    file: 0,
+    offset: 0,
+    first_line: 1,
+    content: 0,
+    trace: 0,
+    stream: None,
+};
 
 /// These members are reached, others are not.
 pub fn reach(facts: &mut Facts, nodes: &[&str]) {

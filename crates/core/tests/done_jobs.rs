@@ -7,18 +7,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_core::testing::NoStreams;
-use cortado_core::{Budget, Config, Core, Effect, Input, Members, RecordRef};
+use cortado_core::testing::{self, NoStreams, hello, node};
+use cortado_core::{Config, Core, Effect, Input, Members, RecordRef};
 use cortado_engine::COFFEE;
 use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::job::{
     FileSpec, JobEntry, JobSpec, Manifest, ResultFile, TableFiles, TableTotal,
 };
-use cortado_protocol::peer::{Hello, LinkFrame, PeerMessage};
-use cortado_protocol::version::Protocols;
-use cortado_protocol::{
-    Edge, EntryKey, JobId, LogId, META_SLOT, NodeId, PROTOCOL_VERSION, Slot, SlotSet, frame,
-};
+use cortado_protocol::peer::{LinkFrame, PeerMessage};
+use cortado_protocol::{Edge, EntryKey, JobId, LogId, META_SLOT, NodeId, Slot, SlotSet, frame};
 use peak_alloc::PeakAlloc;
 
 #[global_allocator]
@@ -33,32 +30,8 @@ const BYTES: usize = 3_072;
 const SLOTS: u8 = 64;
 const TABLES: [&str; 5] = ["transactions", "transaction_items", "users", "stores", "menu_items"];
 
-fn node(name: &str) -> NodeId {
-    name.parse().unwrap()
-}
-
 fn config() -> Config {
-    Config {
-        node: node("node-1"),
-        cluster: "c".to_owned(),
-        boot: 1,
-        log: LogId(1),
-        replicas: 3,
-        min_copies: 2,
-        slots: SLOTS,
-        expected_nodes: 3,
-        max_running_jobs: 4,
-        upload_idle: Duration::from_secs(30),
-        zone: None,
-        pg_addr: None,
-        rereplicate_after: Duration::from_secs(60),
-        memory: Budget::of(1 << 30, 1),
-        program: String::new(),
-        protocols: Protocols::ALL,
-        job_ttl: Duration::from_secs(86_400),
-        streams: cortado_core::StreamLimits::default(),
-        planted: None,
-    }
+    Config { slots: SLOTS, job_ttl: Duration::from_secs(86_400), ..testing::config("node-1", 1) }
 }
 
 /// The specification of a job with two files in each table.
@@ -121,11 +94,6 @@ struct Node {
 
 const PEERS: [&str; 2] = ["node-2", "node-3"];
 
-fn hello(peer: &str) -> Hello {
-    let (cluster, node) = ("c".to_owned(), node(peer));
-    Hello { version: PROTOCOL_VERSION, cluster, node, boot: 1, log: LogId(2), seq: 0 }
-}
-
 impl Node {
     fn new() -> Self {
         let (effects, appends) = (Vec::new(), Vec::new());
@@ -133,8 +101,8 @@ impl Node {
         let mut node = Self { core, now, effects, appends, offset, seqs: [0; 2], has_left: false };
         node.input(members(1, true));
         for (conn, peer) in (0..).zip(PEERS) {
-            node.input(Input::LinkUp(hello(peer)));
-            node.input(Input::Inbound(conn, hello(peer)));
+            node.input(Input::LinkUp(hello(peer, 2)));
+            node.input(Input::Inbound(conn, hello(peer, 2)));
         }
         node
     }

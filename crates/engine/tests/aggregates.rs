@@ -2,23 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::support::{DURABILITY, Random, cluster, cut, recompute, text};
+use crate::support::{DURABILITY, Random, agreed, cut, loaded, text};
 use cortado_engine::Plan;
 use num_bigint::BigInt;
 
 /// Runs a plan over a file in clusters and in one process; all must agree.
 fn run(plan: &str, file: &str) -> String {
-    let plan = Plan::parse(plan).unwrap();
     let dataset = vec![vec![("t".to_owned(), file.as_bytes().to_vec())]];
-    let mut results: Vec<String> = Vec::new();
-    for (seed, target, slots) in [(1, 1, 3), (2, 200, 1), (3, 1 << 20, 64)] {
-        let (spec, batches) = cut(&plan, slots, &dataset, target);
-        let files = cluster(&plan, &spec, &batches, &mut Random(seed));
-        assert_eq!(files, recompute(&plan, &spec, &batches));
-        results.push(text(&files[0]).to_owned());
-    }
-    assert!(results.windows(2).all(|pair| pair[0] == pair[1]), "{results:?}");
-    results.remove(0)
+    text(&agreed(plan, &dataset, [(1, 3), (200, 1), (1 << 20, 64)])[0]).to_owned()
 }
 
 fn plan(columns: &str, aggregates: &str) -> String {
@@ -206,9 +197,7 @@ fn a_result_beyond_all_floats_fails_the_job() {
             Plan::parse(&plan("k = 'int', x = 'float64'", &format!("r = '{aggregate}'"))).unwrap();
         let file = b"k,x\n1,1.5e308\n1,1.6e308\n".to_vec();
         let (spec, batches) = cut(&plan, 1, &vec![vec![("t".to_owned(), file)]], 1);
-        let mut job = cortado_engine::Recompute::new(&plan, &spec).unwrap();
-        batches.iter().for_each(|(header, payload)| job.add(header, payload).unwrap());
-        match job.finish(DURABILITY) {
+        match loaded(&plan, &spec, &batches).finish(DURABILITY) {
             Ok(_) => assert!(works, "{aggregate}"),
             Err(error) => {
                 assert!(

@@ -7,6 +7,8 @@ use cortado_engine::{MAP_BYTES, MapError, Mapped, MemoryScratch, Plan, Space, ma
 use cortado_protocol::META_SLOT;
 use cortado_protocol::job::BatchHeader;
 
+use crate::support::FIRST_BATCH;
+
 /// A plan over a table with a number and a text.
 fn plan(queries: &str) -> Plan {
     let table = "name = 'x'\n[tables.x]\nfiles = 'x.csv'\n\
@@ -17,16 +19,7 @@ fn plan(queries: &str) -> Plan {
 fn map(plan: &Plan, payload: &str) -> Result<Mapped, MapError> {
     let layout = plan.bind_header(0, &["n".to_owned(), "t".to_owned()]).unwrap();
     let content = cortado_protocol::content_hash(payload.as_bytes());
-    let header = BatchHeader {
-        table: 0,
-        number: 0,
-        file: 0,
-        offset: 0,
-        first_line: 1,
-        content,
-        trace: 1,
-        stream: None,
-    };
+    let header = BatchHeader { content, trace: 1, ..FIRST_BATCH };
     map_batch(plan, 4, &layout, &header, payload.as_bytes())
 }
 

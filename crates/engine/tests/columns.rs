@@ -3,11 +3,13 @@
 use cortado_engine::columns::{Columns, Kind};
 use cortado_engine::csv::ROW_END;
 use cortado_engine::{MapError, Mapped, Plan, SummaryFold, map_batch};
+use cortado_protocol::Slot;
 use cortado_protocol::client::Reject;
-use cortado_protocol::job::{BatchHeader, JobSpec};
+use cortado_protocol::job::BatchHeader;
 use cortado_protocol::limits::RECORD_BYTES;
-use cortado_protocol::{JobId, Slot};
 use proptest::prelude::*;
+
+use crate::support::{FIRST_BATCH, spec_of};
 
 const KINDS: [Kind; 10] = [
     Kind::Text,
@@ -63,21 +65,11 @@ type Outcome = (Option<(Slot, bytes::Bytes)>, u32, u32, Vec<Reject>);
 
 fn map(plan: &Plan, payload: &[u8]) -> Result<Outcome, MapError> {
     let layout = plan.bind_header(0, &["v", "n", ROW_END].map(str::to_owned)).unwrap();
-    let header = BatchHeader {
-        table: 0,
-        number: 0,
-        file: 0,
-        offset: 0,
-        first_line: 7,
-        content: 0,
-        trace: 0,
-        stream: None,
-    };
+    let header = BatchHeader { first_line: 7, ..FIRST_BATCH };
     let Mapped { mut deltas, rows, rejected, .. } = map_batch(plan, 1, &layout, &header, payload)?;
     let mut summaries = SummaryFold::new(plan);
     summaries.add(0, 0, &deltas.pop().unwrap().1).unwrap();
-    let (owner, plan_name, plan_toml, tables) = Default::default();
-    let spec = JobSpec { job: JobId(1), owner, plan_name, plan_toml, slots: 1, tables };
+    let spec = spec_of("", 1, Vec::new());
     Ok((deltas.pop(), rows, rejected, summaries.rejects(0, &spec)))
 }
 

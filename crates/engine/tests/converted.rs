@@ -4,7 +4,9 @@
 use cortado_engine::csv::{ROW_END, Row};
 use cortado_engine::{Durability, Plan, Receipt, Recompute, SummaryFold, map_batch};
 use cortado_protocol::job::{BatchHeader, FileSpec, JobSpec, TableFiles};
-use cortado_protocol::{JobId, META_SLOT, content_hash};
+use cortado_protocol::{META_SLOT, content_hash};
+
+use crate::support::{FIRST_BATCH, spec_of};
 
 const PLAN: &str = "name = 'p'\n[tables.t]\nfiles = 't'\nformat = 'ndjson'\n#OPTIONS\n\
     columns = { k = 'text?', v = 'int?' }\n[[queries]]\noutput = 'o.csv'\nfrom = 't'\n\
@@ -14,28 +16,11 @@ const PLAN: &str = "name = 'p'\n[tables.t]\nfiles = 't'\nformat = 'ndjson'\n#OPT
 fn spec(bytes: u64) -> JobSpec {
     let header = ["k", "v", ROW_END].map(str::to_owned);
     let file = FileSpec { name: "t".into(), bytes, header: header.into() };
-    JobSpec {
-        job: JobId(1),
-        owner: String::new(),
-        plan_name: "p".into(),
-        plan_toml: String::new(),
-        slots: 1,
-        tables: vec![TableFiles { name: "t".into(), files: vec![file] }],
-    }
+    spec_of("p", 1, vec![TableFiles { name: "t".into(), files: vec![file] }])
 }
 
 fn header(text: &[u8]) -> BatchHeader {
-    let (content, stream) = (content_hash(text), None);
-    BatchHeader {
-        table: 0,
-        number: 0,
-        file: 0,
-        offset: 0,
-        first_line: 7,
-        content,
-        trace: 0,
-        stream,
-    }
+    BatchHeader { first_line: 7, content: content_hash(text), ..FIRST_BATCH }
 }
 
 fn result(options: &str, text: &[u8]) -> (String, Receipt) {

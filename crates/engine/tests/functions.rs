@@ -1,7 +1,7 @@
 //! What functions give where DuckDB is no judge: errors that reject a row, choices of our own, limits.
 //! `tests/duckdb` compares the rest.
 
-use crate::support::{cut, recompute, text};
+use crate::support::{FIRST_BATCH, cut, recompute, text};
 use cortado_engine::{MapError, Plan, Receipt, map_batch};
 use cortado_protocol::Rules;
 use cortado_protocol::job::BatchHeader;
@@ -214,19 +214,8 @@ fn texts_that_functions_make_are_bounded() {
     let plan = Plan::parse(&plan.replace("order_by = ['n']\n", "")).unwrap();
     let names = ["n", "t", "d", "at"].map(str::to_owned);
     let layout = plan.bind_header(0, &names).unwrap();
-    let map = |payload: &str| {
-        let header = BatchHeader {
-            table: 0,
-            number: 0,
-            file: 0,
-            offset: 0,
-            first_line: 1,
-            content: 0,
-            trace: 1,
-            stream: None,
-        };
-        map_batch(&plan, 4, &layout, &header, payload.as_bytes())
-    };
+    let header = BatchHeader { trace: 1, ..FIRST_BATCH };
+    let map = |payload: &str| map_batch(&plan, 4, &layout, &header, payload.as_bytes());
     assert!(map("1,b,1,2024-01-31\n").is_ok());
     let error = map("1,a,1,2024-01-31\n").unwrap_err();
     assert_eq!(error, MapError::Texts { rows: 1 });

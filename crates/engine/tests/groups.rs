@@ -1,7 +1,7 @@
 //! `having`, and queries over several tables.
 
-use crate::support::{DURABILITY, Dataset, Random, cluster, cut, recompute, text};
-use cortado_engine::{Plan, Receipt, Recompute};
+use crate::support::{DURABILITY, Dataset, Random, cluster, cut, loaded, recompute, text};
+use cortado_engine::{Plan, Receipt};
 
 const TABLES: &str = "name = 'x'\n\
     [tables.a]\nfiles = 'a.csv'\ncolumns = { k = 'text', v = 'int?', at = 'date' }\n\
@@ -66,11 +66,7 @@ fn a_having_that_can_not_be_computed_fails_the_job() {
     let query = "from = 'a'\ngroup_by = { k = 'k' }\naggregates = { s = 'sum(v)' }\nhaving = '1 / (s - 2) > 0'";
     let plan = Plan::parse(&format!("{TABLES}{}", self::query("q.csv", query))).unwrap();
     let (spec, batches) = cut(&plan, 1, &dataset(), 1_000);
-    let mut recompute = Recompute::new(&plan, &spec).unwrap();
-    for (header, payload) in &batches {
-        recompute.add(header, payload).unwrap();
-    }
-    let error = recompute.finish(DURABILITY).unwrap_err().to_string();
+    let error = loaded(&plan, &spec, &batches).finish(DURABILITY).unwrap_err().to_string();
     assert!(error.contains("can't be computed for a row with s = 2"), "{error}");
 }
 

@@ -1,27 +1,21 @@
 //! Statements that would take too many steps or too much memory are refused, and large ordinary ones are not.
 
-use cortado_engine::sql::{self, Catalog, Parameter, Query, Work};
+use std::error::Error;
+
+use cortado_engine::sql::{self, Catalog, Parameter};
 use cortado_engine::{Plan, Recompute};
 use cortado_protocol::job::TableFiles;
 
-use crate::support::{DURABILITY, cut};
-
-/// `$1` is a long text.
-fn plan(query: &str) -> Result<Plan, String> {
-    sql::parse(query).map_err(|error| error.to_string())?;
-    let catalog =
-        Catalog { parameters: vec![Parameter::Text("x".repeat(300_000))], ..Catalog::default() };
-    let work = Work::Reports(vec![("result.csv".to_owned(), Query::new(query))]);
-    Ok(sql::prepare("sql", &work, &catalog).map_err(|error| error.to_string())?.plan)
-}
+use crate::support::{DURABILITY, cut, prepared};
 
 /// The rows of a query, without the header.
-fn rows(query: &str) -> Result<String, String> {
-    let plan = plan(query)?;
+fn rows(query: &str) -> Result<String, Box<dyn Error>> {
+    sql::parse(query)?;
+    let parameters = vec![Parameter::Text("x".repeat(300_000))];
+    let plan = prepared(query, &Catalog { parameters, ..Catalog::default() })?;
     let (mut spec, _) = cut(&plan, Recompute::SLOTS as u8, &Vec::new(), 1 << 20);
     spec.tables.push(TableFiles::none());
-    let outcome =
-        Recompute::new(&plan, &spec).unwrap().run(DURABILITY).map_err(|error| error.to_string())?;
+    let outcome = Recompute::new(&plan, &spec).unwrap().run(DURABILITY)?;
     let text = String::from_utf8(outcome.reports[0].load().unwrap().bytes.to_vec()).unwrap();
     Ok(text.split_once('\n').unwrap().1.trim_end().to_owned())
 }
@@ -46,7 +40,7 @@ fn chain(levels: usize, first: &str, items: &str) -> String {
 
 #[track_caller]
 fn refused(query: &str, told: &str) {
-    let error = rows(query).map(drop).expect_err(&format!("{query:.80}"));
+    let error = rows(query).map(drop).expect_err(&format!("{query:.80}")).to_string();
     assert!(error.contains(told), "{query:.80}: {error:.300}");
 }
 
@@ -120,7 +114,8 @@ fn large_ordinary_statements_are_within_the_budget() {
         (format!("SELECT n FROM {one} {}", list(60, "JOIN (SELECT 7 k) d# ON d#.k = n", " ")), "7"),
         (format!("{} SELECT column_999 FROM w", chain(3, &first, &wide)), "999"),
     ] {
-        assert_eq!(rows(&query).as_deref(), Ok(expected), "{query:.80}");
+        let rows = rows(&query).unwrap_or_else(|error| panic!("{query:.80}: {error:.300}"));
+        assert_eq!(rows, expected, "{query:.80}");
     }
 }
 

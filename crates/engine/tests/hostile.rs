@@ -1,6 +1,6 @@
 //! Bytes from elsewhere are refused or harmless; nothing panics.
 
-use crate::support::{Random, coffee, cut, rides};
+use crate::support::{FIRST_BATCH, Random, coffee, cut, ledger, rides};
 use bytes::Bytes;
 use cortado_engine::stages::{Deltas, Stages, compute, compute_all};
 use cortado_engine::{COFFEE, DeltaError, Plan, Receipt, Space, SummaryFold, map_batch};
@@ -30,16 +30,7 @@ fn plans() -> [Plan; 2] {
 }
 
 fn header(table: u16) -> BatchHeader {
-    BatchHeader {
-        table,
-        number: 0,
-        file: 9,
-        offset: 0,
-        first_line: u64::MAX,
-        content: 0,
-        trace: 0,
-        stream: None,
-    }
+    BatchHeader { table, file: 9, first_line: u64::MAX, ..FIRST_BATCH }
 }
 
 proptest! {
@@ -54,19 +45,14 @@ proptest! {
     fn damaged_deltas_are_survived(seed: u64, damage in prop::collection::vec((any::<u16>(), any::<u8>()), 1..4)) {
         for (plan, dataset) in plans().into_iter().zip([coffee::dataset, rides::dataset]) {
             let (spec, batches) = cut(&plan, 3, &dataset(&mut Random(seed), 20), 500);
-            for (header, payload) in &batches {
-                let table = usize::from(header.table);
-                let fields = &spec.tables[table].files[header.file as usize].header;
-                let layout = plan.bind_header(table, fields).unwrap();
-                for (_, delta) in map_batch(&plan, 3, &layout, header, payload).unwrap().deltas {
-                    let mut bytes = delta.to_vec();
-                    for (at, byte) in &damage {
-                        let at = usize::from(*at) % bytes.len();
-                        bytes[at] = *byte;
-                    }
-                    feed(&plan, &bytes);
-                    feed(&plan, &delta[..usize::from(damage[0].0) % delta.len()]);
+            for (.., delta) in ledger(&plan, &spec, &batches) {
+                let mut bytes = delta.to_vec();
+                for (at, byte) in &damage {
+                    let at = usize::from(*at) % bytes.len();
+                    bytes[at] = *byte;
                 }
+                feed(&plan, &bytes);
+                feed(&plan, &delta[..usize::from(damage[0].0) % delta.len()]);
             }
         }
     }

@@ -1,11 +1,13 @@
 //! The plans that the optimizer chooses, and the limits of statements.
 
-use cortado_engine::sql::{self, Catalog, FileTable, Load, Query, StoredColumn, StoredTable, Work};
+use cortado_engine::sql::{self, Catalog, FileTable, Load, StoredColumn, StoredTable, Unprepared};
 use cortado_engine::{Plan, Type};
 use cortado_protocol::JobId;
 
+use crate::support::prepared;
+
 /// Each table has the key `NAME_id` and the number `NAME_n`. Each line has a sale, and each sale has a shop.
-fn plan(query: &str) -> Result<Plan, String> {
+fn plan(query: &str) -> Result<Plan, Unprepared> {
     let mut catalog = Catalog::default();
     for (name, rows, parent) in
         [("shop", 100, "town"), ("sale", 10_000_000, "shop"), ("line", 40_000_000, "sale")]
@@ -38,9 +40,8 @@ fn plan(query: &str) -> Result<Plan, String> {
         "f.csv".to_owned(),
         FileTable { pattern: "f.csv".to_owned(), columns, ..FileTable::default() },
     );
-    sql::parse(query).map_err(|error| error.to_string())?;
-    let work = Work::Reports(vec![("result.csv".to_owned(), Query::new(query))]);
-    Ok(sql::prepare("sql", &work, &catalog).map_err(|error| error.to_string())?.plan)
+    sql::parse(query)?;
+    prepared(query, &catalog)
 }
 
 /// Checks that the stages have some texts, and lack others. Lines are joined by ` / `.
@@ -121,7 +122,7 @@ fn a_statement_beyond_a_limit_is_refused_with_that_limit() {
         (format!("SELECT 1{}", ", 1".repeat(1_024)), "1024 columns"),
         (format!("WITH w0 AS (FROM shop), {} FROM w30", doubling.join(", ")), "128 uses"),
     ] {
-        let error = plan(&query).unwrap_err();
+        let error = plan(&query).unwrap_err().to_string();
         assert!(error.contains(told), "{error}");
     }
 }

@@ -1,6 +1,6 @@
 //! Rejects and receipts: receipts list rejected rows, and inconsistent receipts are detected.
 
-use crate::support::{Batch, DURABILITY, Dataset, Random, coffee, cut, ends, recompute};
+use crate::support::{Batch, DURABILITY, Dataset, Random, coffee, cut, ends, ledger, recompute};
 use cortado_engine::stages::{Deltas, Stages, compute_all};
 use cortado_engine::{
     COFFEE, FinalError, Plan, RECEIPT_FILE, Receipt, Space, SummaryFold, map_batch,
@@ -123,18 +123,11 @@ fn what_a_slot_left_out_or_counted_twice_is_no_receipt() {
     let (spec, batches) = cut(&plan, SLOTS as u8, &dataset, 300);
     let mut deltas = Vec::new();
     let mut summaries = SummaryFold::new(&plan);
-    for (header, payload) in &batches {
-        let table = usize::from(header.table);
-        let layout =
-            plan.bind_header(table, &spec.tables[table].files[header.file as usize].header);
-        for (slot, delta) in
-            map_batch(&plan, SLOTS, &layout.unwrap(), header, payload).unwrap().deltas
-        {
-            if slot == META_SLOT {
-                summaries.add(table, header.number, &delta).unwrap();
-            } else if plan.counts(table) {
-                deltas.push((slot, table, delta));
-            }
+    for (slot, table, number, delta) in ledger(&plan, &spec, &batches) {
+        if slot == META_SLOT {
+            summaries.add(table, number, &delta).unwrap();
+        } else if plan.counts(table) {
+            deltas.push((slot, table, delta));
         }
     }
     let receipt = |deltas: &[Delta]| {

@@ -1,17 +1,13 @@
 //! Series, grouping sets and recursions give the same rows in any tasks and with any memory.
 
-use cortado_engine::sql::{Catalog, Language, Query, Work, prepare};
+use cortado_engine::sql::{Catalog, Language};
 use cortado_engine::{MemoryScratch, Space};
 
-use crate::support::{Random, stages};
-
-fn work(query: &str) -> Work {
-    Work::Reports(vec![("q.csv".to_owned(), Query::new(query))])
-}
+use crate::support::{Random, prepared, stages};
 
 /// The lines behind the header.
 fn rows(query: &str, seed: u64, space: &Space<'_>) -> String {
-    let plan = prepare("q", &work(query), &Catalog::default()).unwrap().plan;
+    let plan = prepared(query, &Catalog::default()).unwrap();
     let merged = stages::run(&plan, 8, &[], space, &mut Random(seed), |_, _| ()).unwrap();
     let file = merged.reports[0].load().unwrap().bytes;
     str::from_utf8(&file).unwrap().split_once('\n').unwrap().1.to_owned()
@@ -60,7 +56,7 @@ fn the_first_language_has_none_of_them() {
         "SELECT 1 GROUP BY ROLLUP (1)",
         "WITH RECURSIVE r AS (SELECT 1) SELECT * FROM r",
     ] {
-        assert!(prepare("q", &work(query), &Catalog::default()).is_ok(), "{query}");
-        assert!(prepare("q", &work(query), &catalog).is_err(), "{query}");
+        assert!(prepared(query, &Catalog::default()).is_ok(), "{query}");
+        assert!(prepared(query, &catalog).is_err(), "{query}");
     }
 }

@@ -5,12 +5,14 @@
 use std::fmt::Write;
 
 use cortado_engine::{Durability, Plan, Recompute};
-use cortado_protocol::job::{BatchHeader, FileSpec, JobSpec, TableFiles};
-use cortado_protocol::{JobId, content_hash};
+use cortado_protocol::content_hash;
+use cortado_protocol::job::{BatchHeader, FileSpec, TableFiles};
 use tpchgen::csv::LineItemCsv;
 use tpchgen::distribution::Distributions;
 use tpchgen::generators::LineItemGenerator;
 use tpchgen::text::TextPool;
+
+use crate::support::{FIRST_BATCH, spec_of};
 
 const SCALE: f64 = 0.1;
 /// The table has one file for each part, and each file is one batch.
@@ -81,26 +83,12 @@ fn queries_1_and_6_are_exact() {
         bytes: file.len() as u64,
         header: header.clone().into(),
     });
-    let spec = JobSpec {
-        owner: String::new(),
-        job: JobId(1),
-        plan_name: plan.name().to_owned(),
-        plan_toml: String::new(),
-        slots: 1,
-        tables: vec![TableFiles { name: "lineitem".to_owned(), files: files.collect() }],
-    };
+    let table = TableFiles { name: "lineitem".to_owned(), files: files.collect() };
+    let spec = spec_of(plan.name(), 1, vec![table]);
     let mut recompute = Recompute::new(&plan, &spec).unwrap();
     for (part, file) in parts.iter().enumerate() {
-        let header = BatchHeader {
-            table: 0,
-            number: part as u64,
-            file: part as u32,
-            offset: 0,
-            first_line: 1,
-            content: content_hash(file.as_bytes()),
-            trace: 0,
-            stream: None,
-        };
+        let content = content_hash(file.as_bytes());
+        let header = BatchHeader { number: part as u64, file: part as u32, content, ..FIRST_BATCH };
         recompute.add(&header, file.as_bytes()).unwrap();
     }
     let results = recompute.finish(Durability { replicas: 3, min_copies: 2 }).unwrap();

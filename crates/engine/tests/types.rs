@@ -1,24 +1,13 @@
 //! The types of columns beside whole numbers, decimals, texts and times.
 
-use crate::support::{Random, cluster, cut, recompute, text};
-use cortado_engine::{Plan, ReportFile};
+use crate::support::{agreed, text};
+use cortado_engine::ReportFile;
 
 /// Runs a query over files, one for each table, in clusters and in one process; all must agree.
 fn run(plan: &str, files: &[(&str, &str)]) -> Vec<ReportFile> {
-    let plan = Plan::parse(plan).unwrap();
     let dataset =
         files.iter().map(|(name, file)| vec![((*name).to_owned(), file.as_bytes().to_vec())]);
-    let dataset = dataset.collect();
-    let mut results: Vec<Vec<ReportFile>> = Vec::new();
-    for (seed, target, slots) in [(1, 1, 5), (2, 40, 1), (3, 10_000, 64)] {
-        let (spec, batches) = cut(&plan, slots, &dataset, target);
-        let files = cluster(&plan, &spec, &batches, &mut Random(seed));
-        assert_eq!(files, recompute(&plan, &spec, &batches));
-        results.push(files);
-    }
-    let all_equal = results.windows(2).all(|pair| pair[0][0] == pair[1][0]);
-    assert!(all_equal, "the cut of batches shows in the result");
-    results.remove(0)
+    agreed(plan, &dataset.collect(), [(1, 5), (40, 1), (10_000, 64)])
 }
 
 /// The rows of a query over one table, joined by blanks, and the receipt.

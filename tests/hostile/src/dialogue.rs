@@ -9,35 +9,25 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_coordinator::Streams;
-use cortado_core::task::{Records, execute};
-use cortado_core::{Budget, Config, Core, Effect, Input, Members, RecordRef};
+use cortado_core::task::execute;
+use cortado_core::{Config, Core, Effect, Input, Members, RecordRef, testing};
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::frame::{PREFIX_BYTES, decode, encode};
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::peer::{Hello, LinkFrame, PeerMessage};
-use cortado_protocol::version::Protocols;
-use cortado_protocol::{JobId, LogId, NodeId};
+use cortado_protocol::{JobId, NodeId};
 
 use crate::{Pieces, pieces, sample};
 
 const STEPS: usize = 48;
 const WALL_MS: u64 = 1_795_000_000_000;
 
-/// The appended records, by place.
-#[derive(Default)]
-struct Disk(Vec<Bytes>);
-
-impl Records for Disk {
-    fn read(&self, record: RecordRef) -> Option<Bytes> {
-        self.0.get(record.offset as usize).cloned()
-    }
-}
-
 /// Node `a` alone, or among `b` and `c`.
 struct Bench {
     core: Core,
     now: Duration,
-    disk: Disk,
+    /// The appended records, by place.
+    disk: Vec<Bytes>,
     unsynced: Vec<(u64, RecordRef)>,
     next_ticket: u64,
     /// The next number of each peer's messages.
@@ -48,25 +38,11 @@ struct Bench {
 
 fn config(alone: bool) -> Config {
     Config {
-        node: sample::node("a"),
-        cluster: "c".to_owned(),
-        boot: 1,
-        log: LogId(1),
         replicas: if alone { 1 } else { 3 },
         min_copies: if alone { 1 } else { 2 },
         slots: sample::SLOTS,
         expected_nodes: 1,
-        max_running_jobs: 4,
-        upload_idle: Duration::from_secs(30),
-        zone: None,
-        pg_addr: None,
-        rereplicate_after: Duration::from_secs(60),
-        memory: Budget::of(1 << 30, 1),
-        program: String::new(),
-        protocols: Protocols::ALL,
-        job_ttl: Duration::from_secs(3600),
-        streams: cortado_core::StreamLimits::default(),
-        planted: None,
+        ..testing::config("a", 1)
     }
 }
 
@@ -75,7 +51,7 @@ impl Bench {
         let mut bench = Self {
             core: Core::new(config(alone), Streams::default()),
             now: Duration::from_secs(1),
-            disk: Disk::default(),
+            disk: Vec::new(),
             unsynced: Vec::new(),
             next_ticket: 1,
             numbers: [0; 2],
@@ -112,9 +88,9 @@ impl Bench {
     fn effect(&mut self, effect: Effect, inputs: &mut VecDeque<Input>) {
         match effect {
             Effect::Append { ticket, bytes, .. } => {
-                let offset = self.disk.0.len() as u32;
+                let offset = self.disk.len() as u32;
                 let record = RecordRef { segment: 1, offset, len: bytes.len() as u32 };
-                self.disk.0.push(bytes);
+                self.disk.push(bytes);
                 self.unsynced.push((ticket, record));
             }
             Effect::Run(id, task) => {
@@ -271,7 +247,7 @@ pub fn check(bytes: &[u8]) {
     }
     // The core must be able to start from the records it wrote.
     let mut restarted = Core::new(config(false), Streams::default());
-    for (offset, bytes) in bench.disk.0.iter().enumerate() {
+    for (offset, bytes) in bench.disk.iter().enumerate() {
         let record = RecordRef { segment: 1, offset: offset as u32, len: bytes.len() as u32 };
         restarted.restore(record, WALL_MS, bytes).expect("it wrote this itself");
     }

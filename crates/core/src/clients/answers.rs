@@ -279,6 +279,12 @@ impl Answers {
     }
 }
 
+/// Answers a request with an error, which leaves the router nothing to do.
+fn refuse(out: &mut Outbox, origin: Origin, error: ClientError) -> Next {
+    answer(out, origin, ClientResponse::Error(error));
+    Next::Nothing
+}
+
 impl Clients {
     /// Answers all clients.
     fn answer_all(self, out: &mut Outbox, response: &ClientResponse) {

@@ -95,9 +95,7 @@ impl Mapper {
     pub(crate) fn waiting(&self) -> u64 {
         self.jobs.values().map(|job| job.waiting.len() as u64).sum()
     }
-}
 
-impl Mapper {
     /// A client sends a batch.
     pub(crate) fn on_batch(
         &mut self,

@@ -361,9 +361,8 @@ impl Outbound {
 
 #[cfg(test)]
 mod tests {
-    use cortado_protocol::LogId;
-
     use super::*;
+    use crate::testing::{self, node};
 
     const WINDOW: usize = 1 << 20;
 
@@ -371,30 +370,26 @@ mod tests {
         Links::new(WINDOW, 4 * WINDOW, false)
     }
 
-    fn node(name: &str) -> NodeId {
-        name.parse().unwrap()
-    }
-
     /// Sends a message to `b`.
     fn push(links: &mut Links, message: PeerMessage, tail: &[u8], beyond: Beyond) -> Pushed {
         links.push(node("b"), message, &Bytes::copy_from_slice(tail), beyond)
     }
 
+    fn store(links: &mut Links, tail: &[u8]) -> Pushed {
+        push(links, PeerMessage::Store, tail, Beyond::Drop)
+    }
+
     fn hello(boot: u64, log: u128, seq: u64) -> Hello {
-        let cluster = "c".to_owned();
-        Hello { version: 1, cluster, node: node("b"), boot, log: LogId(log), seq }
+        Hello { boot, seq, ..testing::hello("b", log) }
     }
 
     #[test]
     fn unacknowledged_messages_are_written_again_after_a_reconnect() {
         let mut links = links();
         let peer = node("b");
-        assert_eq!(push(&mut links, PeerMessage::Store, b"0", Beyond::Drop), Pushed::Waits);
+        assert_eq!(store(&mut links, b"0"), Pushed::Waits);
         assert_eq!(links.up(peer, 0).0.len(), 1);
-        assert!(matches!(
-            push(&mut links, PeerMessage::Store, b"1", Beyond::Drop),
-            Pushed::Write(_)
-        ));
+        assert!(matches!(store(&mut links, b"1"), Pushed::Write(_)));
         links.acked(peer, 1);
         links.down(peer, false);
         assert_eq!(links.resume(peer), 1);
@@ -407,19 +402,16 @@ mod tests {
     fn a_queue_that_was_given_up_leaves_no_gap() {
         let mut links = links();
         let peer = node("b");
-        push(&mut links, PeerMessage::Store, b"0", Beyond::Drop);
-        push(&mut links, PeerMessage::Store, b"1", Beyond::Drop);
+        store(&mut links, b"0");
+        store(&mut links, b"1");
         links.give_up(peer);
-        push(&mut links, PeerMessage::Store, b"2", Beyond::Drop);
+        store(&mut links, b"2");
         let (frames, _) = links.up(peer, 0);
         let (head, tail): (LinkFrame, Bytes) = frame::decode(&frames[0].slice(4..)).unwrap();
         assert_eq!(head, LinkFrame::Message { seq: 0, message: PeerMessage::Store });
         assert_eq!(&tail[..], b"2");
         assert_eq!(links.resume(peer), 0);
-        assert!(matches!(
-            push(&mut links, PeerMessage::Store, b"3", Beyond::Drop),
-            Pushed::Write(_)
-        ));
+        assert!(matches!(store(&mut links, b"3"), Pushed::Write(_)));
         links.acked(peer, 2);
         assert_eq!(links.resume(peer), 2);
     }
@@ -456,10 +448,7 @@ mod tests {
         let peer = node("b");
         links.up(peer, 0);
         let tail = vec![0; PEER_FRAME_BYTES];
-        assert!(matches!(
-            push(&mut links, PeerMessage::Store, &tail, Beyond::Drop),
-            Pushed::TooLarge(_)
-        ));
+        assert!(matches!(store(&mut links, &tail), Pushed::TooLarge(_)));
         let message = "x".repeat(cortado_protocol::limits::HEAD_BYTES);
         let failed =
             PeerMessage::WorkFailed { job: cortado_protocol::JobId(1), attempt: 1, message };
@@ -479,8 +468,8 @@ mod tests {
         let mut links = links();
         let peer = node("b");
         push(&mut links, PeerMessage::Ping, b"", Beyond::Queue);
-        push(&mut links, PeerMessage::Store, b"bad", Beyond::Drop);
-        push(&mut links, PeerMessage::Store, b"good", Beyond::Drop);
+        store(&mut links, b"bad");
+        store(&mut links, b"good");
         links.up(peer, 0);
         for _ in 0..3 {
             // A link that breaks without a refusal does not count.
@@ -506,9 +495,9 @@ mod tests {
         let mut links = links();
         let big = vec![0; WINDOW / 4 + 1];
         for _ in 0..3 {
-            assert_eq!(push(&mut links, PeerMessage::Store, &big, Beyond::Drop), Pushed::Waits);
+            assert_eq!(store(&mut links, &big), Pushed::Waits);
         }
-        assert_eq!(push(&mut links, PeerMessage::Store, &big, Beyond::Drop), Pushed::Dropped);
+        assert_eq!(store(&mut links, &big), Pushed::Dropped);
         assert_eq!(push(&mut links, PeerMessage::Store, b"x", Beyond::Queue), Pushed::Waits);
     }
 
@@ -532,10 +521,7 @@ mod tests {
             }
         }
         assert!(written.len() < 20);
-        assert!(matches!(
-            push(&mut links, PeerMessage::Store, &piece, Beyond::Drop),
-            Pushed::Write(_)
-        ));
+        assert!(matches!(store(&mut links, &piece), Pushed::Write(_)));
         // The link breaks and comes back meanwhile.
         links.down(peer, false);
         assert_eq!(links.up(peer, 0).0.len(), written.len() + 1);

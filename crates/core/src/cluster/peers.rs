@@ -191,13 +191,11 @@ impl Peers {
 
 #[cfg(test)]
 mod tests {
-    use cortado_protocol::PROTOCOL_VERSION;
-
     use super::*;
+    use crate::testing;
 
     fn hello(boot: u64, log: u128) -> Hello {
-        let (version, cluster, node) = (PROTOCOL_VERSION, "c".to_owned(), "p".parse().unwrap());
-        Hello { version, cluster, node, boot, log: LogId(log), seq: 0 }
+        Hello { boot, ..testing::hello("p", log) }
     }
 
     #[test]

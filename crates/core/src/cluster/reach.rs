@@ -181,15 +181,11 @@ mod tests {
     use std::collections::BTreeSet;
 
     use bytes::Bytes;
-    use cortado_protocol::LogId;
-    use cortado_protocol::peer::{Hello, PeerMessage};
+    use cortado_protocol::peer::PeerMessage;
 
     use super::*;
     use crate::cluster::link::{Beyond, Links};
-
-    fn node(name: &str) -> NodeId {
-        name.parse().unwrap()
-    }
+    use crate::testing::{hello, node};
 
     fn ms(milliseconds: u64) -> Duration {
         Duration::from_millis(milliseconds)
@@ -220,11 +216,6 @@ mod tests {
             wires.made.insert(node(name));
         }
         wires
-    }
-
-    fn hello(name: &str) -> Hello {
-        let (version, cluster) = (1, "c".to_owned());
-        Hello { version, cluster, node: node(name), boot: 1, log: LogId(1), seq: 0 }
     }
 
     const ALL: [&str; 5] = ["a", "b", "c", "d", "e"];
@@ -279,7 +270,7 @@ mod tests {
         let (mut reach, mut wires) = (Reach::default(), linked(&["b", "d", "e"]));
         pass(&mut reach, &mut wires, 0, 2_500, &[]);
         assert_eq!(reach.unreached(), [node("c")]);
-        wires.links.accept(1, &hello("c"));
+        wires.links.accept(1, &hello("c", 1));
         pass(&mut reach, &mut wires, 2_500, 20_000, &[]);
         assert_eq!(reach.unreached(), [node("c")], "what it says does not show that it hears");
     }

@@ -300,10 +300,7 @@ mod tests {
     use cortado_protocol::client::{MemberState, MemberView};
 
     use super::*;
-
-    fn node(name: &str) -> NodeId {
-        name.parse().unwrap()
-    }
+    use crate::testing::node;
 
     fn view(members: &[(&str, u64)]) -> Members {
         let view = |(name, generation): &(&str, u64)| MemberView {

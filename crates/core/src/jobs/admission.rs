@@ -185,10 +185,7 @@ impl Queue {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn node(name: &str) -> NodeId {
-        name.parse().unwrap()
-    }
+    use crate::testing::node;
 
     fn wish(job: u128, client: u64, running: bool) -> PlaceWish {
         PlaceWish { job: JobId(job), client, submitted_ms: job as u64, running }

@@ -40,8 +40,13 @@ if files.iter().map(|file| file.bytes).fold(0, u64::saturating_add) == kept.byte
     }
     caller.may_with(Right::Change, &kept.spec.owner)?;
     facts.replicas_suffice()?;
-    let source = source(&kept.spec, kept.made, facts.wall_ms);
-    Ok(Entry::new(kept.key(), source, SlotSet::META, &[(META_SLOT, frame::to_postcard(kept))]))
+    Ok(outcome_entry(kept, facts.wall_ms))
+}
+
+/// The entry that holds an outcome, by a node whose clock shows `wall_ms`.
+fn outcome_entry(kept: &KeptResult, wall_ms: u64) -> Entry {
+    let source = source(&kept.spec, kept.made, wall_ms);
+    Entry::new(kept.key(), source, SlotSet::META, &[(META_SLOT, frame::to_postcard(kept))])
 }
 
 /// The outcome of a transient query that this node coordinates.
@@ -50,12 +55,7 @@ pub(crate) fn of_query(facts: &Facts, job: JobId, manifest: Option<Manifest>) ->
     let (ended_ms, plan) = (log.concluded_ms?, log.plan.as_ref()?);
     let (spec, rules, made) = (plan.spec.clone(), plan.plan.rules(), (ended_ms / 1_000) as u32);
     let kept = KeptResult { spec, rules, made, manifest, bytes: Bytes::new() };
-    Some(Entry::new(
-        kept.key(),
-        source(&kept.spec, made, ended_ms),
-        SlotSet::META,
-        &[(META_SLOT, frame::to_postcard(&kept))],
-    ))
+    Some(outcome_entry(&kept, ended_ms))
 }
 
 /// A chunk of such a query.
@@ -135,25 +135,17 @@ mod tests {
     #[test]
     fn the_oldest_results_of_an_owner_give_way_and_all_end_with_their_time_to_live() {
         let (mut facts, mut kept) = (facts_of(&["a"]), KeptResults::default());
+        let mut add = |key, content, made| {
+            let source = Source { content, bytes: 0, rows: made };
+            kept.add(&Entry::new(key, source, SlotSet::META, &[]).head);
+        };
         let of_two_owners = (1..=RESULTS as u32 + 2).rev().map(|made| (1, made)).chain([(2, 0)]);
         for (content, made) in of_two_owners {
-            let source = Source { content, bytes: 0, rows: made };
-            kept.add(
-                &Entry::new(EntryKey::of_kept(JobId(made.into()))[0], source, SlotSet::META, &[])
-                    .head,
-            );
+            add(EntryKey::of_kept(JobId(made.into()))[0], content, made);
         }
         // The chunk of a query that began before all of them.
-        let (query, source) = (JobId::query(0, true, 1), Source { content: 1, bytes: 0, rows: 0 });
-        kept.add(
-            &Entry::new(
-                EntryKey { number: 0, ..EntryKey::of_kept(query)[0] },
-                source,
-                SlotSet::META,
-                &[],
-            )
-            .head,
-        );
+        let query = JobId::query(0, true, 1);
+        add(EntryKey { number: 0, ..EntryKey::of_kept(query)[0] }, 1, 0);
         assert_eq!(kept.take_over(&facts), [1, 2].map(JobId).into());
         (facts.now, facts.wall_ms) = (LOOK_EVERY, facts.config.job_ttl.as_millis() as u64 + 4_000);
         assert_eq!(kept.take_over(&facts), [JobId(0), JobId(3), query].into());

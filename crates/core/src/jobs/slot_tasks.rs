@@ -143,13 +143,8 @@ impl SlotWork {
         let wanted = wanted.cloned().map(|(edge, coverage)| EdgeCoverage { edge, slots, coverage });
         let (wanted, has_plan) = (wanted.collect::<Vec<_>>(), facts.plan_of(job).is_some());
         let skips = facts.config.planted == Some(PlantedBug::FinishWithGap);
-        let awaits = |part: &EdgeCoverage| {
-            facts.ledger.edge(job, part.edge).is_some_and(|of| of.awaits(part))
-        };
-        let is_pending = wanted.iter().any(awaits);
-        let missing = |wanted: Vec<_>| {
-            facts.ledger.job(job).map(|held| held.missing(&wanted)).unwrap_or(wanted)
-        };
+        let is_pending = facts.ledger.awaits_any(job, &wanted);
+        let missing = |wanted| facts.ledger.missing(job, wanted);
         let mut gaps =
             if skips && has_plan && slots != SlotSet::META { Vec::new() } else { missing(wanted) };
         let lacks_plan = self.kind.needs_plan() && !has_plan;

@@ -91,9 +91,7 @@ impl<'p> StreamBatches<'p> {
         if !gaps.is_empty() {
             return Some(Lack::Gaps(job, gaps));
         }
-        let awaits =
-            |part: &EdgeCoverage| held.edge(part.edge).is_some_and(|edge| edge.awaits(part));
-        wanted.iter().any(awaits).then_some(Lack::Pending(job))
+        facts.ledger.awaits_any(job, &wanted).then_some(Lack::Pending(job))
     }
 
     /// The records of the specification, the schema set and the batches.

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use bytes::Bytes;
 use cortado_protocol::JobId;
 use cortado_protocol::backup::EntryRequest;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
@@ -28,9 +27,7 @@ impl Core {
             BlockRequest::Put { part, slots, number, bytes } => {
                 match blocks::entry(&self.facts, &caller, (part, slots), number, bytes) {
                     Ok(entry) => self.replicate(entry, Asker::Block(vec![ticket])),
-                    Err(refused) => {
-                        self.out.reply(ticket, ClientResponse::Error(refused), Bytes::new())
-                    }
+                    Err(refused) => self.reply(ticket, ClientResponse::Error(refused)),
                 }
             }
         }

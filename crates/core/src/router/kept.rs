@@ -1,6 +1,5 @@
 //! Kept results: sessions store them, coordinators answer from them, and each node drops its own.
 
-use bytes::Bytes;
 use cortado_protocol::client::ClientResponse;
 use cortado_protocol::entry::EntryHead;
 use cortado_protocol::kept::KeptResult;
@@ -16,7 +15,7 @@ impl Core {
     pub(super) fn keep_result(&mut self, ticket: u64, caller: &Caller, result: &KeptResult) {
         match kept::entry(&self.facts, caller, result) {
             Ok(entry) => self.replicate(entry, Asker::Block(vec![ticket])),
-            Err(refused) => self.out.reply(ticket, ClientResponse::Error(refused), Bytes::new()),
+            Err(refused) => self.reply(ticket, ClientResponse::Error(refused)),
         }
     }
 

@@ -7,7 +7,9 @@ use cortado_membership::ring;
 use cortado_protocol::client::{BatchOutcome, ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{JobEntry, JobSpec, TableFiles};
-use cortado_protocol::peer::{Admission, EdgeCoverage, LinkFrame, PeerMessage, PlaceWish};
+use cortado_protocol::peer::{
+    Admission, EdgeCoverage, LinkFrame, NotStored, PeerMessage, PlaceWish,
+};
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::{JobId, LogId, NodeId, SlotSet, frame};
 
@@ -196,15 +198,55 @@ impl Bench {
         self.input(Input::Appended(records));
     }
 
+    /// The state files that were asked for are on disk.
+    fn saved(&mut self) {
+        for (ticket, ..) in std::mem::take(&mut self.saves) {
+            self.input(Input::Saved(ticket));
+        }
+    }
+
+    /// A client submits a job that this node coordinates, and its specification reaches this node's disk.
+    fn take_job(&mut self) -> JobId {
+        let spec = spec(&mut self.core);
+        let job = spec.job;
+        self.input(request_of(1, ClientRequest::Submit(spec)));
+        self.sync();
+        job
+    }
+
+    /// The rounds of the fetches that were sent to a peer.
+    fn fetch_rounds(&self, to: &str) -> Vec<u64> {
+        self.sent_to(to, |message| match message {
+            PeerMessage::Fetch { round, .. } => Some(*round),
+            _ => None,
+        })
+    }
+
+    /// The reasons for which entries of a peer were refused.
+    fn refusals(&self, to: &str) -> Vec<NotStored> {
+        self.sent_to(to, |message| match message {
+            PeerMessage::NotStored { reason, .. } => Some(*reason),
+            _ => None,
+        })
+    }
+
+    /// The entries that a peer was asked to store.
+    fn entries_for(&self, to: &str) -> impl Iterator<Item = Entry> {
+        let to = node(to);
+        let sent = self.sent.iter().filter(move |(peer, ..)| *peer == to);
+        let stores = sent.filter(|(_, message, _)| *message == PeerMessage::Store);
+        stores.map(|(.., tail)| Entry::decode(tail).unwrap())
+    }
+
     /// Keys of the entries sent to a peer, and the slots sent with each.
     fn stores(&mut self, to: &str) -> Vec<(cortado_protocol::EntryKey, SlotSet)> {
-        let stores = self
-            .sent
-            .iter()
-            .filter(|(peer, message, _)| *peer == node(to) && *message == PeerMessage::Store);
-        let heads = stores.map(|(_, _, tail)| Entry::decode(tail).unwrap().head);
-        heads.map(|head| (head.key, head.slots)).collect()
+        self.entries_for(to).map(|entry| (entry.head.key, entry.head.slots)).collect()
     }
+}
+
+/// The end of a fetch from a peer that has its log, and does not know the job.
+fn fetched(job: JobId, round: u64) -> PeerMessage {
+    PeerMessage::Fetched { job, round, idle_ms: None, lost_log: false }
 }
 
 /// A job whose coordinator is `a`.
@@ -236,10 +278,7 @@ fn keep_jobs(bench: &mut Bench, spec: &JobSpec, ids: &[JobId]) {
 /// A node that is the coordinator of a job, which is durable on it and on `b`.
 fn coordinator_of_a_job() -> (Bench, JobId) {
     let mut bench = Bench::new(1);
-    let spec = spec(&mut bench.core);
-    let job = spec.job;
-    bench.input(request_of(1, ClientRequest::Submit(spec)));
-    bench.sync();
+    let job = bench.take_job();
     let entries = bench.stores("b");
     bench.hear("b", 0, PeerMessage::Stored { log: LogId(1), entries });
     (bench, job)
@@ -345,10 +384,7 @@ fn numbers_of_one_boot_never_come_back_in_the_next() {
 #[test]
 fn an_offer_is_made_again_until_it_is_answered() {
     let mut bench = Bench::new(1);
-    let spec = spec(&mut bench.core);
-    let job = spec.job;
-    bench.input(request_of(1, ClientRequest::Submit(spec)));
-    bench.sync();
+    let job = bench.take_job();
     bench.input(Input::LinkUp(hello("b", 1)));
     let offered = |bench: &Bench| -> Vec<_> {
         bench.sent_to("b", |message| match message {
@@ -390,9 +426,7 @@ fn a_new_queue_keeper_admits_jobs_once_all_members_have_reported() {
         see(&mut bench, &[&rest[..], &[*gone]].concat());
         bench.input(Input::LinkUp(hello(teller.as_str(), 1)));
         bench.input(Input::Inbound(u64::from(b'n'), hello(teller.as_str(), 1)));
-        let spec = spec(&mut bench.core);
-        bench.input(request_of(1, ClientRequest::Submit(spec)));
-        bench.sync();
+        bench.take_job();
         see(&mut bench, &rest);
         let (submitted_ms, running) = (0, false);
         let jobs = vec![PlaceWish { job: JobId(9), client: 1, submitted_ms, running }];
@@ -457,10 +491,7 @@ fn a_silent_upload_gives_its_place_up_and_gets_one_when_its_client_returns() {
     let keeper = names.iter().find(keeps).unwrap();
     bench.sees(&["a", "b", keeper]);
     bench.meets(keeper);
-    let spec = spec(&mut bench.core);
-    let job = spec.job;
-    bench.input(request_of(1, ClientRequest::Submit(spec)));
-    bench.sync();
+    let job = bench.take_job();
     let place = |bench: &mut Bench, seq, place| {
         bench.hear(keeper, seq, PeerMessage::Admitted { jobs: vec![(job, place)] });
     };

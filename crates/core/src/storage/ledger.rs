@@ -14,7 +14,7 @@ use cortado_protocol::expiry::Forgotten;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::CHUNK_BYTES;
 use cortado_protocol::part::{PartId, PartKind};
-use cortado_protocol::peer::{NotStored, PeerMessage};
+use cortado_protocol::peer::{EdgeCoverage, NotStored, PeerMessage};
 use cortado_protocol::stream::{Content, Floors};
 use cortado_protocol::table::LoadId;
 use cortado_protocol::{Edge, EntryKey, JobId, NodeId, SlotSet};
@@ -148,6 +148,16 @@ impl Ledger {
     /// What is held of an edge of a job.
     pub fn edge(&self, job: JobId, edge: Edge) -> Option<&EdgeIndex> {
         self.jobs.get(&job).and_then(|held| held.edge(edge))
+    }
+
+    /// Those of these parts of a job that are not here.
+    pub(crate) fn missing(&self, job: JobId, wanted: Vec<EdgeCoverage>) -> Vec<EdgeCoverage> {
+        self.job(job).map(|held| held.missing(&wanted)).unwrap_or(wanted)
+    }
+
+    /// Whether any of these parts of a job is on its way to the disk.
+    pub(crate) fn awaits_any(&self, job: JobId, parts: &[EdgeCoverage]) -> bool {
+        parts.iter().any(|part| self.edge(job, part.edge).is_some_and(|held| held.awaits(part)))
     }
 
     /// What is held of some publishers or outputs of a stream.

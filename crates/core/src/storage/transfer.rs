@@ -201,6 +201,7 @@ mod tests {
 
     const JOB: JobId = JobId(1);
     const LEN: usize = 1_000;
+    const AMPLE: Room = Room { taken: 0, window: 1 << 20 };
 
     fn entry(number: u64) -> Entry {
         let key = EntryKey { job: JOB, edge: Edge::JOB, number };
@@ -273,7 +274,7 @@ mod tests {
     #[test]
     fn a_fetch_that_is_not_urgent_leaves_most_of_the_link_to_others() {
         let (facts, mut transfers, fetch) = bench(false);
-        let (mut out, room) = (Outbox::new(1), Room { taken: 0, window: 1 << 20 });
+        let (mut out, room) = (Outbox::new(1), AMPLE);
         assert!(transfers.serve(&facts, &mut out, (fetch.from, room)).is_empty());
         assert_eq!(read(&mut out), [0, 1]);
         transfers.send(&mut out, fetch, TaskOutput::Entries(vec![entry(0), entry(1)]), room);
@@ -284,18 +285,10 @@ mod tests {
     fn what_could_not_be_read_together_is_read_again() {
         let (facts, mut transfers, fetch) = bench(true);
         let mut out = Outbox::new(1);
-        assert!(
-            transfers
-                .serve(&facts, &mut out, (fetch.from, Room { taken: 0, window: 1 << 20 }))
-                .is_empty()
-        );
+        assert!(transfers.serve(&facts, &mut out, (fetch.from, AMPLE)).is_empty());
         let wanted = read(&mut out);
         transfers.send(&mut out, fetch, TaskOutput::Unreadable(Vec::new()), room(0));
-        assert!(
-            transfers
-                .serve(&facts, &mut out, (fetch.from, Room { taken: 0, window: 1 << 20 }))
-                .is_empty()
-        );
+        assert!(transfers.serve(&facts, &mut out, (fetch.from, AMPLE)).is_empty());
         let mut again = read(&mut out);
         again.sort_unstable();
         assert_eq!(again, wanted);

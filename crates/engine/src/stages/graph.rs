@@ -46,9 +46,6 @@ pub struct Stages {
 }
 
 impl Stages {
-    /// The number of the first stage, which reads no other one.
-    pub const SCAN: u8 = 0;
-
     /// The stages of a job with so many slots.
     #[must_use]
     pub fn new(plan: &Plan, slots: u8) -> Self {

@@ -51,11 +51,11 @@ fn judge(query: &Relation, tables: &Tables, way: Way, peer: &mut Peer) -> (Verdi
         Err(error) => return (Verdict::PeerFails, error),
     };
     let dialect = peer.dialect();
+    let is_too_large =
+        |why: &str| why.contains("write some of them as joins") || why.contains("store a part");
     let compute = |way| match catch_unwind(|| engine::result(&query.text, tables, way, dialect)) {
-        Ok(Err(error))
-            if error.contains("write some of them as joins") || error.contains("store a part") =>
-        {
-            Err((Verdict::TooLarge, error))
+        Ok(Err(error)) if is_too_large(&error.to_string()) => {
+            Err((Verdict::TooLarge, error.to_string()))
         }
         Ok(result) => result.map_err(|error| (Verdict::Fails, format!("{error}\n{way:?}"))),
         Err(_) => Err((Verdict::Panics, format!("{way:?}"))),

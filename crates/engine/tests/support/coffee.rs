@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::naive::{self, decimal, file, half_of, show, timestamp};
+use super::naive::{decimal, file, half_of, show, table, timestamp};
 use super::{Dataset, Random, damage, write_file};
 
 fn moment(random: &mut Random) -> String {
@@ -118,13 +118,6 @@ pub(crate) fn dataset(random: &mut Random, rows: u64) -> Dataset {
             menu,
         ),
     ]
-}
-
-type Record = BTreeMap<String, String>;
-
-fn table<T>(files: &[(String, Vec<u8>)], read: impl Fn(&Record) -> Option<T>) -> Vec<T> {
-    let records = files.iter().flat_map(|(_, bytes)| naive::read(bytes)).flatten();
-    records.filter_map(|record| read(&record)).collect()
 }
 
 fn int(text: &str) -> Option<i128> {

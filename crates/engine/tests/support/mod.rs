@@ -10,6 +10,7 @@ pub(crate) mod stages;
 
 use bytes::Bytes;
 use cortado_engine::csv::{Cut, Cutter, HeaderRead, read_header_in};
+use cortado_engine::sql::{self, Catalog, Query, Unprepared, Work};
 use cortado_engine::stages::Merged;
 use cortado_engine::{
     Durability, MemoryScratch, Plan, Recompute, ReportFile, Space, SummaryFold, map_batch,
@@ -22,6 +23,24 @@ pub(crate) const DURABILITY: Durability = Durability { replicas: 3, min_copies: 
 /// The files of each table, in the plan's order.
 pub(crate) type Dataset = Vec<Vec<(String, Vec<u8>)>>;
 pub(crate) type Batch = (BatchHeader, Vec<u8>);
+
+/// The head of the first batch of the first table.
+pub(crate) const FIRST_BATCH: BatchHeader = BatchHeader {
+    table: 0,
+    number: 0,
+    file: 0,
+    offset: 0,
+    first_line: 1,
+    content: 0,
+    trace: 0,
+    stream: None,
+};
+
+/// A job with this plan and these files.
+pub(crate) fn spec_of(plan_name: &str, slots: u8, tables: Vec<TableFiles>) -> JobSpec {
+    let (owner, plan_toml) = Default::default();
+    JobSpec { job: JobId(1), owner, plan_name: plan_name.to_owned(), plan_toml, slots, tables }
+}
 
 /// A small generator of random numbers: the same seed gives the same dataset.
 pub(crate) struct Random(pub(crate) u64);
@@ -137,8 +156,7 @@ pub(crate) fn cut(
                             offset: at as u64,
                             first_line,
                             content: content_hash(&payload),
-                            trace: 0,
-                            stream: None,
+                            ..FIRST_BATCH
                         };
                         batches.push((header, payload));
                         number += 1;
@@ -161,15 +179,7 @@ pub(crate) fn cut(
         }
         tables.push(TableFiles { name: plan.tables()[table].name.clone(), files: specs });
     }
-    let spec = JobSpec {
-        owner: String::new(),
-        job: JobId(1),
-        plan_name: plan.name().to_owned(),
-        plan_toml: String::new(),
-        slots,
-        tables,
-    };
-    (spec, batches)
+    (spec_of(plan.name(), slots, tables), batches)
 }
 
 pub(crate) fn ends(plan: &Plan, batches: &[Batch]) -> Vec<u64> {
@@ -243,11 +253,37 @@ fn with_receipt(
 }
 
 pub(crate) fn recompute(plan: &Plan, spec: &JobSpec, batches: &[Batch]) -> Vec<ReportFile> {
+    loaded(plan, spec, batches).finish(DURABILITY).unwrap()
+}
+
+/// A job in one process that has all its batches.
+pub(crate) fn loaded(plan: &Plan, spec: &JobSpec, batches: &[Batch]) -> Recompute {
     let mut recompute = Recompute::new(plan, spec).unwrap();
     for (header, payload) in batches {
         recompute.add(header, payload).unwrap();
     }
-    recompute.finish(DURABILITY).unwrap()
+    recompute
+}
+
+/// Runs a plan in clusters and in one process, for each size of batches and number of slots; all must agree.
+pub(crate) fn agreed(plan: &str, dataset: &Dataset, ways: [(usize, u8); 3]) -> Vec<ReportFile> {
+    let plan = Plan::parse(plan).unwrap();
+    let mut results: Vec<Vec<ReportFile>> = Vec::new();
+    for (seed, (target, slots)) in (1..).zip(ways) {
+        let (spec, batches) = cut(&plan, slots, dataset, target);
+        let files = cluster(&plan, &spec, &batches, &mut Random(seed));
+        assert_eq!(files, recompute(&plan, &spec, &batches));
+        results.push(files);
+    }
+    let all_equal = results.windows(2).all(|pair| pair[0][0] == pair[1][0]);
+    assert!(all_equal, "the cut of batches shows in the result");
+    results.remove(0)
+}
+
+/// The plan of a query.
+pub(crate) fn prepared(query: &str, catalog: &Catalog) -> Result<Plan, Unprepared> {
+    let work = Work::Reports(vec![("result.csv".to_owned(), Query::new(query))]);
+    Ok(sql::prepare("sql", &work, catalog)?.plan)
 }
 
 pub(crate) fn text(file: &ReportFile) -> &str {

@@ -116,3 +116,12 @@ pub(crate) fn file(header: &str, rows: impl IntoIterator<Item = Vec<String>>) ->
     }
     out
 }
+
+/// What `row` makes of the whole records of a table's files.
+pub(crate) fn table<T>(
+    files: &[(String, Vec<u8>)],
+    row: impl Fn(&BTreeMap<String, String>) -> Option<T>,
+) -> Vec<T> {
+    let records = files.iter().flat_map(|(_, bytes)| read(bytes)).flatten();
+    records.filter_map(|record| row(&record)).collect()
+}

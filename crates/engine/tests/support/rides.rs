@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::naive::{self, date, decimal, file, half_of, show, timestamp};
+use super::naive::{date, decimal, file, half_of, show, table, timestamp};
 use super::{Dataset, Random, damage, write_file};
 
 pub(crate) const PLAN: &str = include_str!("../../../../plans/rides.toml");
@@ -63,13 +63,6 @@ struct Ride {
     metres: i128,
     fare: Option<i128>,
     started: String,
-}
-
-type Record = BTreeMap<String, String>;
-
-fn table<T>(files: &[(String, Vec<u8>)], read: impl Fn(&Record) -> Option<T>) -> Vec<T> {
-    let records = files.iter().flat_map(|(_, bytes)| naive::read(bytes)).flatten();
-    records.filter_map(|record| read(&record)).collect()
 }
 
 fn nullable<T>(text: &str, read: impl Fn(&str) -> Option<T>) -> Option<Option<T>> {

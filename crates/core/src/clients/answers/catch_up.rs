@@ -99,10 +99,7 @@ impl Answers {
             coverage: Coverage::range(0, end),
         };
         let offered = [whole(Edge::JOB, JobEntry::NUMBERS), whole(Edge::RESULT, RESULT_NUMBERS)];
-        let wanted = match facts.ledger.job(job) {
-            Some(held) => held.missing(&offered),
-            None => offered.to_vec(),
-        };
+        let wanted = facts.ledger.missing(job, offered.into());
         // A result has far fewer chunks than one page holds.
         let wanted = peer::first_page(wanted);
         for node in open {

@@ -16,7 +16,7 @@ use cortado_protocol::{Edge, JobId, Rules, SlotSet};
 use super::catch_up::{finds_all, not_found};
 use super::reply::{answer, answer_spec};
 use super::status::{self, coverage};
-use super::{Answers, Next};
+use super::{Answers, Next, refuse};
 use super::{cancellation, kept, loads};
 use crate::cluster::placement::names_of;
 use crate::config::PlantedBug;
@@ -62,8 +62,7 @@ impl Answers {
             }
             _ => {
                 let message = "the job's coordinator is moving";
-                answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));
-                Next::Nothing
+                refuse(out, origin, ClientError::new(ErrorKind::Unavailable, message))
             }
         }
     }
@@ -92,8 +91,7 @@ impl Answers {
             {
                 return Next::Deleted(job, origin);
             }
-            answer(out, origin, ClientResponse::Error(dropped(job, proof.reason)));
-            return Next::Nothing;
+            return refuse(out, origin, dropped(job, proof.reason));
         }
         let is_new_writer = job.is_writer() && asked.request.right() == Right::Submit;
         if let Some(record) = kept::located(facts, job).filter(|_| !is_new_writer) {
@@ -114,8 +112,7 @@ impl Answers {
         if job.keeps_nothing() && !facts.knows(job) {
             let message =
                 format!("there is no query {job}: it has ended, or its coordinator has changed");
-            answer(out, origin, ClientResponse::error(ErrorKind::NotFound, message));
-            return Next::Nothing;
+            return refuse(out, origin, ClientError::new(ErrorKind::NotFound, message));
         }
         if !searched && self.may_be_stale(facts, job) {
             return self.search(facts, out, (origin, job), asked);
@@ -134,8 +131,7 @@ impl Answers {
             return Next::Nothing;
         };
         if let Err(refused) = asked.caller.may_with(asked.request.right(), brief.owner()) {
-            answer(out, origin, ClientResponse::Error(refused));
-            return Next::Nothing;
+            return refuse(out, origin, refused);
         }
         match asked.request {
             ClientRequest::Spec(_) | ClientRequest::Stream(..) | ClientRequest::Rejects { .. }
@@ -222,8 +218,7 @@ impl Answers {
                 }
                 // On this disk alone, a cancellation would hide an end that other nodes have.
                 if let Err(reason) = facts.replicas_suffice() {
-                    answer(out, origin, ClientResponse::Error(reason.into()));
-                    return Next::Nothing;
+                    return refuse(out, origin, reason.into());
                 }
                 return self.record(origin, job, cancellation::entry(facts, log));
             }
@@ -247,10 +242,7 @@ impl Answers {
                         answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));
                         Next::Record { job, entry: Box::new(JobEntry::Cancel) }
                     }
-                    Err(refused) => {
-                        answer(out, origin, ClientResponse::Error(refused));
-                        Next::Nothing
-                    }
+                    Err(refused) => refuse(out, origin, refused),
                 };
             }
             ClientRequest::Result { chunk, .. } if job.keeps_nothing() => {
@@ -272,8 +264,7 @@ impl Answers {
             ClientRequest::Rejects { table, .. } => {
                 let table = usize::from(table);
                 if table >= brief.tables().len() {
-                    answer(out, origin, ClientResponse::Error(no_such_table()));
-                    return Next::Nothing;
+                    return refuse(out, origin, no_such_table());
                 }
                 if let Some(chunks) = log.manifest().and_then(|manifest| manifest.rejects(table)) {
                     let chunks = chunks.map(|chunk| facts.located_at(job, Edge::RESULT, chunk));
@@ -286,8 +277,7 @@ impl Answers {
                 }
                 let Some(plan) = log.plan.clone() else {
                     let message = "this node can't read the job's plan";
-                    answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));
-                    return Next::Nothing;
+                    return refuse(out, origin, ClientError::new(ErrorKind::Unavailable, message));
                 };
                 if !plan.uploads() {
                     answer(out, origin, ClientResponse::Rejects(Vec::new()));

@@ -15,7 +15,7 @@ use cortado_protocol::{JobId, Rules};
 use cortado_stream::StreamPlan;
 
 use super::reply::answer;
-use super::{Answers, Next};
+use super::{Answers, Next, refuse};
 use crate::facts::Facts;
 use crate::jobs::log::{BoundPlan, hash_of};
 use crate::jobs::plan_cache::NotReady;
@@ -58,10 +58,7 @@ impl Answers {
         }
         let Accepted { rules, spec, new_stream, new_writer } = match checked {
             Ok(accepted) => accepted,
-            Err(refused) => {
-                answer(out, origin, ClientResponse::Error(refused));
-                return Next::Nothing;
-            }
+            Err(refused) => return refuse(out, origin, refused),
         };
         if let Some(open) = new_writer.filter(|open| !facts.has_applied(open)) {
             return Next::Catalog(open, origin, Box::new(asked));

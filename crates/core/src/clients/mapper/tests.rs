@@ -11,7 +11,7 @@ use super::*;
 use crate::effect::Effect;
 use crate::jobs::task::{TaskOutput, execute};
 use crate::outbox::Out;
-use crate::testing::{facts_of, node, plan_all, reach, spec_of};
+use crate::testing::{FIRST_BATCH, facts_of, node, plan_all, reach, spec_of};
 
 const JOB: JobId = JobId(1);
 
@@ -87,8 +87,7 @@ impl Bench {
 }
 
 fn header(table: u16, file: u32, number: u64) -> BatchHeader {
-    let (offset, first_line, content, trace) = (0, 2, 0, 0);
-    BatchHeader { table, number, file, offset, first_line, content, trace, stream: None }
+    BatchHeader { table, number, file, first_line: 2, ..FIRST_BATCH }
 }
 
 #[test]

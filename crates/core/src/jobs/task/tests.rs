@@ -5,6 +5,7 @@ use cortado_protocol::job::{FileSpec, JobSpec, TableFiles};
 
 use super::*;
 use crate::storage::record::RecordRef;
+use crate::testing::FIRST_BATCH;
 
 const SLOTS: u8 = 64;
 const KEYS: u64 = 8_000;
@@ -49,16 +50,7 @@ fn plan(queries: &str) -> Arc<BoundPlan> {
 }
 
 fn map_rows(plan: &Arc<BoundPlan>, number: u64, rows: String, tape: &Tape) -> Mapped {
-    let header = BatchHeader {
-        table: 0,
-        number,
-        file: 0,
-        offset: 0,
-        first_line: 1,
-        content: 0,
-        trace: 0,
-        stream: None,
-    };
+    let header = BatchHeader { number, ..FIRST_BATCH };
     let task = Task::Map { plan: Arc::clone(plan), header, payload: rows.into() };
     match execute(task, tape) {
         TaskOutput::Mapped(mapped) => mapped.unwrap(),

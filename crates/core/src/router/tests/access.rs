@@ -6,6 +6,7 @@ use cortado_protocol::peer::Fact;
 use cortado_protocol::stream::StreamRequest;
 
 use super::*;
+use crate::testing::FIRST_BATCH;
 
 const ROLES: [Role; 3] = [Role::Client, Role::Reader, Role::Admin];
 
@@ -147,16 +148,8 @@ fn batches_are_taken_from_the_owner_of_a_job_and_from_admins() {
     // The mapper asks for the job.
     bench.wait(12);
     let payload = Bytes::from_static(b"1,1,Tea,x,2.50,false,,\n");
-    let header = BatchHeader {
-        table: 0,
-        number: 0,
-        file: 0,
-        offset: 0,
-        first_line: 1,
-        content: cortado_protocol::content_hash(&payload),
-        trace: 1,
-        stream: None,
-    };
+    let content = cortado_protocol::content_hash(&payload);
+    let header = BatchHeader { content, trace: 1, ..FIRST_BATCH };
     for (ticket, name, role, taken) in [
         (50, "eve", Role::Client, false),
         (51, ME, Role::Reader, false),
@@ -246,9 +239,7 @@ fn a_returning_member_receives_revocations_and_the_roster() {
     let mut bench = Bench::new(1);
     bench.sees(&["a", "b"]);
     bench.input(request_of(1, ClientRequest::Access(AccessRequest::Revoke(44))));
-    for (ticket, ..) in std::mem::take(&mut bench.saves) {
-        bench.input(Input::Saved(ticket));
-    }
+    bench.saved();
     bench.sent.clear();
     bench.sees(&["a", "b", "c"]);
     let access = |message: &PeerMessage| match message {

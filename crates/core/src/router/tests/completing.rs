@@ -173,11 +173,7 @@ fn the_batches_of_a_stream_that_has_ended_are_kept_and_no_new_ones_are_taken() {
     assert!(holds_batches(&bench, job) && bench.forgotten.is_empty());
     bench.sent.clear();
     bench.hear_with("b", 2, PeerMessage::Store, batch(job, 1));
-    let refused = bench.sent_to("b", |message| match message {
-        PeerMessage::NotStored { reason, .. } => Some(*reason),
-        _ => None,
-    });
-    assert_eq!(refused, [NotStored::Ended]);
+    assert_eq!(bench.refusals("b"), [NotStored::Ended]);
     assert!(bench.appends.is_empty());
     bench.hear_with("b", 3, PeerMessage::Moved, batch(job, 1));
     assert_eq!(bench.appends.len(), 1, "one that was acknowledged before is taken");

@@ -15,12 +15,7 @@ fn crash(name: &str, generation: u64) -> Crash {
 
 /// The entries of jobs' logs that were sent to a peer.
 fn said(bench: &Bench, to: &str) -> Vec<(EntryKey, JobEntry)> {
-    let stores = bench
-        .sent
-        .iter()
-        .filter(|(peer, message, _)| *peer == node(to) && *message == PeerMessage::Store);
-    let entries = stores.map(|(_, _, tail)| Entry::decode(tail).unwrap());
-    entries.filter_map(|entry| Some((entry.head.key, job_entry(&entry)?))).collect()
+    bench.entries_for(to).filter_map(|entry| Some((entry.head.key, job_entry(&entry)?))).collect()
 }
 
 #[test]

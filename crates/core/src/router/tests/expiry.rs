@@ -10,13 +10,6 @@ use crate::StateFile;
 const TTL: Duration = Duration::from_secs(3600);
 
 impl Bench {
-    /// The files given to the shell are on disk.
-    pub(super) fn saved(&mut self) {
-        for (ticket, _, _) in std::mem::take(&mut self.saves) {
-            self.input(Input::Saved(ticket));
-        }
-    }
-
     fn tick(&mut self) {
         self.now += Duration::from_secs(6);
         self.input(Input::Tick);
@@ -48,11 +41,10 @@ impl Bench {
     }
 
     fn proposals(&self, to: &str) -> Vec<u64> {
-        let proposals = self.sent.iter().filter_map(|(peer, message, _)| match message {
-            PeerMessage::Expire { number, .. } if *peer == node(to) => Some(*number),
+        self.sent_to(to, |message| match message {
+            PeerMessage::Expire { number, .. } => Some(*number),
             _ => None,
-        });
-        proposals.collect()
+        })
     }
 }
 
@@ -75,8 +67,7 @@ fn store(bench: &mut Bench, job: JobId, number: u64, seq: u64, moved: bool) {
     let key = EntryKey { job, edge: Edge::table(0), number };
     let tail = Entry::meta(key, Bytes::from_static(b"delta")).encode();
     let message = if moved { PeerMessage::Moved } else { PeerMessage::Store };
-    let (conn, from) = (u64::from(b'b'), node("b"));
-    bench.input(Input::Message { conn, from, seq, message, tail });
+    bench.hear_with("b", seq, message, tail);
 }
 
 #[test]
@@ -186,19 +177,12 @@ fn nothing_is_proposed_while_too_many_are_away() {
 #[test]
 fn a_member_agrees_once_it_is_written_down_and_takes_nothing_new_until_it_knows_the_outcome() {
     let (mut bench, job) = old_job();
-    let refused = |bench: &Bench| {
-        let reason = |m: &PeerMessage| match m {
-            PeerMessage::NotStored { reason, .. } => Some(*reason),
-            _ => None,
-        };
-        bench.sent.iter().filter_map(|(_, message, _)| reason(message)).next_back()
-    };
     bench.hear("b", 1, PeerMessage::Expire { job, number: 7, reason: Reason::Expired });
     assert_eq!(bench.answers(), []);
     bench.saved();
     assert_eq!(bench.answers().len(), 1);
     store(&mut bench, job, 0, 2, false);
-    assert_eq!((refused(&bench), bench.appends.len()), (Some(NotStored::Expiring), 0));
+    assert_eq!((bench.refusals("b").pop(), bench.appends.len()), (Some(NotStored::Expiring), 0));
     // A copy of what others have is no sign of life, and is taken.
     store(&mut bench, job, 1, 3, true);
     assert_eq!(bench.appends.len(), 1);
@@ -417,20 +401,16 @@ fn a_member_agrees_to_a_deletion_of_what_it_saw_a_moment_ago() {
 fn asked_to_delete(bench: &mut Bench, job: JobId) -> u64 {
     bench.replies.clear();
     bench.input(request_of(2, ClientRequest::Delete(job)));
-    let rounds = bench.sent_to("b", |message| match message {
-        PeerMessage::Fetch { round, .. } => Some(*round),
-        _ => None,
-    });
     assert!(bench.replies.is_empty());
-    rounds[0]
+    bench.fetch_rounds("b")[0]
 }
 
 #[test]
 fn only_an_ended_job_is_deleted() {
     let (mut bench, job) = coordinator_of_a_job();
     let round = asked_to_delete(&mut bench, job);
-    bench.hear("b", 1, PeerMessage::Fetched { job, round, idle_ms: None, lost_log: false });
-    bench.hear("c", 0, PeerMessage::Fetched { job, round, idle_ms: None, lost_log: false });
+    bench.hear("b", 1, fetched(job, round));
+    bench.hear("c", 0, fetched(job, round));
     let told = told(&bench);
     assert_eq!(told[0].1, ErrorKind::Conflict);
     assert!(told[0].2.contains("cortado cancel"), "{told:?}");
@@ -442,13 +422,11 @@ fn only_an_ended_job_is_deleted() {
 fn a_job_that_only_others_know_to_have_ended_is_deleted() {
     let (mut bench, job) = coordinator_of_a_job();
     let round = asked_to_delete(&mut bench, job);
-    let cancel = cortado_protocol::job::JobEntry::Cancel;
-    let key = EntryKey { job, edge: Edge::JOB, number: cancel.number() };
-    let tail = Entry::meta(key, frame::to_postcard(&cancel)).encode();
+    let tail = job_log_entry(job, &JobEntry::Cancel).encode();
     bench.hear_with("b", 1, PeerMessage::Moved, tail);
     bench.sync();
-    bench.hear("b", 2, PeerMessage::Fetched { job, round, idle_ms: None, lost_log: false });
-    bench.hear("c", 0, PeerMessage::Fetched { job, round, idle_ms: None, lost_log: false });
+    bench.hear("b", 2, fetched(job, round));
+    bench.hear("c", 0, fetched(job, round));
     assert_eq!(bench.proposals("b").len(), 1, "{:?}", bench.replies);
 }
 
@@ -503,8 +481,8 @@ fn of_a_job_that_is_being_dropped_no_coordinator_says_that_it_has_not_ended() {
     bench.hear("b", 1, PeerMessage::Expire { job, number: 7, reason: Reason::Deleted });
     bench.saved();
     let round = asked_to_delete(&mut bench, job);
-    bench.hear("b", 2, PeerMessage::Fetched { job, round, idle_ms: None, lost_log: false });
-    bench.hear("c", 0, PeerMessage::Fetched { job, round, idle_ms: None, lost_log: false });
+    bench.hear("b", 2, fetched(job, round));
+    bench.hear("c", 0, fetched(job, round));
     bench.wait(24);
     let told = told(&bench);
     assert_eq!(told[0].1, ErrorKind::Unavailable, "{told:?}");
@@ -545,20 +523,14 @@ fn a_member_that_lost_its_log_does_not_agree_that_a_job_is_over() {
 #[test]
 fn a_member_reports_a_lost_log_and_its_empty_answer_proves_nothing() {
     let mut bench = Bench::new(1);
-    let ids = (1..).map(|last| JobId::v7(1_700_000_000_000, last));
-    let is_mine = |job: &JobId| bench.core.facts.coordinator(*job) == node("a");
-    let job = ids.into_iter().find(is_mine).unwrap();
+    let job = spec(&mut bench.core).job;
     bench.input(Input::Tick);
     bench.sees(&["a", "b"]);
     for (seq, lost_log) in [(1, false), (2, true)] {
         bench.sent.clear();
         bench.now += Duration::from_secs(2);
         bench.input(request_of(seq, ClientRequest::Status { job, wait_ms: 0 }));
-        let round = |message: &PeerMessage| match message {
-            PeerMessage::Fetch { round, .. } => Some(*round),
-            _ => None,
-        };
-        let round = bench.sent_to("b", round)[0];
+        let round = bench.fetch_rounds("b")[0];
         bench.hear("b", seq, PeerMessage::Fetched { job, round, idle_ms: None, lost_log });
         let is_sure =
             told(&bench).iter().any(|(of, kind, _)| (*of, *kind) == (seq, ErrorKind::NotFound));

@@ -96,28 +96,19 @@ fn each_page_of_an_offer_is_fetched_and_confirmed() {
     let [(wanted, round)] = &fetches[..] else { panic!("{} fetches", fetches.len()) };
     assert_eq!(*wanted, lasts);
     // Half of it came. As long as something comes, the same page is asked for, once it is durable.
-    let idle_ms = None;
     for (seq, number) in (2..).zip(lasts.iter().take(500)) {
         let key = EntryKey { job: JOB, edge: edge(), number };
         let tail = Entry::new(key, Source::default(), SlotSet::ALL, &[]).encode();
         bench.hear_with("b", seq, PeerMessage::Moved, tail);
     }
-    bench.hear(
-        "b",
-        502,
-        PeerMessage::Fetched { job: JOB, round: *round, idle_ms, lost_log: false },
-    );
+    bench.hear("b", 502, super::fetched(JOB, *round));
     assert_eq!(bench.sent_to("b", fetched).len(), 1, "the disk is behind");
     bench.sync();
     let fetches = bench.sent_to("b", fetched);
     let [_, (wanted, round)] = &fetches[..] else { panic!("{} fetches", fetches.len()) };
     assert_eq!(wanted.count(), 500);
     // No more comes: what is there is confirmed.
-    bench.hear(
-        "b",
-        503,
-        PeerMessage::Fetched { job: JOB, round: *round, idle_ms, lost_log: false },
-    );
+    bench.hear("b", 503, super::fetched(JOB, *round));
     assert_eq!(bench.sent_to("b", fetched).len(), 2);
     let confirmed = bench.sent_to("b", have);
     let (last, done) = confirmed.last().unwrap();
@@ -147,8 +138,7 @@ fn what_is_missing_is_asked_for_page_by_page_before_another_source_is() {
         let Some((from, wanted, round)) = fetches.into_iter().nth(asked.len()) else { break };
         asked.push((from, wanted));
         let peer = usize::from(from == node("c"));
-        let fetched = PeerMessage::Fetched { job: JOB, round, idle_ms: None, lost_log: false };
-        bench.hear(from.as_str(), answered[peer], fetched);
+        bench.hear(from.as_str(), answered[peer], fetched(JOB, round));
         answered[peer] += 1;
     }
     assert_eq!(asked.len(), 4, "two pages of two others");
@@ -168,10 +158,7 @@ fn what_is_missing_is_asked_for_page_by_page_before_another_source_is() {
 #[test]
 fn a_resuming_client_receives_many_batches_in_several_answers() {
     let mut bench = Bench::new(1);
-    let spec = spec(&mut bench.core);
-    let job = spec.job;
-    bench.input(request_of(1, ClientRequest::Submit(spec)));
-    bench.sync();
+    let job = bench.take_job();
     let total = cortado_protocol::limits::BATCHES_PER_ANSWER as u64 + 5;
     let held = bench.core.facts.ledger.job_mut(job).edge_mut(edge());
     for number in 0..total {

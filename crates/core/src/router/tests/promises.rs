@@ -156,11 +156,7 @@ fn a_coordinator_that_stood_still_asks_the_others_before_it_answers() {
     let round = fetch_round(&bench);
     for (peer, seq) in [("b", 1), ("c", 0)] {
         if let Some(round) = round {
-            bench.hear(
-                peer,
-                seq,
-                PeerMessage::Fetched { job, round, idle_ms: None, lost_log: false },
-            );
+            bench.hear(peer, seq, fetched(job, round));
         }
     }
     let answered = |bench: &Bench, ticket| bench.replies.iter().any(|(to, _)| *to == ticket);
@@ -173,7 +169,7 @@ fn a_coordinator_that_stood_still_asks_the_others_before_it_answers() {
     assert!(!answered(&bench, 4), "the others may have gone on without it");
     let round = fetch_round(&bench).expect("it asks the others");
     for (peer, seq) in [("b", 2), ("c", 1)] {
-        bench.hear(peer, seq, PeerMessage::Fetched { job, round, idle_ms: None, lost_log: false });
+        bench.hear(peer, seq, fetched(job, round));
     }
     assert!(answered(&bench, 4), "{:?}", bench.replies);
 }
@@ -189,15 +185,11 @@ fn while_its_disk_hangs_a_coordinator_does_not_say_that_a_job_does_not_exist() {
     let entry = job_log_entry(job, &JobEntry::Spec(spec)).encode();
     bench.hear_with("b", 0, PeerMessage::Moved, entry);
     for (peer, seq) in [("b", 1), ("c", 0)] {
-        bench.hear(peer, seq, PeerMessage::Fetched { job, round, idle_ms: None, lost_log: false });
+        bench.hear(peer, seq, fetched(job, round));
     }
     // It is asked again and again until the client has to be answered.
     bench.wait(60);
-    let kinds = bench.replies.iter().map(|(_, response)| match response {
-        ClientResponse::Error(error) => error.kind,
-        other => panic!("{other:?}"),
-    });
-    assert_eq!(kinds.collect::<Vec<_>>(), [ErrorKind::Unavailable]);
+    assert_eq!(errors(&bench), [ErrorKind::Unavailable]);
 }
 
 /// The node that has its specification may be away.
@@ -212,10 +204,7 @@ fn a_job_exists_if_a_member_has_something_of_it() {
     }
     // It is asked again and again until the client has to be answered.
     bench.wait(60);
-    let [(_, ClientResponse::Error(error))] = &bench.replies[..] else {
-        panic!("{:?}", bench.replies)
-    };
-    assert_eq!(error.kind, ErrorKind::Unavailable);
+    assert_eq!(errors(&bench), [ErrorKind::Unavailable]);
 }
 
 /// Of the two nodes that had the job one may be away, and this one may be the other.
@@ -234,17 +223,12 @@ fn a_coordinator_that_lost_its_log_does_not_say_that_a_job_does_not_exist_while_
         bench.input(Input::Tick);
         bench.input(request_of(1, ClientRequest::Status { job, wait_ms: 0 }));
         let round = fetch_round(&bench).expect("it asks the other one");
-        let fetched = PeerMessage::Fetched { job, round, idle_ms: None, lost_log: false };
-        bench.hear("b", u64::from(lost), fetched);
+        bench.hear("b", u64::from(lost), fetched(job, round));
         if lost {
             // It asks again and again until the client has to be answered.
             bench.wait(60);
         }
-        let kinds = bench.replies.iter().map(|(_, response)| match response {
-            ClientResponse::Error(error) => error.kind,
-            other => panic!("{other:?}"),
-        });
-        assert_eq!(kinds.collect::<Vec<_>>(), [expected]);
+        assert_eq!(errors(&bench), [expected]);
     }
 }
 
@@ -255,10 +239,19 @@ fn fetch_round(bench: &Bench) -> Option<u64> {
     })
 }
 
+/// The kinds of all replies, which must be errors.
+fn errors(bench: &Bench) -> Vec<ErrorKind> {
+    let kinds = bench.replies.iter().map(|(_, response)| match response {
+        ClientResponse::Error(error) => error.kind,
+        other => panic!("{other:?}"),
+    });
+    kinds.collect()
+}
+
 #[test]
 fn exactly_the_handled_numbers_are_acknowledged() {
     let mut bench = Bench::new(1);
-    let gone = || PeerMessage::Fetched { job: JobId(1), round: 1, idle_ms: None, lost_log: false };
+    let gone = || fetched(JobId(1), 1);
     bench.hear("b", 0, gone());
     assert_eq!(bench.acks.last(), Some(&1));
     bench.hear("b", 1, gone());
@@ -316,9 +309,7 @@ fn a_member_that_returns_takes_no_roles_until_enough_others_know_it() {
         let views = known.map(view).to_vec();
         let (reachable, known, alone) = (live.clone(), known.to_vec(), Members::alone(node("a")));
         bench.input(Input::Members(Members { version: 2, live, reachable, known, views, ..alone }));
-        for (ticket, ..) in std::mem::take(&mut bench.saves) {
-            bench.input(Input::Saved(ticket));
-        }
+        bench.saved();
     };
     see(&mut bench, &["a", "c"]);
     let owners = |bench: &Bench| {

@@ -15,9 +15,7 @@ impl Bench {
     /// All state files reach the disk, and some time passes.
     fn idle(&mut self, quarters: u32) {
         for _ in 0..quarters {
-            for (ticket, ..) in std::mem::take(&mut self.saves) {
-                self.input(Input::Saved(ticket));
-            }
+            self.saved();
             for peer in ["b", "c"] {
                 self.input(Input::LinkAck(node(peer), u64::MAX));
             }

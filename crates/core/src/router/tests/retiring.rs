@@ -66,11 +66,9 @@ fn said(bench: &mut Bench) -> Vec<PeerMessage> {
 }
 
 fn refusals(bench: &mut Bench) -> Vec<NotStored> {
-    let refused = |message| match message {
-        PeerMessage::NotStored { reason, .. } => Some(reason),
-        _ => None,
-    };
-    said(bench).into_iter().filter_map(refused).collect()
+    let refusals = bench.refusals("b");
+    bench.sent.clear();
+    refusals
 }
 
 #[test]

@@ -24,10 +24,7 @@ impl Bench {
     fn submit(&mut self, rules: Rules, spec: JobSpec) -> Option<JobEntry> {
         self.sent.clear();
         self.input(request_of(1, ClientRequest::submit(rules, spec)));
-        let to_b = |(to, message, _): &&(NodeId, PeerMessage, Bytes)| {
-            *to == node("b") && *message == PeerMessage::Store
-        };
-        job_entry(&Entry::decode(&self.sent.iter().find(to_b)?.2).unwrap())
+        job_entry(&self.entries_for("b").next()?)
     }
 
     fn told_in_force(&self, peer: &str) -> Vec<u32> {

@@ -228,11 +228,8 @@ impl Incoming {
 
     /// Continues a fetch once everything that came is durable.
     pub(super) fn go_on(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
-        let awaits = |part: &EdgeCoverage| {
-            facts.ledger.edge(job, part.edge).is_some_and(|held| held.awaits(part))
-        };
         let ready = |_: &JobId, active: &mut Fetching| {
-            active.round.is_none() && !active.page.iter().any(awaits)
+            active.round.is_none() && !facts.ledger.awaits_any(job, &active.page)
         };
         let Some((_, active)) = self.active.extract_if(job..=job, ready).next() else { return };
         let Fetching { lane, missing, offer, page, .. } = active;
@@ -251,11 +248,7 @@ impl Incoming {
 
 /// What this node owns of an offer and does not hold.
 fn missing_of(facts: &Facts, job: JobId, offered: &[EdgeCoverage]) -> Vec<EdgeCoverage> {
-    let wanted = owned(facts, job, offered);
-    match facts.ledger.job(job) {
-        Some(held) => held.missing(&wanted),
-        None => wanted,
-    }
+    facts.ledger.missing(job, owned(facts, job, offered))
 }
 
 /// What this node owns of a page of an offer.

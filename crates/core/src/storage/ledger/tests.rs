@@ -8,13 +8,9 @@ use cortado_protocol::{Coverage, LogId, Slot};
 
 use super::*;
 use crate::outbox::Out;
-use crate::testing::config;
+use crate::testing::{config, node};
 
 const JOB: JobId = JobId(1);
-
-fn node(name: &str) -> NodeId {
-    name.parse().unwrap()
-}
 
 fn proof() -> Forgotten {
     let (by, reason) = (node("a"), Reason::Expired);

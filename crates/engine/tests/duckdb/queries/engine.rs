@@ -1,5 +1,6 @@
 //! Computes a query in this process, in ways that must all give the same bytes.
 
+use std::error::Error;
 use std::sync::Arc;
 
 use cortado_engine::blocks::Blocks;
@@ -46,7 +47,7 @@ pub(super) fn result(
     tables: &Tables,
     way: Way,
     dialect: Dialect,
-) -> Result<Vec<u8>, String> {
+) -> Result<Vec<u8>, Box<dyn Error>> {
     let mut job = Job { tables, way, catalog: Catalog::default(), local: Blocks::default() };
     job.catalog.settings.dialect = dialect;
     for (name, rows) in NAMES.iter().zip(way.estimates) {
@@ -84,7 +85,7 @@ impl Job<'_> {
         JobId((self.catalog.stored.len() as u8 + 1).into())
     }
 
-    fn load(&mut self, name: &str) -> Result<(), String> {
+    fn load(&mut self, name: &str) -> Result<(), Box<dyn Error>> {
         let target = Target { name: name.to_owned(), ..Target::default() };
         let outcome =
             self.run(name, &Work::Load(target, Query::new(format!("select * from '{name}.csv'"))))?;
@@ -94,8 +95,8 @@ impl Job<'_> {
         Ok(())
     }
 
-    fn run(&self, name: &str, work: &Work) -> Result<Outcome, String> {
-        let plan = sql::prepare(name, work, &self.catalog).map_err(|error| error.to_string())?.plan;
+    fn run(&self, name: &str, work: &Work) -> Result<Outcome, Box<dyn Error>> {
+        let plan = sql::prepare(name, work, &self.catalog)?.plan;
         let files = NAMES
             .iter()
             .enumerate()
@@ -116,8 +117,8 @@ impl Job<'_> {
             recompute = recompute.within(memory, Arc::new(MemoryScratch::new(usize::MAX)));
         }
         for (header, payload) in &batches {
-            recompute.add(header, payload).map_err(|error| error.to_string())?;
+            recompute.add(header, payload)?;
         }
-        recompute.run(DURABILITY).map_err(|error| error.to_string())
+        Ok(recompute.run(DURABILITY)?)
     }
 }
