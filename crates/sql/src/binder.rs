@@ -113,6 +113,8 @@ struct Binder<'c> {
     inserted: Vec<StoredColumn>,
     /// The view whose query is being bound.
     inside: Option<&'c NamedQuery>,
+    /// Whether the mistake that is being returned names the view in which it lies.
+    has_named_view: bool,
     found: Findings,
     /// For each use of a table with a primary key: the columns of the key, and all columns.
     keyed: Vec<[Vec<ColumnId>; 2]>,
@@ -140,6 +142,7 @@ impl<'c> Binder<'c> {
             catalog,
             is_view: false,
             inside: None,
+            has_named_view: false,
             keyed: Vec::new(),
             open: Vec::new(),
             plan,

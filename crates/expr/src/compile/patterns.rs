@@ -227,7 +227,7 @@ fn check(
                 .map_err(|why| format!("'{written}' is no regular expression: {why}"))?;
             program.checked.insert(pattern.to_owned(), regex.captures_len());
         }
-        Ok::<_, String>(program.checked[pattern])
+        Ok::<_, CompileError>(program.checked[pattern])
     };
     let groups = compile(&pattern)?;
     if full {

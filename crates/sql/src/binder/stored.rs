@@ -14,9 +14,6 @@ use crate::catalog::NamedQuery;
 use crate::error::{Place, SqlError, Unprepared};
 use crate::syntax;
 
-/// How the message of a mistake in a view begins.
-const IN_VIEW: &str = "in the view";
-
 impl<'c> Binder<'c> {
     /// The place of a table in the plan.
     pub(super) fn place_of(&mut self, table: &Table) -> usize {
@@ -69,15 +66,12 @@ impl<'c> Binder<'c> {
         let rows = self.under(view.settings.clone(), |this| this.rows_of(name, view));
         (self.inside, self.parameters) = outer;
         let place = Place::of(name.span.start);
+        let is_named = std::mem::replace(&mut self.has_named_view, rows.is_err());
         rows.map_err(|error| match error {
-            Unprepared::Wrong(error) if error.message.starts_with(IN_VIEW) => {
-                SqlError { place, ..error }.into()
+            Unprepared::Wrong(error) if is_named => SqlError { place, ..error }.into(),
+            Unprepared::Wrong(SqlError { code, message, .. }) => {
+                coded(code, format!("in the view '{}': {message}", name.value), name.span)
             }
-            Unprepared::Wrong(error) => coded(
-                error.code,
-                format!("{IN_VIEW} '{}': {}", name.value, error.message),
-                name.span,
-            ),
             Unprepared::NeedsTable(table, error) => {
                 Unprepared::NeedsTable(table, SqlError { place, ..error })
             }
