@@ -299,9 +299,11 @@ impl Core {
             ClientRequest::Ring => self.reply(ticket, ClientResponse::Ring(self.ring_view())),
             ClientRequest::Forget(node) => self.forget_member(ticket, node),
             ClientRequest::Access(request) => self.on_access_request(ticket, request),
-            ClientRequest::Catalog(of) => self.on_catalog_request(ticket, asked.caller, of),
-            ClientRequest::Blocks(of) => self.on_block_request(ticket, asked.caller, of),
-            ClientRequest::Entries(of) => self.on_entry_request(ticket, asked.caller, of),
+            ClientRequest::Catalog(request) => {
+                self.on_catalog_request(ticket, asked.caller, request)
+            }
+            ClientRequest::Blocks(request) => self.on_block_request(ticket, asked.caller, request),
+            ClientRequest::Entries(request) => self.on_entry_request(ticket, asked.caller, request),
             ClientRequest::Keep(result) => self.keep_result(ticket, &asked.caller, &result),
             // Such a client expects the rows to go, too.
             ClientRequest::Delete(job) if job.is_writer() => {

@@ -110,8 +110,8 @@ impl Plan {
         let ids = self
             .write()
             .into_iter()
-            .flat_map(|of| of.queries().map(|(kind, _)| of.writer.with(kind)));
-        ids.zip(packed).map(|(id, of)| (id, (0..).zip(of.blocks).collect())).collect()
+            .flat_map(|write| write.queries().map(|(kind, _)| write.writer.with(kind)));
+        ids.zip(packed).map(|(id, part)| (id, (0..).zip(part.blocks).collect())).collect()
     }
 
     /// What it reads of each part, with the bytes of the whole part.

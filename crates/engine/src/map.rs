@@ -67,7 +67,7 @@ impl Mapped {
     /// The identity of a slot's delta, unless that is the hash of its bytes.
     #[must_use]
     pub fn identity(&self, slot: Slot) -> Option<u64> {
-        self.identities.iter().find(|(of, _)| *of == slot).map(|(_, identity)| *identity)
+        self.identities.iter().find(|(other, _)| *other == slot).map(|(_, identity)| *identity)
     }
 }
 
@@ -201,7 +201,7 @@ fn fault(pipeline: &Pipeline, evaluation: &Evaluation<'_>, row: usize) -> Option
         .find(|node| evaluation.column(**node).state(row) == ERROR)?;
     let column = arguments
         .iter()
-        .position(|of| of == node)
+        .position(|other| other == node)
         .filter(|_| matches!(pipeline.shape, Shape::Stored(_)));
     Some(Problem::Fault { code: evaluation.fault(*node, row), column })
 }

@@ -295,8 +295,9 @@ impl Plan {
 
     /// The names of the result files that a pipeline serves, for a message.
     pub(crate) fn outputs_of(&self, pipeline: usize) -> String {
-        let results = self.compiled.results.iter().filter(|of| of.pipelines.contains(&pipeline));
-        results.map(|of| of.name.as_str()).collect::<Vec<_>>().join(", ")
+        let results =
+            self.compiled.results.iter().filter(|result| result.pipelines.contains(&pipeline));
+        results.map(|result| result.name.as_str()).collect::<Vec<_>>().join(", ")
     }
 
     pub(crate) fn keyings(&self) -> &[Keying] {

@@ -156,8 +156,9 @@ impl Receipt {
     /// `complete: 1,240,000 rows, 0 rejected, 0 lost, 0 twice, acknowledged by fsync on 2 of 3`.
     #[must_use]
     pub fn sentence(&self) -> String {
-        let sum =
-            |of: fn(&TableReceipt) -> u64| self.tables.iter().map(of).fold(0, u64::saturating_add);
+        let sum = |measure: fn(&TableReceipt) -> u64| {
+            self.tables.iter().map(measure).fold(0, u64::saturating_add)
+        };
         let events = self.cuts.iter().filter_map(|cut| cut.events);
         let complete = self.batches_lost == 0 && self.batches_twice == 0;
         format!(

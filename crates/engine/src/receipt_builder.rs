@@ -49,14 +49,14 @@ impl SummaryFold {
         let (missing, twice) = self.compare(folded)?;
         let stored = self.plan.stored();
         let is_mask = |table: &StoredTable| {
-            !table.loads.is_empty() && stored.iter().any(|of| of.masks == table.loads)
+            !table.loads.is_empty() && stored.iter().any(|other| other.masks == table.loads)
         };
         tables.extend(stored.iter().filter(|table| !is_mask(table)).map(stored_receipt));
         let queries = self.plan.compiled().results.iter().flat_map(|result| {
-            let of = |at: &usize| {
+            let receipt = |at: &usize| {
                 self.query_receipt(&result.name, *at, self.plan.pipelines()[*at].table)
             };
-            result.pipelines.iter().map(of)
+            result.pipelines.iter().map(receipt)
         });
         let result = |file: &Report| {
             let (bytes, hash) = (file.content.len(), hex(hash_of(&file.content)?));
@@ -80,12 +80,10 @@ impl SummaryFold {
     }
 
     fn cuts(&self) -> Vec<CutReceipt> {
-        let streams = self
-            .plan
-            .streams()
-            .iter()
-            .map(|of| (&of.name, &of.cut, (!of.has_windows).then_some(of.cut.counted)));
-        let views = self.plan.views().iter().map(|of| (&of.name, &of.cut, None));
+        let streams = self.plan.streams().iter().map(|stream| {
+            (&stream.name, &stream.cut, (!stream.has_windows).then_some(stream.cut.counted))
+        });
+        let views = self.plan.views().iter().map(|view| (&view.name, &view.cut, None));
         streams
             .chain(views)
             .map(|(name, cut, events)| CutReceipt {
@@ -150,8 +148,8 @@ fn table_receipt(name: &str, files: u64, batches: u64, summary: &TableSummary) -
 
 /// The merge has checked that each scan has read exactly these loads.
 fn stored_receipt(table: &StoredTable) -> TableReceipt {
-    let sum = |of: fn(&Load) -> u64| {
-        table.loads.iter().chain(&table.masks).map(of).fold(0, u64::wrapping_add)
+    let sum = |measure: fn(&Load) -> u64| {
+        table.loads.iter().chain(&table.masks).map(measure).fold(0, u64::wrapping_add)
     };
     TableReceipt {
         name: table.name.clone(),

@@ -102,7 +102,7 @@ impl BatchSummary<Problem> {
             })
             .collect();
         let mut first: Vec<_> =
-            problems.iter().copied().filter(|(_, of)| !of.is_no_data()).collect();
+            problems.iter().copied().filter(|(_, problem)| !problem.is_no_data()).collect();
         first.sort_by_key(|(start, _)| *start);
         first.truncate(REJECTS_PER_BATCH);
         let keep = if has_columns(table, payload) { kept_of_columns } else { kept_of_text };
@@ -270,13 +270,13 @@ impl SummaryFold {
     /// How many batches of a table were added, and their records and bytes.
     #[must_use]
     pub fn total(&self, table: usize) -> TableTotal {
-        let of = |table: &TableSummary| TableTotal {
+        let total = |table: &TableSummary| TableTotal {
             batches: table.coverage.count(),
             rows: table.rows,
             bytes: table.bytes,
             rejects: 0,
         };
-        self.tables.get(table).map(of).unwrap_or_default()
+        self.tables.get(table).map(total).unwrap_or_default()
     }
 
     /// Rejected rows of a table in the order of files and lines: the first 1,000, and at most 250

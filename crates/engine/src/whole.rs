@@ -25,7 +25,7 @@ const DAMAGED: DeltaError = DeltaError::Malformed("whole batch");
 
 pub(crate) fn pack(deltas: &[(Slot, Bytes)]) -> Bytes {
     let mut whole =
-        Vec::with_capacity(HEAD + deltas.iter().map(|(_, of)| of.len() + 6).sum::<usize>());
+        Vec::with_capacity(HEAD + deltas.iter().map(|(_, delta)| delta.len() + 6).sum::<usize>());
     whole.resize(HEAD, PLAIN);
     for (partition, delta) in deltas {
         whole.push(partition.0);

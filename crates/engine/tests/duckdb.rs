@@ -64,8 +64,8 @@ fn of_each_row(expression: &str) -> Query {
 }
 
 fn of_groups((keys, aggregates, filter, having): &(&[&str], &[&str], &str, &str)) -> Query {
-    let named = |prefix: char, of: &[&str], join: &dyn Fn(&str, &str) -> String| {
-        let items = of.iter().enumerate().map(|(at, text)| join(&format!("{prefix}{at}"), text));
+    let named = |prefix: char, texts: &[&str], join: &dyn Fn(&str, &str) -> String| {
+        let items = texts.iter().enumerate().map(|(at, text)| join(&format!("{prefix}{at}"), text));
         items.collect::<Vec<_>>().join(", ")
     };
     let toml = |name: &str, text: &str| format!("{name} = {}", quoted(text));

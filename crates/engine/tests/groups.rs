@@ -94,13 +94,13 @@ fn tables_with_the_same_columns_are_read_as_one() {
     assert_eq!(files[4], "s\n34\n");
     // The receipt has the rows of each table of the query.
     let receipt = Receipt::parse(files[5].as_bytes()).unwrap();
-    let of = |output: &str| {
+    let counts = |output: &str| {
         let queries = receipt.queries.iter().filter(|query| query.output == output);
         queries
             .map(|query| (query.table.clone(), query.rows_in, query.rows_passed))
             .collect::<Vec<_>>()
     };
-    assert_eq!(of("rows.csv"), [("b".to_owned(), 3, 2), ("a".to_owned(), 4, 2)]);
+    assert_eq!(counts("rows.csv"), [("b".to_owned(), 3, 2), ("a".to_owned(), 4, 2)]);
     assert_eq!(receipt.tables[1].rows_rejected, 1);
 }
 

@@ -13,10 +13,10 @@ fn plan(query: &str) -> Result<Plan, Unprepared> {
         [("shop", 100, "town"), ("sale", 10_000_000, "shop"), ("line", 40_000_000, "sale")]
     {
         let parents = catalog.stored.get(parent).map_or(10, StoredTable::rows);
-        let column = |(of, most): (&str, u64)| StoredColumn {
+        let column = |(suffix, most): (&str, u64)| StoredColumn {
             declared: None,
             constraints: Default::default(),
-            name: format!("{name}_{of}"),
+            name: format!("{name}_{suffix}"),
             ty: Type::Int,
             range: Some((1, most as i64)),
         };

@@ -19,9 +19,9 @@ fn assert_refused(expected: &str, meddle: impl Fn(&mut Vec<Run>)) {
     with_ledger(|plan, ledger| {
         let graph = Stages::new(plan, SLOTS);
         for stage in 1..=graph.last() {
-            let at_stage = |of, pieces: &mut Vec<Run>| {
+            let at_stage = |reached, pieces: &mut Vec<Run>| {
                 pieces.sort_by_key(Run::len);
-                if of == stage {
+                if reached == stage {
                     meddle(pieces);
                 }
             };
@@ -63,7 +63,7 @@ fn pieces_that_go_back_to_different_batches_are_refused() {
         let scan = |skipped: u64| {
             let mut scan = Deltas::default();
             for (slot, table, _, delta) in
-                ledger.iter().filter(|of| of.0 != META_SLOT && of.2 >= skipped)
+                ledger.iter().filter(|entry| entry.0 != META_SLOT && entry.2 >= skipped)
             {
                 scan.add(*table, (*slot, delta));
             }

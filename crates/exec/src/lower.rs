@@ -145,7 +145,7 @@ impl Lowering<'_> {
             Relation::Recursive(recursion) => self.recursion(recursion),
             Relation::Previous { number, columns } => self.previous(*number, columns),
             Relation::Union { columns, inputs } => {
-                let of = |all: &[ColumnId]| -> Vec<_> {
+                let needed_of = |all: &[ColumnId]| -> Vec<_> {
                     columns
                         .iter()
                         .zip(all)
@@ -154,10 +154,11 @@ impl Lowering<'_> {
                         .collect()
                 };
                 let flow = |(input, own): &(Relation, Vec<ColumnId>)| {
-                    self.lower(input, &of(own).into_iter().collect())?.pick(self.scalars, of(own))
+                    self.lower(input, &needed_of(own).into_iter().collect())?
+                        .pick(self.scalars, needed_of(own))
                 };
                 let inputs = inputs.iter().map(flow).collect::<Result<_, _>>()?;
-                Ok(self.union(of(columns), inputs))
+                Ok(self.union(needed_of(columns), inputs))
             }
         }
     }

@@ -184,8 +184,12 @@ pub fn put_groups(
 
 /// The most that aggregates copy of the texts of these rows. Rows and arguments can share one long text.
 fn kept_bytes(rows: &[u32], aggregates: &[Aggregate], evaluation: &Evaluation<'_>) -> usize {
-    let keepers = aggregates.iter().filter(|of| !matches!(of.kind.rule().state, State::Nothing));
-    let nodes = keepers.flat_map(|of| of.arg.into_iter().chain(of.order.map(|order| order.node)));
+    let keepers = aggregates
+        .iter()
+        .filter(|aggregate| !matches!(aggregate.kind.rule().state, State::Nothing));
+    let nodes = keepers.flat_map(|aggregate| {
+        aggregate.arg.into_iter().chain(aggregate.order.map(|order| order.node))
+    });
     let bytes = |node| {
         let Column { values: Values::Texts(spans), states } = evaluation.column(node) else {
             return 0;

@@ -160,7 +160,7 @@ pub fn pack_text(text: String, owner: u64) -> Option<(Tally, Bytes)> {
 #[must_use]
 pub fn unpack_text(batch: &Bytes) -> Option<Vec<u8>> {
     let parts = in_memory(batch);
-    let batch = StoredBatch::open(&parts).ok().filter(|of| of.content.rows == 1)?;
+    let batch = StoredBatch::open(&parts).ok().filter(|batch| batch.content.rows == 1)?;
     match batch.column(0, Type::Text).ok()?.cell(0)? {
         Cell::Text(text) => Some(text.to_vec()),
         Cell::Number(_) => None,

@@ -151,7 +151,9 @@ impl AggregateKind {
             Self::First => rule("first", false, State::First, Outcome::State),
             Self::Last => rule("last", false, State::Last, Outcome::State),
             Self::List => rule("list", false, State::List, Outcome::State),
-            Self::Paired(of) => rule("regression", false, State::Pairs, Outcome::Paired(of)),
+            Self::Paired(statistic) => {
+                rule("regression", false, State::Pairs, Outcome::Paired(statistic))
+            }
         }
     }
 

@@ -18,12 +18,16 @@ impl<'a> Arguments<'a> {
         arena: &mut StringArena<'a>,
     ) -> Result<Column, Full> {
         let (rows, texts, ty) = (self.rows, self.texts, self.gives);
-        let is_compound = ty.is_compound() || self.types.first().is_some_and(|of| of.is_compound());
-        let has_numerics = ty.is_numeric() || self.types.first().is_some_and(|of| of.is_numeric());
+        let is_compound =
+            ty.is_compound() || self.types.first().is_some_and(|first| first.is_compound());
+        let has_numerics =
+            ty.is_numeric() || self.types.first().is_some_and(|first| first.is_numeric());
         Ok(match function {
             Function::Scalar(scalar) | Function::Regex(RegexUse::By(scalar)) => {
                 match scalar.entry().form {
-                    Form::Rowwise(of) => self.rowwise(of.strict, arena, of.compute)?,
+                    Form::Rowwise(signature) => {
+                        self.rowwise(signature.strict, arena, signature.compute)?
+                    }
                     Form::Kernel { compute, .. } => compute(self, arena)?,
                     Form::Bound(_) | Form::Syntax => unreachable!("they become other operations"),
                 }

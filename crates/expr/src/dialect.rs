@@ -97,8 +97,10 @@ impl Metered {
 }
 
 fn names_snapshot(tokens: &[TokenWithSpan]) -> bool {
-    let words =
-        tokens.iter().map(|of| &of.token).filter(|token| !matches!(token, Token::Whitespace(_)));
+    let words = tokens
+        .iter()
+        .map(|spanned| &spanned.token)
+        .filter(|token| !matches!(token, Token::Whitespace(_)));
     words.clone().zip(words.skip(1)).any(|pair| matches!(pair, (Token::Word(word), Token::RArrow) if word.value.eq_ignore_ascii_case("snapshot")))
 }
 
@@ -142,7 +144,7 @@ impl Dialect for Metered {
 
     fn get_next_precedence(&self, parser: &Parser<'_>) -> Option<Result<u8, ParserError>> {
         self.stop(parser).or_else(|| {
-            self.precedence(&parser.peek_token_ref().token).map(|of| Ok(self.prec_value(of)))
+            self.precedence(&parser.peek_token_ref().token).map(|level| Ok(self.prec_value(level)))
         })
     }
 

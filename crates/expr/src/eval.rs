@@ -96,9 +96,13 @@ impl<'a> Evaluation<'a> {
     fn evaluate(&mut self, id: NodeId, room: &mut usize) -> Result<Column, Full> {
         let (node, rows) = (&self.program.nodes[id], self.batch.rows);
         Ok(match node.op {
-            Op::Call(function, _) => self.call(id, room, |of, arena| of.apply(function, arena))?,
+            Op::Call(function, _) => {
+                self.call(id, room, |arguments, arena| arguments.apply(function, arena))?
+            }
             Op::Arithmetic(op, ..) if node.ty.ty.is_numeric() => {
-                self.call(id, room, |of, arena| numerics::calculate(op, node.ty.ty, of, arena))?
+                self.call(id, room, |arguments, arena| {
+                    numerics::calculate(op, node.ty.ty, arguments, arena)
+                })?
             }
             Op::Column(_) | Op::Number(_) | Op::Text(..) => self.operand(id).to_column(rows),
             Op::Null if node.ty.ty.is_bytes() => {

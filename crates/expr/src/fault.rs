@@ -14,10 +14,11 @@ impl Evaluation<'_> {
         while let Some(operand) = self.failed_operand(node, row) {
             node = operand;
         }
-        let (of, ty) = (self.arguments(node), self.program.ty(node).ty);
+        let (arguments, ty) = (self.arguments(node), self.program.ty(node).ty);
         let is_time = ty.is_timestamp() || matches!(ty, Type::Date | Type::Time | Type::Interval);
-        let has_zero = || numerics::value(&of, 1, row).is_some_and(|divisor| divisor.sign() == 0);
-        let is_number = || ty.is_number() && numerics::value(&of, 0, row).is_some();
+        let has_zero =
+            || numerics::value(&arguments, 1, row).is_some_and(|divisor| divisor.sign() == 0);
+        let is_number = || ty.is_number() && numerics::value(&arguments, 0, row).is_some();
         match self.program.nodes[node].op {
             Op::Arithmetic(Arithmetic::Divide | Arithmetic::Remainder, ..)
             | Op::Call(Function::Quotient, _)
@@ -28,7 +29,7 @@ impl Evaluation<'_> {
             Op::Call(Function::Cast { .. } | Function::ReadTime, _) if is_time => {
                 SqlState::INVALID_TIME
             }
-            Op::Call(Function::Cast { .. }, _) if of.types[0] == Type::Json => {
+            Op::Call(Function::Cast { .. }, _) if arguments.types[0] == Type::Json => {
                 SqlState::INVALID_ARGUMENT
             }
             Op::Call(Function::Cast { .. }, _) if !is_number() => SqlState::INVALID_TEXT,

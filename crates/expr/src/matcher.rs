@@ -84,12 +84,14 @@ fn folding_steps(pattern: &str) -> usize {
     let has_escape =
         |kinds: &[char]| pattern.split('\\').skip(1).any(|rest| rest.starts_with(kinds));
     let is_wide = has_escape(&['D', 'P', 'S', 'U', 'W', 'p', 'u', 'x'])
-        || pattern.contains(|of| of > '\u{ffff}')
+        || pattern.contains(|character| character > '\u{ffff}')
         || pattern
             .split("[^")
             .any(|before| before.matches('[').count() > before.matches(']').count());
-    let classes: usize =
-        ["[", r"\p", r"\P", "&&", "--", "~~"].iter().map(|of| pattern.matches(of).count()).sum();
+    let classes: usize = ["[", r"\p", r"\P", "&&", "--", "~~"]
+        .iter()
+        .map(|mark| pattern.matches(mark).count())
+        .sum();
     classes * if is_wide { 100_000 } else { 10_000 }
 }
 

@@ -112,14 +112,16 @@ static ENTRIES: &[Entry] = &[
     bound("current_date today", |c, name, args| c.now(name, args, Date)),
     bound("localtimestamp", |c, name, args| c.now(name, args, LocalTimestamp)),
     bound("localtime", |c, name, args| c.now(name, args, Time)),
-    bound("current_user session_user user", |c, name, args| c.fact(name, args, |of| of.user)),
+    bound("current_user session_user user", |c, name, args| {
+        c.fact(name, args, |context| context.user)
+    }),
     bound("current_database current_catalog", |c, name, args| {
         c.fact(name, args, |_| "cortado".into())
     }),
     bound("current_schema", |c, name, args| c.fact(name, args, |_| "public".into())),
     bound("version", |c, name, args| {
-        c.fact(name, args, |mut of| {
-            format!("PostgreSQL {}", of.variables.remove("server_version").unwrap_or_default())
+        c.fact(name, args, |mut context| {
+            format!("PostgreSQL {}", context.variables.remove("server_version").unwrap_or_default())
         })
     }),
     bound("current_setting", |c, name, args| c.setting(name, exactly(name, args)?)),

@@ -318,7 +318,7 @@ impl Relation {
             | Self::Expand { input, .. }
             | Self::Top { input, .. } => vec![input],
             Self::Join(join) => vec![&join.left, &join.right],
-            Self::Recursive(of) => of.inputs.iter().map(|(input, _)| input).collect(),
+            Self::Recursive(recursion) => recursion.inputs.iter().map(|(input, _)| input).collect(),
             Self::Union { inputs, .. } => inputs.iter().map(|(input, _)| input).collect(),
         }
     }
@@ -338,7 +338,9 @@ impl Relation {
             | Self::Expand { input, .. }
             | Self::Top { input, .. } => vec![input],
             Self::Join(join) => vec![&mut join.left, &mut join.right],
-            Self::Recursive(of) => of.inputs.iter_mut().map(|(input, _)| input).collect(),
+            Self::Recursive(recursion) => {
+                recursion.inputs.iter_mut().map(|(input, _)| input).collect()
+            }
             Self::Union { inputs, .. } => inputs.iter_mut().map(|(input, _)| input).collect(),
         }
     }

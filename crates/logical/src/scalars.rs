@@ -104,7 +104,9 @@ impl Scalars {
     /// A range with all numbers of a column for which a condition holds, cut to 64 bits.
     pub fn range(&self, condition: NodeId) -> Option<(ColumnId, (i64, i64))> {
         let cut = |end: &i128| (*end).clamp(i64::MIN.into(), i64::MAX.into()) as i64;
-        self.program.range(condition).map(|(column, of)| (column, (cut(of.start()), cut(of.end()))))
+        self.program
+            .range(condition)
+            .map(|(column, range)| (column, (cut(range.start()), cut(range.end()))))
     }
 
     /// The conditions that `and` combines to this one.

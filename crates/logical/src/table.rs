@@ -26,9 +26,11 @@ impl Table {
 
     pub fn fields(&self) -> Vec<Field> {
         match self {
-            Self::Stored(table) => {
-                table.columns.iter().map(|of| Field { name: of.name.clone(), ty: of.ty }).collect()
-            }
+            Self::Stored(table) => table
+                .columns
+                .iter()
+                .map(|column| Field { name: column.name.clone(), ty: column.ty })
+                .collect(),
             Self::Stream(StreamTable { columns, .. }) | Self::View(ViewTable { columns, .. }) => {
                 columns.clone()
             }

@@ -69,7 +69,7 @@ const COLUMNS: usize = 1_024;
 /// Makes the logical plan of a job. Call it within [`cortado_expr::fuel::run`].
 pub fn bind(work: &Work, catalog: &Catalog) -> Result<(Logical, Findings), Unprepared> {
     let mut binder = Binder::new(catalog);
-    binder.found.now_us = catalog.context.as_ref().map(|of| of.now_us);
+    binder.found.now_us = catalog.context.as_ref().map(|context| context.now_us);
     binder.work(work).map(|()| (binder.plan, binder.found))
 }
 

@@ -42,7 +42,7 @@ pub fn describe(work: &Work, catalog: &Catalog) -> Result<Description, Unprepare
         columns: plan
             .outputs
             .into_iter()
-            .flat_map(|of| of.select)
+            .flat_map(|output| output.select)
             .map(|(name, id)| (name, plan.scalars.column_type(id)))
             .collect(),
     };
@@ -53,6 +53,7 @@ pub fn describe(work: &Work, catalog: &Catalog) -> Result<Description, Unprepare
 fn declared(plan: &Logical) -> BTreeMap<usize, Declared> {
     let Some(output) = plan.outputs.first() else { return BTreeMap::new() };
     let all = declarations(plan, &output.relation);
-    let of = |id: &usize| all.get(id).filter(|(ty, _)| *ty == plan.scalars.column_type(*id))?.1;
-    output.select.iter().enumerate().filter_map(|(at, (_, id))| Some((at, of(id)?))).collect()
+    let declared =
+        |id: &usize| all.get(id).filter(|(ty, _)| *ty == plan.scalars.column_type(*id))?.1;
+    output.select.iter().enumerate().filter_map(|(at, (_, id))| Some((at, declared(id)?))).collect()
 }

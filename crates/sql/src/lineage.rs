@@ -24,8 +24,8 @@ struct Lineage<'p> {
 
 impl<'p> Lineage<'p> {
     fn follow(&mut self, relation: &'p Relation) {
-        if let Relation::Recursive(of) = relation {
-            self.starts.insert(of.number, &of.inputs[0].1);
+        if let Relation::Recursive(recursion) = relation {
+            self.starts.insert(recursion.number, &recursion.inputs[0].1);
         }
         for input in relation.inputs() {
             self.follow(input);
@@ -34,19 +34,22 @@ impl<'p> Lineage<'p> {
         let found: Vec<_> = match relation {
             Relation::Stored { table, columns } => {
                 let Table::Stored(table) = &self.plan.tables[*table] else { return };
-                let declared = |at: usize| table.columns.get(at).map(|of| (of.ty, of.declared));
+                let declared =
+                    |at: usize| table.columns.get(at).map(|column| (column.ty, column.declared));
                 columns.iter().filter_map(|(id, at)| Some((*id, declared(*at)?))).collect()
             }
             Relation::Project { columns, .. } => columns.iter().filter_map(computed).collect(),
             Relation::Aggregate { keys, aggregates, .. } => {
-                let lists = aggregates.iter().filter(|(_, of)| of.kind == AggregateKind::List);
-                let items = lists.filter_map(|(id, of)| {
-                    Some((*id, *self.plan.scalars.op(of.arg?).operands().first()?))
+                let lists = aggregates
+                    .iter()
+                    .filter(|(_, aggregate)| aggregate.kind == AggregateKind::List);
+                let items = lists.filter_map(|(id, aggregate)| {
+                    Some((*id, *self.plan.scalars.op(aggregate.arg?).operands().first()?))
                 });
                 keys.iter().copied().chain(items).filter_map(|pair| computed(&pair)).collect()
             }
             Relation::Union { columns, inputs } => self.united(columns, inputs),
-            Relation::Recursive(of) => self.united(&of.columns, &of.inputs),
+            Relation::Recursive(recursion) => self.united(&recursion.columns, &recursion.inputs),
             Relation::Previous { number, columns } => columns
                 .iter()
                 .filter_map(|(id, at)| {

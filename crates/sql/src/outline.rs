@@ -21,19 +21,20 @@ pub fn outline(script: &str, at: usize) -> String {
     let read = Tokenizer::new(&Metered::new(&[], Language::default()), start)
         .tokenize_with_location_into_buf(&mut tokens);
     let is_blank = |token: &Token| matches!(token, Token::Whitespace(_));
-    let statements = tokens.split(|of| of.token == Token::SemiColon);
-    let mut statements = statements.filter(|tokens| !tokens.iter().all(|of| is_blank(&of.token)));
+    let statements = tokens.split(|spanned| spanned.token == Token::SemiColon);
+    let mut statements =
+        statements.filter(|tokens| !tokens.iter().all(|spanned| is_blank(&spanned.token)));
     let mut text = String::new();
-    for of in statements.nth(at).unwrap_or_default() {
+    for spanned in statements.nth(at).unwrap_or_default() {
         let begin = text.len();
-        match &of.token {
+        match &spanned.token {
             token if is_blank(token) => {
                 text.extend((!text.is_empty() && !text.ends_with(' ')).then_some(' '))
             }
             // A text never fails to grow.
             token => _ = write!(text, "{token}"),
         }
-        let is_name = matches!(of.token, Token::Word(_) | Token::Placeholder(_));
+        let is_name = matches!(spanned.token, Token::Word(_) | Token::Placeholder(_));
         if !is_name && text[begin..].contains(|c: char| c.is_alphanumeric() || "'\"$".contains(c)) {
             text.replace_range(begin.., "?");
         }

@@ -40,11 +40,13 @@ pub(crate) fn join_literals(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithS
             _ => {}
         }
         split_name(&mut joined, &next.token);
-        if let Some(last) = joined.iter_mut().rfind(|of| !matches!(of.token, Token::Whitespace(_)))
+        if let Some(last) =
+            joined.iter_mut().rfind(|spanned| !matches!(spanned.token, Token::Whitespace(_)))
             && absorb(last, &next).map_err(wrong)?
         {
             last.span.end = span.end;
-            while joined.pop_if(|of| matches!(of.token, Token::Whitespace(_))).is_some() {}
+            while joined.pop_if(|spanned| matches!(spanned.token, Token::Whitespace(_))).is_some() {
+            }
         } else {
             joined.push(next);
         }
@@ -94,7 +96,7 @@ fn absorb(last: &mut TokenWithSpan, next: &TokenWithSpan) -> Result<bool, Compil
 fn without_last_blanks(tokens: &[TokenWithSpan]) -> usize {
     tokens
         .iter()
-        .rposition(|of| !matches!(of.token, Token::Whitespace(_)))
+        .rposition(|spanned| !matches!(spanned.token, Token::Whitespace(_)))
         .map_or(0, |last| last + 1)
 }
 
@@ -118,13 +120,17 @@ fn follows_value(before: &[TokenWithSpan]) -> bool {
 
 /// Makes `AS (` of `AS [NOT] MATERIALIZED (`. That hint changes no result.
 fn drop_hint(before: &mut Vec<TokenWithSpan>) {
-    let mut back =
-        before.iter().enumerate().rev().filter(|(_, of)| !matches!(of.token, Token::Whitespace(_)));
-    let is = |of: &TokenWithSpan, keyword| matches!(&of.token, Token::Word(word) if word.keyword == keyword);
-    if let Some((end, _)) = back.next().filter(|(_, of)| of.token == Token::LParen)
-        && back.next().is_some_and(|(_, of)| is(of, Keyword::MATERIALIZED))
-        && let Some((start, _)) =
-            back.find(|(_, of)| !is(of, Keyword::NOT)).filter(|(_, of)| is(of, Keyword::AS))
+    let mut back = before
+        .iter()
+        .enumerate()
+        .rev()
+        .filter(|(_, spanned)| !matches!(spanned.token, Token::Whitespace(_)));
+    let is = |spanned: &TokenWithSpan, keyword| matches!(&spanned.token, Token::Word(word) if word.keyword == keyword);
+    if let Some((end, _)) = back.next().filter(|(_, spanned)| spanned.token == Token::LParen)
+        && back.next().is_some_and(|(_, spanned)| is(spanned, Keyword::MATERIALIZED))
+        && let Some((start, _)) = back
+            .find(|(_, spanned)| !is(spanned, Keyword::NOT))
+            .filter(|(_, spanned)| is(spanned, Keyword::AS))
     {
         before.drain(start + 1..end);
     }
@@ -133,7 +139,7 @@ fn drop_hint(before: &mut Vec<TokenWithSpan>) {
 /// Makes `~` of `OPERATOR(pg_catalog.~`.
 fn take_qualified_operator(before: &mut Vec<TokenWithSpan>) -> bool {
     let is_operator = matches!(
-        before.last_chunk().map(|last| last.each_ref().map(|of| &of.token)),
+        before.last_chunk().map(|last| last.each_ref().map(|spanned| &spanned.token)),
         Some([Token::Word(word), Token::LParen, Token::Word(schema), Token::Period, _]) if word.keyword == Keyword::OPERATOR && schema.value == "pg_catalog"
     );
     if is_operator {

@@ -123,7 +123,7 @@ impl Assigned {
     /// # Errors
     /// A sentence that says what is expected.
     pub fn new(name: &str, value: Option<&str>) -> Result<Self, CompileError> {
-        let variable = VARIABLES.iter().find(|of| of.name.eq_ignore_ascii_case(name));
+        let variable = VARIABLES.iter().find(|variable| variable.name.eq_ignore_ascii_case(name));
         let Variable { name, default, check } = variable.ok_or_else(|| format!("the setting '{name}' is not supported; SHOW ALL lists statement_timeout and the others"))?;
         let value = value
             .map(|value| check.map_or_else(|| one_of(value, default), |check| check(value)))
@@ -155,7 +155,7 @@ impl Variables {
     /// Changes a value.
     pub fn set(&mut self, Assigned { name, value }: Assigned, lifetime: Lifetime) {
         let value = value.unwrap_or_else(|| self.lasting(name, Lifetime::Initial).to_owned());
-        self.0.retain(|(of, own), _| *of != name || *own > lifetime);
+        self.0.retain(|(other, own), _| *other != name || *own > lifetime);
         self.0.insert((name, lifetime), value);
     }
 
@@ -170,8 +170,10 @@ impl Variables {
             .range((name, least)..=(name, Lifetime::Initial))
             .next()
             .map(|(_, value)| &**value);
-        set.or_else(|| VARIABLES.iter().find(|of| of.name == name).map(|of| of.default))
-            .unwrap_or_default()
+        set.or_else(|| {
+            VARIABLES.iter().find(|variable| variable.name == name).map(|variable| variable.default)
+        })
+        .unwrap_or_default()
     }
 
     /// The value of a variable.
@@ -182,7 +184,7 @@ impl Variables {
 
     /// All names and values.
     pub fn all(&self) -> impl Iterator<Item = (&'static str, &str)> {
-        VARIABLES.iter().map(|of| (of.name, self.get(of.name)))
+        VARIABLES.iter().map(|variable| (variable.name, self.get(variable.name)))
     }
 
     /// The limit of a statement, if there is one.

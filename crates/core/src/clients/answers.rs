@@ -140,7 +140,7 @@ impl Answers {
     pub(crate) fn submitted(&self) -> impl Iterator<Item = JobId> {
         self.clients
             .iter()
-            .filter(|(_, of)| of.entries.contains_key(&JobEntry::SPEC))
+            .filter(|(_, clients)| clients.entries.contains_key(&JobEntry::SPEC))
             .map(|(job, _)| *job)
     }
 

@@ -37,12 +37,12 @@ impl Bulk {
         unmapped: impl Iterator<Item = &'s Source>,
     ) -> Vec<MappedBatch> {
         let entries = || self.waiting.iter().map(|(entry, ..)| entry);
-        let is_large = |of: &Source| facts.config.memory.is_large_batch(of.bytes as usize);
+        let is_large = |source: &Source| facts.config.memory.is_large_batch(source.bytes as usize);
         let is_due = !(1..MOST_ENTRIES).contains(&self.waiting.len())
             || entries().any(|entry| !is_large(&entry.head.source))
             || entries().map(|entry| entry.data.len()).sum::<usize>() >= MOST_BYTES
             || facts.now >= self.since + LONGEST
-            || unmapped.filter(|of| is_large(of)).nth(self.waiting.len()).is_none();
+            || unmapped.filter(|source| is_large(source)).nth(self.waiting.len()).is_none();
         if is_due { std::mem::take(&mut self.waiting) } else { Vec::new() }
     }
 }

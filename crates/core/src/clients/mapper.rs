@@ -166,7 +166,9 @@ impl Mapper {
         let is_ready = match &admission {
             Admission::Running => state.runs(facts, out, job, tail, (Rules::V1, &[])),
             Admission::RunningUnder(rules) => state.runs(facts, out, job, tail, (*rules, &[])),
-            Admission::Stream(of) => state.runs(facts, out, job, tail, (of.rules, &of.sets)),
+            Admission::Stream(stream) => {
+                state.runs(facts, out, job, tail, (stream.rules, &stream.sets))
+            }
             Admission::Unknown | Admission::Ended(_) | Admission::Queued { .. } => true,
         };
         if !is_ready {
@@ -350,7 +352,10 @@ impl Known {
         }
         for (set, files) in told {
             let btree_map::Entry::Vacant(place) = self.schemas.entry(set) else { continue };
-            let rules = of_sets.iter().find(|(of, _)| *of == set).map_or(Rules::V1, |of| of.1);
+            let rules = of_sets
+                .iter()
+                .find(|(number, _)| *number == set)
+                .map_or(Rules::V1, |known| known.1);
             match facts.plans.schemas(out, job, stream, files, rules, Budget::ACCEPTED) {
                 Ok(compiled) => drop(place.insert(compiled)),
                 Err(NotReady::Planning) => has_all = false,
@@ -419,17 +424,17 @@ fn map_events(
     (header, payload): (BatchHeader, Bytes),
 ) {
     let plan = &known.plan;
-    let (Some(stream), Some(of)) = (&plan.stream, &header.stream) else {
+    let (Some(stream), Some(head)) = (&plan.stream, &header.stream) else {
         let message = "only a stream takes events, and it takes nothing else".to_owned();
         return refuse(out, ticket, &header, message);
     };
-    let Some(schemas) = known.schemas.get(&of.schema_set) else { return };
-    let ahead_ms = of.sent_at_ms.saturating_sub_unsigned(facts.wall_ms);
+    let Some(schemas) = known.schemas.get(&head.schema_set) else { return };
+    let ahead_ms = head.sent_at_ms.saturating_sub_unsigned(facts.wall_ms);
     let wrong = if header.number >= limits::NUMBERS {
         Some(format!("a publisher has at most {} batches", limits::NUMBERS))
     } else if payload.len() > limits::EVENTS_BATCH_BYTES {
         Some(format!("a batch of events has at most {} bytes", limits::EVENTS_BATCH_BYTES))
-    } else if of.publisher.is_empty() || of.publisher.len() > limits::NAME_BYTES {
+    } else if head.publisher.is_empty() || head.publisher.len() > limits::NAME_BYTES {
         Some(format!("the name of a publisher has 1 to {} bytes", limits::NAME_BYTES))
     } else if ahead_ms > stream.skew_ms() {
         Some(format!(
@@ -443,28 +448,28 @@ fn map_events(
     if let Some(message) = wrong {
         return refuse(out, ticket, &header, message);
     }
-    if facts.ledger.is_over(plan.spec.job, of.edge()) {
+    if facts.ledger.is_over(plan.spec.job, head.edge()) {
         let error = ClientError::new(ErrorKind::Ended, SEALED);
         return out.answer_batch(ticket, &header, BatchOutcome::Refused(error));
     }
-    if facts.is_closed(plan.spec.job, of.edge()) {
+    if facts.is_closed(plan.spec.job, head.edge()) {
         // The coordinator may not know of the promise, because another coordinator asked for it.
         let job = plan.spec.job;
-        let ask = PeerMessage::Freeze { job, edge: of.edge(), from: 0, round: 0 };
+        let ask = PeerMessage::Freeze { job, edge: head.edge(), from: 0, round: 0 };
         out.send(facts.coordinator(job), ask);
         let error = ClientError::new(ErrorKind::Ended, SEALED);
         return out.answer_batch(ticket, &header, BatchOutcome::Refused(error));
     }
     // The last batch of a publisher passes, so that the stream can end. So does a correction, since a DELETE makes room.
-    let passes = payload.is_empty() || of.edge().is_correction();
+    let passes = payload.is_empty() || head.edge().is_correction();
     if let Some(reason) = known.held.clone().filter(|_| !passes) {
         return out.answer_batch(ticket, &header, BatchOutcome::Retry { reason });
     }
-    let mapping = mapping(plan, of.edge(), ticket, (&header, &payload));
+    let mapping = mapping(plan, head.edge(), ticket, (&header, &payload));
     let (slots, schemas) = (usize::from(plan.spec.slots), Arc::clone(schemas));
     let plan = Arc::clone(stream);
     let task =
-        Task::MapEvents { key: mapping.key, plan, slots, schemas, header: of.clone(), payload };
+        Task::MapEvents { key: mapping.key, plan, slots, schemas, header: head.clone(), payload };
     out.run(task, Purpose::Map(mapping));
 }
 

@@ -205,7 +205,9 @@ mod tests {
     #[test]
     fn a_mark_is_announced_once_it_is_on_disk_and_an_idle_node_writes_none() {
         let (mut facts, mut disk_statuses) = (facts_of(&["a", "b"]), DiskStatuses::default());
-        let due = |of: &mut DiskStatuses, facts: &Facts| Some(of.due(facts, node("b"), 0)?.marks);
+        let due = |statuses: &mut DiskStatuses, facts: &Facts| {
+            Some(statuses.due(facts, node("b"), 0)?.marks)
+        };
         assert!(disk_statuses.tick(&facts));
         assert_eq!(due(&mut disk_statuses, &facts), Some(Vec::new()));
         disk_statuses.saved();

@@ -277,10 +277,10 @@ mod tests {
     #[test]
     fn of_the_jobs_that_are_done_the_last_one_is_kept() {
         let (live, mut placements) = (members(5), Placements::default());
-        let mut of = |job| placements.of(JobId(job), 0, 3, &live, &Zones::new());
-        let first = of(1);
-        assert!(Arc::ptr_eq(&first, &of(1)));
-        assert!(!Arc::ptr_eq(&first, &of(2)));
+        let mut place = |job| placements.of(JobId(job), 0, 3, &live, &Zones::new());
+        let first = place(1);
+        assert!(Arc::ptr_eq(&first, &place(1)));
+        assert!(!Arc::ptr_eq(&first, &place(2)));
         assert_eq!(Arc::strong_count(&first), 1, "the first one is dropped");
     }
 

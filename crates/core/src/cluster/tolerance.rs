@@ -30,8 +30,10 @@ fn margin(facts: &Facts, left: impl Fn(NodeId) -> bool) -> Option<usize> {
     let working = Vec::from_iter(facts.roster.known().filter(|node| works(*node)));
     let owners = Vec::from_iter(facts.members.live.iter().copied().filter(|node| left(*node)));
     let reads = min_copies.checked_sub(1 + facts.silent_domains(&facts.map, works));
-    let writes =
-        facts.map.topologies().map(|of| of.domains(&owners, min_copies).checked_sub(min_copies));
+    let writes = facts
+        .map
+        .topologies()
+        .map(|topology| topology.domains(&owners, min_copies).checked_sub(min_copies));
     let majority = working.len().checked_sub(facts.expected_members() / 2 + 1);
     writes.chain(facts.catalog.spare_voters(&working)).chain([reads, majority]).min()?
 }

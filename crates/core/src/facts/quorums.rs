@@ -75,7 +75,9 @@ impl Facts {
     /// an entry among themselves.
     pub(crate) fn silent_domains(&self, map: &MemberMap, heard: impl Fn(NodeId) -> bool) -> usize {
         let silent = Vec::from_iter(self.roster.all().filter(|node| !heard(*node)));
-        let domains = map.topologies().map(|of| of.domains(&silent, self.config.min_copies.into()));
+        let domains = map
+            .topologies()
+            .map(|topology| topology.domains(&silent, self.config.min_copies.into()));
         domains.max().unwrap_or_default() + self.never_seen()
     }
 
@@ -87,8 +89,8 @@ impl Facts {
     pub fn are_quorum(&self, map: &MemberMap, heard: impl Fn(NodeId) -> bool) -> bool {
         let counts = |node| heard(node) && self.vouches(node);
         self.silent_domains(map, counts) < self.config.min_copies.into()
-            && map.topologies().all(|of| {
-                let members = || self.roster.all().filter(|node| !of.out.contains(node));
+            && map.topologies().all(|topology| {
+                let members = || self.roster.all().filter(|node| !topology.out.contains(node));
                 2 * members().filter(|node| counts(*node)).count()
                     > members().count() + self.never_seen()
             })

@@ -164,19 +164,19 @@ mod tests {
             };
             std::iter::from_fn(|| out.next()).filter_map(question).collect::<Vec<_>>()
         };
-        let of = |name: &str| (name.parse().unwrap(), vec![JobId(7)]);
-        assert_eq!(asked(&mut completion, &facts, &mut out), [of("b"), of("c")]);
+        let to = |name: &str| (name.parse().unwrap(), vec![JobId(7)]);
+        assert_eq!(asked(&mut completion, &facts, &mut out), [to("b"), to("c")]);
         let all = facts.members.clone();
         let mut without = all.clone();
         without.reachable.retain(|node| node.as_str() != "c");
         facts.set_members(without);
         assert_eq!(asked(&mut completion, &facts, &mut out), []);
         facts.set_members(all);
-        assert_eq!(asked(&mut completion, &facts, &mut out), [of("c")]);
+        assert_eq!(asked(&mut completion, &facts, &mut out), [to("c")]);
         // This node was there all the time, but not for `b`.
         completion.meets(node("b"));
-        assert_eq!(asked(&mut completion, &facts, &mut out), [of("b")]);
+        assert_eq!(asked(&mut completion, &facts, &mut out), [to("b")]);
         completion.receives(JobId(7));
-        assert_eq!(asked(&mut completion, &facts, &mut out), [of("b"), of("c")]);
+        assert_eq!(asked(&mut completion, &facts, &mut out), [to("b"), to("c")]);
     }
 }

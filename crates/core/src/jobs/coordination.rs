@@ -124,7 +124,7 @@ impl Coordination {
 
     /// What the stages of a job have done; nothing unless this node has computed the job lately.
     pub(crate) fn profile(&self, job: JobId) -> Vec<StageProfile> {
-        let profile = self.profiles.iter().find(|(of, _)| *of == job);
+        let profile = self.profiles.iter().find(|(other, _)| *other == job);
         profile.map(|(_, stages)| stages.clone()).unwrap_or_default()
     }
 

@@ -108,7 +108,7 @@ impl BoundPlan {
     /// The name of the stored table that has this load, or of the stream that is this job.
     pub(crate) fn table_of(&self, load: JobId) -> &str {
         let mut tables = self.plan.stored().iter();
-        let table = tables.find(|table| table.loads.iter().any(|of| of.job == load));
+        let table = tables.find(|table| table.loads.iter().any(|part| part.job == load));
         let stream = self.plan.streams().iter().find(|stream| stream.job == load);
         table.map(|table| &*table.name).or(stream.map(|stream| &*stream.name)).unwrap_or_default()
     }

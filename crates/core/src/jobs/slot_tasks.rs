@@ -164,7 +164,7 @@ impl SlotWork {
     /// The entries of this job that have to be fetched.
     fn gaps_of(&self, facts: &Facts, job: JobId) -> Vec<EdgeCoverage> {
         match self.lack(facts) {
-            Some(Lack::Gaps(of, gaps)) if of == job => gaps,
+            Some(Lack::Gaps(lacking, gaps)) if lacking == job => gaps,
             _ => Vec::new(),
         }
     }
@@ -316,15 +316,22 @@ impl SlotTasks {
     }
 
     /// Gives up some work, and tells its coordinator which entries of this job are missing.
-    fn give_back(&mut self, out: &mut Outbox, key: WorkKey, of: JobId, gaps: Vec<EdgeCoverage>) {
+    fn give_back(
+        &mut self,
+        out: &mut Outbox,
+        key: WorkKey,
+        awaited: JobId,
+        gaps: Vec<EdgeCoverage>,
+    ) {
         let Some(SlotWork { job, .. }) = self.all.remove(&key) else { return };
         let (to, attempt) = key;
-        if of == job {
+        if awaited == job {
             let missing = peer::first_page(gaps);
             return out.send(to, PeerMessage::Incomplete { job, attempt, missing });
         }
         let slots = gaps.iter().fold(SlotSet::EMPTY, |all, gap| all.or(gap.slots));
-        let lacking = StageMessage::Lacking { attempt, load: of, slots, batches: numbers(&gaps) };
+        let lacking =
+            StageMessage::Lacking { attempt, load: awaited, slots, batches: numbers(&gaps) };
         out.send(to, PeerMessage::Stage(job, lacking));
     }
 
@@ -567,8 +574,10 @@ pub(crate) fn wanted_of(
     let fold = |fold| (Kind::Fold(fold), Vec::new());
     let read = match work {
         Work::Stage(stage) => {
-            let with_spec = frame::from_postcard::<(_, _)>(tail).map(|(of, lent)| (of, Some(lent)));
-            let read = with_spec.or_else(|_| frame::from_postcard(tail).map(|of| (of, None)));
+            let with_spec = frame::from_postcard::<(_, _)>(tail)
+                .map(|(producers, lent)| (producers, Some(lent)));
+            let read = with_spec
+                .or_else(|_| frame::from_postcard(tail).map(|producers| (producers, None)));
             read.map(|(producers, lent)| {
                 let request = StageRequest { stage, ends: ends.to_vec(), producers, lent };
                 (Kind::Stage(Box::new(request)), Vec::new())

@@ -44,8 +44,9 @@ impl Core {
     }
 
     /// The same for many jobs that are done.
-    pub(super) fn on_have_done(&mut self, from: NodeId, of: (u64, LogId), others: Vec<JobId>) {
-        for (job, slots) in self.handoff.on_have_done(&self.facts, &mut self.out, from, of, others)
+    pub(super) fn on_have_done(&mut self, from: NodeId, answer: (u64, LogId), others: Vec<JobId>) {
+        for (job, slots) in
+            self.handoff.on_have_done(&self.facts, &mut self.out, from, answer, others)
         {
             self.release(job, slots);
         }

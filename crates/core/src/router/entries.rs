@@ -32,7 +32,7 @@ impl Core {
 
     fn release_mapped(&mut self) {
         let unmapped = self.tasks.values().filter_map(|purpose| match purpose {
-            Purpose::Map(of) => Some(&of.source),
+            Purpose::Map(mapping) => Some(&mapping.source),
             _ => None,
         });
         for (entry, ticket, rejected) in self.bulk.release(&self.facts, unmapped) {
@@ -178,8 +178,8 @@ impl Core {
             if from != self.facts.config.node && self.notices(from, key.job).forgotten() {
                 continue;
             }
-            let (node, of) = ((from, log), (key, slots));
-            let done = self.replicator.stored(&self.facts, &mut self.out, node, of);
+            let (node, copy) = ((from, log), (key, slots));
+            let done = self.replicator.stored(&self.facts, &mut self.out, node, copy);
             let Some((entry, own)) = done else { continue };
             if key.edge.is_publisher() {
                 let of_job = committed.entry(key.job).or_default();

@@ -223,7 +223,9 @@ impl Core {
     fn forget(&mut self, job: JobId, proof: Forgotten) {
         let reason = proof.reason;
         self.facts.ledger.forget(job, proof);
-        [&mut self.state_transfers, &mut self.map_transfers].into_iter().for_each(|of| of.add(job));
+        [&mut self.state_transfers, &mut self.map_transfers]
+            .into_iter()
+            .for_each(|transfers| transfers.add(job));
         let agreed = self.facts.jobs.forget(job);
         self.coordination.forget(job);
         self.tell_streams(Event::Forgotten(job));

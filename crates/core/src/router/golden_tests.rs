@@ -70,7 +70,10 @@ fn state_files_have_their_released_bytes() {
         matches!(file, StateFile::Tombstones(_) | StateFile::Catalog | StateFile::CatalogCopy)
     };
     for file in StateFile::all().filter(|file| !is_covered(file)) {
-        assert!(files.iter().any(|(of, _)| *of == file), "add a sample of {file:?} to this test");
+        assert!(
+            files.iter().any(|(other, _)| *other == file),
+            "add a sample of {file:?} to this test"
+        );
     }
     let parts = StateFile::all().filter(|file| matches!(file, StateFile::Tombstones(_)));
     golden.text("parts of the tombstones", parts.count());
@@ -113,7 +116,7 @@ fn saved(mut core: Core, file: StateFile) -> Option<Bytes> {
     core.state_files.save(file, None);
     core.flush_state();
     std::iter::from_fn(|| core.out.next()).find_map(|out| match out {
-        Out::Effect(Effect::Save { file: of, bytes, .. }) if of == file => Some(bytes),
+        Out::Effect(Effect::Save { file: other, bytes, .. }) if other == file => Some(bytes),
         _ => None,
     })
 }

@@ -159,9 +159,9 @@ impl Core {
             self.coordination.open(self.facts.now, job);
         }
         for (origin, asked) in requests {
-            let (facts, out, of) = (&self.facts, &mut self.out, (origin, job));
+            let (facts, out, asker) = (&self.facts, &mut self.out, (origin, job));
             let progress = |job| self.coordination.progress(facts, job);
-            let next = self.answers.on_job_request(facts, out, &progress, of, asked, true);
+            let next = self.answers.on_job_request(facts, out, &progress, asker, asked, true);
             self.lead_answers(next);
         }
     }

@@ -14,7 +14,9 @@ use crate::tables::waiting::Waiter;
 
 impl Core {
     pub(super) fn tick_map(&mut self) {
-        if let Some(state) = self.facts.catalog.state().filter(|of| *of.map() > self.facts.map) {
+        if let Some(state) =
+            self.facts.catalog.state().filter(|state| *state.map() > self.facts.map)
+        {
             self.on_map(&state.map().clone());
         }
         self.go_on_spreading();

@@ -182,7 +182,7 @@ impl Bench {
     /// An owner answers the newest offer it was made: this is in its log.
     fn has(&mut self, owner: &str, seq: u64, job: JobId, log: u128, held: Vec<EdgeCoverage>) {
         let rounds = self.sent_to(owner, |message| match message {
-            PeerMessage::Offer { job: of, round, .. } if *of == job => Some(*round),
+            PeerMessage::Offer { job: offered, round, .. } if *offered == job => Some(*round),
             _ => None,
         });
         let round = *rounds.last().expect("it was offered something");

@@ -301,13 +301,13 @@ impl Handoff {
     fn offer_unanswered_again(&mut self, now: Duration) {
         self.done.give_up(now.saturating_sub(ANSWER_PATIENCE * (1 << PATIENCE_DOUBLINGS)));
         let Handoff { confirmed, open, dirty, .. } = self;
-        open.retain(|of, open| {
-            let late = confirmed.get(of).map_or(0, |confirmed| confirmed.late);
+        open.retain(|key, open| {
+            let late = confirmed.get(key).map_or(0, |confirmed| confirmed.late);
             let patience = ANSWER_PATIENCE * (1 << late.min(PATIENCE_DOUBLINGS));
             let over = now >= open.since + patience;
             if over {
-                confirmed.entry(*of).or_default().late += 1;
-                dirty.insert(of.1);
+                confirmed.entry(*key).or_default().late += 1;
+                dirty.insert(key.1);
             }
             !over
         });
@@ -374,11 +374,11 @@ impl Handoff {
         let others: BTreeSet<_> = others.into_iter().collect();
         let mut released = Vec::new();
         for (job, hash) in self.done.answered(round) {
-            let of = (job, from);
-            if self.open.get(&of).is_none_or(|open| open.round != round) {
+            let key = (job, from);
+            if self.open.get(&key).is_none_or(|open| open.round != round) {
                 continue;
             }
-            self.open.remove(&of);
+            self.open.remove(&key);
             let Some(held) = facts.ledger.job(job) else { continue };
             if others.contains(&job) {
                 self.done.differs(job, from);
@@ -391,7 +391,7 @@ impl Handoff {
                 continue;
             }
             let held = held.coverage(SlotSet::META, false);
-            self.confirmed.insert(of, Confirmed { round, held, whole: SlotSet::META, late: 0 });
+            self.confirmed.insert(key, Confirmed { round, held, whole: SlotSet::META, late: 0 });
             let slots = self.released(facts, job);
             self.settle(facts, job);
             if !slots.is_empty() {
@@ -476,19 +476,19 @@ impl Handoff {
         if facts.peers.log_of(from) != Some(log) {
             return None;
         }
-        let of = (job, from);
-        if let Some(open) = self.open.get_mut(&of).filter(|open| open.round == round) {
+        let key = (job, from);
+        if let Some(open) = self.open.get_mut(&key).filter(|open| open.round == round) {
             add_page(&mut open.held, held);
             open.pages -= usize::from(done);
             if open.pages > 0 {
                 return None;
             }
-            let OpenOffer { held, offered, .. } = self.open.remove(&of)?;
+            let OpenOffer { held, offered, .. } = self.open.remove(&key)?;
             let whole = whole_slots(&held, &offered);
-            self.confirmed.insert(of, Confirmed { round, held, whole, late: 0 });
+            self.confirmed.insert(key, Confirmed { round, held, whole, late: 0 });
         } else {
             // An answer to an earlier offer is out of date.
-            let confirmed = self.confirmed.get_mut(&of).filter(|known| known.round == round)?;
+            let confirmed = self.confirmed.get_mut(&key).filter(|known| known.round == round)?;
             add_page(&mut confirmed.held, held);
         }
         if let Some(mine) = facts.ledger.job(job) {

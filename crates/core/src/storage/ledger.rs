@@ -217,7 +217,7 @@ impl Ledger {
 
     /// Whether an entry with this id is on its way into the log.
     pub(crate) fn is_appending(&self, job: JobId) -> bool {
-        self.pending.values().any(|of| of.key.job == job)
+        self.pending.values().any(|append| append.key.job == job)
     }
 
     /// Drops a written part or a kept result, unless it [`Self::is_appending`]. It needs no tombstone, because each node

@@ -426,8 +426,8 @@ mod tests {
 
         /// A node has it; returns whether it is durable now.
         fn stored(&mut self, name: &str) -> bool {
-            let (of, slots) = ((node(name), LogId(1)), (self.key, SlotSet::first(1)));
-            self.replicator.stored(&self.facts, &mut self.out, of, slots).is_some()
+            let (holder, slots) = ((node(name), LogId(1)), (self.key, SlotSet::first(1)));
+            self.replicator.stored(&self.facts, &mut self.out, holder, slots).is_some()
         }
 
         /// The nodes that received the entry, and the client's answers, since the last call.

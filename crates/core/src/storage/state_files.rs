@@ -82,7 +82,7 @@ impl StateFiles {
             self.next.entry(file).or_default().push(then);
             return None;
         }
-        match self.under_way.values_mut().rfind(|(of, _)| *of == file) {
+        match self.under_way.values_mut().rfind(|(other, _)| *other == file) {
             Some((_, thens)) => thens.push(then),
             None => return Some(then),
         }
@@ -92,7 +92,7 @@ impl StateFiles {
     /// Passes the changed files to the shell.
     pub(crate) fn flush(&mut self, out: &mut Outbox, bytes: impl Fn(StateFile) -> Bytes) {
         for file in std::mem::take(&mut self.dirty) {
-            if file.is_large() && self.under_way.values().any(|(of, _)| *of == file) {
+            if file.is_large() && self.under_way.values().any(|(other, _)| *other == file) {
                 self.dirty.insert(file);
                 continue;
             }
@@ -110,8 +110,8 @@ impl StateFiles {
         let Some((file, _)) = self.under_way.get(&ticket) else { return Vec::new() };
         let file = *file;
         let mut done = Vec::new();
-        self.under_way.retain(|of, (other, thens)| {
-            let over = *other == file && *of <= ticket;
+        self.under_way.retain(|earlier, (other, thens)| {
+            let over = *other == file && *earlier <= ticket;
             if over {
                 done.append(thens);
             }

@@ -107,7 +107,7 @@ impl Transfers {
         match output {
             TaskOutput::Entries(entries) => open.send(out, entries, room),
             // The damaged ones are known now. The others are read again.
-            TaskOutput::Unreadable(_) => asked.iter().for_each(|of| open.put_back(*of)),
+            TaskOutput::Unreadable(_) => asked.iter().for_each(|located| open.put_back(*located)),
             other => tracing::error!(?other, "reading entries gave something else"),
         }
         self.waiting.entry(fetch.from).or_default().push_back(open);
@@ -139,8 +139,8 @@ impl Open {
                 }
                 self.bytes += if is_new { len } else { 0 };
                 let key = EntryKey { job, edge: part.edge, number };
-                let (_, of) = found.entry(record).or_insert((key, SlotSet::EMPTY));
-                *of = of.or(slots);
+                let (_, all) = found.entry(record).or_insert((key, SlotSet::EMPTY));
+                *all = all.or(slots);
             }
             let Some(number) = stopped_at else {
                 self.wanted.pop_front();

@@ -59,15 +59,16 @@ pub(crate) fn serve(
     caller: &Caller,
     wanted: Vec<Wanted>,
 ) {
-    let first = wanted.first().and_then(|of| Some((of.part, of.first()?.0)));
-    let located =
-        wanted.iter().enumerate().filter(|(_, of)| of.part.is_part()).flat_map(|(at, of)| {
-            let numbers = [(Edge::table(0), of.numbers.clone())];
+    let first = wanted.first().and_then(|blocks| Some((blocks.part, blocks.first()?.0)));
+    let located = wanted.iter().enumerate().filter(|(_, blocks)| blocks.part.is_part()).flat_map(
+        |(at, blocks)| {
+            let numbers = [(Edge::table(0), blocks.numbers.clone())];
             facts
-                .located(of.part, numbers.iter(), SlotSet::first(SLOTS))
+                .located(blocks.part, numbers.iter(), SlotSet::first(SLOTS))
                 .into_iter()
                 .map(move |located| (at, located))
-        });
+        },
+    );
     let blocks = Vec::from_iter(located.take(BLOCKS));
     if blocks.first().map(|(_, (key, ..))| (key.job, key.number)) != first {
         return on_read(out, origin, TaskOutput::Unreadable(Vec::new()));

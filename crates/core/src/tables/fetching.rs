@@ -120,7 +120,7 @@ impl Fetching {
 fn first_of(request: &ClientRequest) -> Option<(EntryKey, Slot)> {
     let (job, edge, (number, slot)) = match request {
         ClientRequest::Blocks(BlockRequest::Read(wanted)) => {
-            let first = wanted.first().filter(|of| of.part.is_part())?;
+            let first = wanted.first().filter(|blocks| blocks.part.is_part())?;
             (first.part, Edge::table(0), first.first()?)
         }
         ClientRequest::Entries(EntryRequest::Read { job, extent, .. }) => {

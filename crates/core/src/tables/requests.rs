@@ -71,8 +71,8 @@ pub(crate) fn refusal(state: &State, change: &Change) -> Option<ClientError> {
         // The request may be a repetition. Only a coordinator whose log has that view can tell.
         (Conflict::Exists(_), Change::Reserve { name, .. })
             if name.id.view.is_some()
-                && state.names_of(name.id.stream).any(|of| {
-                    of.id.view.is_some() && of.state.has_data() && of.is_namesake(name)
+                && state.names_of(name.id.stream).any(|other| {
+                    other.id.view.is_some() && other.state.has_data() && other.is_namesake(name)
                 }) =>
         {
             let why = format!(

@@ -142,8 +142,9 @@ pub(crate) fn of_done(facts: &Facts, load: JobId) -> Option<Duty> {
 
 fn of_streams(facts: &Facts, state: &State) -> impl Iterator<Item = (JobId, Duty)> {
     let logged = facts.jobs.iter().filter(|(_, log)| log.is_stream());
-    let streams =
-        BTreeSet::from_iter(logged.map(|(job, _)| job).chain(state.names().map(|of| of.id.stream)));
+    let streams = BTreeSet::from_iter(
+        logged.map(|(job, _)| job).chain(state.names().map(|name| name.id.stream)),
+    );
     let own = streams.into_iter().filter(|job| facts.is_coordinator(*job));
     own.filter_map(|job| Some((job, of_stream(facts, job)?))).take(AT_ONCE)
 }

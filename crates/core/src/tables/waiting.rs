@@ -53,7 +53,7 @@ impl Waiters {
 
     /// Whether a change of this load is under way for its upkeep.
     pub(crate) fn keeps_up(&self, load: JobId) -> bool {
-        self.0.values().any(|(waiter, _)| matches!(waiter, Waiter::Upkeep(of) if *of == load))
+        self.0.values().any(|(waiter, _)| matches!(waiter, Waiter::Upkeep(other) if *other == load))
     }
 
     /// Answers the clients that have waited in vain. Returns the tickets that are given up.

@@ -51,7 +51,7 @@ impl FormulaGuard {
     pub fn of_output(plan: &Plan, output: &str) -> Option<Self> {
         let columns = plan.columns_of(output);
         (!columns.is_empty())
-            .then(|| Self::new(columns.iter().map(|(_, of)| of.ty == Type::Text).collect()))
+            .then(|| Self::new(columns.iter().map(|(_, column)| column.ty == Type::Text).collect()))
     }
 
     /// How many cells got an apostrophe so far.
@@ -110,7 +110,8 @@ impl FormulaGuard {
 fn is_harmless(lines: &[u8]) -> bool {
     // Without a branch, the compiler compares many bytes at once.
     let is_risky = |(before, byte): (&u8, &u8)| {
-        let any = |byte: u8, of: &[u8]| of.iter().fold(false, |any, other| any | (byte == *other));
+        let any =
+            |byte: u8, bytes: &[u8]| bytes.iter().fold(false, |any, other| any | (byte == *other));
         (any(*before, b",\n") & any(*byte, b"=+-@\t\r \xef")) | (*byte == b'"')
     };
     !lines.iter().zip(lines.iter().skip(1)).fold(false, |any, pair| any | is_risky(pair))

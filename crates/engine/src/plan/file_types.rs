@@ -29,8 +29,9 @@ pub(super) fn settle(catalog: &Catalog, plan: &impl Fn(&Catalog) -> Outcome) -> 
     }
     let (mut planned, mut named) = outcome?;
     let retyped = std::mem::take(&mut planned.0.found.retyped).into_iter();
-    let (mut kept, free): (Vec<_>, Vec<_>) =
-        retyped.filter(|of| can_retype(&catalog.files[&of.pattern], of)).partition(|of| of.is_used);
+    let (mut kept, free): (Vec<_>, Vec<_>) = retyped
+        .filter(|column| can_retype(&catalog.files[&column.pattern], column))
+        .partition(|column| column.is_used);
     let (times, mut settled) = (std::mem::take(&mut planned.0.found.times), Cow::Borrowed(catalog));
     if !free.is_empty() {
         let retyped = with_types(catalog, &free);
@@ -40,7 +41,7 @@ pub(super) fn settle(catalog: &Catalog, plan: &impl Fn(&Catalog) -> Outcome) -> 
         }
     }
     let (mut planned, named) = with_stream_times((planned, named), &settled, &times, plan);
-    planned.0.warnings.extend(kept.iter().map(|of| warning(catalog, of)));
+    planned.0.warnings.extend(kept.iter().map(|column| warning(catalog, column)));
     Ok((planned, named))
 }
 
@@ -89,10 +90,10 @@ fn warning(catalog: &Catalog, Retyped { pattern, column, loss, .. }: &Retyped) -
 }
 
 /// Parquet has no characters, and a cast reads only the times of ISO 8601.
-fn can_retype(files: &FileTable, of: &Retyped) -> bool {
-    let has = |key| files.columns[of.column].1.get(key).is_some();
+fn can_retype(files: &FileTable, retyped: &Retyped) -> bool {
+    let has = |key| files.columns[retyped.column].1.get(key).is_some();
     !has_format(files, Format::Parquet)
-        && !(of.loss == Loss::Offsets && (has("format") || has("zone")))
+        && !(retyped.loss == Loss::Offsets && (has("format") || has("zone")))
 }
 
 /// The catalog for a query that calculates with the text cells of a workbook. It converts only the columns that the
@@ -134,7 +135,7 @@ fn with_irregular_texts(catalog: &Catalog) -> Option<Catalog> {
             loss: Loss::Characters,
             is_used: false,
         };
-        texts.extend(columns.map(as_text).filter(|of| can_retype(files, of)));
+        texts.extend(columns.map(as_text).filter(|text| can_retype(files, text)));
     }
     (!texts.is_empty()).then(|| with_types(catalog, &texts))
 }
@@ -150,7 +151,7 @@ fn needs_all_rows(files: &FileTable, outcome: &Outcome) -> bool {
                 .flat_map(|table| &table.columns);
             let found = &compiled.found;
             (may_have_more && (found.has_wildcard || found.has_open_name))
-                || found.retyped.iter().any(|of| of.loss == Loss::Offsets)
+                || found.retyped.iter().any(|column| column.loss == Loss::Offsets)
                 || needed.any(|column| column.is_guessed && column.ty.ty == Type::Text)
         }
         Err(Unprepared::Wrong(error)) => match error.code {

@@ -140,7 +140,7 @@ impl Uploads {
             Shape::Stored(_) => Shape::Stored(keys),
             Shape::Groups { aggregates, .. } => Shape::Groups {
                 keys,
-                aggregates: aggregates.iter().map(|of| of.over(&mut value)).collect(),
+                aggregates: aggregates.iter().map(|aggregate| aggregate.over(&mut value)).collect(),
             },
         };
         let same =

@@ -168,7 +168,7 @@ impl<'a> QueryParser<'a> {
             (nodes, columns) = self.named(table, &named)?;
         } else {
             let mentioned = mentioned_names(query, &|name| {
-                self.tables[first].columns.iter().any(|of| of.name == name)
+                self.tables[first].columns.iter().any(|column| column.name == name)
             })?;
             let own = &self.tables[table].columns;
             for column in &self.tables[first].columns {

@@ -64,9 +64,10 @@ impl<'a> QueryParser<'a> {
         let mut columns = columns.clone();
         if let Shape::Groups { keys, aggregates } = &self.pipelines[pipeline].shape {
             for ((_, column), place) in columns.iter_mut().zip(places) {
-                let of = place.checked_sub(keys.len()).map(|at| aggregates[at].kind.rule().state);
+                let state =
+                    place.checked_sub(keys.len()).map(|at| aggregates[at].kind.rule().state);
                 // A sum of whole numbers can have more than 64 bits.
-                if of == Some(State::Sum) && column.ty == Type::Int {
+                if state == Some(State::Sum) && column.ty == Type::Int {
                     column.ty = Type::Decimal(0);
                 }
             }

@@ -56,7 +56,7 @@ pub(crate) fn write(
     let text = Text { sql: catalog.language as u32, name: name.to_owned(), work, catalog: named };
     let text = serde_json::to_string(&text).map_err(|error| wrong(error.to_string()))?;
     // No node reads a plan with the objects of the catalog: its session computes it.
-    let stays_here = catalog.context.as_ref().is_some_and(|of| of.objects.is_some());
+    let stays_here = catalog.context.as_ref().is_some_and(|context| context.objects.is_some());
     if text.len() > TEXT_BYTES && !stays_here {
         return Err(wrong(format!(
             "the queries and their tables take more than {TEXT_BYTES} bytes: run fewer at once"
@@ -155,8 +155,8 @@ fn load(logical: &mut Logical, uploads: &mut Uploads) -> Result<(), Unprepared> 
     let [place, from, to, least, most] =
         ["column", "from", "to", "least", "most"].map(|name| scalars.declare(name, Type::Int));
     let aggregates = [(least, AggregateKind::Min, from), (most, AggregateKind::Max, to)].map(
-        |(id, kind, of)| {
-            let node = scalars.read(of);
+        |(id, kind, argument)| {
+            let node = scalars.read(argument);
             (id, Aggregate::new(kind, node, None, scalars.program.ty(node)))
         },
     );

@@ -17,7 +17,7 @@ impl Plan {
     #[must_use]
     pub fn explain(&self) -> Vec<String> {
         let (stages, dataflow) = (Stages::new(self, 1), self.dataflow());
-        let of = |stage| {
+        let explain = |stage| {
             let mut lines = vec![format!("stage {}", stages.name(stage))];
             for (exchange, fragment) in dataflow.fragments.iter().enumerate() {
                 if fragment.stage == stage {
@@ -36,7 +36,7 @@ impl Plan {
             }
             lines.join("\n  ")
         };
-        (0..=stages.last()).map(of).collect()
+        (0..=stages.last()).map(explain).collect()
     }
 }
 
@@ -94,7 +94,7 @@ fn describe(plan: &Plan, operator: &Operator, depth: usize, lines: &mut Vec<Stri
         }
         Does::Expand(_, kept, _) => Some(format!(
             "expand to {}",
-            list(fields[kept.len()..].iter().map(|of| of.name.clone()))
+            list(fields[kept.len()..].iter().map(|field| field.name.clone()))
         )),
         Does::Recursive(_, rounds) => Some(format!("recursion {}", rounds.name)),
         Does::Previous(_) => Some("rows of the last round".to_owned()),
@@ -137,10 +137,9 @@ fn mapped(plan: &Plan, scan: usize) -> String {
 }
 
 fn groups(grouping: &Grouping, keys: &[usize], shown: &dyn Fn(usize) -> String) -> String {
-    let aggregates = grouping
-        .aggregates
-        .iter()
-        .map(|of| format!("{}({})", of.kind.rule().name, of.arg.map_or("*".to_owned(), shown)));
+    let aggregates = grouping.aggregates.iter().map(|aggregate| {
+        format!("{}({})", aggregate.kind.rule().name, aggregate.arg.map_or("*".to_owned(), shown))
+    });
     format!(
         "aggregate ({}) by ({})",
         list(aggregates),

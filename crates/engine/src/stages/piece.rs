@@ -192,8 +192,9 @@ fn read_sections(
 ) -> Result<Tally, FinalError> {
     let (mut cursor, mut tally) = (Cursor::new(run.clone()), Tally::default());
     while !cursor.is_empty() {
-        let (whole, (number, entries, len)) = cursor
-            .record(|reader| section(reader).map(|of| (of.number, of.entries, of.content.len())))?;
+        let (whole, (number, entries, len)) = cursor.record(|reader| {
+            section(reader).map(|head| (head.number, head.entries, head.content.len()))
+        })?;
         tally.add(entries, whole);
         let _head = run.split_to((whole.len() - len) as u64);
         let received = Received { piece, entries, bytes: run.split_to(len as u64) };

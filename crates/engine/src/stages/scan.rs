@@ -107,7 +107,9 @@ impl Scanner<'_> {
             let Source::Load { load, owner } = source else { continue };
             let mut spans = self.scan.spans_in(load);
             let placed = |at: usize| load.place(columns[at], self.scan.columns);
-            spans.extend(pushdown.predicates().filter_map(|of| of.moved(placed)?.span()));
+            spans.extend(
+                pushdown.predicates().filter_map(|predicate| predicate.moved(placed)?.span()),
+            );
             let mut passing = |number, head: &Head, rows: Range<usize>, read: ReadColumn<'_>| {
                 let column = |at: usize| match self.place(load, head, columns[at]) {
                     Some(place) => read(place, fields[at].ty),

@@ -97,7 +97,9 @@ impl Task<'_> {
                     let mut add = |partition, entries, list: &[u8]| {
                         combiner.add_list(partition, entries, list)
                     };
-                    scans.iter().try_for_each(|scan| self.scan(*scan, |of| of.sections(&mut add)))
+                    scans
+                        .iter()
+                        .try_for_each(|scan| self.scan(*scan, |reader| reader.sections(&mut add)))
                 })
             }
         }
@@ -113,13 +115,13 @@ impl Task<'_> {
     ) -> Result<(), FinalError> {
         let (space, partitions) = (self.space, self.stages.partitions);
         let all = self.stages.dataflow().fragments.iter().enumerate();
-        let readers = Vec::from_iter(all.filter(|(at, of)| {
-            *at == exchange || matches!(of.sends, Sends::Same(first) if first == exchange)
+        let readers = Vec::from_iter(all.filter(|(at, fragment)| {
+            *at == exchange || matches!(fragment.sends, Sends::Same(first) if first == exchange)
         }));
         let mut send = |partition, entries, list: &[u8]| {
-            readers
-                .iter()
-                .try_for_each(|(at, of)| sink.put((of.to, partition, *at), entries, list, space))
+            readers.iter().try_for_each(|(at, fragment)| {
+                sink.put((fragment.to, partition, *at), entries, list, space)
+            })
         };
         let mut combiner = Combiner::new(grouping, partitions, space, &mut send);
         if self.stages.float_sums {
@@ -177,22 +179,22 @@ impl Task<'_> {
     ) -> Result<(), FinalError> {
         let (Operator { fields, does }, space) = (operator, self.space);
         let hints = &Vec::from_iter(
-            hints.iter().filter_map(|of| of.moved(|at| operator.source_of(at))),
+            hints.iter().filter_map(|hint| hint.moved(|at| operator.source_of(at))),
         )[..];
         let emit: Emit<'_> = &mut |chunk| chunk.check_width().and_then(|()| emit(chunk));
         let memory = (self.join_memory.get(), space);
         match does {
             Does::Values(rows) if self.partitions.contains(Slot(0)) => values(rows, fields, emit),
             Does::Values(_) => Ok(()),
-            Does::Rows { scan } => self.scan(*scan, |of| of.named(fields, emit)),
+            Does::Rows { scan } => self.scan(*scan, |reader| reader.named(fields, emit)),
             Does::Stored { scan, columns } => {
                 let all = Vec::from_iter(0..columns.len());
-                self.scan(*scan, |of| {
-                    of.columns((columns, fields), Pushdown::new(hints, &all), emit)
+                self.scan(*scan, |reader| {
+                    reader.columns((columns, fields), Pushdown::new(hints, &all), emit)
                 })
             }
-            Does::Mapped { scan, types } => self.scan(*scan, |of| of.rows(types, emit)),
-            Does::Loaded { scan } => self.scan(*scan, |of| of.ranges(emit)),
+            Does::Mapped { scan, types } => self.scan(*scan, |reader| reader.rows(types, emit)),
+            Does::Loaded { scan } => self.scan(*scan, |reader| reader.ranges(emit)),
             Does::Receive(exchange) => {
                 let chunks = self
                     .partitions
@@ -297,7 +299,9 @@ impl Task<'_> {
             predicates.extend(Predicate::of_conditions(conditions));
             if !conditions.can_fail() {
                 let pushdown = Pushdown::new(&predicates, kept);
-                return self.scan(*scan, |of| of.columns((columns, &input.fields), pushdown, emit));
+                return self.scan(*scan, |reader| {
+                    reader.columns((columns, &input.fields), pushdown, emit)
+                });
             }
         }
         self.run_with(input, &predicates, &mut |chunk| {

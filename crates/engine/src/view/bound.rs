@@ -71,10 +71,9 @@ impl BoundView {
         let columns: Vec<_> = output.select.iter().map(field).collect();
         let mut halves = Halves::of(output, &mut scalars)?;
         rules::check_names(&columns)?;
-        let time = stream
-            .columns
-            .iter()
-            .position(|of| Some(&of.name) == stream.time.as_ref() && of.ty == Type::Timestamp);
+        let time = stream.columns.iter().position(|column| {
+            Some(&column.name) == stream.time.as_ref() && column.ty == Type::Timestamp
+        });
         let time = scanned(&halves.input, place).into_iter().find(|(_, at)| Some(*at) == time);
         let time = time
             .map(|(time, _)| time)

@@ -156,8 +156,9 @@ impl View {
     pub fn sum_columns(&self) -> Vec<usize> {
         let (Expressions { program, roots, .. }, grouping) =
             (&self.plan.results, &self.plan.grouping);
-        let is_sum = |of: &Aggregate| {
-            matches!(of.kind, AggregateKind::Sum | AggregateKind::Count) && of.selection.is_none()
+        let is_sum = |aggregate: &Aggregate| {
+            matches!(aggregate.kind, AggregateKind::Sum | AggregateKind::Count)
+                && aggregate.selection.is_none()
         };
         let is_zero = |value: Cell<'_>| match value {
             Cell::Number(number) => number == 0,
@@ -167,17 +168,20 @@ impl View {
         let (mut adds, mut is_constant) = (Vec::<bool>::new(), Vec::<bool>::new());
         for (op, ty) in program.nodes.iter().map(|node| (&node.op, node.ty.ty)) {
             is_constant.push(
-                !matches!(op, Op::Column(_)) && op.operands().iter().all(|of| is_constant[*of]),
+                !matches!(op, Op::Column(_))
+                    && op.operands().iter().all(|operand| is_constant[*operand]),
             );
             adds.push(match *op {
                 Op::Column(at) => at
                     .checked_sub(grouping.keys.len())
                     .is_some_and(|at| is_sum(&grouping.aggregates[at])),
-                Op::Rescale(of, _) | Op::Float(of) => adds[of],
-                Op::Call(Function::Cast { .. } | Function::Relabel, ref of) => {
-                    adds[of[0]] && (ty.is_numeric() || ty == Type::Float)
+                Op::Rescale(operand, _) | Op::Float(operand) => adds[operand],
+                Op::Call(Function::Cast { .. } | Function::Relabel, ref operands) => {
+                    adds[operands[0]] && (ty.is_numeric() || ty == Type::Float)
                 }
-                Op::Coalesce(of, other) => adds[of] && program.literal(other).is_some_and(is_zero),
+                Op::Coalesce(operand, other) => {
+                    adds[operand] && program.literal(other).is_some_and(is_zero)
+                }
                 Op::Arithmetic(Arithmetic::Add | Arithmetic::Subtract, left, right) => {
                     adds[left] && adds[right]
                 }

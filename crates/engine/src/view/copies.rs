@@ -53,11 +53,11 @@ impl View {
     /// Compares its copy with the table that has this name now.
     #[must_use]
     pub fn freshness(&self, name: &str, table: &StoredTable) -> Freshness {
-        let columns = || table.visible().map(|of| (of.name.clone(), of.ty));
+        let columns = || table.visible().map(|column| (column.name.clone(), column.ty));
         let is_alike = |copy: &Frozen| {
             copy.name == name
                 && copy.rows.rows == table.rows()
-                && copy.columns.iter().map(|of| (of.name.clone(), of.ty)).eq(columns())
+                && copy.columns.iter().map(|column| (column.name.clone(), column.ty)).eq(columns())
         };
         let (entries, fingerprint) = (&self.definition.tables, fingerprint(name, table));
         match self.definition.copies().any(is_alike) {

@@ -76,8 +76,8 @@ impl<'v> Folder<'v> {
     pub fn add(&mut self, events: &EventChunk, emit: EmitState<'_>) -> Result<(), FinalError> {
         let plan = self.plan;
         self.for_rows(events, &mut |folder, rows| {
-            plan.arguments.evaluate(&rows, &mut |of| {
-                folder.group(&of, &events.panes, emit);
+            plan.arguments.evaluate(&rows, &mut |evaluated| {
+                folder.group(&evaluated, &events.panes, emit);
                 Ok(true)
             })
         })?;
@@ -154,22 +154,24 @@ impl<'v> Folder<'v> {
         }
     }
 
-    fn group(&mut self, of: &Evaluated<'_>, panes: &[i64], emit: EmitState<'_>) {
+    fn group(&mut self, evaluated: &Evaluated<'_>, panes: &[i64], emit: EmitState<'_>) {
         let ViewPlan { arguments, grouping, .. } = self.plan;
         let panes: Vec<_> =
-            numbers(of.chunk, arguments.roots.len()).map(|event| panes[event]).collect();
+            numbers(evaluated.chunk, arguments.roots.len()).map(|event| panes[event]).collect();
         let by_pane = Vector::numbers(panes.clone()).column;
-        let keys =
-            arguments.roots[..grouping.keys.len()].iter().map(|node| of.evaluation.column(*node));
+        let keys = arguments.roots[..grouping.keys.len()]
+            .iter()
+            .map(|node| evaluated.evaluation.column(*node));
         let (keys, rows): (Vec<_>, Vec<_>) =
-            (keys.chain([&by_pane]).collect(), (0..of.chunk.rows as u32).collect());
-        let groups = group_rows(&rows, &keys, of.evaluation.texts());
+            (keys.chain([&by_pane]).collect(), (0..evaluated.chunk.rows as u32).collect());
+        let groups = group_rows(&rows, &keys, evaluated.evaluation.texts());
         let grouped = Grouped::new(&rows, &groups.of_row, groups.first_row.len());
-        let partials = grouped.aggregates(self.plan.plain_aggregates(), of.evaluation);
-        let count = |&(node, _)| histograms(of, node, &groups.of_row, groups.first_row.len());
+        let partials = grouped.aggregates(self.plan.plain_aggregates(), evaluated.evaluation);
+        let count =
+            |&(node, _)| histograms(evaluated, node, &groups.of_row, groups.first_row.len());
         let histograms: Vec<_> = self.plan.histograms.iter().map(count).collect();
         let (plain, window) =
-            of.chunk.vectors[..grouping.keys.len()].split_at(self.plan.plain_keys());
+            evaluated.chunk.vectors[..grouping.keys.len()].split_at(self.plan.plain_keys());
         let mut key = Vec::new();
         for (run, rows) in groups.first_row.chunks(RUN).enumerate() {
             let states = &mut self.states[..rows.len()];
@@ -178,7 +180,7 @@ impl<'v> Folder<'v> {
                 by_group[run * RUN..]
                     .iter()
                     .zip(&mut *states)
-                    .for_each(|(of, state)| of.encode(state));
+                    .for_each(|(histogram, state)| histogram.encode(state));
             }
             for (state, row) in states.iter_mut().zip(rows.iter().map(|row| *row as usize)) {
                 plain.iter().for_each(|vector| key::put_value(&mut key, vector.cell(row)));
@@ -192,10 +194,15 @@ impl<'v> Folder<'v> {
 }
 
 /// The histogram of an argument in each of so many groups.
-fn histograms(of: &Evaluated<'_>, node: NodeId, of_row: &[u32], groups: usize) -> Vec<Histogram> {
-    let (column, mut all) = (of.evaluation.column(node), vec![Histogram::default(); groups]);
+fn histograms(
+    evaluated: &Evaluated<'_>,
+    node: NodeId,
+    of_row: &[u32],
+    groups: usize,
+) -> Vec<Histogram> {
+    let (column, mut all) = (evaluated.evaluation.column(node), vec![Histogram::default(); groups]);
     for (row, group) in of_row.iter().enumerate().filter(|(row, _)| column.state(*row) == VALUE) {
-        all[*group as usize].add(column.cell(row, of.evaluation.texts()), 1);
+        all[*group as usize].add(column.cell(row, evaluated.evaluation.texts()), 1);
     }
     all
 }

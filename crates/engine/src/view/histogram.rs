@@ -66,8 +66,9 @@ impl Histogram {
         let Rank { fraction: (numerator, denominator), nearest, descending, is_distinct } = rank;
         let values = if is_distinct { self.different() } else { self.total };
         let last = values.checked_sub(1)?;
-        let share =
-            |of: u64, bias: u128| ((U256::from(of) * numerator + bias) / denominator).as_u64();
+        let share = |whole: u64, bias: u128| {
+            ((U256::from(whole) * numerator + bias) / denominator).as_u64()
+        };
         let place = match nearest {
             Nearest::Covering => share(values, denominator - 1).saturating_sub(1),
             Nearest::Before => share(last, 0),

@@ -103,8 +103,11 @@ pub(super) fn block_of(
     columns: &[Field],
     owner: u64,
 ) -> Result<(Tally, Bytes), FinalError> {
-    let vectors =
-        chunk.vectors.iter().zip(columns).map(|(vector, of)| Some((Vector::clone(vector), of.ty)));
+    let vectors = chunk
+        .vectors
+        .iter()
+        .zip(columns)
+        .map(|(vector, field)| Some((Vector::clone(vector), field.ty)));
     let too_wide = || FinalError::Rows("a row is too wide for the nodes".into());
     let (tally, block) = stored::pack(chunk.rows, vectors).ok_or_else(too_wide)?;
     Ok((tally, stored::owned_by(block, owner)))

@@ -139,7 +139,8 @@ fn aggregates_of(all: &Expressions, roots: &[NodeId], keys: usize) -> BTreeSet<u
 /// See [`ViewPlan::histograms`]. Their order is stored, so it follows the aggregates, and not the numbers of nodes.
 fn histograms_of(grouping: &Grouping) -> Vec<(NodeId, Type)> {
     let mut seen = BTreeSet::new();
-    let selected = |of: &Aggregate| Some((of.selection.and(of.arg)?, of.input.ty));
+    let selected =
+        |aggregate: &Aggregate| Some((aggregate.selection.and(aggregate.arg)?, aggregate.input.ty));
     grouping.aggregates.iter().filter_map(selected).filter(|(node, _)| seen.insert(*node)).collect()
 }
 

@@ -93,7 +93,8 @@ impl Filtered<'_> {
     }
 
     fn times(&self, stream: &StreamTable) -> Range<i64> {
-        let place = stream.columns.iter().position(|of| Some(&of.name) == stream.time.as_ref());
+        let place =
+            stream.columns.iter().position(|column| Some(&column.name) == stream.time.as_ref());
         let (least, greatest) = self.bounds(place);
         let start = if least == i64::MIN { ALL_TIMES.start } else { instant::to_unix_ms(least) };
         start..if greatest == i64::MAX { ALL_TIMES.end } else { instant::to_unix_ms(greatest) + 1 }
@@ -107,7 +108,7 @@ impl Filtered<'_> {
     fn bounds(&self, place: Option<usize>) -> (i64, i64) {
         let column = place.and_then(|place| self.column(place));
         let ranges = self.conditions.iter().filter_map(|node| self.scalars.range(*node));
-        let own = ranges.filter(|(of, _)| Some(*of) == column);
+        let own = ranges.filter(|(other, _)| Some(*other) == column);
         own.fold((i64::MIN, i64::MAX), |all, (_, (least, greatest))| {
             (all.0.max(least), all.1.min(greatest))
         })

@@ -123,8 +123,9 @@ impl View {
         emit: Emit<'_>,
     ) -> Result<(), FinalError> {
         let ViewPlan { results, columns, column_reads, .. } = &self.plan;
-        let types =
-            Vec::from_iter(columns.iter().map(|of| ColumnType { ty: of.ty, nullable: true }));
+        let types = Vec::from_iter(
+            columns.iter().map(|column| ColumnType { ty: column.ty, nullable: true }),
+        );
         let mut inherited_rows = Builder::new(columns);
         self.aggregated(groups, &mut |chunk, inherited| {
             if inherited.is_empty() {

@@ -26,7 +26,7 @@ const TWICE: &str = "a view takes each event by itself, so it can name one strea
 /// Checks what only the text tells.
 pub(super) fn check_text(query: &Query, language: Language) -> Result<(), SqlError> {
     let tokens = syntax::tokens(&query.text, language)?;
-    if let Some(found) = tokens.iter().find(|of| matches!(of.token, Token::Placeholder(_))) {
+    if let Some(found) = tokens.iter().find(|token| matches!(token.token, Token::Placeholder(_))) {
         return Err(SqlError::new(
             "a view has no parameters; write the value",
             Place::of(found.span.start),

@@ -28,7 +28,7 @@ pub(crate) fn dataset(random: &mut Random, rows: u64) -> Dataset {
             let time = random.pick(&["00:00:00", "10:06:50", "23:59:59"]);
             let units = random.pick(&["", "0", "1", "2", "3", "7"]).to_owned();
             let sign = random.pick(&["", "", "", "-"]);
-            let of = |column: &str, random: &mut Random| match column {
+            let value = |column: &str, random: &mut Random| match column {
                 "receipt" => random.below(1_000).to_string(),
                 "shop" => random.pick(&SHOPS).to_owned(),
                 "paid" => format!("{sign}{}.{:02}", random.below(90), random.below(100)),
@@ -36,7 +36,7 @@ pub(crate) fn dataset(random: &mut Random, rows: u64) -> Dataset {
                 "note" => random.pick(&NOTES).to_owned(),
                 _ => format!("{} {time}", random.pick(&DAYS)),
             };
-            let mut row = header.split(',').map(|column| of(column, random)).collect();
+            let mut row = header.split(',').map(|column| value(column, random)).collect();
             damage(random, &mut row);
             sales.push(row);
         }
@@ -109,17 +109,19 @@ fn quarters(sales: &[Sale]) -> String {
         group.tenths += (sale.cents + 5 * sale.cents.signum()) / 10;
         group.due = next_month(&sale.at).max(std::mem::take(&mut group.due));
     }
-    let rows = groups.into_iter().filter(|(_, of)| of.sales > 1 && of.tenths >= 200 * of.sales);
+    let rows = groups
+        .into_iter()
+        .filter(|(_, group)| group.sales > 1 && group.tenths >= 200 * group.sales);
     file(
         "quarter,shop,sales,large,paid,due",
-        rows.map(|((quarter, shop), of)| {
+        rows.map(|((quarter, shop), group)| {
             vec![
                 quarter,
                 shop,
-                of.sales.to_string(),
-                of.large.to_string(),
-                show(of.tenths, 1),
-                of.due,
+                group.sales.to_string(),
+                group.large.to_string(),
+                show(group.tenths, 1),
+                group.due,
             ]
         }),
     )

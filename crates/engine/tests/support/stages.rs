@@ -34,7 +34,7 @@ pub(crate) fn run(
             tasks(slots, random)
         };
         for task in all {
-            let inputs = outputs.iter().filter(|(of, _)| stages.inputs(stage).contains(of));
+            let inputs = outputs.iter().filter(|(from, _)| stages.inputs(stage).contains(from));
             let mut pieces: Vec<_> = inputs.map(|(_, output)| output.piece(stage, task)).collect();
             random.shuffle(&mut pieces);
             meddle(stage, &mut pieces);

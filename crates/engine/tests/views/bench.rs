@@ -34,7 +34,7 @@ fn columns() -> Vec<EventColumn> {
     COLUMNS
         .iter()
         .zip(readers())
-        .map(|((name, _), of)| EventColumn { name: (*name).to_owned(), ty: of.ty() })
+        .map(|((name, _), reader)| EventColumn { name: (*name).to_owned(), ty: reader.ty() })
         .collect()
 }
 
@@ -71,8 +71,8 @@ pub(super) fn chunk(events: &[impl AsRef<str>]) -> EventChunk {
         let values = event.split(',').zip(&readers);
         rows.push(
             event.len() as i64,
-            values.map(|(text, of)| {
-                if text.is_empty() { Value::Null } else { of.read(text.as_bytes()).unwrap() }
+            values.map(|(text, reader)| {
+                if text.is_empty() { Value::Null } else { reader.read(text.as_bytes()).unwrap() }
             }),
         );
     }

@@ -14,10 +14,9 @@ fn a_stream_has_columns_a_key_and_options() {
         (&*stream.name, stream.if_not_exists, &*stream.primary_key.join(" ")),
         ("usage", true, "Id n")
     );
-    let columns = stream
-        .columns
-        .iter()
-        .map(|of| (&*of.ty, of.path.as_deref(), of.format.as_deref(), of.not_null));
+    let columns = stream.columns.iter().map(|column| {
+        (&*column.ty, column.path.as_deref(), column.format.as_deref(), column.not_null)
+    });
     assert_eq!(
         columns.collect::<Vec<_>>(),
         [
@@ -27,7 +26,8 @@ fn a_stream_has_columns_a_key_and_options() {
             ("int", None, None, false)
         ]
     );
-    let options: Vec<_> = stream.options.iter().map(|of| (&*of.key, of.value.clone())).collect();
+    let options: Vec<_> =
+        stream.options.iter().map(|option| (&*option.key, option.value.clone())).collect();
     assert_eq!(
         options,
         [

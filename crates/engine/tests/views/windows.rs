@@ -47,7 +47,7 @@ fn a_sliding_window_has_its_start_but_not_its_end() {
 /// The windows of an event at each of these seconds.
 fn windows_at(view: &View, seconds: &[i64]) -> Vec<Vec<i64>> {
     let mut folder = view.folder().unwrap();
-    let of = |second: &i64| {
+    let windows_at = |second: &i64| {
         let mut windows = Vec::new();
         folder
             .add(&chunk(&[timestamp_text(*second)]), &mut |key, _, _| {
@@ -56,7 +56,7 @@ fn windows_at(view: &View, seconds: &[i64]) -> Vec<Vec<i64>> {
             .unwrap();
         windows
     };
-    seconds.iter().map(of).collect()
+    seconds.iter().map(windows_at).collect()
 }
 
 #[test]

@@ -49,14 +49,14 @@ impl Distinct {
         // The value is written behind all others, and removed if it is there already.
         value.put(&mut self.bytes);
         let (entries, bytes) = (&self.entries, &self.bytes);
-        let of = |at: u32| {
+        let stored = |at: u32| {
             let entry = &entries[at as usize];
             let start = at.checked_sub(1).map_or(0, |before| entries[before as usize].end);
             (entry.group as usize, &bytes[start..entry.end])
         };
         let hash = |(group, value): (usize, &[u8])| mix(content_hash(value) ^ group as u64);
         let new = (group, &bytes[start..]);
-        match self.table.entry(hash(new), |at| of(*at) == new, |at| hash(of(*at))) {
+        match self.table.entry(hash(new), |at| stored(*at) == new, |at| hash(stored(*at))) {
             Entry::Occupied(_) => {
                 self.bytes.truncate(start);
                 false

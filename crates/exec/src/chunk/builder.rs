@@ -40,8 +40,8 @@ impl Builder {
 
     /// About the bytes of its rows.
     pub fn bytes(&self) -> usize {
-        let of = |column: &Growing| 8 * self.rows + column.texts.len();
-        self.rows + self.columns.iter().map(of).sum::<usize>()
+        let bytes = |column: &Growing| 8 * self.rows + column.texts.len();
+        self.rows + self.columns.iter().map(bytes).sum::<usize>()
     }
 
     /// Appends these rows of a chunk.

@@ -172,7 +172,7 @@ mod tests {
             shift in 0..128u32,
             damage: (usize, u8),
         ) {
-            let texts: Vec<_> = numbers.iter().map(|of| of.map(|number| (number >> shift).to_string())).collect();
+            let texts: Vec<_> = numbers.iter().map(|number| number.map(|number| (number >> shift).to_string())).collect();
             let mut builder = Builder::of_types([Type::Decimal(2), Type::Text]);
             for (number, text) in numbers.iter().zip(&texts) {
                 let text = text.as_ref().map(|text| Cell::Text(text.as_bytes()));

@@ -111,7 +111,7 @@ impl EventChunk {
             .vectors
             .iter()
             .zip(&*self.columns)
-            .map(|(vector, of)| Some((Vector::clone(vector), of.ty)));
+            .map(|(vector, field)| Some((Vector::clone(vector), field.ty)));
         stored::pack(self.len(), columns).map(|(_, block)| stored::owned_by(block, 0))
     }
 
@@ -124,7 +124,7 @@ impl EventChunk {
         wanted: &[(usize, Field)],
     ) -> Result<Self, FinalError> {
         let batch = StoredBatch::open(parts)?;
-        let vectors = wanted.iter().map(|(at, of)| batch.column(*at, of.ty).map(Rc::new));
+        let vectors = wanted.iter().map(|(at, field)| batch.column(*at, field.ty).map(Rc::new));
         let chunk = Chunk { rows: batch.rows()?, vectors: vectors.collect::<Result<_, _>>()? };
         Ok(Self::of(&Vec::from_iter(wanted.iter().map(|(_, field)| field.clone())), chunk))
     }

@@ -65,7 +65,8 @@ impl Lowering<'_> {
         aggregates: &[Aggregate],
     ) -> Result<(usize, Arc<Grouping>), CompileError> {
         let unrepeated = self.unrepeated(input, keys, aggregates);
-        let (input, own) = unrepeated.as_ref().map_or((input, keys), |of| (of.input, &of.keys));
+        let (input, own) =
+            unrepeated.as_ref().map_or((input, keys), |sets| (sets.input, &sets.keys));
         let (flow, finest, expressions) = self.grouped(input, own, aggregates)?;
         let grouping = Arc::new(Grouping { keys: self.key_types(keys), ..finest.clone() });
         let sends = match unrepeated {

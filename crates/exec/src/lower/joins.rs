@@ -32,10 +32,10 @@ impl Lowering<'_> {
         if first == Side::Right {
             sides.reverse();
         }
-        let both = |of: fn(&Input) -> &[usize]| -> Vec<_> {
+        let both = |places: fn(&Input) -> &[usize]| -> Vec<_> {
             sides
                 .iter()
-                .flat_map(|(_, columns, input)| of(input).iter().map(|at| columns[*at]))
+                .flat_map(|(_, columns, input)| places(input).iter().map(|at| columns[*at]))
                 .collect()
         };
         let mut columns = both(|input| &input.kept);
@@ -43,7 +43,8 @@ impl Lowering<'_> {
             columns.push(mark);
         }
         let conditions = self.expressions(&join.conditions, &both(|input| &input.tested))?;
-        let (kind, conditions) = (join.kind, Some(conditions).filter(|of| !of.roots.is_empty()));
+        let (kind, conditions) =
+            (join.kind, Some(conditions).filter(|conditions| !conditions.roots.is_empty()));
         let nulls_match = join.keys.iter().map(|key| key.nulls_match).collect();
         let [(from_left, _, left), (from_right, _, right)] = sides;
         // The last round of a recursion is likely to be the smaller side.

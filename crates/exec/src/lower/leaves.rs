@@ -79,11 +79,11 @@ impl Lowering<'_> {
             }
             Mapped::Rows(types) => {
                 let columns = self.unnamed(types.iter().map(|column| column.ty));
-                let of = |scan: &usize| {
+                let flow_of = |scan: &usize| {
                     let does = Does::Mapped { scan: *scan, types: types.clone() };
                     Flow::new(self.scalars, columns.clone(), does, Reads::scans(vec![*scan]))
                 };
-                self.union(columns.clone(), scans.iter().map(of).collect())
+                self.union(columns.clone(), scans.iter().map(flow_of).collect())
             }
             Mapped::Stored => {
                 let columns = all.iter().map(|(id, _)| *id).collect();

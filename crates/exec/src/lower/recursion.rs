@@ -30,7 +30,7 @@ impl Lowering<'_> {
         columns: &[(ColumnId, usize)],
     ) -> Result<Flow, CompileError> {
         let (_, all) =
-            self.recursions.iter().rfind(|(of, _)| *of == number).ok_or_else(lost_column)?;
+            self.recursions.iter().rfind(|(other, _)| *other == number).ok_or_else(lost_column)?;
         let (ids, places) = columns.iter().copied().unzip();
         let flow = Flow::new(self.scalars, all.clone(), Does::Previous(number), Reads::default());
         Ok(flow.then(self.scalars, ids, |input| Does::Pick(input, places)))

@@ -160,17 +160,19 @@ pub(super) fn lists_of(
 ) -> Result<(), FinalError> {
     let sections = &mut Sections::new(partitions, 0);
     input(&mut |chunk| {
-        expressions.evaluate(&chunk, &mut |of| {
+        expressions.evaluate(&chunk, &mut |evaluated| {
             expressions
                 .roots
                 .iter()
-                .try_for_each(|node| expressions.check(&of, *node, |_| true))?;
-            let keys =
-                expressions.roots[..types.len()].iter().map(|node| of.evaluation.column(*node));
+                .try_for_each(|node| expressions.check(&evaluated, *node, |_| true))?;
+            let keys = expressions.roots[..types.len()]
+                .iter()
+                .map(|node| evaluated.evaluation.column(*node));
             let (keys, rows): (Vec<_>, Vec<_>) =
-                (keys.collect(), (0..of.chunk.rows as u32).collect());
+                (keys.collect(), (0..evaluated.chunk.rows as u32).collect());
             sections.clear();
-            if put_groups(&rows, &keys, types, aggregates, of.evaluation, sections).is_err() {
+            if put_groups(&rows, &keys, types, aggregates, evaluated.evaluation, sections).is_err()
+            {
                 return Ok(false);
             }
             visit(sections).map(|()| true)
@@ -205,9 +207,9 @@ pub fn complete(
 pub fn of_nothing(grouping: &Grouping, aggregates: &[usize]) -> Chunk {
     let aggregates = aggregates.iter().map(|at| grouping.aggregates[*at]);
     let mut row = Builder::of_types(aggregates.clone().map(|aggregate| aggregate.output.ty));
-    row.push(
-        aggregates.map(|of| (of.kind.rule().outcome == Outcome::Count).then_some(Cell::Number(0))),
-    );
+    row.push(aggregates.map(|aggregate| {
+        (aggregate.kind.rule().outcome == Outcome::Count).then_some(Cell::Number(0))
+    }));
     row.take()
 }
 

@@ -185,16 +185,16 @@ impl Expressions {
     /// Checks that a node can be computed for the rows that count.
     pub(crate) fn check(
         &self,
-        of: &Evaluated<'_>,
+        evaluated: &Evaluated<'_>,
         node: NodeId,
         counts: impl Fn(usize) -> bool,
     ) -> Result<(), FinalError> {
-        let states = &of.evaluation.column(node).states;
+        let states = &evaluated.evaluation.column(node).states;
         let Some(row) = memchr::memchr_iter(ERROR, states).find(|row| counts(*row)) else {
             return Ok(());
         };
-        let code = of.evaluation.fault(node, row);
-        let row = self.example(of.chunk, row, self.program.columns_below([node]));
+        let code = evaluated.evaluation.fault(node, row);
+        let row = self.example(evaluated.chunk, row, self.program.columns_below([node]));
         Err(FinalError::Rows(code.with(format!(
             "{} can't be computed{row}: it divides by zero, converts what can't be converted, or makes a value that is \
              too large; let 'where', 'case', 'nullif' or 'try_cast' leave such rows out",

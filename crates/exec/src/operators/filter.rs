@@ -10,13 +10,13 @@ use crate::error::FinalError;
 /// The places of these rows. A condition that is false or null guards the others against errors.
 pub fn passing(conditions: &Expressions, chunk: &Chunk) -> Result<Vec<u32>, FinalError> {
     let mut passes = vec![true; chunk.rows];
-    conditions.evaluate(chunk, &mut |of| {
-        let passes = &mut passes[of.start..][..of.chunk.rows];
-        narrow(&conditions.roots, &of, passes);
+    conditions.evaluate(chunk, &mut |evaluated| {
+        let passes = &mut passes[evaluated.start..][..evaluated.chunk.rows];
+        narrow(&conditions.roots, &evaluated, passes);
         conditions
             .roots
             .iter()
-            .try_for_each(|node| conditions.check(&of, *node, |row| passes[row]))?;
+            .try_for_each(|node| conditions.check(&evaluated, *node, |row| passes[row]))?;
         Ok(true)
     })?;
     Ok(rows_where(passes.into_iter()))
@@ -29,21 +29,21 @@ pub fn failing(
     chunk: &Chunk,
 ) -> Result<Vec<bool>, FinalError> {
     let mut fails = vec![false; chunk.rows];
-    expressions.evaluate(chunk, &mut |of| {
-        let fails = &mut fails[of.start..][..of.chunk.rows];
+    expressions.evaluate(chunk, &mut |evaluated| {
+        let fails = &mut fails[evaluated.start..][..evaluated.chunk.rows];
         for node in &expressions.roots {
-            memchr::memchr_iter(ERROR, &of.evaluation.column(*node).states)
+            memchr::memchr_iter(ERROR, &evaluated.evaluation.column(*node).states)
                 .for_each(|row| fails[row] = true);
         }
-        narrow(guards, &of, fails);
+        narrow(guards, &evaluated, fails);
         Ok(true)
     })?;
     Ok(fails)
 }
 
 /// Clears the rows for which a condition is false or null.
-fn narrow(conditions: &[NodeId], of: &Evaluated<'_>, passes: &mut [bool]) {
-    for condition in conditions.iter().map(|node| of.evaluation.column(*node)) {
+fn narrow(conditions: &[NodeId], evaluated: &Evaluated<'_>, passes: &mut [bool]) {
+    for condition in conditions.iter().map(|node| evaluated.evaluation.column(*node)) {
         let Values::Numbers(values) = &condition.values else { continue };
         if condition.states.is_empty() {
             passes.iter_mut().zip(values).for_each(|(passes, value)| *passes &= *value != 0);

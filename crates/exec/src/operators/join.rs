@@ -211,7 +211,7 @@ impl Prober<'_> {
                 of_chunk[row as usize] = 1;
                 let is_first = of_table
                     .get_mut(found as usize)
-                    .is_some_and(|of| std::mem::replace(of, 1) == 0);
+                    .is_some_and(|mark| std::mem::replace(mark, 1) == 0);
                 Ok(if is_first { Then::NextMatch } else { Then::NextRow })
             });
         }

@@ -25,24 +25,25 @@ pub fn project_some(
     chunk: &Chunk,
     emit: Emit<'_>,
 ) -> Result<(), FinalError> {
-    computed.evaluate(chunk, &mut |of| {
-        let copied = computed.roots.iter().map(|node| of.evaluation.column(*node).copied_bytes());
+    computed.evaluate(chunk, &mut |evaluated| {
+        let copied =
+            computed.roots.iter().map(|node| evaluated.evaluation.column(*node).copied_bytes());
         if copied.sum::<usize>() > computed.text_bytes {
             return Ok(false);
         }
-        let mut projected = of.chunk.pick(kept);
+        let mut projected = evaluated.chunk.pick(kept);
         for (at, node) in computed.roots.iter().enumerate() {
             if !is_wanted(at) {
-                let nulls = Vector::nulls(computed.program.ty(*node).ty, of.chunk.rows);
+                let nulls = Vector::nulls(computed.program.ty(*node).ty, evaluated.chunk.rows);
                 projected.vectors.push(Rc::new(nulls));
                 continue;
             }
-            computed.check(&of, *node, |_| true)?;
-            let mut column = of.evaluation.column(*node).clone();
+            computed.check(&evaluated, *node, |_| true)?;
+            let mut column = evaluated.evaluation.column(*node).clone();
             if column.states.iter().all(|state| *state == VALUE) {
                 column.states.clear();
             }
-            projected.vectors.push(Rc::new(Vector::owning(column, of.evaluation.texts())));
+            projected.vectors.push(Rc::new(Vector::owning(column, evaluated.evaluation.texts())));
         }
         emit(projected).map(|()| true)
     })

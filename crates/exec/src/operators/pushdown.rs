@@ -95,7 +95,7 @@ impl<'p> Predicate<'p> {
             Test::Keys(keys) if keys.len() == 0 => 0.0,
             Test::Range(_) | Test::Keys(_) => 1.0,
             Test::Bloom(_) => 4.0,
-            Test::Conditions(of) => of.program.nodes.len() as f64,
+            Test::Conditions(conditions) => conditions.program.nodes.len() as f64,
         }
     }
 

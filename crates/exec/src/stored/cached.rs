@@ -55,8 +55,10 @@ impl CachedBlock {
     /// About how much memory it takes once all columns are decoded.
     pub fn memory(&self) -> usize {
         let (content, described) = (&self.head.content, 256 + 192 * self.width());
-        let decoded =
-            content.columns.iter().map(|of| of.len as usize + VALUE_BYTES * content.rows as usize);
+        let decoded = content
+            .columns
+            .iter()
+            .map(|column| column.len as usize + VALUE_BYTES * content.rows as usize);
         self.bytes.len() + described + if self.is_whole() { decoded.sum() } else { 0 }
     }
 
@@ -107,7 +109,7 @@ impl CachedBlock {
 
     fn decoded(&self, column: usize, ty: Type) -> Result<Cow<'_, Decoded>, FinalError> {
         let known = self.columns.get(column).ok_or(FinalError::Damaged)?;
-        if let Some(decoded) = known.get().filter(|of| of.ty == ty) {
+        if let Some(decoded) = known.get().filter(|decoded| decoded.ty == ty) {
             return Ok(Cow::Borrowed(decoded));
         }
         let vector = self.head.decode(&in_memory(&self.bytes), column, ty)?;

@@ -39,7 +39,7 @@ impl Compiler<'_> {
             self.program.remarks.needs_context = true;
             return Err(Self::volatile(name));
         };
-        Ok(objects.into_iter().filter(|(_, of)| of.kind == kind).collect())
+        Ok(objects.into_iter().filter(|(_, object)| object.kind == kind).collect())
     }
 
     /// The value beside the first equal key, or null.
@@ -67,10 +67,14 @@ impl Compiler<'_> {
     fn oid_named(&mut self, ty: &str, name: NodeId) -> Compiled {
         let Some(kind) = kind_of(ty) else { return self.invoke_as(ty, "type_oid", &[name]) };
         let (mut objects, mut pairs) = (self.objects(ty, kind)?, Vec::new());
-        objects.sort_by_key(|(_, of)| (!of.schema.starts_with("pg_temp"), of.schema != "public"));
-        for (oid, of) in objects {
-            let names =
-                [Some(format!("{}.{}", of.schema, of.name)), is_visible(&of).then_some(of.name)];
+        objects.sort_by_key(|(_, object)| {
+            (!object.schema.starts_with("pg_temp"), object.schema != "public")
+        });
+        for (oid, object) in objects {
+            let names = [
+                Some(format!("{}.{}", object.schema, object.name)),
+                is_visible(&object).then_some(object.name),
+            ];
             pairs.extend(
                 names.into_iter().flatten().map(|name| (name.to_lowercase().into(), oid.into())),
             );
@@ -125,7 +129,7 @@ impl Compiler<'_> {
             let names = self
                 .objects(ty, kind)?
                 .iter()
-                .map(|(oid, of)| ((*oid).into(), shown(of).into()))
+                .map(|(oid, object)| ((*oid).into(), shown(object).into()))
                 .collect();
             self.looked_up(oid, names, [Element::Int, Element::Text])?
         } else {
@@ -161,8 +165,8 @@ impl Compiler<'_> {
         );
         let texts = objects
             .iter()
-            .filter(|(_, of)| !text(of).is_empty())
-            .map(|(oid, of)| ((*oid).into(), text(of).into()));
+            .filter(|(_, object)| !text(object).is_empty())
+            .map(|(oid, object)| ((*oid).into(), text(object).into()));
         self.looked_up(oid, texts.collect(), [Element::Int, Element::Text])
     }
 
@@ -171,13 +175,14 @@ impl Compiler<'_> {
         let sizes = self
             .objects(name, ObjectKind::Relation)?
             .into_iter()
-            .filter_map(|(oid, of)| Some((oid.into(), i128::from(of.bytes?).into())));
+            .filter_map(|(oid, object)| Some((oid.into(), i128::from(object.bytes?).into())));
         self.looked_up(oid, sizes.collect(), [Element::Int; 2])
     }
 
     pub(crate) fn index_definition(&mut self, name: &str, args: &[&Expr]) -> Compiled {
         let (index, [column, _]) = optional(name, args)?;
-        let definition = self.about(name, index, ObjectKind::Relation, |of| &of.definition)?;
+        let definition =
+            self.about(name, index, ObjectKind::Relation, |object| &object.definition)?;
         let Some(column) = column else { return Ok(definition) };
         self.expression(column)
             .and_then(|column| self.invoke_as(name, "index_column", &[definition, column]))
@@ -186,11 +191,12 @@ impl Compiler<'_> {
     /// A temporary table hides its namesake.
     pub(crate) fn is_visible(&mut self, name: &str, [oid]: [&Expr; 1]) -> Compiled {
         let (oid, objects) = (self.expression(oid)?, self.objects(name, ObjectKind::Relation)?);
-        let temporary =
-            Vec::from_iter(objects.iter().filter(|(_, of)| of.schema.starts_with("pg_temp")));
-        let hidden = objects.iter().filter(|(oid, of)| {
-            !is_visible(of)
-                || temporary.iter().any(|other| other.0 != *oid && other.1.name == of.name)
+        let temporary = Vec::from_iter(
+            objects.iter().filter(|(_, object)| object.schema.starts_with("pg_temp")),
+        );
+        let hidden = objects.iter().filter(|(oid, object)| {
+            !is_visible(object)
+                || temporary.iter().any(|other| other.0 != *oid && other.1.name == object.name)
         });
         let is_hidden = self.among(oid, hidden.map(|(oid, _)| *oid).chain([0]), |this, oid| {
             Ok(this.integer(oid))

@@ -159,8 +159,8 @@ impl Compiler<'_> {
         full: bool,
     ) -> Result<Option<Checked>, CompileError> {
         let pattern = self.known_text(pattern, "regular expression")?;
-        let flags =
-            flags.map_or(Ok(Some(String::new())), |of| self.known_text(of, "list of flags"))?;
+        let flags = flags
+            .map_or(Ok(Some(String::new())), |flags| self.known_text(flags, "list of flags"))?;
         pattern
             .zip(flags)
             .map(|(pattern, flags)| check(self.program, &pattern, &flags, full))

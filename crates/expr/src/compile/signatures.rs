@@ -35,14 +35,14 @@ impl Compiler<'_> {
     pub(super) fn invoke_as(&mut self, shown: &str, name: &str, args: &[NodeId]) -> Compiled {
         self.only_in_sql(&format!("'{shown}'"))?;
         let scalar = Scalar::named(name).expect("the registry has it");
-        let of = scalar.entry().signature();
-        let zoned = of.takes.strip_prefix(&[Param::Zone]);
-        let takes = zoned.unwrap_or(of.takes);
+        let signature = scalar.entry().signature();
+        let zoned = signature.takes.strip_prefix(&[Param::Zone]);
+        let takes = zoned.unwrap_or(signature.takes);
         counted(
             shown,
             args,
-            takes.len() - of.optional,
-            if of.is_variadic { takes.len().max(args.len()) } else { takes.len() },
+            takes.len() - signature.optional,
+            if signature.is_variadic { takes.len().max(args.len()) } else { takes.len() },
         )?;
         let pairs = Vec::from_iter(
             args.iter().enumerate().map(|(at, node)| (*node, takes[at.min(takes.len() - 1)])),
@@ -66,7 +66,7 @@ impl Compiler<'_> {
         }
         let fallible = !(scalar.entry().is_total)(&Op::Null)
             || operands.iter().any(|node| self.program.nodes[*node].fallible);
-        let ty = ColumnType { ty: resolved(of.gives)?, nullable: true };
+        let ty = ColumnType { ty: resolved(signature.gives)?, nullable: true };
         Ok(self.folded(
             Node { op: Op::Call(Function::Scalar(scalar), operands[..].into()), ty, fallible },
             &operands,

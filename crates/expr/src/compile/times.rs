@@ -291,9 +291,9 @@ impl Compiler<'_> {
     }
 
     /// Seconds with the digits that the dialect has for this type.
-    pub(super) fn shown_epoch(&mut self, seconds: NodeId, of: Type) -> Compiled {
+    pub(super) fn shown_epoch(&mut self, seconds: NodeId, input: Type) -> Compiled {
         if self.program.has(Choice::Functions) {
-            self.rounded(Rounding::Floor, seconds, if of == Date { 0 } else { 6 })
+            self.rounded(Rounding::Floor, seconds, if input == Date { 0 } else { 6 })
         } else {
             Ok(seconds)
         }

@@ -64,7 +64,7 @@ impl Declared {
                 ArrayElemTypeDef::SquareBracket(item, _) | ArrayElemTypeDef::Qualified(item, _),
             ) => {
                 let (item, declared) = Self::under(item, settings)
-                    .filter(|(ty, of)| *of == Self::Type || ty.is_number())?;
+                    .filter(|(ty, declared)| *declared == Self::Type || ty.is_number())?;
                 Some((Type::array_of(item)?, declared))
             }
             other => {

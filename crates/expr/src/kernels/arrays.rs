@@ -22,8 +22,9 @@ fn is_wanted(row: &Row<'_>, item: Option<&Item<'_>>) -> bool {
 
 /// `None` unless the array has the dimension in the second argument.
 pub(crate) fn length(row: &Row<'_>) -> Option<usize> {
-    Some(row.items(0).count())
-        .filter(|count| *count > 0 && row.cell(1).is_none_or(|of| of == Cell::Number(1)))
+    Some(row.items(0).count()).filter(|count| {
+        *count > 0 && row.cell(1).is_none_or(|dimension| dimension == Cell::Number(1))
+    })
 }
 
 pub(crate) fn slice<'a>(row: &Row<'a>) -> Computed<'a> {

@@ -25,8 +25,8 @@ pub(crate) fn make<'a>(row: &Row<'a>) -> Computed<'a> {
 }
 
 /// Its nanoseconds, if a year has 365.25 days.
-pub(crate) fn epoch(of: Interval) -> i128 {
-    of.length() + i128::from(of.months / 12) * 21 * DAY / 4
+pub(crate) fn epoch(interval: Interval) -> i128 {
+    interval.length() + i128::from(interval.months / 12) * 21 * DAY / 4
 }
 
 /// The part with the name in the second argument. Seconds and less are the microseconds of the minute.
@@ -47,15 +47,15 @@ pub(crate) fn part<'a>(row: &Row<'a>) -> Computed<'a> {
 }
 
 pub(crate) fn truncate<'a>(row: &Row<'a>) -> Computed<'a> {
-    let of = row.interval(0)?;
-    let months = |step| Interval { months: of.months / step * step, ..Interval::default() };
+    let interval = row.interval(0)?;
+    let months = |step| Interval { months: interval.months / step * step, ..Interval::default() };
     let truncated = match unit::unit(row.text(1))? {
         Unit::Year => months(12),
         Unit::Quarter => months(3),
         Unit::Month => months(1),
         Unit::Week => return None,
-        Unit::Day => Interval { nanos: 0, ..of },
-        unit => Interval { nanos: of.nanos - of.nanos % unit.nanos(), ..of },
+        Unit::Day => Interval { nanos: 0, ..interval },
+        unit => Interval { nanos: interval.nanos - interval.nanos % unit.nanos(), ..interval },
     };
     value(truncated.encode()?)
 }
@@ -64,7 +64,7 @@ pub(crate) fn truncate<'a>(row: &Row<'a>) -> Computed<'a> {
 pub(crate) fn series<'a>(row: &Row<'a>) -> Computed<'a> {
     let (zone, step, mut times) = (zone_of(row), row.interval(3)?, Vec::new());
     let (direction, mut next) =
-        (Some(step.length().cmp(&0)).filter(|of| of.is_ne())?, Some(row.narrow(1)));
+        (Some(step.length().cmp(&0)).filter(|direction| direction.is_ne())?, Some(row.narrow(1)));
     while let Some(time) =
         next.filter(|time| time.cmp(&row.narrow(2)) != direction && times.len() <= RESULT_BYTES)
     {

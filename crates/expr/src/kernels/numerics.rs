@@ -10,11 +10,13 @@ use crate::arguments::Arguments;
 use crate::program::Arithmetic;
 
 /// The value of an operand in a row. It may be any number, or a text.
-pub(crate) fn value(of: &Arguments<'_>, at: usize, row: usize) -> Option<Numeric> {
-    let operand = of.operands[at];
-    match of.types[at] {
-        Type::Numeric(_) | Type::Quotient(_) => Numeric::decode(of.texts.get(operand.span(row))),
-        Type::Text => Numeric::parse(of.texts.get(operand.span(row)).trim_ascii()).ok(),
+pub(crate) fn value(arguments: &Arguments<'_>, at: usize, row: usize) -> Option<Numeric> {
+    let operand = arguments.operands[at];
+    match arguments.types[at] {
+        Type::Numeric(_) | Type::Quotient(_) => {
+            Numeric::decode(arguments.texts.get(operand.span(row)))
+        }
+        Type::Text => Numeric::parse(arguments.texts.get(operand.span(row)).trim_ascii()).ok(),
         Type::Float => Numeric::of_float(float::unpack(operand.narrow(row))),
         ty => Some(Numeric::of_decimal(operand.number(row), ty.scale().unwrap_or(0))),
     }
@@ -22,19 +24,19 @@ pub(crate) fn value(of: &Arguments<'_>, at: usize, row: usize) -> Option<Numeric
 
 /// The numerics that `f` gives for the rows whose operands all have a value. `None` is an error.
 fn numerics(
-    of: &Arguments<'_>,
+    arguments: &Arguments<'_>,
     arena: &mut StringArena<'_>,
     f: impl Fn(usize) -> Option<Numeric>,
 ) -> Result<Column, Full> {
     let (mut bytes, mut failed) = (Vec::new(), Vec::new());
-    let mut column = spans(&of.operands, of.rows, |row| {
+    let mut column = spans(&arguments.operands, arguments.rows, |row| {
         bytes.clear();
         f(row).map_or_else(|| failed.push(row), |value| value.encode(&mut bytes));
         arena.push(&bytes)?;
         Ok(arena.close())
     })?;
     for row in failed {
-        column.states.resize(of.rows, VALUE);
+        column.states.resize(arguments.rows, VALUE);
         column.states[row] = ERROR;
     }
     Ok(column)
@@ -44,7 +46,7 @@ fn numerics(
 pub(crate) fn calculate(
     op: Arithmetic,
     ty: Type,
-    of: &Arguments<'_>,
+    arguments: &Arguments<'_>,
     arena: &mut StringArena<'_>,
 ) -> Result<Column, Full> {
     let f: fn(Numeric, Numeric) -> Option<Numeric> = match (op, ty) {
@@ -57,32 +59,40 @@ pub(crate) fn calculate(
         (Arithmetic::Subtract, _) => |l, r| l.plus(r.negated()),
         (Arithmetic::Multiply, _) => Numeric::times,
     };
-    numerics(of, arena, |row| f(value(of, 0, row)?, value(of, 1, row)?))
+    numerics(arguments, arena, |row| f(value(arguments, 0, row)?, value(arguments, 1, row)?))
 }
 
-pub(crate) fn convert(of: &Arguments<'_>, arena: &mut StringArena<'_>) -> Result<Column, Full> {
-    numerics(of, arena, |row| value(of, 0, row))
+pub(crate) fn convert(
+    arguments: &Arguments<'_>,
+    arena: &mut StringArena<'_>,
+) -> Result<Column, Full> {
+    numerics(arguments, arena, |row| value(arguments, 0, row))
 }
 
-pub(crate) fn absolute(of: &Arguments<'_>, arena: &mut StringArena<'_>) -> Result<Column, Full> {
-    numerics(of, arena, |row| value(of, 0, row).map(Numeric::absolute))
+pub(crate) fn absolute(
+    arguments: &Arguments<'_>,
+    arena: &mut StringArena<'_>,
+) -> Result<Column, Full> {
+    numerics(arguments, arena, |row| value(arguments, 0, row).map(Numeric::absolute))
 }
 
 pub(crate) fn round(
     rounding: Rounding,
     digits: i16,
-    of: &Arguments<'_>,
+    arguments: &Arguments<'_>,
     arena: &mut StringArena<'_>,
 ) -> Result<Column, Full> {
-    numerics(of, arena, |row| value(of, 0, row)?.rounded(rounding, digits.into()))
+    numerics(arguments, arena, |row| value(arguments, 0, row)?.rounded(rounding, digits.into()))
 }
 
-pub(crate) fn sign(of: &Arguments<'_>) -> Column {
-    checked(worst(&of.operands), of.rows, Type::Int, |row| value(of, 0, row).map(Numeric::sign))
+pub(crate) fn sign(arguments: &Arguments<'_>) -> Column {
+    checked(worst(&arguments.operands), arguments.rows, Type::Int, |row| {
+        value(arguments, 0, row).map(Numeric::sign)
+    })
 }
 
-pub(crate) fn whole_quotient(of: &Arguments<'_>) -> Column {
-    checked(worst(&of.operands), of.rows, Type::Decimal(0), |row| {
-        value(of, 0, row)?.divided_whole(value(of, 1, row)?)?.0.to_decimal(0)
+pub(crate) fn whole_quotient(arguments: &Arguments<'_>) -> Column {
+    checked(worst(&arguments.operands), arguments.rows, Type::Decimal(0), |row| {
+        value(arguments, 0, row)?.divided_whole(value(arguments, 1, row)?)?.0.to_decimal(0)
     })
 }

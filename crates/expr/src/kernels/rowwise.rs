@@ -30,14 +30,14 @@ pub(crate) fn or_null<'a>(value: Option<impl Into<Item<'a>>>) -> Computed<'a> {
 
 /// The arguments in one row.
 pub(crate) struct Row<'a> {
-    of: &'a Arguments<'a>,
+    arguments: &'a Arguments<'a>,
     row: usize,
     zone: OnceCell<TimeZone>,
 }
 
 impl<'a> Row<'a> {
     pub(crate) fn types(&self) -> &[Type] {
-        &self.of.types
+        &self.arguments.types
     }
 
     /// A function may copy all its arguments, and take them apart.
@@ -52,9 +52,10 @@ impl<'a> Row<'a> {
 
     /// `None` for an argument that is null or missing.
     pub(crate) fn cell(&self, at: usize) -> Option<Cell<'a>> {
-        let operand = self.of.operands.get(at).filter(|of| of.state(self.row) == VALUE)?;
+        let operand =
+            self.arguments.operands.get(at).filter(|operand| operand.state(self.row) == VALUE)?;
         Some(match operand.is_text() {
-            true => Cell::Text(self.of.texts.get(operand.span(self.row))),
+            true => Cell::Text(self.arguments.texts.get(operand.span(self.row))),
             false => Cell::Number(operand.number(self.row)),
         })
     }
@@ -85,11 +86,11 @@ impl<'a> Row<'a> {
     }
 
     pub(crate) fn matcher(&self) -> Option<&'a Matcher> {
-        self.of.matcher
+        self.arguments.matcher
     }
 
     pub(crate) fn numeric(&self, at: usize) -> Option<Numeric> {
-        numerics::value(self.of, at, self.row)
+        numerics::value(self.arguments, at, self.row)
     }
 
     pub(crate) fn items(
@@ -132,17 +133,17 @@ impl<'a> Arguments<'a> {
         states.resize(self.rows, VALUE);
         let (mut numbers, mut wide, mut spans) =
             (vec![0; self.rows], Vec::new(), vec![(0, 0); self.rows]);
-        let mut of = Row { of: self, row: 0, zone: OnceCell::new() };
+        let mut current = Row { arguments: self, row: 0, zone: OnceCell::new() };
         for (row, state) in states.iter_mut().enumerate() {
-            of.row = row;
+            current.row = row;
             if *state == ERROR
-                || *state == NULL && of.cells(0).take(strict).any(|cell| cell.is_none())
+                || *state == NULL && current.cells(0).take(strict).any(|cell| cell.is_none())
             {
                 continue;
             }
-            of.check_size()?;
+            current.check_size()?;
             *state = VALUE;
-            match compute(&of) {
+            match compute(&current) {
                 None => *state = ERROR,
                 Some(None) => *state = NULL,
                 Some(Some(Item::Bytes(bytes))) => {

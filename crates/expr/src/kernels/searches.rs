@@ -101,7 +101,8 @@ pub(crate) fn replace(
 
 /// Writes a replacement, in which `\1` to `\9` are groups, `\0` and `\&` the match, and `\\` a backslash.
 fn expand(mut rest: &[u8], groups: &Captures<'_>, arena: &mut StringArena<'_>) -> Result<(), Full> {
-    let group = |number: u8| groups.get(number.into()).map_or("", |of| of.as_str()).as_bytes();
+    let group =
+        |number: u8| groups.get(number.into()).map_or("", |found| found.as_str()).as_bytes();
     loop {
         let (written, after) = match rest {
             [] => return Ok(()),

@@ -14,10 +14,13 @@ use crate::arguments::Arguments;
 use crate::kernels::rowwise::value;
 
 /// The arguments are any number and a pattern.
-pub(crate) fn to_text<'a>(of: &Arguments<'a>, arena: &mut StringArena<'a>) -> Result<Column, Full> {
+pub(crate) fn to_text<'a>(
+    arguments: &Arguments<'a>,
+    arena: &mut StringArena<'a>,
+) -> Result<Column, Full> {
     let layouts = Latest::new(Layout::parse);
-    of.rowwise(usize::MAX, arena, |row| {
-        let text = layouts.with(row.text(1), |layout| match of.types[0] {
+    arguments.rowwise(usize::MAX, arena, |row| {
+        let text = layouts.with(row.text(1), |layout| match arguments.types[0] {
             Type::Float => Some(write::float(layout, row.float(0))),
             _ => write::exact(layout, row.numeric(0)?),
         });
@@ -26,9 +29,12 @@ pub(crate) fn to_text<'a>(of: &Arguments<'a>, arena: &mut StringArena<'a>) -> Re
 }
 
 /// The arguments are a text and a pattern.
-pub(crate) fn of_text<'a>(of: &Arguments<'a>, arena: &mut StringArena<'a>) -> Result<Column, Full> {
+pub(crate) fn of_text<'a>(
+    arguments: &Arguments<'a>,
+    arena: &mut StringArena<'a>,
+) -> Result<Column, Full> {
     let layouts = Latest::new(Layout::parse_for_reading);
-    of.rowwise(usize::MAX, arena, |row| {
+    arguments.rowwise(usize::MAX, arena, |row| {
         value(layouts.with(row.text(1), |layout| read::number(layout, row.text(0)))?)
     })
 }

@@ -16,11 +16,14 @@ use crate::arguments::Arguments;
 use crate::kernels::rowwise::value;
 
 /// The arguments are a timestamp, a pattern, and the zone in which an instant is shown.
-pub(crate) fn to_text<'a>(of: &Arguments<'a>, arena: &mut StringArena<'a>) -> Result<Column, Full> {
+pub(crate) fn to_text<'a>(
+    arguments: &Arguments<'a>,
+    arena: &mut StringArena<'a>,
+) -> Result<Column, Full> {
     let layouts = Latest::new(Layout::parse);
-    of.rowwise(usize::MAX, arena, |row| {
+    arguments.rowwise(usize::MAX, arena, |row| {
         let (day, nanos) = instant::parts(row.narrow(0));
-        let parts = match of.types[0] {
+        let parts = match arguments.types[0] {
             Type::Timestamp => Parts::in_zone(day, nanos, row.zone(2)?),
             _ => Parts::local(day, nanos),
         };
@@ -30,22 +33,25 @@ pub(crate) fn to_text<'a>(of: &Arguments<'a>, arena: &mut StringArena<'a>) -> Re
 
 /// The arguments are months, days, nanoseconds and a pattern.
 pub(crate) fn span_to_text<'a>(
-    of: &Arguments<'a>,
+    arguments: &Arguments<'a>,
     arena: &mut StringArena<'a>,
 ) -> Result<Column, Full> {
     let layouts = Latest::new(Layout::parse_for_spans);
-    of.rowwise(usize::MAX, arena, |row| {
+    arguments.rowwise(usize::MAX, arena, |row| {
         let parts = Parts::of_span(row.narrow(0), row.narrow(1), row.number(2));
         value(layouts.with(row.text(3), |layout| parts?.written(layout))?)
     })
 }
 
 /// Dates or instants. The arguments are a text, a pattern, and the zone of a text without an offset.
-pub(crate) fn of_text<'a>(of: &Arguments<'a>, arena: &mut StringArena<'a>) -> Result<Column, Full> {
+pub(crate) fn of_text<'a>(
+    arguments: &Arguments<'a>,
+    arena: &mut StringArena<'a>,
+) -> Result<Column, Full> {
     let layouts = Latest::new(Layout::parse_for_reading);
-    of.rowwise(usize::MAX, arena, |row| {
+    arguments.rowwise(usize::MAX, arena, |row| {
         let found = layouts.with(row.text(1), |layout| read::fields(layout, row.text(0)))?;
-        let time = match of.gives {
+        let time = match arguments.gives {
             Type::Date => found.clock().and(found.day()),
             _ => found.instant(row.zone(2)?),
         };

@@ -86,7 +86,9 @@ pub(super) static ENTRIES: &[Entry] = &[
         value(letters::translate(r.text(0), r.text(1), r.text(2)))
     }),
     rowwise("md5", &[TEXT], TEXT, |r| value(letters::md5(r.bytes(0)))),
-    rowwise("ascii", &[TEXT], INT, |r| value(r.text(0).chars().next().map_or(0, |of| of as i64))),
+    rowwise("ascii", &[TEXT], INT, |r| {
+        value(r.text(0).chars().next().map_or(0, |first| first as i64))
+    }),
     rowwise("chr", &[INT], TEXT, |r| value(letters::of_code(r.narrow(0))?)).fallible(),
     rowwise("to_hex", &[INT], TEXT, |r| value(format!("{:x}", r.narrow(0)))),
     rowwise("octet_length", &[TEXT], INT, |r| value(r.bytes(0).len())),

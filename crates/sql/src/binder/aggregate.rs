@@ -185,7 +185,8 @@ impl Block<'_, '_> {
         let Some(fields) = row_fields(arg).filter(|_| self.binder.is_corrected()) else {
             return self.value(arg).map(|node| self.binder.compiler().comparison_key(node));
         };
-        let fields = fields.into_iter().map(|of| self.counted(of)).collect::<Binding<Vec<_>>>()?;
+        let fields =
+            fields.into_iter().map(|field| self.counted(field)).collect::<Binding<Vec<_>>>()?;
         Ok(self.binder.compiler().kernel("row_key", &fields))
     }
 

@@ -14,7 +14,7 @@ impl Binder<'_> {
             .plan
             .tables
             .iter()
-            .all(|table| table.fields().iter().all(|of| of.ty == of.ty.plain()))
+            .all(|table| table.fields().iter().all(|field| field.ty == field.ty.plain()))
         {
             return rows;
         }

@@ -197,8 +197,9 @@ impl<'b, 'c> Block<'b, 'c> {
             table.map(|table| self.binder.folded(table, entries().map(|entry| &entry.table)));
         let table = table.as_ref();
         let named = || {
-            entries()
-                .filter(|entry| table.is_none_or(|of| of.value.eq_ignore_ascii_case(&entry.table)))
+            entries().filter(|entry| {
+                table.is_none_or(|table| table.value.eq_ignore_ascii_case(&entry.table))
+            })
         };
         // The header `ID` of one file is not the `id` of another.
         let exact = named().find(|entry| entry.name == name.value);
@@ -258,7 +259,7 @@ impl<'b, 'c> Block<'b, 'c> {
         let columns = Env::Tables(self.scope, self.outer)
             .scopes()
             .flat_map(|scope| &scope.0)
-            .map(|of| &of.name);
+            .map(|entry| &entry.name);
         columns
             .chain(self.aliases.iter().map(|(alias, _)| &alias.value))
             .any(|own| own.eq_ignore_ascii_case(name))
@@ -350,10 +351,10 @@ impl Binder<'_> {
         if name.quote_style.is_some() || value == name.value {
             return name.clone();
         }
-        let alike = candidates
-            .inspect(|_| fuel::spend(1))
-            .filter(|of| of.eq_ignore_ascii_case(&name.value) || **of == value);
-        let (lower, others): (Vec<_>, Vec<_>) = alike.partition(|of| **of == value);
+        let alike = candidates.inspect(|_| fuel::spend(1)).filter(|candidate| {
+            candidate.eq_ignore_ascii_case(&name.value) || **candidate == value
+        });
+        let (lower, others): (Vec<_>, Vec<_>) = alike.partition(|candidate| **candidate == value);
         match !lower.is_empty() && !others.is_empty() && self.corrects(Correction::Case) {
             true => Ident { value, ..name.clone() },
             false => name.clone(),

@@ -119,7 +119,7 @@ impl Block<'_, '_> {
             match self.binder.plan.scalars.program.literal(node) {
                 Some(Cell::Text(bytes)) => {
                     self.binder.ty(node).is_numeric()
-                        && Numeric::decode(bytes).is_some_and(|of| of.sign() >= 0)
+                        && Numeric::decode(bytes).is_some_and(|number| number.sign() >= 0)
                 }
                 other => matches!(other, Some(Cell::Number(0..))),
             }
@@ -142,8 +142,8 @@ impl Block<'_, '_> {
             return Ok(());
         }
         let bounds = [&mut frame.start, &mut frame.end].into_iter();
-        let bounds =
-            bounds.filter_map(|of| if let Bound::Value(node) = of { Some(node) } else { None });
+        let bounds = bounds
+            .filter_map(|bound| if let Bound::Value(node) = bound { Some(node) } else { None });
         let nodes: Vec<_> = bounds.chain(order.first_mut().map(|key| &mut key.column)).collect();
         let ty = self.binder.common_type(&nodes.iter().map(|node| **node).collect::<Vec<_>>())?;
         if ty == Type::Time {

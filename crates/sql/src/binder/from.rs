@@ -190,7 +190,10 @@ impl Binder<'_> {
         if !self.nulls.is_empty() {
             let is_null = |node| *self.plan.scalars.op(node) == Op::Null;
             self.nulls.extend(
-                rows.columns.iter().filter(|of| of.literal.is_some_and(is_null)).map(|of| of.id),
+                rows.columns
+                    .iter()
+                    .filter(|column| column.literal.is_some_and(is_null))
+                    .map(|column| column.id),
             );
         }
         Ok(Source::of(rows))
@@ -266,7 +269,7 @@ impl Binder<'_> {
                 .chain(stored.keys())
                 .chain(streams.keys())
                 .chain(views.keys())
-                .map(|of| &**of)
+                .map(|name| &**name)
                 .collect();
             return Err(match unknown("table", &name.value, &known, name.span) {
                 Unprepared::Wrong(error) => Unprepared::NeedsTable(key, error),
@@ -286,7 +289,7 @@ impl Binder<'_> {
             None => (table, found),
         };
         let (mut scope, columns) =
-            self.scan(found.fields().iter().map(|of| (&of.name, of.ty.plain())));
+            self.scan(found.fields().iter().map(|field| (&field.name, field.ty.plain())));
         let relation = match &found {
             Table::Stored(stored) => self.stored(stored, (table, columns), &mut scope),
             _ => Relation::Stored { table, columns },
@@ -320,7 +323,7 @@ impl Binder<'_> {
             typed.push((column, ty.ok_or_else(fail)?.0.ty));
         }
         let tables = &mut self.plan.files;
-        let table = tables.iter().position(|of| of.name == *name).unwrap_or_else(|| {
+        let table = tables.iter().position(|known| known.name == *name).unwrap_or_else(|| {
             tables.push(Files { name: name.clone(), rows: files.rows });
             tables.len() - 1
         });
@@ -505,7 +508,9 @@ fn shared_columns(
         JoinConstraint::Natural => {
             let at = at();
             let names = left.of(None).into_iter().map(|entry| Ident::with_span(at, &entry.name));
-            names.filter(|name| !matching(name, right.of(None), |of| &of.name).is_empty()).collect()
+            names
+                .filter(|name| !matching(name, right.of(None), |entry| &entry.name).is_empty())
+                .collect()
         }
     };
     let mut shared: Vec<(String, [ColumnId; 2])> = Vec::new();

@@ -79,7 +79,9 @@ impl Block<'_, '_> {
                 ("GROUPING SETS", parts.iter().map(Vec::as_slice).collect())
             }
             // Inside of GROUPING SETS, the parser takes them for functions.
-            _ => match ["ROLLUP", "CUBE"].into_iter().find_map(|of| Some((of, call_of(of, expr)?)))
+            _ => match ["ROLLUP", "CUBE"]
+                .into_iter()
+                .find_map(|name| Some((name, call_of(name, expr)?)))
             {
                 Some((name, call)) => {
                     (name, plain_call(name, call)?.args.into_iter().map(slice::from_ref).collect())
@@ -110,7 +112,9 @@ impl Block<'_, '_> {
     fn product(&self, left: KeySets, right: &[Vec<NodeId>]) -> Binding<KeySets> {
         check_count(left.len() * right.len())?;
         let mut all = Vec::new();
-        for (left, right) in left.iter().flat_map(|of| right.iter().map(move |right| (of, right))) {
+        for (left, right) in
+            left.iter().flat_map(|left| right.iter().map(move |right| (left, right)))
+        {
             fuel::spend((left.len() + right.len()) / 2);
             self.binder.check_limits(Span::empty())?;
             all.push(unique([&left[..], right].concat()));

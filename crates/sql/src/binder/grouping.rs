@@ -220,7 +220,8 @@ impl Groups<'_> {
         if !self.lost.contains(&column) {
             return Ok(());
         }
-        let at = reads.iter().find(|read| read.column == column).map_or(Span::empty(), |of| of.at);
+        let at =
+            reads.iter().find(|read| read.column == column).map_or(Span::empty(), |read| read.at);
         let name = self.scalars.name(column);
         Err(coded(
             SqlState::GROUPING,

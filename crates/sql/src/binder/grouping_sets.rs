@@ -34,7 +34,7 @@ impl GroupingSets {
 
     /// Checks that `grouping` is asked only about these keys.
     pub(super) fn check(&self, keys: &[NodeId]) -> Binding<()> {
-        let stray = self.calls.iter().find(|(_, own, _)| own.iter().any(|of| !keys.contains(of)));
+        let stray = self.calls.iter().find(|(_, own, _)| own.iter().any(|key| !keys.contains(key)));
         let message = "the arguments of 'grouping' must be keys of the GROUP BY of its query";
         stray.map_or(Ok(()), |(.., at)| Err(coded(SqlState::GROUPING, message, *at)))
     }
@@ -50,7 +50,8 @@ impl GroupingSets {
         }
         let [number, ordinality] =
             ["grouping set", "ordinality"].map(|name| scalars.declare(name, Type::Int));
-        let series = Set::Series([0, self.all.len() - 1, 1].map(|of| constant(scalars, of)));
+        let series =
+            Set::Series([0, self.all.len() - 1, 1].map(|number| constant(scalars, number)));
         *rows = rows.take().expand(vec![(number, series)], ordinality);
         self.number = Some(number);
         Some((number, scalars.read(number)))

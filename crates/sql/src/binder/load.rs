@@ -77,8 +77,9 @@ impl Binder<'_> {
         if !shown.contains(&true) {
             return Ok(rows);
         }
-        let mut values =
-            Vec::from_iter(rows.columns.iter().map(|of| (of.name.clone(), self.value_of(of))));
+        let mut values = Vec::from_iter(
+            rows.columns.iter().map(|column| (column.name.clone(), self.value_of(column))),
+        );
         for ((_, node), _) in values.iter_mut().zip(shown).filter(|(_, is_shown)| *is_shown) {
             *node = self.converted(*node, Type::Text).map_err(|why| wrong(why, Span::empty()))?;
         }
@@ -231,7 +232,8 @@ fn declared(query: &Query, name: &str, ty: Type, settings: &Settings) -> Option<
 /// A warning, if a column of the query has the name of one column of the table, and goes into another.
 fn misplaced(target: &Target, rows: &Rows) -> Option<String> {
     let is_named = |from: &Column, to: &StoredColumn| from.name.eq_ignore_ascii_case(&to.name);
-    let mut pairs = rows.columns.iter().zip(target.columns.iter().filter(|of| !of.is_dropped()));
+    let mut pairs =
+        rows.columns.iter().zip(target.columns.iter().filter(|column| !column.is_dropped()));
     let (from, to) = pairs.find(|(from, to)| {
         !is_named(from, to) && target.columns.iter().any(|other| is_named(from, other))
     })?;

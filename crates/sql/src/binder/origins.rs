@@ -156,9 +156,9 @@ impl Binder<'_> {
                         .filter(|(id, _)| same.contains(id))
                         .map(|(id, place)| (*table, *place, scalars.column_type(*id))),
                 ),
-                Relation::Aggregate { aggregates, .. } => used.extend(
-                    scalars.columns_of(aggregates.iter().flat_map(|(_, of)| of.arguments())),
-                ),
+                Relation::Aggregate { aggregates, .. } => used.extend(scalars.columns_of(
+                    aggregates.iter().flat_map(|(_, aggregate)| aggregate.arguments()),
+                )),
                 Relation::Top { .. } | Relation::Window { .. } => used.extend(relation.columns()),
                 _ => {}
             }

@@ -48,12 +48,14 @@ impl Block<'_, '_> {
         }
         self.binder.found.has_wildcard = true;
         let values = Vec::from_iter(
-            columns.iter().map(|of| format!("{}.{}", quoted(&of.table), quoted(&of.name))),
+            columns
+                .iter()
+                .map(|column| format!("{}.{}", quoted(&column.table), quoted(&column.name))),
         );
         let members = columns
             .iter()
             .zip(&values)
-            .map(|(of, value)| format!("'{}', {value}", of.name.replace('\'', "''")));
+            .map(|(column, value)| format!("'{}', {value}", column.name.replace('\'', "''")));
         let (row, members) = (values.join(", "), Vec::from_iter(members).join(", "));
         Ok(Some(syntax::expression(&format!(
             "CASE WHEN NOT ROW({row}) IS NULL THEN jsonb_build_object({members}) END"

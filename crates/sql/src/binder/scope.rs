@@ -98,8 +98,10 @@ pub(super) fn matching<T>(
             false => folded(other).eq(folded(&name.value)),
         }
     };
-    let (exact, alike): (Vec<_>, Vec<_>) =
-        candidates.into_iter().filter(is_alike).partition(|of| name_of(of) == name.value);
+    let (exact, alike): (Vec<_>, Vec<_>) = candidates
+        .into_iter()
+        .filter(is_alike)
+        .partition(|candidate| name_of(candidate) == name.value);
     if exact.is_empty() && name.quote_style.is_none() { alike } else { exact }
 }
 
@@ -144,7 +146,8 @@ impl Scope {
         fuel::check().map_err(|message| wrong(message, name.span))?;
         let mut found = matching(name, self.of(table), |entry| &entry.name);
         if found.is_empty() && table.is_none() {
-            found = matching(name, self.0.iter().filter(|of| of.is_whole), |entry| &entry.table);
+            found =
+                matching(name, self.0.iter().filter(|entry| entry.is_whole), |entry| &entry.table);
         }
         match found[..] {
             [] => Ok(None),

@@ -17,7 +17,8 @@ const SERIES: &str = "generate_series";
 /// The name of the function in lower case, if it returns a set.
 fn set_name(function: &Function) -> Option<String> {
     let schemas = ["pg_catalog", "information_schema"];
-    let name = schemas.iter().find_map(|of| name_in(of, &function.name))?.value.to_lowercase();
+    let name =
+        schemas.iter().find_map(|schema| name_in(schema, &function.name))?.value.to_lowercase();
     is_set_function(&name).then_some(name)
 }
 

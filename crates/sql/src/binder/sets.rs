@@ -138,7 +138,8 @@ impl Binder<'_> {
             }
             sides.push(side);
         }
-        let values = |side: &Rows| side.columns.iter().map(|of| self.value_of(of)).collect();
+        let values =
+            |side: &Rows| side.columns.iter().map(|column| self.value_of(column)).collect();
         let mut values: Vec<Vec<_>> = sides.iter().map(values).collect();
         let names = sides[0].columns.iter().map(|column| column.name.clone());
         let columns = self.unified(names, &mut values).map_err(|why| mismatch(why, last.span()))?;

@@ -18,7 +18,7 @@ impl<'c> Binder<'c> {
     /// The place of a table in the plan.
     pub(super) fn place_of(&mut self, table: &Table) -> usize {
         let tables = &mut self.plan.tables;
-        tables.iter().position(|of| of == table).unwrap_or_else(|| {
+        tables.iter().position(|known| known == table).unwrap_or_else(|| {
             tables.push(table.clone());
             tables.len() - 1
         })
@@ -84,7 +84,7 @@ impl<'c> Binder<'c> {
         let tree = syntax::query(syntax::tokens(&view.text, language)?, language)?;
         let rows = self.query(&tree, &Env::Root)?.cut();
         let column = |(inner, outer): &(String, String)| match Vec::from_iter(
-            rows.columns.iter().filter(|of| of.name == *inner),
+            rows.columns.iter().filter(|column| column.name == *inner),
         )[..]
         {
             [column] => Ok(Column { name: outer.clone(), ..column.clone() }),

@@ -88,7 +88,8 @@ impl Block<'_, '_> {
         self.grouping.joins.extend(joins);
         // In SQL such an aggregate belongs to the outer query.
         let reads = &self.binder.reads[start..];
-        let is_outer = |column| self.outer.scopes().flat_map(|of| &of.0).any(|of| of.id == column);
+        let is_outer =
+            |column| self.outer.scopes().flat_map(|scope| &scope.0).any(|entry| entry.id == column);
         if !reads.is_empty() && reads.iter().all(|read| is_outer(read.column)) {
             return Err(unsupported("an aggregate of only the columns of an outer query", call.at));
         }

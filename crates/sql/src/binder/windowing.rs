@@ -53,7 +53,9 @@ impl Windows {
         function: WindowFunction,
         over: Over,
     ) -> NodeId {
-        if let Some(known) = self.0.iter().find(|of| (of.function, &of.over) == (function, &over)) {
+        if let Some(known) =
+            self.0.iter().find(|call| (call.function, &call.over) == (function, &over))
+        {
             return scalars.read(known.column);
         }
         let ty = match function {

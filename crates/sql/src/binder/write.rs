@@ -113,7 +113,7 @@ impl Binder<'_> {
         let last = rows.columns.split_off(rows.columns.len().saturating_sub(hidden.len()));
         if !last
             .iter()
-            .map(|of| self.plan.scalars.column_type(of.id))
+            .map(|column| self.plan.scalars.column_type(column.id))
             .eq(hidden.iter().map(|(_, ty)| *ty))
         {
             return Err(wrong("the query lacks the ids of its rows", Span::empty()));
@@ -121,7 +121,7 @@ impl Binder<'_> {
         Ok(last
             .iter()
             .zip(hidden)
-            .map(|(of, (name, _))| ((*name).to_owned(), self.read(of.id)))
+            .map(|(column, (name, _))| ((*name).to_owned(), self.read(column.id)))
             .collect())
     }
 }

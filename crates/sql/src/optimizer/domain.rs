@@ -110,7 +110,7 @@ impl Domain<'_> {
 
     fn is_correlated(&self, relation: &mut Relation) -> bool {
         !correlated(relation, self.outer, self.scalars).is_empty()
-            || relation.open_recursions().iter().any(|of| self.recursions.contains_key(of))
+            || relation.open_recursions().iter().any(|number| self.recursions.contains_key(number))
     }
 
     /// The rows of the relation for each row of the domain.

@@ -160,7 +160,7 @@ impl Estimate {
 
     /// Notes that a column is joined with one of so many values.
     pub(super) fn limit_distinct(&mut self, column: ColumnId, most: f64) {
-        self.origins.entry(column).and_modify(|of| of.distinct = of.distinct.min(most));
+        self.origins.entry(column).and_modify(|origin| origin.distinct = origin.distinct.min(most));
     }
 
     pub(super) fn distinct(&self, column: ColumnId) -> Option<f64> {
@@ -201,7 +201,7 @@ impl Estimate {
                     if scalars.program.is_corrected()
                         && [left, right]
                             .iter()
-                            .all(|of| scalars.program.literal(**of).is_some()) =>
+                            .all(|operand| scalars.program.literal(**operand).is_some()) =>
                 {
                     f64::from(left == right)
                 }

@@ -27,7 +27,7 @@ fn find(join: &mut Join, scalars: &Scalars) {
     let is_safe = |node, side| {
         !scalars.is_fallible(node)
             || join.kind == JoinKind::Inner
-            || !join.conditions.iter().any(|of| reads_only(*of, side, scalars))
+            || !join.conditions.iter().any(|condition| reads_only(*condition, side, scalars))
     };
     let found = join.conditions.iter().enumerate().find_map(|(at, node)| {
         let key = as_key(*node, &left, &right, scalars)?;

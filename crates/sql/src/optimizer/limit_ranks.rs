@@ -16,7 +16,9 @@ pub(super) fn apply(relation: &mut Relation, scalars: &Scalars) {
             WindowFunction::Rank => true,
             _ => return,
         };
-        if let Some(n) = conditions.iter().filter_map(|of| bound(*of, call.column, scalars)).min() {
+        if let Some(n) =
+            conditions.iter().filter_map(|condition| bound(*condition, call.column, scalars)).min()
+        {
             let (per, by) = (window.partition.clone(), window.order.clone());
             let top = Top { per, by, offset: 0, n, all_ties };
             **input = Relation::Top { input: Box::new(input.take()), top };

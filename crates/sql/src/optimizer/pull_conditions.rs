@@ -118,7 +118,7 @@ fn pull_as_keys(
             Op::Align(value, factor) => (value, Some(factor)),
             _ => (key.right, None),
         };
-        let name = scalars.as_column(value).map_or("key", |of| scalars.name(of)).to_owned();
+        let name = scalars.as_column(value).map_or("key", |column| scalars.name(column)).to_owned();
         let column = scalars.declare(name, scalars.ty(value));
         keys.push((column, value));
         let (mut right, ty) = (scalars.read(column), scalars.ty(key.right));

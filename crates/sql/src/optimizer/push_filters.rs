@@ -98,7 +98,7 @@ fn push(mut relation: Relation, above: Vec<NodeId>, scalars: &mut Scalars) -> Re
             let taken = take_over(&mut left_over, &columns.iter().copied().collect(), scalars);
             for (input, named) in inputs {
                 let nodes: BTreeMap<_, _> =
-                    columns.iter().zip(named).map(|(id, of)| (*id, scalars.read(*of))).collect();
+                    columns.iter().zip(named).map(|(id, own)| (*id, scalars.read(*own))).collect();
                 if scalars.program.nodes.len() > MOST_NODES || fuel::is_spent() {
                     left_over.clone_from(&conditions);
                     apply(input, scalars);

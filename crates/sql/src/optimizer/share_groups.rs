@@ -33,20 +33,21 @@ struct Finder {
 pub(super) fn apply(outputs: &mut [Output], scalars: &mut Scalars) -> Vec<Relation> {
     let (mut finder, mut count) = (Finder::default(), 0);
     for output in &mut *outputs {
-        bottom_up(&mut output.relation, &mut |of| {
-            count += usize::from(matches!(of, Relation::Aggregate { .. }))
+        bottom_up(&mut output.relation, &mut |relation| {
+            count += usize::from(matches!(relation, Relation::Aggregate { .. }))
         });
     }
     if count > 1 {
         outputs.iter_mut().for_each(|output| finder.visit(&mut output.relation, scalars));
     }
-    finder.known.into_iter().filter(|of| of.is_repeated).map(|of| of.first).collect()
+    finder.known.into_iter().filter(|known| known.is_repeated).map(|known| known.first).collect()
 }
 
 impl Finder {
     fn visit(&mut self, relation: &mut Relation, scalars: &mut Scalars) {
         let form = self.form(relation, scalars);
-        if let Some(known) = self.known.iter_mut().find(|of| Some(&of.form) == form.as_ref()) {
+        if let Some(known) = self.known.iter_mut().find(|known| Some(&known.form) == form.as_ref())
+        {
             let values = known.first.columns().into_iter().map(|column| scalars.read(column));
             *relation =
                 known.first.clone().project(relation.columns().into_iter().zip(values).collect());

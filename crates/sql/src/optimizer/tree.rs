@@ -28,8 +28,11 @@ pub(super) fn expressions(relation: &mut Relation) -> Vec<&mut NodeId> {
         Relation::Filter { conditions, .. } => conditions.iter_mut().collect(),
         Relation::Project { columns, .. } => columns.iter_mut().map(|(_, node)| node).collect(),
         Relation::Aggregate { keys, aggregates, .. } => {
-            let arguments = aggregates.iter_mut().flat_map(|(_, of)| {
-                of.arg.iter_mut().chain(of.order.iter_mut().map(|order| &mut order.node))
+            let arguments = aggregates.iter_mut().flat_map(|(_, aggregate)| {
+                aggregate
+                    .arg
+                    .iter_mut()
+                    .chain(aggregate.order.iter_mut().map(|order| &mut order.node))
             });
             keys.iter_mut().map(|(_, node)| node).chain(arguments).collect()
         }
@@ -47,7 +50,9 @@ pub(super) fn references(relation: &mut Relation) -> Vec<&mut ColumnId> {
         Relation::Top { top, .. } => {
             top.per.iter_mut().chain(top.by.iter_mut().map(|key| &mut key.column)).collect()
         }
-        Relation::Recursive(of) => of.inputs.iter_mut().flat_map(|(_, named)| named).collect(),
+        Relation::Recursive(recursion) => {
+            recursion.inputs.iter_mut().flat_map(|(_, named)| named).collect()
+        }
         Relation::Bloom { keys, .. } => keys.iter_mut().collect(),
         Relation::Union { inputs, .. } => inputs.iter_mut().flat_map(|(_, named)| named).collect(),
         Relation::Window { window, .. } => {
@@ -78,7 +83,9 @@ pub(super) fn definitions(relation: &mut Relation) -> Vec<&mut ColumnId> {
         Relation::Expand { expansion, .. } => {
             ids(&mut expansion.sets).chain([&mut expansion.ordinality]).collect()
         }
-        Relation::Recursive(of) => of.columns.iter_mut().chain([&mut of.round]).collect(),
+        Relation::Recursive(recursion) => {
+            recursion.columns.iter_mut().chain([&mut recursion.round]).collect()
+        }
         Relation::Project { columns, .. } => ids(columns).collect(),
         Relation::Aggregate { keys, aggregates, .. } => ids(keys).chain(ids(aggregates)).collect(),
         Relation::Window { window, .. } => {

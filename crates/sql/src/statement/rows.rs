@@ -162,11 +162,11 @@ impl Reader<'_> {
             self.script.text.get(self.script.between(start, self.here())).unwrap_or_default();
         self.parser.expect_keywords(&[INSERT, INTO])?;
         let insert = self.insert()?;
-        let conflict = insert.on_conflict.iter().flat_map(|of| {
-            of.assignments.iter().map(|to| &to.value).chain([&of.condition]).flatten()
+        let conflict = insert.on_conflict.iter().flat_map(|conflict| {
+            conflict.assignments.iter().map(|to| &to.value).chain([&conflict.condition]).flatten()
         });
         if conflict
-            .chain(insert.returning.iter().map(|of| &of.items))
+            .chain(insert.returning.iter().map(|returning| &returning.items))
             .any(|text| text.to_lowercase().contains("select"))
         {
             return Err(Problem::Unsupported("behind WITH, ON CONFLICT and RETURNING can't have subqueries; write INSERT INTO … WITH".to_owned(), start));
@@ -308,6 +308,6 @@ fn source_of(query: &ast::Query, by_name: bool) -> Option<(ast::Ident, bool)> {
     };
     let mut named = query.with.iter().flat_map(|with| &with.cte_tables);
     named
-        .all(|of| catalog_key(&of.alias.name.value) != catalog_key(&name.value))
+        .all(|query| catalog_key(&query.alias.name.value) != catalog_key(&name.value))
         .then_some((name, has_alias))
 }

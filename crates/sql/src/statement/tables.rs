@@ -138,17 +138,20 @@ impl Reader<'_> {
             }
             Ok(())
         })?;
-        if keys.len() + columns.iter().filter(|of| of.constraints.key.is_some()).count() > 1 {
+        if keys.len() + columns.iter().filter(|column| column.constraints.key.is_some()).count() > 1
+        {
             return Err(Problem::Other(
                 "a table has one primary key; write PRIMARY KEY (a, b)".to_owned(),
                 at,
             ));
         }
         for (place, name) in keys.iter().flatten().enumerate() {
-            let alike =
-                columns.iter_mut().filter(|of| of.name.to_lowercase() == name.to_lowercase());
-            let column =
-                alike.max_by_key(|of| of.name == *name).filter(|of| of.constraints.key.is_none());
+            let alike = columns
+                .iter_mut()
+                .filter(|column| column.name.to_lowercase() == name.to_lowercase());
+            let column = alike
+                .max_by_key(|column| column.name == *name)
+                .filter(|column| column.constraints.key.is_none());
             let wrong = || {
                 Problem::Other(
                     format!("PRIMARY KEY names '{name}' twice, or no column has that name"),
@@ -159,7 +162,7 @@ impl Reader<'_> {
             (constraints.key, constraints.not_null) = (Some(place), true);
         }
         let (items, constraints): (Vec<_>, _) =
-            columns.into_iter().map(|of| (of.item, of.constraints)).unzip();
+            columns.into_iter().map(|column| (column.item, column.constraints)).unzip();
         Ok((without_rows(&items.join(", ")), constraints))
     }
 

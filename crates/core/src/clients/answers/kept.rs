@@ -119,13 +119,13 @@ fn status(facts: &Facts, KeptResult { spec, manifest, .. }: KeptResult) -> JobSt
     let coordinator = facts.coordinator(spec.job);
     let (state, rows) = match &manifest {
         Some(Manifest::Done { tables, .. }) => {
-            (JobState::Done, tables.first().map_or(0, |of| of.rows))
+            (JobState::Done, tables.first().map_or(0, |total| total.rows))
         }
         Some(Manifest::Failed { message }) => (JobState::Failed { message: message.clone() }, 0),
         None => (JobState::Cancelled, 0),
     };
-    let table = |of: TableFiles| TableStatus {
-        name: of.name,
+    let table = |files: TableFiles| TableStatus {
+        name: files.name,
         declared: Some(0),
         rows,
         ..TableStatus::default()

@@ -18,7 +18,7 @@ pub(super) fn unconfirmed(facts: &Facts, job: JobId) -> Option<&Manifest> {
 /// Whether the catalog alone allows the deletion of a load. So a table can give up a load whose job is lost.
 pub(super) fn is_removable(facts: &Facts, caller: &Caller, job: JobId) -> bool {
     let table = facts.catalog.state().and_then(|state| state.table_of(job));
-    table.is_some_and(|of| caller.may_with(Right::Change, &of.owner).is_ok())
+    table.is_some_and(|table| caller.may_with(Right::Change, &table.owner).is_ok())
         && facts.has_applied(&Change::Commit(job))
         && facts.lacks_members().is_none()
 }

@@ -86,7 +86,7 @@ pub(crate) fn on_stream_summary(out: &mut Outbox, origin: Origin, output: TaskOu
         .iter()
         .filter_map(|entry| serde_json::from_slice::<EndedStatus>(&entry.delta(META_SLOT)?).ok());
     let Some(EndedStatus { status, deleted }) =
-        summaries.max_by_key(|of| of.status.events.received)
+        summaries.max_by_key(|summary| summary.status.events.received)
     else {
         return answer(out, origin, damaged());
     };

@@ -18,7 +18,7 @@ pub(crate) fn of(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Option<
     let progress = progress.as_ref();
     let (state, manifest) = (state(facts, (job, log), progress), log.manifest());
     let names = brief.tables().iter().cloned().enumerate();
-    let tables = names.map(|of| table(facts, job, (log, manifest), progress, of));
+    let tables = names.map(|named| table(facts, job, (log, manifest), progress, named));
     let tables: Vec<_> = tables.collect();
     let manifest =
         manifest.filter(|_| !is_closing(progress) && !facts.is_uncommitted(job)).cloned();
@@ -211,24 +211,24 @@ fn ranges(coverage: &Coverage) -> String {
 fn waits_for_stages(stages: &[StageProgress]) -> Option<String> {
     let running = stages.iter().find(|stage| !stage.workers.is_empty());
     let StageProgress { stage, done, total, workers, .. } =
-        running.or_else(|| stages.iter().find(|of| of.done < of.total))?;
+        running.or_else(|| stages.iter().find(|stage| stage.done < stage.total))?;
     let mut text = format!("waits for stage {stage}: {done} of {total} partitions done");
     if !workers.is_empty() {
         text += &format!(", the others are with {}", names_of(workers));
     }
     let made = stages
         .iter()
-        .filter(|of| of.rows > 0)
-        .map(|of| format!("{} {}", of.stage, thousands(of.rows)));
+        .filter(|stage| stage.rows > 0)
+        .map(|stage| format!("{} {}", stage.stage, thousands(stage.rows)));
     let made = made.collect::<Vec<_>>().join(", ");
     Some(if made.is_empty() { text } else { format!("{text}; rows made: {made}") })
 }
 
 fn stages(progress: &Progress) -> Vec<StageStatus> {
-    let status = |of: &StageProgress| StageStatus {
-        name: of.stage.to_string(),
-        complete: of.done,
-        total: of.total,
+    let status = |stage: &StageProgress| StageStatus {
+        name: stage.stage.to_string(),
+        complete: stage.done,
+        total: stage.total,
     };
     match &progress.step {
         Step::Stages(stages, _) => stages.iter().map(status).collect(),

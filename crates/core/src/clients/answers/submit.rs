@@ -139,8 +139,8 @@ fn submitted(
     let bound = facts.plans.job(out, Arc::new(spec.clone()), rules, Budget::NEW)?;
     check_webhooks(facts, &bound)?;
     bound.plan.write().map_or(Ok(()), |write| caller.may_with(Right::Change, &write.owner))?;
-    let tables = bound.plan.stored().iter().map(|of| ("table", &of.name, &of.owner));
-    let streams = bound.plan.streams().iter().map(|of| ("stream", &of.name, &of.owner));
+    let tables = bound.plan.stored().iter().map(|table| ("table", &table.name, &table.owner));
+    let streams = bound.plan.streams().iter().map(|stream| ("stream", &stream.name, &stream.owner));
     for (kind, name, owner) in tables.chain(streams) {
         caller.may_with(Right::Look, owner).map_err(|refused| {
             ClientError::new(refused.kind, format!("the {kind} '{name}': {refused}"))

@@ -320,7 +320,7 @@ fn a_part_of_the_result_that_is_not_here_is_fetched_before_it_is_read() {
     let key = |number| EntryKey { job, edge: Edge::RESULT, number };
     let is_read = |bench: &mut Bench, number| {
         let read = bench.out.next();
-        matches!(read, Some(Out::Run(_, _, Purpose::Chunk((_, of)))) if of == number)
+        matches!(read, Some(Out::Run(_, _, Purpose::Chunk((_, answered)))) if answered == number)
     };
     restore(&mut bench.facts, key(0));
     assert!(matches!(bench.ask(1, part(0)), Next::Nothing));

@@ -54,8 +54,8 @@ impl Bench {
 
     fn send_as(&mut self, ticket: u64, header: BatchHeader) {
         let caller = Caller::new("me", Role::Client);
-        let (of, batch) = ((JOB, Arc::new(caller)), (header, Bytes::from_static(b"1\n")));
-        self.mapper.on_batch(&self.facts, &mut self.out, ticket, of, batch);
+        let (sender, batch) = ((JOB, Arc::new(caller)), (header, Bytes::from_static(b"1\n")));
+        self.mapper.on_batch(&self.facts, &mut self.out, ticket, sender, batch);
     }
 
     /// The coordinator's answer.

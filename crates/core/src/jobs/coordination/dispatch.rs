@@ -147,7 +147,10 @@ impl Coordination {
         slots: SlotSet,
         batches: (JobId, u64),
     ) {
-        if self.schedule(job).is_some_and(|of| of.lacks_load(facts, attempt, slots, batches)) {
+        if self
+            .schedule(job)
+            .is_some_and(|schedule| schedule.lacks_load(facts, attempt, slots, batches))
+        {
             self.open(facts.now, job).retry_at = facts.now + RETRY_AFTER;
         }
         self.ask_stages(facts, out, job);

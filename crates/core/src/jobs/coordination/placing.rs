@@ -33,9 +33,9 @@ pub(super) fn place(
         let busy = tasks.keys().next().copied().filter(|_| bytes == 0);
         let node =
             busy.or_else(|| candidates(partition).into_iter().min_by_key(cost)).unwrap_or(fallback);
-        let (load, of) = tasks.entry(node).or_default();
+        let (load, placed) = tasks.entry(node).or_default();
         *load += bytes;
-        of.insert(partition);
+        placed.insert(partition);
     }
     tasks.into_iter().map(|(node, (_, partitions))| (node, partitions)).collect()
 }
@@ -46,15 +46,15 @@ mod tests {
     use crate::testing::node;
 
     fn sizes(bytes: &[u64], least: u64) -> Vec<u64> {
-        let of = |partition: Slot| bytes[usize::from(partition.0)];
+        let bytes_of = |partition: Slot| bytes[usize::from(partition.0)];
         let tasks = place(
             SlotSet::first(bytes.len()),
-            of,
+            bytes_of,
             |_| ["a", "b", "c"].map(node).into(),
             (least, node("a")),
         );
-        assert_eq!(tasks.values().map(|of| of.len()).sum::<usize>(), bytes.len());
-        tasks.values().map(|partitions| partitions.iter().map(of).sum()).collect()
+        assert_eq!(tasks.values().map(|task| task.len()).sum::<usize>(), bytes.len());
+        tasks.values().map(|partitions| partitions.iter().map(bytes_of).sum()).collect()
     }
 
     #[test]

@@ -137,7 +137,11 @@ impl Schedule {
                 continue;
             }
             if self.can_begin(stage) {
-                scans |= self.stages.reads(stage).iter().any(|of| matches!(of, Source::Upload(_)));
+                scans |= self
+                    .stages
+                    .reads(stage)
+                    .iter()
+                    .any(|source| matches!(source, Source::Upload(_)));
                 self.begin(facts, out, (stage, open), None);
             } else {
                 needed.extend(self.stages.inputs(stage));
@@ -282,7 +286,7 @@ impl Schedule {
         let all: u64 = self.of(attempt.stage).map(|(_, other)| other.bytes).sum();
         let finished = self
             .finished(attempt.stage)
-            .filter_map(|(_, of)| Some((of.done.as_ref()?.0, of.bytes)));
+            .filter_map(|(_, other)| Some((other.done.as_ref()?.0, other.bytes)));
         let (mut finished, mut done): (Vec<_>, _) = (finished.collect(), 0);
         finished.sort_unstable();
         let estimate = finished.into_iter().find_map(|(took, bytes)| {
@@ -300,8 +304,8 @@ impl Schedule {
         };
         attempt.done = Some((now.saturating_sub(attempt.began), made));
         let Attempt { stage, partitions, .. } = *attempt;
-        self.attempts.retain(|other, of| {
-            *other == id || of.stage != stage || of.partitions.and(partitions).is_empty()
+        self.attempts.retain(|other, rival| {
+            *other == id || rival.stage != stage || rival.partitions.and(partitions).is_empty()
         });
     }
 
@@ -342,7 +346,8 @@ impl Schedule {
             return Some(false);
         };
         // A node without the specification can do nothing.
-        let slots = Some(lacked.and(partitions)).filter(|of| !of.is_empty()).unwrap_or(partitions);
+        let slots =
+            Some(lacked.and(partitions)).filter(|slots| !slots.is_empty()).unwrap_or(partitions);
         let (placement, mut everywhere) = (facts.placement(holder), false);
         for slot in slots.iter() {
             let tried = self.tried.entry((stage, slot)).or_default();
@@ -394,7 +399,7 @@ impl Schedule {
 
     /// The progress of each stage.
     pub(super) fn progress(&self) -> Vec<StageProgress> {
-        let of = |stage| {
+        let progress = |stage| {
             let made = self.finished(stage).flat_map(|(_, attempt)| attempt.made());
             let running = self.of(stage).filter(|(_, attempt)| attempt.done.is_none());
             let workers: BTreeSet<_> = running.map(|(_, attempt)| attempt.node).collect();
@@ -406,18 +411,20 @@ impl Schedule {
                 workers: workers.into_iter().collect(),
             })
         };
-        (0..=self.stages.last()).filter_map(of).collect()
+        (0..=self.stages.last()).filter_map(progress).collect()
     }
 
     /// What the attempts that count have done, by stage.
     pub(super) fn profile(&self) -> Vec<StageProfile> {
-        let of = |stage| {
+        let profile = |stage| {
             let finished = || self.finished(stage).map(|(_, attempt)| attempt);
-            let sum = |of: fn(&Exchanged) -> u64| {
-                finished().flat_map(Attempt::made).map(of).fold(0, u64::saturating_add)
+            let sum = |measure: fn(&Exchanged) -> u64| {
+                finished().flat_map(Attempt::made).map(measure).fold(0, u64::saturating_add)
             };
             let began = finished().map(|attempt| attempt.began).min().unwrap_or_default();
-            let ended = finished().filter_map(|of| Some(of.began + of.done.as_ref()?.0)).max();
+            let ended = finished()
+                .filter_map(|attempt| Some(attempt.began + attempt.done.as_ref()?.0))
+                .max();
             Some(StageProfile {
                 name: self.stages.get(stage)?.to_string(),
                 tasks: finished().count() as u32,
@@ -426,7 +433,7 @@ impl Schedule {
                 millis: ended.unwrap_or_default().saturating_sub(began).as_millis() as u64,
             })
         };
-        (0..=self.stages.last()).filter_map(of).collect()
+        (0..=self.stages.last()).filter_map(profile).collect()
     }
 }
 

@@ -58,8 +58,8 @@ impl Bench {
     /// A member agrees; its acknowledgements stand for so many copies. Returns whether the job is over.
     fn agree_with(&mut self, name: &str, number: u64, min_copies: u8) -> bool {
         let answer = ExpireAnswer::Accepted { known: Vec::new(), min_copies };
-        let (facts, out, of) = (&self.facts, &mut self.out, (self.job, number));
-        matches!(self.expiry.on_answer(facts, out, node(name), of, answer), Some(Heard::Over))
+        let (facts, out, proposal) = (&self.facts, &mut self.out, (self.job, number));
+        matches!(self.expiry.on_answer(facts, out, node(name), proposal, answer), Some(Heard::Over))
     }
 
     fn agree(&mut self, name: &str, number: u64) -> bool {

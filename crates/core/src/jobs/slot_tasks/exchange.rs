@@ -168,7 +168,7 @@ impl Exchange {
 
     fn output(&self, job: JobId, key: WorkKey) -> Option<&Output> {
         match self.attempts.get(&key) {
-            Some(Attempt { job: of, state: State::Computed(output), .. }) if *of == job => {
+            Some(Attempt { job: other, state: State::Computed(output), .. }) if *other == job => {
                 Some(output)
             }
             _ => None,
@@ -253,7 +253,7 @@ impl Exchange {
         if is_full
             && self.evicting == 0
             && let Some((key, largest)) =
-                self.attempts.iter_mut().max_by_key(|(_, of)| of.resident.bytes())
+                self.attempts.iter_mut().max_by_key(|(_, attempt)| attempt.resident.bytes())
         {
             let (task, bytes) = largest.resident.evict();
             self.evicting = bytes;

@@ -147,6 +147,6 @@ impl IdCache {
     }
 
     pub(super) fn forget(&mut self, job: JobId) {
-        self.0.retain(|(of, _), _| *of != job);
+        self.0.retain(|(other, _), _| *other != job);
     }
 }

@@ -28,49 +28,50 @@ pub(super) struct StageTask {
 
 impl StageTask {
     fn sources(&self) -> Vec<(Source, TableBatches)> {
-        let of =
+        let with_batches =
             |source: &Source| Some((*source, TableBatches::of(&self.plan, &self.ends, *source)?));
-        self.plan.stages().reads(self.stage).iter().filter_map(of).collect()
+        self.plan.stages().reads(self.stage).iter().filter_map(with_batches).collect()
     }
 
     fn streams(&self) -> Vec<(Source, StreamBatches<'_>)> {
-        let of = |source: &Source| {
+        let with_batches = |source: &Source| {
             Some((*source, StreamBatches::of(self.plan.stream_of(*source)?, self.partitions)?))
         };
-        self.plan.stages().reads(self.stage).iter().filter_map(of).collect()
+        self.plan.stages().reads(self.stage).iter().filter_map(with_batches).collect()
     }
 
     /// The slots that it reads.
     pub(super) fn slots(&self) -> SlotSet {
-        self.streams().iter().fold(self.partitions, |all, (_, of)| all.or(of.slots()))
+        self.streams().iter().fold(self.partitions, |all, (_, batches)| all.or(batches.slots()))
     }
 
     /// Whether it reads batches of a job.
     pub(super) fn reads(&self, job: JobId) -> bool {
         let is_stream =
-            |source: &Source| self.plan.stream_of(*source).is_some_and(|of| of.job == job);
-        self.sources().iter().any(|(_, of)| of.job == job)
+            |source: &Source| self.plan.stream_of(*source).is_some_and(|stream| stream.job == job);
+        self.sources().iter().any(|(_, batches)| batches.job == job)
             || self.plan.stages().reads(self.stage).iter().any(is_stream)
     }
 
     /// What this node lacks of the task's batches. Gaps are those of the first job that has any.
     pub(super) fn lack(&self, facts: &Facts) -> Option<Lack> {
         let sources: Vec<_> = self.sources().into_iter().map(|(_, batches)| batches).collect();
-        if let Some(dropped) = sources.iter().find(|of| facts.ledger.is_forgotten(of.job)) {
+        if let Some(dropped) = sources.iter().find(|batches| facts.ledger.is_forgotten(batches.job))
+        {
             return Some(Lack::Lost(outrun(self.plan.table_of(dropped.job))));
         }
-        if let Some(lack) = self.streams().iter().find_map(|(_, of)| of.lack(facts)) {
+        if let Some(lack) = self.streams().iter().find_map(|(_, batches)| batches.lack(facts)) {
             return Some(lack);
         }
         let gaps = |of_job: &[TableBatches]| {
-            let gaps = of_job.iter().flat_map(|of| of.missing(facts, self.partitions));
+            let gaps = of_job.iter().flat_map(|batches| batches.missing(facts, self.partitions));
             let gaps: Vec<_> = gaps.collect();
             let counts = facts.config.planted != Some(PlantedBug::FinishWithGap);
             (counts && !gaps.is_empty()).then(|| Lack::Gaps(of_job[0].job, gaps))
         };
         sources.chunk_by(|a, b| a.job == b.job).find_map(gaps).or_else(|| {
-            let pending = sources.iter().find(|of| of.is_pending(facts, self.partitions));
-            pending.map(|of| Lack::Pending(of.job))
+            let pending = sources.iter().find(|batches| batches.is_pending(facts, self.partitions));
+            pending.map(|batches| Lack::Pending(batches.job))
         })
     }
 
@@ -79,8 +80,11 @@ impl StageTask {
         if self.lack(facts).is_some() {
             return None;
         }
-        let locate = |(source, of): (_, TableBatches)| (source, of.located(facts, self.partitions));
-        let streams = self.streams().into_iter().map(|(source, of)| (source, of.located(facts)));
+        let locate = |(source, batches): (_, TableBatches)| {
+            (source, batches.located(facts, self.partitions))
+        };
+        let streams =
+            self.streams().into_iter().map(|(source, batches)| (source, batches.located(facts)));
         Some(Task::Stage {
             plan: Arc::clone(&self.plan),
             stage: self.stage,

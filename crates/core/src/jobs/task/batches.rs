@@ -113,7 +113,7 @@ impl Batches for LoggedBatches<'_> {
 
 impl LoggedBatches<'_> {
     fn records_of(&self, source: Source) -> &[Located] {
-        self.sources.iter().find(|(of, _)| *of == source).map_or(&[], |(_, records)| records)
+        self.sources.iter().find(|(other, _)| *other == source).map_or(&[], |(_, records)| records)
     }
 
     /// Visits the blocks that some parts have in a slot, and reads no more of them than the visitor does.
@@ -162,7 +162,7 @@ impl LoggedBatches<'_> {
         mut visit: impl FnMut(Entry, SlotSet) -> Result<(), FinalError>,
     ) -> Result<(), FinalError> {
         let mut unreadable = Vec::new();
-        for located in records.iter().filter(|(.., of)| !of.and(slots).is_empty()) {
+        for located in records.iter().filter(|(.., held)| !held.and(slots).is_empty()) {
             match read_entry(located, self.scratch.records) {
                 None => unreadable.push(*located),
                 Some(entry) if unreadable.is_empty() => visit(entry, located.2.and(slots))?,

@@ -63,7 +63,7 @@ fn skipped_head(wanted: &Wanted, located: &Located, records: &dyn Records) -> Op
     let parts = home_of(located, records)?;
     let batch = StoredBatch::open(&parts)
         .ok()
-        .filter(|of| !wanted.scans.iter().any(|spans| of.overlaps(spans)))?;
+        .filter(|batch| !wanted.scans.iter().any(|spans| batch.overlaps(spans)))?;
     parts(0..batch.head_len()?)
 }
 

@@ -40,11 +40,11 @@ impl Ending {
         let Merged { mut reports, scanned, packed } = merged;
         let receipt = summary.receipt(&plan.spec, ends, *durability, &reports, &scanned)?;
         reports.push(receipt.to_file().into());
-        let of = |table| match plan.uploads() {
+        let totals = |table| match plan.uploads() {
             true => (summary.total(table), summary.rejects(table, &plan.spec)),
             false => Default::default(),
         };
-        let (manifest, chunks) = package(reports, (0..ends.len()).map(of))?;
+        let (manifest, chunks) = package(reports, (0..ends.len()).map(totals))?;
         let chunks = (0..).zip(chunks).map(|(number, run)| {
             (EntryKey { job: plan.spec.job, edge: Edge::RESULT, number }, run)
         });

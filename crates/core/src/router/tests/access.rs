@@ -19,10 +19,10 @@ fn is_forbidden(
 ) -> bool {
     bench.replies.clear();
     bench.input(request_as(ticket, caller.0, caller.1, request.clone()));
-    bench.replies.iter().any(|(of, response)| {
+    bench.replies.iter().any(|(answered, response)| {
         let forbidden =
             matches!(response, ClientResponse::Error(error) if error.kind == ErrorKind::Forbidden);
-        *of == ticket && forbidden
+        *answered == ticket && forbidden
     })
 }
 
@@ -112,9 +112,9 @@ fn a_listing_shows_a_client_only_its_own_jobs() {
             let seq = bench.core.links.expected(to);
             bench.input(Input::Message { conn, from: to, seq, message, tail: Bytes::new() });
         }
-        let listed = bench.replies.iter().find_map(|(of, response)| match response {
-            ClientResponse::Jobs(listed) if *of == ticket => Some(listed.len()),
-            ClientResponse::JobStates(listed) if *of == ticket => Some(listed.len()),
+        let listed = bench.replies.iter().find_map(|(answered, response)| match response {
+            ClientResponse::Jobs(listed) if *answered == ticket => Some(listed.len()),
+            ClientResponse::JobStates(listed) if *answered == ticket => Some(listed.len()),
             _ => None,
         });
         assert_eq!(listed, Some(jobs), "{name} {role}");
@@ -160,9 +160,9 @@ fn batches_are_taken_from_the_owner_of_a_job_and_from_admins() {
         let caller = std::sync::Arc::new(Caller::new(name, role));
         let (header, payload) = (header.clone(), payload.clone());
         bench.input(Input::Batch { ticket, job, caller, header, payload });
-        let refused = bench.batches.iter().any(|(of, outcome)| {
+        let refused = bench.batches.iter().any(|(answered, outcome)| {
             let forbidden = matches!(outcome, BatchOutcome::Refused(error) if error.kind == ErrorKind::Forbidden);
-            *of == ticket && forbidden
+            *answered == ticket && forbidden
         });
         assert_eq!(refused, !taken, "{name} {role}: {:?}", bench.batches);
     }

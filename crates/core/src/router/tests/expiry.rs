@@ -532,8 +532,9 @@ fn a_member_reports_a_lost_log_and_its_empty_answer_proves_nothing() {
         bench.input(request_of(seq, ClientRequest::Status { job, wait_ms: 0 }));
         let round = bench.fetch_rounds("b")[0];
         bench.hear("b", seq, PeerMessage::Fetched { job, round, idle_ms: None, lost_log });
-        let is_sure =
-            told(&bench).iter().any(|(of, kind, _)| (*of, *kind) == (seq, ErrorKind::NotFound));
+        let is_sure = told(&bench)
+            .iter()
+            .any(|(ticket, kind, _)| (*ticket, *kind) == (seq, ErrorKind::NotFound));
         assert_eq!(is_sure, !lost_log, "{:?}", told(&bench));
     }
 }

@@ -195,7 +195,9 @@ fn more_jobs_than_fit_in_one_answer_are_listed_page_by_page() {
         let request = Box::new(ClientRequest::Jobs { after });
         bench.hear("b", id, PeerMessage::Ask { id, caller, request });
         let answered = bench.sent_to("b", |message| match message {
-            PeerMessage::Answer { id: of, response } if *of == id => Some(response.clone()),
+            PeerMessage::Answer { id: answered, response } if *answered == id => {
+                Some(response.clone())
+            }
             _ => None,
         });
         let [response] = &answered[..] else { panic!("{} answers", answered.len()) };

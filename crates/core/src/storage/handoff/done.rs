@@ -82,9 +82,9 @@ pub(crate) fn on_offer_done(
         // The peer would not receive the answer. It offers again later.
         return;
     }
-    let is_other = |of: &Hashed| {
-        let forgotten = Notices { facts, out, to: from, job: of.0 }.forgotten();
-        forgotten || !holds(facts, *of)
+    let is_other = |hashed: &Hashed| {
+        let forgotten = Notices { facts, out, to: from, job: hashed.0 }.forgotten();
+        forgotten || !holds(facts, *hashed)
     };
     let others = jobs.into_iter().filter(is_other).map(|(job, _)| job).collect();
     out.send(from, PeerMessage::HaveDone { round, log: facts.config.log, others });

@@ -63,7 +63,7 @@ impl Handoff {
             facts
                 .map
                 .topologies()
-                .all(|of| self.has_copies(facts, of, *job, numbers, proof.refilled))
+                .all(|topology| self.has_copies(facts, topology, *job, numbers, proof.refilled))
         };
         while has_its_slots && proof.jobs.pop_if(has_copies).is_some() {}
         let is_proved = proof.jobs.is_empty();

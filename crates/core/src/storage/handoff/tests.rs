@@ -73,8 +73,8 @@ impl Bench {
     /// All of them hold the same, but for the jobs that are named.
     fn compare(&mut self, offers: &[(NodeId, u64)], others: &[JobId]) {
         for (from, round) in offers {
-            let (of, others) = ((*round, LogId(1)), others.to_vec());
-            self.handoff.on_have_done(&self.facts, &mut self.out, *from, of, others);
+            let (answer, others) = ((*round, LogId(1)), others.to_vec());
+            self.handoff.on_have_done(&self.facts, &mut self.out, *from, answer, others);
         }
     }
 

@@ -288,8 +288,8 @@ impl EdgeIndex {
         }
         // Usually all batches are held in the same slots.
         if by_set.len() <= 1 {
-            let of = |(slots, coverage)| EdgeCoverage { edge, slots, coverage };
-            return by_set.into_iter().map(of).collect();
+            let part_of = |(slots, coverage)| EdgeCoverage { edge, slots, coverage };
+            return by_set.into_iter().map(part_of).collect();
         }
         let mut by_pattern: BTreeMap<Vec<SlotSet>, SlotSet> = BTreeMap::new();
         for slot in slots.iter() {
@@ -396,16 +396,17 @@ impl EdgeIndex {
     fn records_of(&self, part: &EdgeCoverage) -> impl Iterator<Item = (u64, &Held, SlotSet)> {
         let intervals = part.coverage.intervals().iter();
         let held = intervals.flat_map(|&(start, end)| self.within(start..end));
-        held.filter_map(|(number, held, of)| {
-            let slots = of.and(part.slots);
+        held.filter_map(|(number, held, own)| {
+            let slots = own.and(part.slots);
             (!slots.is_empty()).then_some((number, held, slots))
         })
     }
 
     /// Whether a record of these slots is on its way into the log.
     pub fn has_pending(&self, slots: SlotSet) -> bool {
-        let pending =
-            |(_, held, of): (u64, &Held, SlotSet)| !held.is_durable() && !of.and(slots).is_empty();
+        let pending = |(_, held, own): (u64, &Held, SlotSet)| {
+            !held.is_durable() && !own.and(slots).is_empty()
+        };
         self.pending > 0 && self.within(0..u64::MAX).any(pending)
     }
 
@@ -549,8 +550,9 @@ impl JobIndex {
     /// groups of these publishers.
     pub(crate) fn retire(&mut self, job: JobId, floors: &Floors) -> Vec<Group> {
         let over = self.edges.extract_if(.., |(edge, _)| floors.is_over(*edge));
-        let of = |(edge, held): (Edge, EdgeIndex)| groups_of(job, edge, &held).collect::<Vec<_>>();
-        let groups = over.flat_map(of).collect();
+        let of_edge =
+            |(edge, held): (Edge, EdgeIndex)| groups_of(job, edge, &held).collect::<Vec<_>>();
+        let groups = over.flat_map(of_edge).collect();
         if floors.generation > 0 {
             let mut index = EdgeIndex::default();
             index.retire(NUMBERS);

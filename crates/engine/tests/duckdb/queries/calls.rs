@@ -39,7 +39,7 @@ const ENDS: [&str; 5] =
 impl Generator {
     /// An aggregate of these values.
     pub(super) fn aggregate(&mut self, kind: Kind, values: &[Value]) -> String {
-        let special: Vec<_> = ONLY_GROUPED.iter().filter(|(of, _)| *of == kind).collect();
+        let special: Vec<_> = ONLY_GROUPED.iter().filter(|(other, _)| *other == kind).collect();
         let template =
             if self.choices.chance(25) { self.choices.pick(&special).1 } else { self.usual(kind) };
         let template = self.or_own(template, postgres::aggregates(kind));

@@ -99,7 +99,8 @@ impl Tables {
         for (name, rows) in NAMES.iter().zip(&self.0) {
             statements.push(format!("drop table if exists {name}"));
             statements.push(format!("create table {name} ({columns})"));
-            let literal = |value: Option<&str>| value.map_or("null".into(), |of| format!("'{of}'"));
+            let literal =
+                |value: Option<&str>| value.map_or("null".into(), |text| format!("'{text}'"));
             let rows: Vec<_> = rows.iter().map(|row| row.map(literal).join(", ")).collect();
             if !rows.is_empty() {
                 statements.push(format!("insert into {name} values ({})", rows.join("), (")));

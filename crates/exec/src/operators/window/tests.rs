@@ -94,8 +94,8 @@ fn by_key(key: SortKey, left: &Value, right: &Value) -> Ordering {
 
 fn model(plan: &Window, rows: &[Row]) -> Vec<Row> {
     let by = |keys: &[SortKey], a: &Row, b: &Row| {
-        let of = |key: &SortKey| by_key(*key, &a[key.column], &b[key.column]);
-        keys.iter().map(of).fold(Ordering::Equal, Ordering::then)
+        let compare = |key: &SortKey| by_key(*key, &a[key.column], &b[key.column]);
+        keys.iter().map(compare).fold(Ordering::Equal, Ordering::then)
     };
     let partition: Vec<_> = plan.partition.iter().copied().map(SortKey::ascending).collect();
     let mut rows = rows.to_vec();
@@ -103,7 +103,8 @@ fn model(plan: &Window, rows: &[Row]) -> Vec<Row> {
     let mut output = Vec::new();
     for rows in rows.chunk_by(|a, b| by(&partition, a, b).is_eq()) {
         let peers = rows.chunk_by(|a, b| by(&plan.order, a, b).is_eq());
-        let groups: Vec<_> = (0..).zip(peers).flat_map(|(at, of)| vec![at; of.len()]).collect();
+        let groups: Vec<_> =
+            (0..).zip(peers).flat_map(|(at, group)| vec![at; group.len()]).collect();
         let model = Partition { order: &plan.order, rows, groups, chunk: chunk(rows) };
         for (at, row) in rows.iter().enumerate() {
             let results = plan.calls.iter().map(|call| model.value(call, at));
@@ -140,7 +141,7 @@ impl Partition<'_> {
         let (rows, frame) = (self.rows.len(), self.frame(call.frame, at));
         let before = self.groups.iter().filter(|group| **group < self.groups[at]).count();
         let up_to = self.groups.iter().filter(|group| **group <= self.groups[at]).count();
-        let of = |row: Option<&u32>, column: usize| {
+        let cell_at = |row: Option<&u32>, column: usize| {
             row.map_or(Value::Null, |row| self.rows[*row as usize][column].clone())
         };
         match call.function {
@@ -161,8 +162,8 @@ impl Partition<'_> {
                     None => default.map_or(Value::Null, |column| self.rows[at][column].clone()),
                 }
             }
-            WindowFunction::Nth(value, nth) => of(frame.get(nth as usize - 1), value),
-            WindowFunction::Last(value) => of(frame.last(), value),
+            WindowFunction::Nth(value, nth) => cell_at(frame.get(nth as usize - 1), value),
+            WindowFunction::Last(value) => cell_at(frame.last(), value),
             WindowFunction::Aggregate(_, None) => Value::Number(frame.len() as i128),
             WindowFunction::Aggregate(kind, Some(column)) => {
                 let (aggregate, vector) =

@@ -51,7 +51,7 @@ impl Compiler<'_> {
         self.only_in_sql("SIMILAR TO")?;
         let text = self.text("similar to", text)?;
         let escape =
-            escape.map_or(Ok(Some("\\".to_owned())), |of| self.known_text(of, "escape"))?;
+            escape.map_or(Ok(Some("\\".to_owned())), |escape| self.known_text(escape, "escape"))?;
         let Some((pattern, escape)) = self.known_text(pattern, "pattern")?.zip(escape) else {
             return Ok(self.null(Type::Bool));
         };

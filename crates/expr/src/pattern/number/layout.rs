@@ -95,7 +95,8 @@ impl Layout {
 
     fn defect(&self) -> Option<&'static str> {
         use Field::{Anchored, Brackets, Minus, Plus, Point, Roman, Sign, Unsupported};
-        let count = |kinds: &[Field]| self.fields.iter().filter(|of| kinds.contains(of)).count();
+        let count =
+            |kinds: &[Field]| self.fields.iter().filter(|field| kinds.contains(field)).count();
         let defects = [
             (self.has(Unsupported), "has B, C, EEEE, SP or V, which is not supported"),
             (count(&[Point]) > 1, "has several points"),

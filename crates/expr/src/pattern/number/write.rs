@@ -70,10 +70,10 @@ impl<'n> Number<'n> {
     /// What stands right before the digits, and right behind them.
     fn signs(&self) -> [&'static str; 2] {
         match self.layout {
-            of if of.has(Field::Minus) || of.has(Field::Sign) => ["", ""],
-            of if of.has(Field::Brackets) => self.by_sign(["<", ">"], [self.blank; 2]),
-            of if of.has_leading_sign() => [self.by_sign("-", "+"), ""],
-            of if of.has(Field::Anchored) => ["", self.by_sign("-", "+")],
+            layout if layout.has(Field::Minus) || layout.has(Field::Sign) => ["", ""],
+            layout if layout.has(Field::Brackets) => self.by_sign(["<", ">"], [self.blank; 2]),
+            layout if layout.has_leading_sign() => [self.by_sign("-", "+"), ""],
+            layout if layout.has(Field::Anchored) => ["", self.by_sign("-", "+")],
             _ => [self.by_sign("-", self.blank), ""],
         }
     }

@@ -162,13 +162,16 @@ impl Layout {
     }
 
     fn fields(&self) -> impl Iterator<Item = &Field> {
-        self.0.iter().filter_map(|piece| if let Piece::Field(of) = piece { Some(of) } else { None })
+        self.0
+            .iter()
+            .filter_map(|piece| if let Piece::Field(field) = piece { Some(field) } else { None })
     }
 
     /// Refuses all fields but these, and those of the clock.
     fn with_clock_and(self, kinds: &[Kind], purpose: &str) -> Result<Self, CompileError> {
         let clock = [Meridiem, Hour, HourOfTwelve, Minute, Second, SecondOfDay, Fraction, Fixed];
-        let is_other = |of: &&Field| !kinds.contains(&of.kind) && !clock.contains(&of.kind);
+        let is_other =
+            |field: &&Field| !kinds.contains(&field.kind) && !clock.contains(&field.kind);
         if let Some(Field { name, .. }) = self.fields().find(is_other) {
             return Err(format!(
                 "the field {name} is not supported for {purpose}; words need double quotes"

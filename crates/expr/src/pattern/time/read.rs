@@ -54,7 +54,8 @@ fn is_digits(piece: &Piece<Field>) -> bool {
 
 impl Reading<'_> {
     fn skip_blanks(&mut self) {
-        while !self.is_fixed && take_if(&mut self.rest, |of| of.is_ascii_whitespace()).is_some() {
+        while !self.is_fixed && take_if(&mut self.rest, |next| next.is_ascii_whitespace()).is_some()
+        {
             self.surplus += 1;
         }
     }

@@ -20,13 +20,13 @@ pub(super) static ENTRIES: &[Entry] = &[
         c.find_oid(name, exactly(name, args)?)
     }),
     bound("pg_get_userbyid", |c, name, args| {
-        c.about(name, exactly(name, args)?, Role, |of| &of.name)
+        c.about(name, exactly(name, args)?, Role, |object| &object.name)
     }),
     bound("pg_get_viewdef", |c, name, args| {
-        c.about(name, optional::<1, 1>(name, args)?.0, Relation, |of| &of.definition)
+        c.about(name, optional::<1, 1>(name, args)?.0, Relation, |object| &object.definition)
     }),
     bound("pg_get_constraintdef", |c, name, args| {
-        c.about(name, optional::<1, 1>(name, args)?.0, Constraint, |of| &of.definition)
+        c.about(name, optional::<1, 1>(name, args)?.0, Constraint, |object| &object.definition)
     }),
     bound("pg_get_indexdef", |c, name, args| c.index_definition(name, args)),
     bound("pg_table_is_visible", |c, name, args| c.is_visible(name, exactly(name, args)?)),

@@ -105,7 +105,7 @@ fn only_what_a_lost_node_had_is_computed_again() {
     for lost in [scans[2], folds[2]] {
         let again = bench.asked();
         assert_eq!(
-            again.iter().map(|of| (of.stage, of.partitions)).collect::<Vec<_>>(),
+            again.iter().map(|task| (task.stage, task.partitions)).collect::<Vec<_>>(),
             [(lost.stage, lost.partitions)]
         );
         bench.compute(&again, 10);
@@ -127,7 +127,7 @@ fn a_consumer_that_is_cut_off_from_a_producer_is_replaced_and_a_producer_that_no
     bench.schedule.input_silent(node("a"), folds[1].id, scans[2].id);
     let again = bench.asked();
     assert!(
-        again.iter().all(|of| of.stage == 1 && of.node != node("b")) && !again.is_empty(),
+        again.iter().all(|task| task.stage == 1 && task.node != node("b")) && !again.is_empty(),
         "{again:?}"
     );
     bench.schedule.input_silent(node("a"), folds[0].id, scans[2].id);
@@ -157,7 +157,8 @@ fn a_batch_is_missing_only_when_all_owners_of_its_slot_lack_it() {
     let mut bench = Bench::with(1_000);
     let mut answers = Vec::new();
     for _ in 0..3 {
-        let scan = bench.asked().into_iter().find(|of| of.partitions.contains(Slot(1))).unwrap();
+        let scan =
+            bench.asked().into_iter().find(|task| task.partitions.contains(Slot(1))).unwrap();
         answers.push((
             scan.node.to_string(),
             bench.schedule.incomplete(&bench.facts, scan.id, SlotSet::one(Slot(1))).unwrap(),

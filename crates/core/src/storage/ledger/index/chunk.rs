@@ -220,14 +220,14 @@ impl Chunk {
         let all = std::mem::take(&mut self.held);
         let sets = std::mem::take(&mut self.sets);
         for mut held in all {
-            let mut of = sets[usize::from(held.set)];
+            let mut own = sets[usize::from(held.set)];
             let is_meant = number.is_none_or(|number| number % NUMBERS == u64::from(held.low));
-            if is_meant && held.is_durable() && !of.and(slots).is_empty() {
-                of = of.minus(slots);
+            if is_meant && held.is_durable() && !own.and(slots).is_empty() {
+                own = own.minus(slots);
                 held.reduced = true;
             }
-            if !of.is_empty() {
-                held.set = self.set(of);
+            if !own.is_empty() {
+                held.set = self.set(own);
                 self.held.push(held);
             }
         }
