@@ -13,7 +13,7 @@ use crate::operators::join::HashJoin;
 use crate::operators::recursion::Rounds;
 use crate::operators::sort::Lines;
 
-/// See the module's description.
+/// The physical plan of a job: its fragments, its scans and its stages.
 #[derive(Debug, Default)]
 pub struct Dataflow {
     /// Each reads only earlier ones. Its place is the number of its exchange.

@@ -18,7 +18,7 @@ pub struct Grouped<'g> {
     pub counts: Vec<u32>,
 }
 
-/// See the module's description.
+/// One aggregate's states for the groups of a batch.
 pub enum Partial {
     /// A number for each group, or none if the count is the whole state.
     Narrow {

@@ -12,7 +12,7 @@ use crate::pattern::Pattern;
 /// Most memory of a compiled regular expression, in bytes.
 const REGEX_BYTES: usize = 2 << 20;
 
-/// See the module's description.
+/// A compiled set, `like` pattern or regular expression.
 #[derive(Clone, Debug)]
 pub(super) enum Matcher {
     /// In ascending order.

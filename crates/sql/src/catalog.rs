@@ -19,7 +19,7 @@ pub const PUBLIC: &str = "public.";
 /// The result file of a single query.
 pub const RESULT_FILE: &str = "result.csv";
 
-/// See the module's description.
+/// The file patterns, tables, streams, views and parameters that a query is bound against.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Catalog {
     /// By the pattern as the query writes it.

@@ -231,8 +231,8 @@ impl Handoff {
         self.dirty = live.filter(|node| *node != me).collect();
         let reachable = &facts.members.reachable;
         self.incoming.give_up(|node| reachable.binary_search(&node).is_err());
-        // Offers of the earlier view are repeated, and their confirmations do not count any more: see the
-        // module's description.
+        // Offers of the earlier view are repeated, and their confirmations do not count any more, or nodes
+        // could drop their copies in a circle.
         self.confirmed.clear();
         self.open.clear();
         self.settled.clear();

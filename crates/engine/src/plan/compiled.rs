@@ -17,7 +17,7 @@ use super::types::{Keying, Pipeline, Shape};
 use crate::names::RECEIPT_FILE;
 use crate::view::ranges::Ranges;
 
-/// See the module's description.
+/// A plan as both front ends make it: the pipelines of the mapping, and the dataflow behind them.
 #[derive(Debug, Default)]
 pub(crate) struct Compiled {
     pub(super) name: String,

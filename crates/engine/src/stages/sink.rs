@@ -14,7 +14,7 @@ use super::piece::Output;
 /// The stage and the partition that read some entries, and their exchange.
 pub(super) type Address = (u8, Slot, usize);
 
-/// See the module's description.
+/// The sections that a task has made so far, by the stage and the partition that will read them.
 #[derive(Default)]
 pub(super) struct Sink {
     /// The entries that are in no section yet, and their number.

@@ -30,7 +30,7 @@ use super::piece::Input;
 use super::scan::Scanner;
 use super::sink::{Scatter, Sink};
 
-/// See the module's description.
+/// A running task: its stage's operators, with their inputs and their memory.
 pub(super) struct Task<'t> {
     pub(super) stages: &'t Stages,
     pub(super) partitions: SlotSet,

@@ -21,7 +21,7 @@ use super::rules::{FAN_OUT, TABLE_ROWS};
 /// Most bytes of the texts that one run computes.
 const COMPUTED_BYTES: usize = 32 << 20;
 
-/// See the module's description.
+/// One run of a view's operators over some events, which notes the events that fail.
 pub(super) struct Attempt<'v> {
     dataflow: &'v Dataflow,
     definition: &'v Definition,

@@ -18,7 +18,7 @@ use super::page::Encoded;
 /// Most bytes of a body.
 pub(super) const BODY_BYTES: usize = 16 << 20;
 
-/// See the module's description.
+/// A view as it is stored: its query, its bound plan, and all that the query names.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Definition {
     pub(super) query: String,

@@ -11,7 +11,7 @@ use cortado_expr::{Nearest, Rank, Selection};
 use cortado_types::wire::{Cell, DeltaError, Reader, put_uint};
 use ethnum::U256;
 
-/// See the module's description. It has numbers or texts, not both.
+/// How often each value occurs in one row of a view. It has numbers or texts, not both.
 #[derive(Clone, Default)]
 pub(super) struct Histogram {
     numbers: BTreeMap<i128, u64>,

@@ -32,7 +32,7 @@ impl Encoded {
     }
 }
 
-/// See the module's description.
+/// Some finished rows of a view, as they are sent to a query.
 #[derive(Serialize, Deserialize)]
 pub(super) enum Page {
     Rows(Vec<Encoded>),

@@ -21,7 +21,7 @@ use super::meaning::Meanings;
 use super::rules;
 use super::window::Window;
 
-/// See the module's description.
+/// A view's plan: the operators that make rows of events, their grouping, and the expressions over the groups.
 #[derive(Debug)]
 pub(super) struct ViewPlan {
     pub(super) stream: StreamTable,

@@ -22,7 +22,7 @@ const DAY: i128 = NANOS_PER_DAY as i128;
 /// No change of the clocks has moved them further.
 const CHANGE: SignedDuration = SignedDuration::from_hours(48);
 
-/// See the module's description.
+/// The key of a view that follows monotonically from the time of an event.
 #[derive(Debug)]
 pub(super) struct Window {
     /// From the key down to the time.

@@ -12,7 +12,7 @@ use crate::error::FinalError;
 /// Bytes after which [`Builder::emit_full`] ends a chunk.
 const CHUNK_BYTES: usize = 1 << 20;
 
-/// See the module's description.
+/// A chunk that grows row by row.
 pub struct Builder {
     columns: Vec<Growing>,
     rows: usize,

@@ -6,7 +6,7 @@ use super::{Builder, CHUNK_ROWS, COPY_BYTES, Chunk, Emit};
 use crate::error::FinalError;
 use crate::spill::{Run, Space};
 
-/// See the module's description.
+/// A sequence of encoded chunks, in memory or in scratch files.
 #[derive(Clone, Debug, Default)]
 pub struct Spooled {
     /// The rows and the bytes of each chunk.

@@ -5,7 +5,7 @@ use cortado_types::Type;
 use cortado_types::batch::{Column, NULL, Span, Texts, VALUE, Values};
 use cortado_types::wire::Cell;
 
-/// See the module's description. Its states are values and nulls. A null has some value, which means nothing.
+/// A column with the texts that it refers to. Its states are values and nulls. A null has some value, which means nothing.
 #[derive(Clone, Debug)]
 pub struct Vector {
     pub column: Column,

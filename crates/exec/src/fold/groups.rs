@@ -25,7 +25,7 @@ impl Grouping {
     }
 }
 
-/// See the module's description.
+/// The keys and the states of the groups that are in memory.
 pub(super) struct Groups {
     pub(super) keys: Keys,
     pub(super) states: States,

@@ -39,7 +39,7 @@ impl Encoded {
 type Print = [u64; 2];
 const LONG: u64 = u64::MAX;
 
-/// See the module's description.
+/// The encoded keys of a partition's groups, with a hash table that finds a key's group.
 pub(super) struct Keys {
     pub(super) types: Vec<ColumnType>,
     pub(super) encoded: Encoded,

@@ -13,7 +13,7 @@ use crate::accumulate::Accumulator;
 /// Most entries in a run.
 const RUN: usize = 256;
 
-/// See the module's description.
+/// An accumulator for each aggregate, over all groups of a partition.
 pub(super) struct States {
     pub(super) all: Vec<Accumulator>,
     /// The least value of each number of an entry; `None` if a state has more than numbers.

@@ -10,7 +10,7 @@ const BITS_PER_KEY: u64 = 12;
 /// It is the same on all nodes, so that a task that is computed again passes the same rows.
 const MOST_WORDS: u64 = 512 << 10;
 
-/// See the module's description.
+/// A Bloom filter that keeps all bits of a key in one word.
 pub struct Bloom(Vec<u64>);
 
 impl Bloom {

@@ -26,7 +26,7 @@ struct Pending {
     level: usize,
 }
 
-/// See the module's description.
+/// The calls of set-returning functions in one `SELECT`.
 #[derive(Default)]
 pub(super) struct Sets {
     /// Each may read those before it.

@@ -41,7 +41,7 @@ impl Pending {
     }
 }
 
-/// See the module's description. A call may read those before it.
+/// The calls of window functions in one `SELECT`. A call may read those before it.
 #[derive(Default)]
 pub(super) struct Windows(Vec<Pending>);
 

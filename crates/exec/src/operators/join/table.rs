@@ -14,7 +14,7 @@ pub(super) const ROW_BYTES: usize = 44;
 /// Ends a chain. Rows count from 1 in it.
 const END: u32 = 0;
 
-/// See the module's description.
+/// The built side of a join, with its rows chained by the hashes of their keys.
 pub(super) struct Table {
     pub(super) rows: Chunk,
     index: Index,

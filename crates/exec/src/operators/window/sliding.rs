@@ -19,7 +19,7 @@ use crate::error::FinalError;
 /// Least rows of a block.
 const BLOCK_ROWS: usize = 16;
 
-/// See the module's description.
+/// The state of an aggregate over a moving frame, kept in two stacks.
 pub(super) struct Sliding {
     output: ColumnType,
     /// Whether a state keeps all its rows. Suffixes would then take much memory, and save no time.
