@@ -67,6 +67,15 @@ pub(crate) struct Answers {
     pub(crate) unplanned: Unplanned,
 }
 
+/// A client's request about a job that this node coordinates.
+pub(crate) struct JobRequest {
+    pub(crate) origin: Origin,
+    pub(crate) job: JobId,
+    pub(crate) asked: Asked,
+    /// Whether a catch-up has just ended.
+    pub(crate) searched: bool,
+}
+
 /// What the router has to do next.
 #[must_use]
 pub(crate) enum Next {

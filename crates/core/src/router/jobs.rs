@@ -10,7 +10,7 @@ use cortado_protocol::part::BlockRequest;
 use cortado_protocol::{JobId, NodeId, SlotSet};
 
 use super::Core;
-use crate::clients::answers::{self, answer};
+use crate::clients::answers::{self, JobRequest, answer};
 use crate::coordinator::Event;
 use crate::jobs::coordination;
 use crate::jobs::log::{job_log_entry, up_to};
@@ -159,9 +159,10 @@ impl Core {
             self.coordination.open(self.facts.now, job);
         }
         for (origin, asked) in requests {
-            let (facts, out, asker) = (&self.facts, &mut self.out, (origin, job));
+            let (facts, out) = (&self.facts, &mut self.out);
             let progress = |job| self.coordination.progress(facts, job);
-            let next = self.answers.on_job_request(facts, out, &progress, asker, asked, true);
+            let request = JobRequest { origin, job, asked, searched: true };
+            let next = self.answers.on_job_request(facts, out, &progress, request);
             self.lead_answers(next);
         }
     }

@@ -451,7 +451,7 @@ impl Handoff {
             return;
         }
         say_have(facts, out, from, job, round, &held, true);
-        self.incoming.offered(facts, out, from, job, (round, held));
+        self.incoming.offered(facts, out, from, job, round, held);
     }
 
     /// An entry arrives for which a client waits.

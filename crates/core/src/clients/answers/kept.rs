@@ -7,7 +7,7 @@ use cortado_protocol::kept::KeptResult;
 use cortado_protocol::{Edge, EntryKey, JobId, META_SLOT, frame};
 
 use super::reply::{answer, damaged};
-use super::{Answers, Next};
+use super::{Answers, JobRequest, Next};
 use crate::facts::Facts;
 use crate::jobs::log::{CANCELLED, DONE};
 use crate::jobs::purpose::{Asked, Origin, Purpose};
@@ -47,14 +47,8 @@ impl Answers {
                 let read = facts.located_at(job, Edge::RESULT, chunk);
                 let read = read.map(|record| (Task::Read(vec![record]), Purpose::Chunk(origin)));
                 let missing = "no live node has this part of the result";
-                return self.read_or_search(
-                    facts,
-                    out,
-                    (origin, job),
-                    (asked, searched),
-                    read,
-                    missing,
-                );
+                let request = JobRequest { origin, job, asked, searched };
+                return self.read_or_search(facts, out, request, read, missing);
             }
             (right, request) => right.and_then(|()| response(facts, kept, request)),
         };

@@ -16,7 +16,7 @@ use cortado_protocol::{Edge, JobId, Rules, SlotSet};
 use super::catch_up::{finds_all, not_found};
 use super::reply::{answer, answer_spec};
 use super::status::{self, coverage};
-use super::{Answers, Next, refuse};
+use super::{Answers, JobRequest, Next, refuse};
 use super::{cancellation, kept, loads};
 use crate::cluster::placement::names_of;
 use crate::config::PlantedBug;
@@ -58,7 +58,8 @@ impl Answers {
             }
             (ClientRequest::Drain(node), _) if *node == facts.config.node => Next::Drain(origin),
             (_, Some(job)) if facts.is_coordinator(job) => {
-                self.on_job_request(facts, out, progress, (origin, job), asked, false)
+                let request = JobRequest { origin, job, asked, searched: false };
+                self.on_job_request(facts, out, progress, request)
             }
             _ => {
                 let message = "the job's coordinator is moving";
@@ -67,16 +68,13 @@ impl Answers {
         }
     }
 
-    /// A request about a job that this node coordinates. `searched` says whether a catch-up has
-    /// just ended.
+    /// A request about a job that this node coordinates.
     pub(crate) fn on_job_request(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
         progress: ProgressOf<'_>,
-        (origin, job): (Origin, JobId),
-        asked: Asked,
-        searched: bool,
+        JobRequest { origin, job, asked, searched }: JobRequest,
     ) -> Next {
         if matches!(asked.request, ClientRequest::Delete(_))
             && loads::is_removable(facts, &asked.caller, job)
@@ -106,8 +104,14 @@ impl Answers {
         | ClientRequest::SubmitUnder(_, spec)
         | ClientRequest::Restore(_, spec, _) = &asked.request
         {
-            let submitted = (spec.clone(), rules);
-            return self.submit(facts, out, (origin, asked), submitted, searched);
+            let spec = spec.clone();
+            return self.submit(
+                facts,
+                out,
+                JobRequest { origin, job, asked, searched },
+                spec,
+                rules,
+            );
         }
         if job.keeps_nothing() && !facts.knows(job) {
             let message =
@@ -149,8 +153,8 @@ impl Answers {
                     .located_at(job, Edge::JOB, JobEntry::SPEC)
                     .map(|record| (Task::Read(vec![record]), Purpose::Spec { origin, is_whole }));
                 let missing = "no live node has the job's specification";
-                let asked = (asked, searched);
-                return self.read_or_search(facts, out, (origin, job), asked, read, missing);
+                let request = JobRequest { origin, job, asked, searched };
+                return self.read_or_search(facts, out, request, read, missing);
             }
             ClientRequest::Rules(_) => {
                 let of_set = log.stream().schemas.last_key_value().map(|(_, set)| set.rules);
@@ -256,8 +260,8 @@ impl Answers {
                     let read =
                         record.map(|record| (Task::Read(vec![record]), Purpose::Chunk(origin)));
                     let missing = "no live node has this part of the result";
-                    let asked = (asked, searched);
-                    return self.read_or_search(facts, out, (origin, job), asked, read, missing);
+                    let request = JobRequest { origin, job, asked, searched };
+                    return self.read_or_search(facts, out, request, read, missing);
                 }
                 Err(refused) => answer(out, origin, ClientResponse::Error(refused)),
             },
@@ -272,8 +276,8 @@ impl Answers {
                     let read =
                         chunks.map(|chunks| (Task::KeptRejects(chunks), Purpose::Rejects(origin)));
                     let missing = "no live node has all of the rejected rows";
-                    let asked = (asked, searched);
-                    return self.read_or_search(facts, out, (origin, job), asked, read, missing);
+                    let request = JobRequest { origin, job, asked, searched };
+                    return self.read_or_search(facts, out, request, read, missing);
                 }
                 let Some(plan) = log.plan.clone() else {
                     let message = "this node can't read the job's plan";
@@ -318,8 +322,7 @@ impl Answers {
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
-        (origin, job): (Origin, JobId),
-        (asked, searched): (Asked, bool),
+        JobRequest { origin, job, asked, searched }: JobRequest,
         read: Option<(Task, Purpose)>,
         missing: &str,
     ) -> Next {

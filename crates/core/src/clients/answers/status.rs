@@ -16,12 +16,13 @@ pub(crate) fn of(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Option<
     let brief = log.brief.as_ref()?;
     let progress = progress(job);
     let progress = progress.as_ref();
-    let (state, manifest) = (state(facts, (job, log), progress), log.manifest());
-    let names = brief.tables().iter().cloned().enumerate();
-    let tables = names.map(|named| table(facts, job, (log, manifest), progress, named));
+    let state = state(facts, job, log, progress);
+    let named = brief.tables().iter().cloned().enumerate();
+    let tables =
+        named.map(|(place, (name, bytes))| table(facts, job, log, progress, place, name, bytes));
     let tables: Vec<_> = tables.collect();
     let manifest =
-        manifest.filter(|_| !is_closing(progress) && !facts.is_uncommitted(job)).cloned();
+        log.manifest().filter(|_| !is_closing(progress) && !facts.is_uncommitted(job)).cloned();
     let waits_for = waits_for(facts, job, &state, &tables, progress);
     let coordinator = facts.coordinator(job);
     Some(JobStatus {
@@ -47,7 +48,7 @@ pub(crate) fn listed(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Opt
         owner: brief.owner().to_owned(),
         plan: brief.plan_name().to_owned(),
         is_stream: brief.is_stream(),
-        state: state(facts, (job, log), progress(job).as_ref()),
+        state: state(facts, job, log, progress(job).as_ref()),
         coordinator: facts.coordinator(job),
     })
 }
@@ -57,7 +58,7 @@ fn is_closing(progress: Option<&Progress>) -> bool {
     progress.is_some_and(|progress| progress.step == Step::Close)
 }
 
-fn state(facts: &Facts, (job, log): (JobId, &JobLog), progress: Option<&Progress>) -> JobState {
+fn state(facts: &Facts, job: JobId, log: &JobLog, progress: Option<&Progress>) -> JobState {
     let closing = is_closing(progress);
     let verdict = log.verdict().filter(|_| !closing);
     match log.manifest().filter(|_| !closing) {
@@ -79,13 +80,15 @@ fn state(facts: &Facts, (job, log): (JobId, &JobLog), progress: Option<&Progress
 fn table(
     facts: &Facts,
     job: JobId,
-    (log, manifest): (&JobLog, Option<&Manifest>),
+    log: &JobLog,
     progress: Option<&Progress>,
-    (table, (name, total_bytes)): (usize, (String, u64)),
+    table: usize,
+    name: String,
+    total_bytes: u64,
 ) -> TableStatus {
     let mut status =
         TableStatus { name, declared: log.ends.of(table), total_bytes, ..TableStatus::default() };
-    if let Some(Manifest::Done { tables, .. }) = manifest {
+    if let Some(Manifest::Done { tables, .. }) = log.manifest() {
         let total = tables.get(table).copied().unwrap_or_default();
         (status.batches, status.rows, status.bytes) = (total.batches, total.rows, total.bytes);
         return status;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use cortado_catalog::{Change, Table};
 use cortado_engine::Budget;
-use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientError, ClientRequest, ErrorKind};
 use cortado_protocol::job::{JobEntry, JobSpec};
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::part::PartId;
@@ -14,25 +14,23 @@ use cortado_protocol::table::LoadId;
 use cortado_protocol::{JobId, Rules};
 use cortado_stream::StreamPlan;
 
-use super::reply::answer;
-use super::{Answers, Next, refuse};
+use super::{Answers, JobRequest, Next, refuse};
 use crate::facts::Facts;
 use crate::jobs::log::{BoundPlan, hash_of};
 use crate::jobs::plan_cache::NotReady;
-use crate::jobs::purpose::{Asked, Origin};
 use crate::jobs::{queries, room};
 use crate::outbox::Outbox;
 use crate::tables::names;
 
 impl Answers {
-    /// A client submits a job with these rules. `searched` says whether a catch-up has just ended.
+    /// A client submits a job with these rules.
     pub(super) fn submit(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
-        (origin, asked): (Origin, Asked),
-        (spec, rules): (JobSpec, Rules),
-        searched: bool,
+        JobRequest { origin, asked, searched, .. }: JobRequest,
+        spec: JobSpec,
+        rules: Rules,
     ) -> Next {
         let job = spec.job;
         let heritage = match &asked.request {
@@ -44,7 +42,7 @@ impl Answers {
         } else {
             &asked.caller
         };
-        let checked = match submitted(facts, out, caller, (spec, rules)) {
+        let checked = match submitted(facts, out, caller, spec, rules) {
             Ok(accepted) => Ok(accepted),
             Err(NotReady::Refused(refused)) => Err(refused),
             Err(NotReady::Planning) => {
@@ -99,7 +97,8 @@ fn submitted(
     facts: &Facts,
     out: &mut Outbox,
     caller: &Caller,
-    (spec, rules): (JobSpec, Rules),
+    spec: JobSpec,
+    rules: Rules,
 ) -> Result<Accepted, NotReady> {
     let job = spec.job;
     let spec = match spec.tables.is_empty() {

@@ -117,8 +117,9 @@ impl Bench {
             let Next::CaughtUp { job, requests } = self.fetched(asked) else { continue };
             for (origin, asked) in requests {
                 numbers.push(origin.1);
+                let request = JobRequest { origin, job, asked, searched: true };
                 let _ = self.with(|answers, facts, out, progress| {
-                    answers.on_job_request(facts, out, progress, (origin, job), asked, true)
+                    answers.on_job_request(facts, out, progress, request)
                 });
             }
         }

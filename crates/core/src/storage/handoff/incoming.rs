@@ -53,6 +53,13 @@ struct Offered {
     pages: VecDeque<Vec<EdgeCoverage>>,
 }
 
+/// One page of an offer.
+struct Page {
+    /// The round of the offer.
+    offer: u64,
+    parts: Vec<EdgeCoverage>,
+}
+
 /// A fetch of what is missing of one page of an offer.
 struct Fetching {
     lane: Lane,
@@ -61,9 +68,7 @@ struct Fetching {
     since: Duration,
     /// Numbers missing when it was sent, summed over all slots.
     missing: u64,
-    /// The round of the offer.
-    offer: u64,
-    page: Vec<EdgeCoverage>,
+    page: Page,
 }
 
 /// Offers and fetches of all jobs.
@@ -95,7 +100,8 @@ impl Incoming {
         out: &mut Outbox,
         from: NodeId,
         job: JobId,
-        (round, page): (u64, Vec<EdgeCoverage>),
+        round: u64,
+        page: Vec<EdgeCoverage>,
     ) {
         let offered = self.offers.entry(job).or_default().entry(from).or_default();
         if offered.round != round {
@@ -171,7 +177,8 @@ impl Incoming {
                     self.waiting.entry(lane).or_default().insert(job);
                     break;
                 }
-                self.fetch_page(facts, out, job, lane, (offered.round, page), wanted);
+                let page = Page { offer: offered.round, parts: page };
+                self.fetch_page(facts, out, job, lane, page, wanted);
             }
         }
         offers.retain(|_, offered| !offered.pages.is_empty());
@@ -187,11 +194,11 @@ impl Incoming {
         out: &mut Outbox,
         job: JobId,
         lane: Lane,
-        (offer, page): (u64, Vec<EdgeCoverage>),
+        page: Page,
         wanted: Vec<EdgeCoverage>,
     ) {
         let (missing, since, round) = (numbers(&wanted), facts.now, out.fresh_id());
-        self.active.insert(job, Fetching { lane, round: Some(round), since, missing, offer, page });
+        self.active.insert(job, Fetching { lane, round: Some(round), since, missing, page });
         let wanted = peer::first_page(wanted);
         out.send(lane.from, PeerMessage::Fetch { job, round, wanted, urgent: false });
     }
@@ -204,16 +211,17 @@ impl Incoming {
         out: &mut Outbox,
         job: JobId,
         lane: Lane,
-        (round, page): (u64, Vec<EdgeCoverage>),
+        page: Page,
         wanted: Vec<EdgeCoverage>,
     ) {
         if self.has_room(facts.now, lane) {
-            return self.fetch_page(facts, out, job, lane, (round, page), wanted);
+            return self.fetch_page(facts, out, job, lane, page, wanted);
         }
+        let round = page.offer;
         let offers = self.offers.entry(job).or_default();
         let offered = offers.entry(lane.from).or_insert(Offered { round, ..Offered::default() });
         if offered.round == round {
-            offered.pages.push_front(page);
+            offered.pages.push_front(page.parts);
         }
     }
 
@@ -229,17 +237,17 @@ impl Incoming {
     /// Continues a fetch once everything that came is durable.
     pub(super) fn go_on(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
         let ready = |_: &JobId, active: &mut Fetching| {
-            active.round.is_none() && !facts.ledger.awaits_any(job, &active.page)
+            active.round.is_none() && !facts.ledger.awaits_any(job, &active.page.parts)
         };
         let Some((_, active)) = self.active.extract_if(job..=job, ready).next() else { return };
-        let Fetching { lane, missing, offer, page, .. } = active;
-        let wanted = missing_of(facts, job, &page);
+        let Fetching { lane, missing, page, .. } = active;
+        let wanted = missing_of(facts, job, &page.parts);
         if !wanted.is_empty() && numbers(&wanted) < missing {
             // While entries arrive, there may be more of them than one fetch carries.
-            self.again(facts, out, job, lane, (offer, page), wanted);
+            self.again(facts, out, job, lane, page, wanted);
         } else {
             // The peer waits for the numbers that are durable now.
-            say_have(facts, out, lane.from, job, offer, &page, false);
+            say_have(facts, out, lane.from, job, page.offer, &page.parts, false);
         }
         self.fill(facts, out);
         self.fetch_offered(facts, out, job);
