@@ -114,7 +114,6 @@ impl Compiler<'_> {
         if name == "regexp_matches" && self.program.has(Choice::Functions) {
             return Err(
                 "PostgreSQL's regexp_matches is not supported; write regexp_like or regexp_match"
-                    .to_owned()
                     .into(),
             );
         }

@@ -70,8 +70,7 @@ impl Compiler<'_> {
         let fails = nodes.get(2).is_some_and(|length| {
             !(self.is_query() && matches!(self.program.nodes[*length].op, Op::Number(0..)))
         });
-        let op = Op::Call(Function::Substring, nodes.as_slice().into());
-        Ok(self.node(op, Type::Text, &nodes, fails))
+        Ok(self.call(Function::Substring, Type::Text, &nodes, fails))
     }
 
     /// Compiles `overlay(x placing part from place for length)`.
@@ -114,8 +113,7 @@ impl Compiler<'_> {
                 self.text(name, given)?
             }
         };
-        let op = Op::Call(Function::Trim(side), [text, characters].into());
-        Ok(self.node(op, Type::Text, &[text, characters], false))
+        Ok(self.call(Function::Trim(side), Type::Text, &[text, characters], false))
     }
 
     /// Compiles `concat(a, b, …)`, in which a null is an empty text.
@@ -168,7 +166,7 @@ impl Compiler<'_> {
 
     /// All texts, one after the other.
     fn one_text(&mut self, texts: &[NodeId]) -> NodeId {
-        self.node(Op::Call(Function::Concat, texts.into()), Type::Text, texts, false)
+        self.call(Function::Concat, Type::Text, texts, false)
     }
 
     /// Compiles `a || b || …`, which is null if one of them is.

@@ -52,8 +52,8 @@ impl Compiler<'_> {
             }
             (Part::Epoch, ty @ (Date | Timestamp | LocalTimestamp)) => {
                 let node = self.as_local(node);
-                let op = Op::Call(Function::Epoch, [node].into());
-                let seconds = self.node(op, Type::Decimal(EPOCH_SCALE), &[node], false);
+                let seconds =
+                    self.call(Function::Epoch, Type::Decimal(EPOCH_SCALE), &[node], false);
                 self.shown_epoch(seconds, ty)
             }
             (_, ty) => wrong(ty),
@@ -109,16 +109,13 @@ impl Compiler<'_> {
             Timestamp | LocalTimestamp => self.node(Op::TimeOf(node), Type::Time, &[node], false),
             _ => node,
         };
-        self.node(Op::Call(Function::Clock(part), [time].into()), Type::Int, &[time], false)
+        self.call(Function::Clock(part), Type::Int, &[time], false)
     }
 
     /// A date as the timestamp of its start.
     pub(crate) fn as_timestamp(&mut self, node: NodeId) -> NodeId {
         match self.ty(node) {
-            Date => {
-                let op = Op::Call(Function::Midnight, [node].into());
-                self.node(op, Timestamp, &[node], false)
-            }
+            Date => self.call(Function::Midnight, Timestamp, &[node], false),
             _ => node,
         }
     }
@@ -184,9 +181,8 @@ impl Compiler<'_> {
             ];
             return Ok(self.call(Function::TruncateIn(unit), Timestamp, &operands, true));
         }
-        let op = Op::Call(Function::Truncate(unit), [node].into());
         // A week can begin before the first year.
-        Ok(self.node(op, self.ty(node), &[node], unit == Unit::Week))
+        Ok(self.call(Function::Truncate(unit), self.ty(node), &[node], unit == Unit::Week))
     }
 
     /// Compiles `date_diff('unit', start, end)`.
@@ -195,12 +191,11 @@ impl Compiler<'_> {
         if unit == Unit::Week {
             let message = "'date_diff' can't count weeks, which databases count in different ways; \
                            expected for example date_diff('day', start, end) / 7";
-            return Err(message.to_owned().into());
+            return Err(message.into());
         }
         let start = self.moment("date_diff", start)?;
         let end = self.moment("date_diff", end)?;
-        let op = Op::Call(Function::Difference(unit), [start, end].into());
-        Ok(self.node(op, Type::Int, &[start, end], false))
+        Ok(self.call(Function::Difference(unit), Type::Int, &[start, end], false))
     }
 
     /// Compiles sums and differences with dates: a date and days, or two dates.
@@ -224,7 +219,6 @@ impl Compiler<'_> {
                 return Err(
                     "the difference of timestamps needs a unit, as in date_diff('second', \
                             start, end)"
-                        .to_owned()
                         .into(),
                 );
             }
@@ -234,8 +228,7 @@ impl Compiler<'_> {
                 );
             }
         };
-        let op = Op::Call(Function::AddDays, [day, days].into());
-        Ok(self.node(op, Date, &[day, days], true))
+        Ok(self.call(Function::AddDays, Date, &[day, days], true))
     }
 
     /// Compiles `date_bin(width, x, origin)`. Without an origin, weeks begin on Monday.
