@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use crate::tables::Table;
 use crate::terms::now;
 use crate::work::work_of;
-use crate::{Answer, Event, Runner, StatementContext, Transaction};
+use crate::{Answer, Event, Run, StatementContext};
 
 const TABLE: &str = "\0requests";
 /// Hashes of the key and of the script, the first statement of the transaction, Unix seconds, JSON, and the id of a load.
@@ -65,49 +65,46 @@ pub(crate) fn check_repeatable(cx: StatementContext<'_>) -> Result<(), Error> {
 }
 
 /// The hashes of the key and of the script, and the caller's table of keys.
-async fn keyed_request(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
-) -> Result<Option<([String; 2], Table)>, Error> {
-    let Some(key) = &cx.env.idempotency_key else { return Ok(None) };
+async fn keyed_request(run: &mut Run<'_>) -> Result<Option<([String; 2], Table)>, Error> {
+    let Some(key) = &run.cx.env.idempotency_key else { return Ok(None) };
     let script =
-        json!([content_hash(cx.script.text().as_bytes()), cx.env.options.parameters]).to_string();
+        json!([content_hash(run.cx.script.text().as_bytes()), run.cx.env.options.parameters])
+            .to_string();
     let hashes = [
         format!("{:032x}", wide_hash(key.as_bytes())),
         format!("{:x}", content_hash(script.as_bytes())),
     ];
-    let owner = txn.me();
-    let listed = txn
+    let owner = run.txn.me();
+    let listed = run
+        .txn
         .catalog()
         .await?
         .objects()
         .find(|object| object.name == TABLE && object.owner == owner)
         .map(|object| object.id);
     if let Some(id) = listed {
-        return Ok(Some((hashes, txn.table(id, Stripes::NONE).await?)));
+        return Ok(Some((hashes, run.txn.table(id, Stripes::NONE).await?)));
     }
     let mut columns = COLUMNS.map(|(name, ty)| StoredColumn::new(name, ty)).to_vec();
     columns[0].constraints.key = Some(0);
-    let id = txn.new_id().await?.job();
+    let id = run.txn.new_id().await?.job();
     Ok(Some((hashes, Table { id, name: TABLE.to_owned(), owner, columns, ..Table::default() })))
 }
 
 /// The answers of the transaction that begins with this statement, if it is committed already.
 pub(crate) async fn recall(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     at: usize,
 ) -> Result<Option<BTreeMap<usize, Answer>>, Error> {
-    let Some(([id, script], table)) = keyed_request(txn, cx).await? else { return Ok(None) };
+    let Some(([id, script], table)) = keyed_request(run).await? else { return Ok(None) };
     let query = Query::generated(format!(
         "SELECT script, answers, job FROM {} WHERE id = '{id}' AND (place = {at} OR script <> '{script}') AND {} LIMIT 1",
         quoted(TABLE),
         kept_of(&table)
     ));
     let sources = [(TABLE.to_owned(), table.stored())].into();
-    let aside = StatementContext { sources: Some(&sources), ..cx.aside() };
-    let row = runner.query(txn, aside, work_of(&query)).await?.values(1)?.pop();
+    let aside = StatementContext { sources: Some(&sources), ..run.cx.aside() };
+    let row = run.with(aside).query(work_of(&query)).await?.values(1)?.pop();
     let Some([Some(earlier), Some(answers), Some(job)]) = row.as_deref() else {
         return Ok(None);
     };
@@ -116,9 +113,9 @@ pub(crate) async fn recall(
             "this idempotency key was used for other statements or parameters; choose a new key",
         ));
     }
-    cx.note("an earlier request with this idempotency key has made the change; its files are not read again, and \
+    run.cx.note("an earlier request with this idempotency key has made the change; its files are not read again, and \
          queries see the tables as they are now");
-    job.parse().into_iter().for_each(|job| cx.listener.tell(Event::Submitted(job)));
+    job.parse().into_iter().for_each(|job| run.cx.listener.tell(Event::Submitted(job)));
     serde_json::from_str(answers).map(Some).map_err(|why| {
         Error::incomplete(format!("the change was made, but its answer can't be read: {why}"))
     })
@@ -126,24 +123,22 @@ pub(crate) async fn recall(
 
 /// Adds the key to the transaction. Of two that add the same key at once, one begins again and recalls the other.
 pub(crate) async fn remember(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     at: usize,
     answers: Vec<(usize, Value)>,
 ) -> Result<(), Error> {
-    let Some(([id, script], mut table)) =
-        keyed_request(txn, cx).await?.filter(|_| !answers.is_empty())
+    let Some(([id, script], mut table)) = keyed_request(run).await?.filter(|_| !answers.is_empty())
     else {
         return Ok(());
     };
     let answers = json!(BTreeMap::from_iter(answers.into_iter().rev().take(ANSWERS)))
         .to_string()
         .replace('\'', "''");
-    let job = runner
+    let job = run
+        .runner
         .intake()
         .load
-        .filter(|_| !cx.is_in_block)
+        .filter(|_| !run.cx.is_in_block)
         .map(|load| load.job().to_string())
         .unwrap_or_default();
     let row = Query::generated(format!(
@@ -151,9 +146,9 @@ pub(crate) async fn remember(
         now().as_secs()
     ));
     let step = table.new_rows(Default::default(), Vec::new(), row);
-    let written = runner.write(txn, cx.aside(), &mut table, step).await?;
+    let written = run.aside().write(&mut table, step).await?;
     table.append(written.rows);
-    let transaction = txn.catalog().await?;
+    let transaction = run.txn.catalog().await?;
     transaction.write(&table, written.stripes);
     transaction.read(table.id, written.stripes);
     Ok(())

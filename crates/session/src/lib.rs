@@ -7,13 +7,13 @@
 //!                                                       └─▶ Port: a cluster; without one, this process computes
 //! ```
 //!
-//! The transaction, the planner and the runner each own their state. A statement is a function of those that it needs,
-//! and of a context through which it reads the options and the variables of its session.
+//! The transaction, the planner and the runner each own their state. A statement is a function of its `Run`, which borrows
+//! them, with a context through which it reads the options and the variables of its session.
 //!
 //! Planning and writing block the thread, so a server gives each session a thread of its own.
 
 mod answer;
-mod backups;
+
 mod context;
 mod csv;
 mod error;
@@ -74,7 +74,7 @@ pub use self::port::{Allowance, Port};
 pub use self::rejects::check_accepted;
 pub use self::report::{Report, ReportRows};
 pub use self::rows::{Rows, RowsReader, RowsWriter, type_name};
-use self::runner::Runner;
+use self::runner::{Run, Runner};
 pub use self::script::Script;
 pub use self::session::Session;
 pub use self::shared::Shared;

@@ -8,37 +8,36 @@ use cortado_sdk::Error;
 use crate::sources::Sources;
 use crate::system::Layout;
 use crate::tables::Table;
-use crate::{Answer, Kind, StatementContext, Transaction};
+use crate::{Answer, Kind, Run, Transaction};
 
 /// Most temporary tables of a session.
 const TABLES: usize = 256;
 
 /// Whether `CREATE` may give a name to something of this kind. It may not if `IF NOT EXISTS` applies.
 pub(crate) async fn may_create(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     kind: Kind,
     name: &str,
     if_not_exists: bool,
 ) -> Result<bool, Error> {
-    let Some(found) = txn.public_kind_of(name).await? else { return Ok(true) };
-    if let Some(object) = txn.named(name).await?.filter(|object| found == object.kind.into()) {
-        txn.catalog().await?.read(object.id, Stripes::NONE);
-        if object.name == name && object.owner != txn.me() {
-            cx.warn(&format!("the {found} '{name}' belongs to '{}'", object.owner));
+    let Some(found) = run.txn.public_kind_of(name).await? else { return Ok(true) };
+    if let Some(object) = run.txn.named(name).await?.filter(|object| found == object.kind.into()) {
+        run.txn.catalog().await?.read(object.id, Stripes::NONE);
+        if object.name == name && object.owner != run.txn.me() {
+            run.cx.warn(&format!("the {found} '{name}' belongs to '{}'", object.owner));
             if kind != found || !if_not_exists {
                 return Ok(true);
             }
         }
     }
     let has_ended = found == Kind::Stream
-        && txn.streams().await?.1.stream(name).is_some_and(|stream| !stream.is_running());
+        && run.txn.streams().await?.1.stream(name).is_some_and(|stream| !stream.is_running());
     let exists =
         format!("the {found} '{name}' exists{}", if has_ended { " and has ended" } else { "" });
     let advice = match found {
         _ if found != kind => format!("choose another name for the {kind}"),
         _ if if_not_exists => {
-            cx.note(&format!("{exists}, and stays as it is"));
+            run.cx.note(&format!("{exists}, and stays as it is"));
             return Ok(false);
         }
         Kind::Table => format!("add rows with INSERT INTO {name}"),
@@ -56,33 +55,27 @@ pub(crate) async fn may_create(
 
 /// The outcome of a `CREATE` that has failed. If another statement was faster, it is that of a `CREATE` that comes later.
 pub(crate) async fn not_created(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     kind: Kind,
     name: &str,
     if_not_exists: bool,
     error: Error,
 ) -> Result<Answer, Error> {
-    txn.end();
-    txn.begin_statement();
+    run.txn.end();
+    run.txn.begin_statement();
     // The statement may have met a stream that has lost the name, too.
     let may_have_lost = error.code() == SqlState::DUPLICATE_TABLE
         || matches!(error, Error::NotFound(_) | Error::Ended(_));
-    if !may_have_lost || may_create(txn, cx, kind, name, if_not_exists).await? {
+    if !may_have_lost || may_create(run, kind, name, if_not_exists).await? {
         return Err(error);
     }
     Ok(Answer::Unchanged)
 }
 
 /// Says how to reach a stream or a view whose name stands for something else.
-pub(crate) async fn warn_if_hidden(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
-    name: &str,
-    id: NameId,
-) -> Result<(), Error> {
-    let (_, directory) = txn.streams().await?;
-    let found = match txn.public_kind_of(name).await? {
+pub(crate) async fn warn_if_hidden(run: &mut Run<'_>, name: &str, id: NameId) -> Result<(), Error> {
+    let (_, directory) = run.txn.streams().await?;
+    let found = match run.txn.public_kind_of(name).await? {
         Some(Kind::Stream) => directory.stream(name).map(|stream| stream.listed.id),
         Some(Kind::View) => directory
             .view(name)
@@ -95,25 +88,25 @@ pub(crate) async fn warn_if_hidden(
         let view = id.view.map(|_| format!(":{bare}")).unwrap_or_default();
         let warning =
             format!("one '{name}' can't be reached by that name; write \"{}{view}\"", id.stream);
-        cx.warn(&warning);
+        run.cx.warn(&warning);
     }
     Ok(())
 }
 
 /// Like [`may_create`], for a table or a plain view. [`take_name`] has to follow.
 pub(crate) async fn make_room(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     kind: ObjectKind,
     name: &str,
     if_not_exists: bool,
     replaces: bool,
 ) -> Result<bool, Error> {
-    let is_own = txn
+    let is_own = run
+        .txn
         .named(name)
         .await?
-        .is_some_and(|object| object.kind == kind && object.owner == txn.me());
-    Ok(replaces && is_own || may_create(txn, cx, kind.into(), name, if_not_exists).await?)
+        .is_some_and(|object| object.kind == kind && object.owner == run.txn.me());
+    Ok(replaces && is_own || may_create(run, kind.into(), name, if_not_exists).await?)
 }
 
 /// Drops what has a name: an object that is replaced, or a load that has failed to create one. Returns its full name.
@@ -142,55 +135,51 @@ pub(crate) async fn free_name(txn: &mut Transaction, name: &str) -> Result<(), E
 }
 
 /// Checks that a stream or a materialized view can be given a name.
-pub(crate) async fn claim_name(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
-    kind: Kind,
-    name: &str,
-) -> Result<(), Error> {
-    if let Some(found) =
-        txn.public_kind_of(name).await?.filter(|found| matches!(found, Kind::Stream | Kind::View))
+pub(crate) async fn claim_name(run: &mut Run<'_>, kind: Kind, name: &str) -> Result<(), Error> {
+    if let Some(found) = run
+        .txn
+        .public_kind_of(name)
+        .await?
+        .filter(|found| matches!(found, Kind::Stream | Kind::View))
     {
         return Err(Error::Conflict(
             SqlState::DUPLICATE_TABLE
                 .with(format!("the {found} '{name}' exists; choose another name")),
         ));
     }
-    may_create(txn, cx, kind, name, false).await?;
-    free_name(txn, name).await
+    may_create(run, kind, name, false).await?;
+    free_name(run.txn, name).await
 }
 
 /// Checks that the caller may change an object, and says so if a bare name has reached that of another owner.
-pub(crate) fn check_owner(
-    txn: &Transaction,
-    cx: StatementContext<'_>,
-    name: &str,
-    object: &Object,
-) -> Result<(), Error> {
-    txn.port().map_or(Ok(()), |port| port.caller().may_with(Right::Change, &object.owner))?;
-    if !name.contains(':') && object.owner != txn.me() {
-        cx.note(&format!("the {} '{name}' belongs to '{}'", Kind::from(object.kind), object.owner));
+pub(crate) fn check_owner(run: &Run<'_>, name: &str, object: &Object) -> Result<(), Error> {
+    run.txn.port().map_or(Ok(()), |port| port.caller().may_with(Right::Change, &object.owner))?;
+    if !name.contains(':') && object.owner != run.txn.me() {
+        run.cx.note(&format!(
+            "the {} '{name}' belongs to '{}'",
+            Kind::from(object.kind),
+            object.owner
+        ));
     }
     Ok(())
 }
 
 /// The outcome of a `DROP` that has found nothing of its kind.
 pub(crate) async fn nothing_to_drop(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     kind: Kind,
     name: &str,
     if_exists: bool,
 ) -> Result<Answer, Error> {
-    if let Some(other) = txn.kind_of(name).await?.filter(|found| *found != kind) {
+    if let Some(other) = run.txn.kind_of(name).await?.filter(|found| *found != kind) {
         let message = format!("'{name}' is a {other}; write DROP {} {name}", other.keywords());
         return Err(Error::coded(SqlState::WRONG_KIND, message));
     }
     if !if_exists {
-        return undefined(txn, kind, name).await;
+        return undefined(run.txn, kind, name).await;
     }
-    txn.catalog().await?.read_names();
-    cx.note(&format!("there is no {kind} '{name}'"));
+    run.txn.catalog().await?.read_names();
+    run.cx.note(&format!("there is no {kind} '{name}'"));
     Ok(Answer::Unchanged)
 }
 
@@ -245,29 +234,28 @@ pub(crate) async fn missing_message(
 
 /// Like [`make_room`], for a temporary table.
 pub(crate) fn make_temporary_room(
-    txn: &Transaction,
-    cx: StatementContext<'_>,
+    run: &Run<'_>,
     name: &str,
     if_not_exists: bool,
     replaces: bool,
 ) -> Result<bool, Error> {
-    txn.port().map_or(Ok(()), |port| port.caller().may(Right::Change))?;
-    if cx.env.options.detach {
+    run.txn.port().map_or(Ok(()), |port| port.caller().may(Right::Change))?;
+    if run.cx.env.options.detach {
         let message = "a temporary table ends with its session, so it takes no --detach";
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
     }
-    let all = txn.temporary();
+    let all = run.txn.temporary();
     match all.named(name) {
         None if all.objects().len() >= TABLES => Err(Error::coded(
             SqlState::LIMIT,
             format!("a session has at most {TABLES} temporary tables; DROP some"),
         )),
         Some(_) if if_not_exists => {
-            cx.note(&format!("the temporary table '{name}' exists, and stays as it is"));
+            run.cx.note(&format!("the temporary table '{name}' exists, and stays as it is"));
             Ok(false)
         }
         _ if replaces => Ok(true),
-        _ => check_free_temporary(txn, name).map(|()| true),
+        _ => check_free_temporary(run.txn, name).map(|()| true),
     }
 }
 
@@ -293,18 +281,20 @@ pub(crate) async fn drop_temporary(txn: &mut Transaction, name: &str) -> Result<
 
 /// The table that a statement changes. The transaction depends on these of its rows.
 pub(crate) async fn target_table(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     name: &str,
     rows: Stripes,
 ) -> Result<Table, Error> {
-    if let Some(found) =
-        txn.resolve(name).await?.filter(|object| object.exists && object.kind == ObjectKind::Table)
+    if let Some(found) = run
+        .txn
+        .resolve(name)
+        .await?
+        .filter(|object| object.exists && object.kind == ObjectKind::Table)
     {
-        check_owner(txn, cx, name, &found)?;
-        return txn.table(found.id, rows).await;
+        check_owner(run, name, &found)?;
+        return run.txn.table(found.id, rows).await;
     }
-    let message = match txn.kind_of(name).await? {
+    let message = match run.txn.kind_of(name).await? {
         Some(Kind::Stream) => {
             format!("'{name}' is a stream; DELETE FROM {name} removes its events")
         }
@@ -315,7 +305,7 @@ pub(crate) async fn target_table(
         None if Layout::named(name).is_some() => {
             format!("'{name}' is a system relation, which can only be read")
         }
-        _ => return undefined(txn, Kind::Table, name).await,
+        _ => return undefined(run.txn, Kind::Table, name).await,
     };
     Err(Error::coded(SqlState::WRONG_KIND, message))
 }

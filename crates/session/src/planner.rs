@@ -8,9 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cortado_dataset::{Depth, Survey};
-use cortado_engine::sql::{
-    self, Catalog, Description, Prepared, Query, SqlError, Statement, Unprepared, Work,
-};
+use cortado_engine::sql::{self, Catalog, Description, SqlError, Statement, Unprepared, Work};
 use cortado_sdk::Error;
 
 use self::pins::why_gone;
@@ -19,7 +17,7 @@ use crate::finder::Finder;
 use crate::names::missing_message;
 use crate::pipes::Pipes;
 use crate::sources::Sources;
-use crate::work::{PLAN, not_planned, work_of};
+use crate::work::not_planned;
 use crate::{Kind, StatementContext, Transaction};
 
 /// The planner of a session. It remembers the files that statements have named.
@@ -175,17 +173,6 @@ impl Planner {
                 .filter(|name| !name.starts_with('#'))
                 .cloned(),
         );
-    }
-
-    /// Plans a query that does not run.
-    pub(crate) async fn plan_query(
-        &mut self,
-        txn: &mut Transaction,
-        cx: StatementContext<'_>,
-        query: &Query,
-    ) -> Result<Prepared, Error> {
-        let work = work_of(query);
-        Ok(self.plan(txn, cx, |catalog| sql::prepare(PLAN, &work, catalog)).await?.0)
     }
 
     /// The types of the columns and of the parameters of some work.

@@ -13,7 +13,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cortado_engine::Receipt;
-use cortado_engine::sql::{self, Catalog, Query, SqlState, Work};
+use cortado_engine::sql::{
+    self, Catalog, Description, Prepared, Query, SqlState, Unprepared, Work,
+};
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::part::PartId;
 use cortado_protocol::rights::Right;
@@ -23,8 +25,9 @@ use self::ready::Ready;
 use self::staleness::warn_of_views;
 use crate::planner::{Lookup, Planner};
 use crate::shared::Plans;
+use crate::sources::Sources;
 use crate::views::named::NamedStream;
-use crate::work::{PLAN, columns_of, not_planned, prepare_again, unrounded};
+use crate::work::{PLAN, columns_of, not_planned, prepare_again, unrounded, work_of};
 use crate::{Rows, StatementContext, Transaction};
 
 /// How often a query begins, while snapshots expire or definitions change under it.
@@ -38,6 +41,13 @@ pub(crate) struct Runner {
     intake: Intake,
     /// The load of the present statement, if this process has computed it.
     own_load: Option<OwnLoad>,
+}
+
+/// One run of a statement: what its session lends to it. It has no state of its own.
+pub(crate) struct Run<'a> {
+    pub(crate) txn: &'a mut Transaction,
+    pub(crate) runner: &'a mut Runner,
+    pub(crate) cx: StatementContext<'a>,
 }
 
 /// What a statement has taken in.
@@ -80,29 +90,49 @@ impl Runner {
     pub(crate) fn begin_statement(&mut self, intake: Intake) {
         (self.intake, self.own_load) = (intake, None);
     }
+}
+
+impl Run<'_> {
+    /// A step of the statement that has another context.
+    pub(crate) const fn with<'s>(&'s mut self, cx: StatementContext<'s>) -> Run<'s> {
+        Run { txn: self.txn, runner: self.runner, cx }
+    }
+
+    /// A step that the user has not asked for, and hears nothing of.
+    pub(crate) fn aside(&mut self) -> Run<'_> {
+        self.with(self.cx.aside())
+    }
+
+    /// Calls `prepare` until the catalog has all that it needs. No name is taken from the cache.
+    pub(crate) async fn plan<T>(
+        &mut self,
+        prepare: impl Fn(&Catalog) -> Result<T, Unprepared>,
+    ) -> Result<(T, Sources), Error> {
+        self.runner.planner.plan(self.txn, self.cx, prepare).await
+    }
+
+    /// Plans a query that does not run.
+    pub(crate) async fn plan_query(&mut self, query: &Query) -> Result<Prepared, Error> {
+        let work = work_of(query);
+        Ok(self.plan(|catalog| sql::prepare(PLAN, &work, catalog)).await?.0)
+    }
+
+    /// The types of the columns and of the parameters of some work.
+    pub(crate) async fn describe_work(&mut self, work: &Work) -> Result<Description, Error> {
+        self.runner.planner.describe_work(self.txn, self.cx, work).await
+    }
 
     /// Plans a query, and computes its rows.
-    pub(crate) async fn query(
-        &mut self,
-        txn: &mut Transaction,
-        cx: StatementContext<'_>,
-        work: Work,
-    ) -> Result<Rows, Error> {
-        let ready = self.ready(txn, cx, PLAN, work).await?;
-        self.rows(txn, cx, ready).await
+    pub(crate) async fn query(&mut self, work: Work) -> Result<Rows, Error> {
+        let ready = self.ready(PLAN, work).await?;
+        self.rows(ready).await
     }
 
     /// Plans queries under this name, and reads their streams.
-    pub(crate) async fn ready(
-        &mut self,
-        txn: &mut Transaction,
-        cx: StatementContext<'_>,
-        name: &str,
-        work: Work,
-    ) -> Result<Ready, Error> {
+    pub(crate) async fn ready(&mut self, name: &str, work: Work) -> Result<Ready, Error> {
         let (shared, is_shared) =
-            (Arc::clone(txn.shared()), cx.sources.is_none() && txn.port().is_some());
-        let hides_none = txn.temporary().objects().len() == 0;
+            (Arc::clone(self.txn.shared()), self.cx.sources.is_none() && self.txn.port().is_some());
+        let hides_none = self.txn.temporary().objects().len() == 0;
         let mut outline = Plans::outline_of(&work).filter(|_| is_shared && hides_none);
         let expected = outline.as_ref().and_then(|outline| shared.plans.names(outline));
         let prepare = |catalog: &Catalog| match is_shared {
@@ -112,19 +142,19 @@ impl Runner {
         for attempt in 0..ATTEMPTS {
             let lookup = if attempt == 0 { Lookup::Cached } else { Lookup::Fresh };
             let names = expected.as_deref().unwrap_or_default();
-            let planned = self.planner.try_plan(txn, cx, lookup, names, prepare);
+            let planned = self.runner.planner.try_plan(self.txn, self.cx, lookup, names, prepare);
             let (prepared, mut sources) = planned.await?.ok_or_else(not_planned)?;
             if let Some(outline) = outline.take().filter(|_| expected.is_none()) {
                 shared.plans.note_names(outline, &sources.catalog);
             }
             if attempt == 0 {
-                cx.warn_all(prepared.plan.warnings());
+                self.cx.warn_all(prepared.plan.warnings());
             }
-            let Some(port) = txn.port().filter(|_| !sources.all_streams().is_empty()) else {
+            let Some(port) = self.txn.port().filter(|_| !sources.all_streams().is_empty()) else {
                 return Ok(Ready { prepared, work, sources, pages: BTreeMap::new() });
             };
             let is_read = |stream: &&NamedStream| sources.all_streams().contains_key(&stream.job());
-            if let Some(pending) = txn.pending_stream().filter(is_read) {
+            if let Some(pending) = self.txn.pending_stream().filter(is_read) {
                 let message = format!(
                     "a query would lack the events that this transaction has inserted into '{}'; COMMIT first",
                     pending.name
@@ -137,17 +167,18 @@ impl Runner {
                 })?;
                 port.enter_slow_queue().await?;
             }
-            let read = sources.read(&port, &shared, &prepared.plan, cx.folder(), cx.listener);
+            let read =
+                sources.read(&port, &shared, &prepared.plan, self.cx.folder(), self.cx.listener);
             if let Some(pages) = read.await? {
                 let prepared = match work {
                     Work::Reports(_) if !sources.needs_job() => prepared,
-                    _ => prepare_again(cx, name, &work, &sources.catalog)?,
+                    _ => prepare_again(self.cx, name, &work, &sources.catalog)?,
                 };
-                warn_of_views(txn, cx, &sources).await?;
-                self.warn_of_misfits(txn, cx, &sources, &prepared.plan).await?;
+                warn_of_views(self, &sources).await?;
+                self.warn_of_misfits(&sources, &prepared.plan).await?;
                 return Ok(Ready { prepared, work, sources, pages });
             }
-            txn.remote()?.forget_streams();
+            self.txn.remote()?.forget_streams();
         }
         Err(Error::unreachable(format!(
             "the query has begun {ATTEMPTS} times, and each time its stream's coordinator or definition has changed \
@@ -155,37 +186,23 @@ impl Runner {
         )))
     }
 
-    pub(crate) async fn rows(
-        &self,
-        txn: &mut Transaction,
-        cx: StatementContext<'_>,
-        ready: Ready,
-    ) -> Result<Rows, Error> {
+    pub(crate) async fn rows(&mut self, ready: Ready) -> Result<Rows, Error> {
         let columns = columns_of(&ready.prepared);
-        Ok(self.compute(txn, cx, ready).await?.1.into_rows(columns))
+        Ok(self.compute(ready).await?.1.into_rows(columns))
     }
 
     /// The rows of a query whose result the cluster does not keep.
-    pub(crate) async fn rows_aside(
-        &mut self,
-        txn: &mut Transaction,
-        cx: StatementContext<'_>,
-        query: Query,
-    ) -> Result<Rows, Error> {
-        self.work_aside(txn, cx, unrounded(query)).await
+    pub(crate) async fn rows_aside(&mut self, query: Query) -> Result<Rows, Error> {
+        self.work_aside(unrounded(query)).await
     }
 
-    pub(crate) async fn work_aside(
-        &mut self,
-        txn: &mut Transaction,
-        cx: StatementContext<'_>,
-        work: Work,
-    ) -> Result<Rows, Error> {
-        let rows = self.query(txn, StatementContext { is_aside: true, ..cx }, work).await?;
+    pub(crate) async fn work_aside(&mut self, work: Work) -> Result<Rows, Error> {
+        let rows = self.with(StatementContext { is_aside: true, ..self.cx }).query(work).await?;
         if let Some(job) = rows.job.filter(|job| !job.keeps_nothing())
-            && let Err(error) = cortado_sdk::requests::delete(&*txn.remote()?.port, job, true).await
+            && let Err(error) =
+                cortado_sdk::requests::delete(&*self.txn.remote()?.port, job, true).await
         {
-            cx.warn(&format!("the result of job {job} has these rows, too ({error}); `cortado delete {job}` removes it"));
+            self.cx.warn(&format!("the result of job {job} has these rows, too ({error}); `cortado delete {job}` removes it"));
         }
         rows.receipt.as_deref().map_or(Ok(()), crate::rejects::check_accepted)?;
         Ok(rows)

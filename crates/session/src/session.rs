@@ -24,7 +24,7 @@ use crate::remote::Remote;
 use crate::shared::{Shared, running};
 use crate::statements::execute;
 use crate::statements::queries::BEGINS_AGAIN;
-use crate::{Answer, Planner, Port, Runner, Script, Transaction};
+use crate::{Answer, Planner, Port, Run, Runner, Script, Transaction};
 
 /// Runs statements, each in a transaction of its own unless it follows `BEGIN`.
 pub struct Session {
@@ -233,21 +233,18 @@ impl Session {
                 Block::required(&mut self.block)?.roll_back_to(name, txn, variables)?
             }
             _ => {
-                let (txn, runner, cx) = self.parts(call);
-                return (Box::pin(execute(txn, runner, cx)) as Reply<'_, Answer>).await;
+                let run = &mut self.lend(call);
+                return (Box::pin(execute(run)) as Reply<'_, Answer>).await;
             }
         }
         Ok(Answer::Set)
     }
 
     /// What a statement gets of its session.
-    fn parts<'a>(
-        &'a mut self,
-        Call { script, at, listener, depth }: Call<'a>,
-    ) -> (&'a mut Transaction, &'a mut Runner, StatementContext<'a>) {
-        let (is_in_block, cx) =
-            (self.block.is_some(), StatementContext::new(&self.env, script, at));
-        (&mut self.txn, &mut self.runner, StatementContext { listener, depth, is_in_block, ..cx })
+    fn lend<'a>(&'a mut self, Call { script, at, listener, depth }: Call<'a>) -> Run<'a> {
+        let cx = StatementContext::new(&self.env, script, at);
+        let cx = StatementContext { listener, depth, is_in_block: self.block.is_some(), ..cx };
+        Run { txn: &mut self.txn, runner: &mut self.runner, cx }
     }
 
     fn end_unless_in_block(&mut self) {

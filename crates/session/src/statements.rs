@@ -1,5 +1,5 @@
-//! The statements, by their subjects. Each is a function of what it needs: the transaction, and perhaps the planner or
-//! the runner. None has state of its own, and none can change its session.
+//! The statements, by their subjects. Each is a function of its [`Run`]. None has state of its own, and none can change
+//! its session.
 
 mod dependents;
 pub(crate) mod description;
@@ -35,16 +35,12 @@ use self::views::alter::{alter_view, forget_rows};
 use self::views::successors::changed_view;
 use self::views::{create_view, drop_view, show_views};
 use crate::names::make_room;
-use crate::{Answer, Runner, StatementContext, Transaction};
+use crate::{Answer, Run};
 
 /// Runs a statement in the present transaction.
-pub(crate) async fn execute(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-) -> Result<Answer, Error> {
-    let Some(statement) = cx.statement() else { return Ok(Answer::Unchanged) };
-    let planner = runner.planner();
+pub(crate) async fn execute(run: &mut Run<'_>) -> Result<Answer, Error> {
+    let Some(statement) = run.cx.statement() else { return Ok(Answer::Unchanged) };
+
     match statement {
         // The session runs these itself.
         Statement::Begin { .. }
@@ -57,15 +53,17 @@ pub(crate) async fn execute(
         | Statement::Discard(_)
         | Statement::DiscardTemporary
         | Statement::Vacuum(_) => Ok(Answer::Unchanged),
-        Statement::CopyIn(..) | Statement::CopyOut(..) if !cx.env.is_served => Err(Error::coded(
-            SqlState::UNSUPPORTED,
-            "COPY FROM STDIN and TO STDOUT need the PostgreSQL port; write a query, or INSERT INTO name FROM '-'",
-        )),
+        Statement::CopyIn(..) | Statement::CopyOut(..) if !run.cx.env.is_served => {
+            Err(Error::coded(
+                SqlState::UNSUPPORTED,
+                "COPY FROM STDIN and TO STDOUT need the PostgreSQL port; write a query, or INSERT INTO name FROM '-'",
+            ))
+        }
         Statement::Declare(..)
         | Statement::Fetch(..)
         | Statement::Move(..)
         | Statement::Close(_)
-            if !cx.env.is_served =>
+            if !run.cx.env.is_served =>
         {
             let message = "cursors need the PostgreSQL port; write a query";
             Err(Error::coded(SqlState::UNSUPPORTED, message))
@@ -74,82 +72,78 @@ pub(crate) async fn execute(
         Statement::Fetch(..) | Statement::Move(..) | Statement::Close(_) => Ok(Answer::Set),
 
         Statement::Query(query) | Statement::CopyOut(query, _) | Statement::Declare(_, query) => {
-            run_query(txn, runner, cx, query, Answer::Rows).await
+            run_query(run, query, Answer::Rows).await
         }
         Statement::Copy { query, to } => {
-            run_query(txn, runner, cx, query, |rows| Answer::Copy { rows, to: to.clone() }).await
+            run_query(run, query, |rows| Answer::Copy { rows, to: to.clone() }).await
         }
-        Statement::Explain { query, analyze } => explain(txn, runner, cx, query, *analyze).await,
-        Statement::Describe(query) => describe_query(txn, planner, cx, query).await,
+        Statement::Explain { query, analyze } => explain(run, query, *analyze).await,
+        Statement::Describe(query) => describe_query(run, query).await,
 
         Statement::Insert(insert) | Statement::CopyIn(insert, _) => {
-            match changed_stream(txn, cx, &insert.name).await? {
-                Some(stream) => Box::pin(insert_events(txn, runner, cx, stream, insert)).await,
-                None => insert_rows(txn, runner, cx, insert).await,
+            match changed_stream(run, &insert.name).await? {
+                Some(stream) => Box::pin(insert_events(run, stream, insert)).await,
+                None => insert_rows(run, insert).await,
             }
         }
         Statement::Change(change) => {
-            if let Some(stream) = changed_stream(txn, cx, &change.name).await? {
-                refuse_returning(cx, "for a stream")?;
-                Box::pin(correct_events(txn, runner, cx, stream, change)).await
-            } else if let Some(view) = changed_view(txn, cx, &change.name).await? {
-                refuse_returning(cx, "for a materialized view")?;
-                Box::pin(forget_rows(txn, runner, cx, view, change)).await
+            if let Some(stream) = changed_stream(run, &change.name).await? {
+                refuse_returning(run.cx, "for a stream")?;
+                Box::pin(correct_events(run, stream, change)).await
+            } else if let Some(view) = changed_view(run, &change.name).await? {
+                refuse_returning(run.cx, "for a materialized view")?;
+                Box::pin(forget_rows(run, view, change)).await
             } else {
-                change_rows(txn, runner, cx, change).await
+                change_rows(run, change).await
             }
         }
-        Statement::Truncate(names) => truncate(txn, cx, names).await,
+        Statement::Truncate(names) => truncate(run, names).await,
 
-        Statement::CreateTable(new) => create_table(txn, runner, cx, new).await,
+        Statement::CreateTable(new) => create_table(run, new).await,
         Statement::AlterTable { name, if_exists, changes } => {
-            alter_table(txn, runner, cx, name, *if_exists, changes).await
+            alter_table(run, name, *if_exists, changes).await
         }
         Statement::CreateQuery { name, if_not_exists, replaces, columns, query } => {
-            match make_room(txn, cx, ObjectKind::View, name, *if_not_exists, *replaces).await? {
-                true => create_plain_view(txn, planner, cx, name, columns, query).await,
+            match make_room(run, ObjectKind::View, name, *if_not_exists, *replaces).await? {
+                true => create_plain_view(run, name, columns, query).await,
                 false => Ok(Answer::Unchanged),
             }
         }
         Statement::Drop { kind, names, if_exists, cascade } => {
-            drop_objects(txn, planner, cx, *kind, names, *if_exists, *cascade).await
+            drop_objects(run, *kind, names, *if_exists, *cascade).await
         }
-        Statement::CreateIndex(indexed) => create_index(txn, planner, cx, indexed).await,
-        Statement::DropIndex { if_exists } => drop_index(cx, *if_exists),
-        Statement::Analyze(tables) => analyze(txn, planner, cx, tables).await,
+        Statement::CreateIndex(indexed) => create_index(run, indexed).await,
+        Statement::DropIndex { if_exists } => drop_index(run.cx, *if_exists),
+        Statement::Analyze(tables) => analyze(run, tables).await,
 
-        Statement::CreateStream(new) => create_stream(txn, cx, new).await,
-        Statement::AlterStream { name, change } => {
-            Box::pin(alter_stream(txn, runner, cx, name, change)).await
-        }
+        Statement::CreateStream(new) => create_stream(run, new).await,
+        Statement::AlterStream { name, change } => Box::pin(alter_stream(run, name, change)).await,
         Statement::DropStream { name, if_exists, cascade } => {
-            Box::pin(drop_stream(txn, planner, cx, name, *if_exists, *cascade)).await
+            Box::pin(drop_stream(run, name, *if_exists, *cascade)).await
         }
-        Statement::AcknowledgeStream(name) => Box::pin(acknowledge_stream(txn, cx, name)).await,
+        Statement::AcknowledgeStream(name) => Box::pin(acknowledge_stream(run, name)).await,
 
-        Statement::CreateView(new) => create_view(txn, runner, cx, new).await,
-        Statement::AlterView { name, change } => {
-            Box::pin(alter_view(txn, runner, cx, name, change)).await
-        }
+        Statement::CreateView(new) => create_view(run, new).await,
+        Statement::AlterView { name, change } => Box::pin(alter_view(run, name, change)).await,
         Statement::DropView { name, if_exists, cascade } => {
-            Box::pin(drop_view(txn, planner, cx, name, *if_exists, *cascade)).await
+            Box::pin(drop_view(run, name, *if_exists, *cascade)).await
         }
-        Statement::AcknowledgeView(name) => Box::pin(acknowledge_view(txn, cx, name)).await,
+        Statement::AcknowledgeView(name) => Box::pin(acknowledge_view(run, name)).await,
 
         Statement::CreateSnapshot { name, if_not_exists } => {
-            Box::pin(create_snapshot(txn, runner, cx, name, *if_not_exists)).await
+            Box::pin(create_snapshot(run, name, *if_not_exists)).await
         }
         Statement::DropSnapshot { name, if_exists } => {
-            Box::pin(drop_snapshot(txn, cx, name, *if_exists)).await
+            Box::pin(drop_snapshot(run, name, *if_exists)).await
         }
 
-        Statement::Show(name) => show_variables(cx, *name),
-        Statement::ShowCreate(shown, name) => show_create(txn, planner, cx, *shown, name).await,
-        Statement::ShowQueries => show_queries(txn, cx).await,
-        Statement::ShowSnapshots => show_snapshots(txn, cx).await,
-        Statement::ShowStreams => show_streams(txn, cx).await,
-        Statement::ShowTables => show_tables(txn, cx).await,
-        Statement::ShowViews => show_views(txn, cx, true).await,
-        Statement::ShowMaterializedViews => show_views(txn, cx, false).await,
+        Statement::Show(name) => show_variables(run.cx, *name),
+        Statement::ShowCreate(shown, name) => show_create(run, *shown, name).await,
+        Statement::ShowQueries => show_queries(run).await,
+        Statement::ShowSnapshots => show_snapshots(run).await,
+        Statement::ShowStreams => show_streams(run).await,
+        Statement::ShowTables => show_tables(run).await,
+        Statement::ShowViews => show_views(run, true).await,
+        Statement::ShowMaterializedViews => show_views(run, false).await,
     }
 }

@@ -12,7 +12,6 @@ use cortado_protocol::client_key;
 use cortado_protocol::part::{Part, PartKind};
 use cortado_sdk::{Error, blocking};
 
-use super::Runner;
 use super::ready::Ready;
 use crate::job::Job;
 use crate::local::scratch::TemporaryFiles;
@@ -21,24 +20,19 @@ use crate::staging::{self, Staging};
 use crate::tables::Table;
 use crate::views::pages::Pages;
 use crate::work::{PLAN, columns_of, prepare_again, unrounded};
-use crate::{StatementContext, Transaction, local};
+use crate::{Run, local};
 
 /// The name under which the user's files appear beside the rows of views.
 const FILES: &str = "files";
 
-impl Runner {
+impl Run<'_> {
     /// A job that uploads its files, and the rows of its views.
-    pub(crate) async fn job_of(
-        &self,
-        txn: &mut Transaction,
-        cx: StatementContext<'_>,
-        ready: Ready,
-    ) -> Result<Job, Error> {
+    pub(crate) async fn job_of(&mut self, ready: Ready) -> Result<Job, Error> {
         let Ready { prepared, work, sources: Sources { mut catalog, root, .. }, pages } = ready;
-        let Some(port) = txn.port().filter(|_| !pages.is_empty()) else {
-            return Job::new(prepared, root, self.planner.finder()).await;
+        let Some(port) = self.txn.port().filter(|_| !pages.is_empty()) else {
+            return Job::new(prepared, root, self.runner.planner.finder()).await;
         };
-        let staging = Staging::new(cx.folder())?;
+        let staging = Staging::new(self.cx.folder())?;
         if !catalog.files.is_empty() {
             staging.link(FILES, &root)?;
         }
@@ -47,53 +41,53 @@ impl Runner {
         }
         for (number, (view, pages)) in pages.into_iter().enumerate() {
             let all = Query::generated(format!("FROM {}", sql::quoted(&view)));
-            let all = prepare_again(cx, PLAN, &unrounded(all), &catalog)?;
+            let all = prepare_again(self.cx, PLAN, &unrounded(all), &catalog)?;
             let (columns, pages) = (columns_of(&all), [(view.clone(), pages)].into());
-            let rows =
-                local::in_place(Arc::clone(&port), all, pages, Default::default(), &cx.env.options)
-                    .await?
-                    .into_rows(columns);
+            let rows = local::in_place(
+                Arc::clone(&port),
+                all,
+                pages,
+                Default::default(),
+                &self.cx.env.options,
+            )
+            .await?
+            .into_rows(columns);
             let (key, file) = (key_of(&view), format!("view-{number}.ndjson"));
             let table = FileTable { rows: rows.count, ..staging::table(&file, &rows.columns) };
             staging.write(&file, rows, Some(Arc::clone(&port))).await?;
             catalog.files.insert(key.clone(), table);
             catalog.views.entry(view).and_modify(|table| table.file = Some(key));
         }
-        let prepared = prepare_again(cx, prepared.plan.name(), &work, &catalog)?;
-        Job::staged(prepared, staging, self.planner.finder()).await
+        let prepared = prepare_again(self.cx, prepared.plan.name(), &work, &catalog)?;
+        Job::staged(prepared, staging, self.runner.planner.finder()).await
     }
 }
 
 /// The plan of a transient query that reads copies of its views.
-pub(super) async fn copy_views(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
-    ready: Ready,
-) -> Result<Prepared, Error> {
+pub(super) async fn copy_views(run: &mut Run<'_>, ready: Ready) -> Result<Prepared, Error> {
     let Ready { prepared, work, sources: Sources { mut catalog, .. }, pages } = ready;
     if pages.is_empty() {
         return Ok(prepared);
     }
-    txn.enter_slow_queue().await?;
+    run.txn.enter_slow_queue().await?;
     for (name, pages) in pages {
         let Some(view) = catalog.views.get_mut(&name) else { continue };
-        let copy = pack_view(txn, cx, view, txn.me(), pages).await?.stored();
+        let copy = pack_view(run, view, run.txn.me(), pages).await?.stored();
         catalog.stored.insert(view.copy.insert(key_of(&name)).clone(), copy);
     }
-    prepare_again(cx, prepared.plan.name(), &work, &catalog)
+    prepare_again(run.cx, prepared.plan.name(), &work, &catalog)
 }
 
 /// The rows of a view as a table of this owner, which the catalog does not list.
 pub(crate) async fn pack_view(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     view: &ViewTable,
     owner: String,
     pages: Pages,
 ) -> Result<Table, Error> {
-    let (id, slots) = (txn.new_id().await?.with(PartKind::Rows), txn.terms().await?.0);
+    let (id, slots) = (run.txn.new_id().await?.with(PartKind::Rows), run.txn.terms().await?.0);
     let fields = view.columns.clone();
-    let (scratch, key) = (TemporaryFiles::new(cx.folder(), txn.port()), client_key(&owner));
+    let (scratch, key) = (TemporaryFiles::new(run.cx.folder(), run.txn.port()), client_key(&owner));
     let mut part = Part { id, slots, width: fields.len() as u16, ..Part::default() };
     let packed = blocking(move || {
         let (mut blocks, spool) = (BTreeMap::new(), Spool::default());
@@ -107,7 +101,7 @@ pub(crate) async fn pack_view(
         Ok((part, blocks))
     });
     let (part, blocks) = packed.await?;
-    txn.keep([(id, blocks)].into()).await?;
+    run.txn.keep([(id, blocks)].into()).await?;
     let columns =
         view.columns.iter().map(|field| StoredColumn::new(&field.name, field.ty)).collect();
     let mut table = Table { name: view.name.clone(), owner, columns, ..Table::default() };

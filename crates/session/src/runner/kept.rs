@@ -10,15 +10,15 @@ use cortado_protocol::kept::KeptResult;
 use cortado_protocol::{JobId, Rules, content_hash};
 use cortado_sdk::Error;
 
-use super::{OwnLoad, Runner};
+use super::OwnLoad;
 use crate::job::Done;
 use crate::tables::Table;
-use crate::{Event, StatementContext, Transaction, terms};
+use crate::{Event, Run, terms};
 
-impl Runner {
+impl Run<'_> {
     /// Lets the result and the receipt describe all rows that the statement has offered to its table.
     pub(crate) fn describe_own_load(&mut self, table: &Table, new: &Written) {
-        let Some(OwnLoad { receipt, result, .. }) = &mut self.own_load else { return };
+        let Some(OwnLoad { receipt, result, .. }) = &mut self.runner.own_load else { return };
         let stored = StoredTable {
             name: table.name.clone(),
             owner: table.owner.clone(),
@@ -51,40 +51,35 @@ impl Runner {
     }
 
     /// Commits a single statement with its kept result. Nobody learns the id of one that has failed.
-    pub(crate) async fn commit_alone(
-        &mut self,
-        txn: &mut Transaction,
-        cx: StatementContext<'_>,
-    ) -> Result<Vec<JobId>, Error> {
-        let Some(OwnLoad { spec, mut receipt, result }) = self.own_load.take() else {
-            return txn.commit().await;
+    pub(crate) async fn commit_alone(&mut self) -> Result<Vec<JobId>, Error> {
+        let Some(OwnLoad { spec, mut receipt, result }) = self.runner.own_load.take() else {
+            return self.txn.commit().await;
         };
-        let (job, terms) = (spec.job, txn.remote()?.terms().await?);
+        let (job, terms) = (spec.job, self.txn.remote()?.terms().await?);
         receipt.durability = terms.durability;
         receipt.summary = receipt.sentence();
         let rows = receipt.results.first().map_or(0, |file| file.rows);
         let total = TableTotal { rows, ..TableTotal::default() };
         let kept = kept_result(spec, terms.rules, &result, &receipt, total);
-        let crowded = txn.commit_with(Some(kept)).await?;
-        cx.listener.tell(Event::Submitted(job));
-        cx.listener.tell(Event::Done { job: Some(job), receipt: &receipt });
+        let crowded = self.txn.commit_with(Some(kept)).await?;
+        self.cx.listener.tell(Event::Submitted(job));
+        self.cx.listener.tell(Event::Done { job: Some(job), receipt: &receipt });
         Ok(crowded)
     }
 }
 
 /// Puts the result of a query that this process has computed on W disks.
 pub(super) async fn keep_result(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     spec: JobSpec,
     done: &mut Done,
 ) -> Result<(), Error> {
-    let (job, rules) = (spec.job, txn.rules().await?);
+    let (job, rules) = (spec.job, run.txn.rules().await?);
     let kept = kept_result(spec, rules, &done.file.read()?, &done.receipt, TableTotal::default());
-    txn.remote()?.port.ask(ClientRequest::Keep(kept.into())).await?;
+    run.txn.remote()?.port.ask(ClientRequest::Keep(kept.into())).await?;
     done.job = Some(job);
-    cx.listener.tell(Event::Submitted(job));
-    cx.listener.tell(Event::Done { job: done.job, receipt: &done.receipt });
+    run.cx.listener.tell(Event::Submitted(job));
+    run.cx.listener.tell(Event::Done { job: done.job, receipt: &done.receipt });
     Ok(())
 }
 

@@ -14,7 +14,6 @@ use cortado_report::grouped;
 use cortado_sdk::{Error, Requests};
 use cortado_stream::{hidden_columns, misfit_marker, parse_time, time_text};
 
-use super::Runner;
 use super::jobs::run_job;
 use super::placement::purpose_of;
 use crate::job::Job;
@@ -22,17 +21,16 @@ use crate::rows::type_name;
 use crate::sources::Sources;
 use crate::views::named::NamedStream;
 use crate::work::{PLAN, columns_of, prepare_again, work_of};
-use crate::{StatementContext, Transaction, streams};
+use crate::{Run, streams};
 
-impl Runner {
+impl Run<'_> {
     pub(crate) async fn warn_of_misfits(
-        &self,
-        txn: &mut Transaction,
-        cx: StatementContext<'_>,
+        &mut self,
         sources: &Sources,
         plan: &Plan,
     ) -> Result<(), Error> {
-        let Some(port) = txn.port() else { return Ok(()) };
+        let Some(port) = self.txn.port() else { return Ok(()) };
+        let cx = self.cx;
         for (name, source) in &sources.streams {
             let Some(table) = sources.catalog.streams.get(name).filter(|table| !table.has_windows)
             else {
@@ -49,17 +47,16 @@ impl Runner {
                     type_name(*ty)
                 ));
             };
-            let counts =
-                match self.count_misfits(txn, cx, table, &added, plan.time_range(name)).await {
-                    // The job fails at a node of an earlier release, which can still run the query.
-                    Err(Error::Ended(_)) => {
-                        added
-                            .iter()
-                            .for_each(|column| warn(column, "an unknown number of stored values"));
-                        continue;
-                    }
-                    counts => counts?,
-                };
+            let counts = match self.count_misfits(table, &added, plan.time_range(name)).await {
+                // The job fails at a node of an earlier release, which can still run the query.
+                Err(Error::Ended(_)) => {
+                    added
+                        .iter()
+                        .for_each(|column| warn(column, "an unknown number of stored values"));
+                    continue;
+                }
+                counts => counts?,
+            };
             for (column, count) in added.iter().zip(counts) {
                 match count {
                     0 => {}
@@ -73,9 +70,7 @@ impl Runner {
 
     /// How many values do not fit each of some columns, among the events of these times.
     async fn count_misfits(
-        &self,
-        txn: &mut Transaction,
-        cx: StatementContext<'_>,
+        &mut self,
         table: &StreamTable,
         columns: &[EventColumn],
         times: Range<i64>,
@@ -87,11 +82,13 @@ impl Runner {
             StreamTable { columns: time.cloned().chain(markers).collect(), ..table.clone() };
         let catalog =
             Catalog { streams: [(table.name.clone(), table)].into(), ..Catalog::default() };
-        let prepared = prepare_again(cx, PLAN, &work, &catalog)?;
+        let prepared = prepare_again(self.cx, PLAN, &work, &catalog)?;
         let (result, purpose) =
-            (columns_of(&prepared), purpose_of(txn, &prepared.plan, false, false));
-        let job = Job::new(prepared, cx.env.options.data.clone(), self.planner.finder()).await?;
-        let rows = run_job(txn, cx.aside(), job, purpose).await?.into_rows(result);
+            (columns_of(&prepared), purpose_of(self.txn, &prepared.plan, false, false));
+        let job =
+            Job::new(prepared, self.cx.env.options.data.clone(), self.runner.planner.finder())
+                .await?;
+        let rows = run_job(&mut self.aside(), job, purpose).await?.into_rows(result);
         let counts = rows.values(1)?.into_iter().flatten().map(|count| count?.parse().ok());
         counts.collect::<Option<_>>().ok_or_else(Error::unexpected)
     }

@@ -17,7 +17,6 @@ use cortado_engine::sql::{Prepared, Statement};
 use cortado_protocol::rights::Role;
 use cortado_sdk::Error;
 
-use super::Runner;
 use super::copies::copy_views;
 use super::jobs::run_job;
 use super::kept::keep_result;
@@ -25,7 +24,7 @@ use super::ready::Ready;
 use crate::job::{Done, Job, Purpose};
 use crate::remote::blocks;
 use crate::work::prepare_again;
-use crate::{Port, StatementContext, Transaction, local, terms};
+use crate::{Port, Run, StatementContext, Transaction, local, terms};
 
 /// Most bytes of tables that a plan reads in this process, unless no node can take it.
 const TABLE_BYTES: u64 = 4 << 20;
@@ -37,47 +36,50 @@ const PLAN_BYTES: usize = 512 << 10;
 /// How long that other thread computes.
 const TIME: Duration = Duration::from_secs(5);
 
-impl Runner {
+impl Run<'_> {
     /// Computes a query. Returns the plan that has run, and its outcome.
-    pub(crate) async fn compute(
-        &self,
-        txn: &mut Transaction,
-        cx: StatementContext<'_>,
-        mut ready: Ready,
-    ) -> Result<(Prepared, Done), Error> {
-        let keeps = self.keeps_result(txn, cx, &ready) && txn.can_keep().await?;
-        if let Some(mut done) = in_place(txn, cx, &ready, keeps).await? {
+    pub(crate) async fn compute(&mut self, mut ready: Ready) -> Result<(Prepared, Done), Error> {
+        let keeps = self.keeps_result(&ready) && self.txn.can_keep().await?;
+        if let Some(mut done) = in_place(self, &ready, keeps).await? {
             ready.name_cuts(&mut done.receipt);
             return Ok((ready.prepared, done));
         }
-        if txn.port().is_some() && txn.copy_private(&mut ready.sources.catalog).await? {
-            ready.prepared =
-                prepare_again(cx, ready.prepared.plan.name(), &ready.work, &ready.sources.catalog)?;
+        if self.txn.port().is_some() && self.txn.copy_private(&mut ready.sources.catalog).await? {
+            ready.prepared = prepare_again(
+                self.cx,
+                ready.prepared.plan.name(),
+                &ready.work,
+                &ready.sources.catalog,
+            )?;
         }
-        let purpose = purpose_of(txn, &ready.prepared.plan, keeps, is_explain(cx));
+        let purpose = purpose_of(self.txn, &ready.prepared.plan, keeps, is_explain(self.cx));
         let plan = &ready.prepared.plan;
-        if !self.keeps && !cx.is_aside && !plan.tables().is_empty() && plan.write().is_none() {
-            cx.warn("a query over files is a job, so its result is kept; `cortado delete JOB` removes it");
+        if !self.runner.keeps
+            && !self.cx.is_aside
+            && !plan.tables().is_empty()
+            && plan.write().is_none()
+        {
+            self.cx.warn("a query over files is a job, so its result is kept; `cortado delete JOB` removes it");
         }
         let job = match purpose {
-            Purpose::Transient { .. } => Job::without_files(copy_views(txn, cx, ready).await?),
-            _ => self.job_of(txn, cx, ready).await?,
+            Purpose::Transient { .. } => Job::without_files(copy_views(self, ready).await?),
+            _ => self.job_of(ready).await?,
         };
-        Ok((job.prepared.clone(), run_job(txn, cx, job, purpose).await?))
+        Ok((job.prepared.clone(), run_job(self, job, purpose).await?))
     }
 
     /// Whether the cluster is to answer for a query under an id.
-    fn keeps_result(&self, txn: &Transaction, cx: StatementContext<'_>, ready: &Ready) -> bool {
+    fn keeps_result(&self, ready: &Ready) -> bool {
         let is_query = matches!(
-            cx.statement(),
+            self.cx.statement(),
             Some(Statement::Query(_) | Statement::Copy { .. } | Statement::Explain { .. })
         );
-        let may_own = txn.port().is_some_and(|port| port.caller().role != Role::Reader);
-        self.keeps
+        let may_own = self.txn.port().is_some_and(|port| port.caller().role != Role::Reader);
+        self.runner.keeps
             && is_query
             && may_own
-            && !cx.is_aside
-            && !cx.is_in_block
+            && !self.cx.is_aside
+            && !self.cx.is_in_block
             && ready.pages.is_empty()
             && !ready.sources.has_private
     }
@@ -95,17 +97,12 @@ pub(super) fn purpose_of(
 }
 
 /// Computes a plan in this process, unless the nodes are to.
-async fn in_place(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
-    ready: &Ready,
-    keeps: bool,
-) -> Result<Option<Done>, Error> {
-    let (Ready { prepared, sources, pages, .. }, Some(port)) = (ready, txn.port()) else {
+async fn in_place(run: &mut Run<'_>, ready: &Ready, keeps: bool) -> Result<Option<Done>, Error> {
+    let (Ready { prepared, sources, pages, .. }, Some(port)) = (ready, run.txn.port()) else {
         return Ok(None);
     };
     let writes = prepared.plan.write().is_some();
-    if sources.needs_job() || writes && cx.env.options.detach && !cx.is_aside {
+    if sources.needs_job() || writes && run.cx.env.options.detach && !run.cx.is_aside {
         return Ok(None);
     }
     if !sources.has_only_views() && port.caller().name.is_empty() {
@@ -113,8 +110,8 @@ async fn in_place(
     }
     let of_views: u64 = pages.values().map(|view| view.bytes).sum();
     if of_views <= VIEW_BYTES.0
-        && !is_explain(cx)
-        && let Some(done) = at_once(txn, cx, &*port, ready, keeps).await?
+        && !is_explain(run.cx)
+        && let Some(done) = at_once(run, &*port, ready, keeps).await?
     {
         return Ok(Some(done));
     }
@@ -122,7 +119,7 @@ async fn in_place(
     if pages.is_empty()
         && !writes
         && !sources.has_private
-        && txn.own_blocks(&prepared.plan).is_empty()
+        && run.txn.own_blocks(&prepared.plan).is_empty()
     {
         return Ok(None);
     }
@@ -131,33 +128,30 @@ async fn in_place(
     // A reader can't send rows to the nodes.
     let must = (!pages.is_empty() || sources.has_private) && port.caller().role == Role::Reader
         || is_too_long;
-    if !must && of_views + txn.private_bytes(&prepared.plan) > VIEW_BYTES.1 {
+    if !must && of_views + run.txn.private_bytes(&prepared.plan) > VIEW_BYTES.1 {
         return Ok(None);
     }
-    on_another_thread(txn, cx, port, ready, must).await
+    on_another_thread(run, port, ready, must).await
 }
 
 async fn at_once(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     port: &dyn Port,
     ready: &Ready,
     keeps: bool,
 ) -> Result<Option<Done>, Error> {
     let plan = &ready.prepared.plan;
-    let own = txn.own_blocks(plan);
-    let fetched = blocks::fetch_cached(port, plan, &own, TABLE_BYTES, &txn.shared().blocks);
+    let own = run.txn.own_blocks(plan);
+    let fetched = blocks::fetch_cached(port, plan, &own, TABLE_BYTES, &run.txn.shared().blocks);
     let Some((own, cached)) = fetched.await? else { return Ok(None) };
     let (slots, durability) = match keeps {
-        true => txn.remote()?.terms().await.map(|terms| (terms.slots, terms.durability))?,
+        true => run.txn.remote()?.terms().await.map(|terms| (terms.slots, terms.durability))?,
         false => (local::SLOTS, local::DURABILITY),
     };
-    let job = Job { owner: txn.me(), ..Job::without_files(ready.prepared.clone()) };
+    let job = Job { owner: run.txn.me(), ..Job::without_files(ready.prepared.clone()) };
     let spec = job.spec(terms::new_query_id(keeps), slots);
     match local::at_once(plan, &spec, &ready.pages, own, cached, durability) {
-        Ok(Some(mut done)) if keeps => {
-            keep_result(txn, cx, spec, &mut done).await.map(|()| Some(done))
-        }
+        Ok(Some(mut done)) if keeps => keep_result(run, spec, &mut done).await.map(|()| Some(done)),
         // The nodes keep a failure under its id.
         Err(_) if keeps => Ok(None),
         done => Ok(done?.filter(can_be_stored)),
@@ -165,18 +159,18 @@ async fn at_once(
 }
 
 async fn on_another_thread(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     port: Arc<dyn Port>,
     ready: &Ready,
     must: bool,
 ) -> Result<Option<Done>, Error> {
     let Ready { prepared, pages, .. } = ready;
-    let most = if must { u64::MAX } else { TABLE_BYTES + txn.private_bytes(&prepared.plan) };
-    let own = txn.own_blocks(&prepared.plan);
-    let fetched = blocks::fetch(&port, &prepared.plan, &own, most, cx.folder());
+    let most = if must { u64::MAX } else { TABLE_BYTES + run.txn.private_bytes(&prepared.plan) };
+    let own = run.txn.own_blocks(&prepared.plan);
+    let fetched = blocks::fetch(&port, &prepared.plan, &own, most, run.cx.folder());
     let Some(blocks) = fetched.await? else { return Ok(None) };
-    let computing = local::in_place(port, prepared.clone(), pages.clone(), blocks, &cx.env.options);
+    let computing =
+        local::in_place(port, prepared.clone(), pages.clone(), blocks, &run.cx.env.options);
     if must {
         return computing.await.map(Some);
     }

@@ -7,28 +7,20 @@ use cortado_protocol::table::LoadId;
 use cortado_sdk::Error;
 
 use crate::sources::Sources;
-use crate::{StatementContext, Transaction};
+use crate::{Run, Transaction};
 
 /// Warns of the views whose definitions may not mean what they say.
-pub(crate) async fn warn_of_views(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
-    sources: &Sources,
-) -> Result<(), Error> {
+pub(crate) async fn warn_of_views(run: &mut Run<'_>, sources: &Sources) -> Result<(), Error> {
     for (name, open) in &sources.views {
-        cx.warn_all(outdated(name, &open.view));
+        run.cx.warn_all(outdated(name, &open.view));
     }
-    warn_of_stale_joins(txn, cx, sources).await
+    warn_of_stale_joins(run, sources).await
 }
 
-async fn warn_of_stale_joins(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
-    sources: &Sources,
-) -> Result<(), Error> {
+async fn warn_of_stale_joins(run: &mut Run<'_>, sources: &Sources) -> Result<(), Error> {
     for (view, open) in &sources.views {
         for name in open.view.joined_tables() {
-            let table = match joined_table(txn, &name).await {
+            let table = match joined_table(run.txn, &name).await {
                 // The view has its own copy.
                 Err(Error::Incomplete(_) | Error::Conflict(_)) => None,
                 table => table?,
@@ -43,7 +35,7 @@ async fn warn_of_stale_joins(
                     Freshness::SameSize | Freshness::Fresh => continue,
                 },
             };
-            cx.warn(&format!(
+            run.cx.warn(&format!(
                 "the view '{view}' joins the table '{name}' as it was when the view was created, and that table \
                  {change}; REFRESH MATERIALIZED VIEW {view} takes its present rows"
             ));

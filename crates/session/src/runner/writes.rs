@@ -14,51 +14,49 @@ use crate::listener::Unresumable;
 use crate::rejects::check_accepted;
 use crate::tables::{Step, Table};
 use crate::work::PLAN;
-use crate::{StatementContext, Transaction};
+use crate::{Run, StatementContext, Transaction};
 
-impl Runner {
+impl Run<'_> {
     /// The id of the statement's new rows.
-    pub(crate) async fn load_id(&self, txn: &mut Transaction) -> Result<PartId, Error> {
-        match self.intake.load {
+    pub(crate) async fn load_id(&mut self) -> Result<PartId, Error> {
+        match self.runner.intake.load {
             Some(load) => Ok(load),
-            None => txn.new_id().await,
+            None => self.txn.new_id().await,
         }
     }
 
     /// Computes a step, and widens the columns of its table. The first step with new rows has the id of their load.
     pub(crate) async fn write(
         &mut self,
-        txn: &mut Transaction,
-        cx: StatementContext<'_>,
         table: &mut Table,
         Step { mut write, sources }: Step,
     ) -> Result<Written, Error> {
         let first = match write.origin {
-            Origin::New(load) if !cx.is_aside && self.intake.load.is_none() => {
-                Some(*self.intake.load.insert(load))
+            Origin::New(load) if !self.cx.is_aside && self.runner.intake.load.is_none() => {
+                Some(*self.runner.intake.load.insert(load))
             }
             _ => None,
         };
-        write.writer = first.unwrap_or(txn.new_id().await?);
-        write.slots = txn.terms().await?.0;
-        let cx = StatementContext { sources: Some(&sources), ..cx };
+        write.writer = first.unwrap_or(self.txn.new_id().await?);
+        write.slots = self.txn.terms().await?.0;
+        let cx = StatementContext { sources: Some(&sources), ..self.cx };
         let name = match write.origin {
             Origin::New(_) => &table.name,
             Origin::Changed(_) => PLAN,
             Origin::Merged => "compaction",
         };
-        let mut ready = self.ready(txn, cx, name, Work::Write(Box::new(write))).await?;
+        let mut ready = self.with(cx).ready(name, Work::Write(Box::new(write))).await?;
         let unresumable = Unresumable(cx.listener);
-        let cx = match self.make_resumable(txn, cx, table, &mut ready).await? {
+        let cx = match self.with(cx).make_resumable(table, &mut ready).await? {
             true => cx,
             false => StatementContext { listener: &unresumable, ..cx },
         };
         let (prepared, done) =
-            self.compute(txn, cx, ready).await.map_err(|error| with_digits(error, table))?;
+            self.with(cx).compute(ready).await.map_err(|error| with_digits(error, table))?;
         check_accepted(&done.receipt)?;
         for files in done.receipt.tables.iter().take(prepared.plan.tables().len()) {
-            self.intake.files =
-                self.intake.files.wrapping_add(content_hash(files.content_hash.as_bytes()));
+            self.runner.intake.files =
+                self.runner.intake.files.wrapping_add(content_hash(files.content_hash.as_bytes()));
         }
         let written: Written = done.loaded()?;
         if let Some(column) = written
@@ -76,57 +74,54 @@ impl Runner {
             return Err(Error::coded(SqlState::TOO_LONG, message));
         }
         if let Some(load) = first.filter(|_| {
-            self.keeps
+            self.runner.keeps
                 && table.temporary.is_none()
                 && done.job.is_none()
                 && !cx.is_in_block
-                && txn.port().is_some()
+                && self.txn.port().is_some()
         }) {
             let job = Job { owner: table.owner.clone(), ..Job::without_files(prepared) };
             let spec = job.spec(load.job(), written.rows.slots);
-            self.own_load = Some(OwnLoad { spec, receipt: done.receipt, result: Vec::new() });
+            self.runner.own_load =
+                Some(OwnLoad { spec, receipt: done.receipt, result: Vec::new() });
         }
         match table.temporary {
-            Some(_) => txn.keep_temporary(&written, done.blocks, cx.folder()).await?,
-            None => txn.keep(done.blocks).await?,
+            Some(_) => self.txn.keep_temporary(&written, done.blocks, cx.folder()).await?,
+            None => self.txn.keep(done.blocks).await?,
         }
         table.widen(&written.columns).map(|()| written)
     }
 
     /// Notes the rest of a statement in its plan, with the tables and views that it reads. Returns whether the statement
     /// can be resumed.
-    async fn make_resumable(
-        &mut self,
-        txn: &mut Transaction,
-        cx: StatementContext<'_>,
-        table: &Table,
-        ready: &mut Ready,
-    ) -> Result<bool, Error> {
+    async fn make_resumable(&mut self, table: &Table, ready: &mut Ready) -> Result<bool, Error> {
         let plan = &ready.prepared.plan;
         // Another session would finish the statement in its own settings, and without this one's tables.
-        let is_alone = cx.is_alone()
+        let is_alone = self.cx.is_alone()
             && table.temporary.is_none()
             && !ready.sources.has_private
-            && cx.env.variables.settings().is_default();
-        let has_user = txn.port().is_some_and(|port| port.can_resume());
-        let Some(rest) = cx.rest.filter(|_| is_alone && has_user && !plan.tables().is_empty())
+            && self.cx.env.variables.settings().is_default();
+        let has_user = self.txn.port().is_some_and(|port| port.can_resume());
+        let Some(rest) = self.cx.rest.filter(|_| is_alone && has_user && !plan.tables().is_empty())
         else {
             return Ok(false);
         };
-        txn.confirmed_version().await?;
+        self.txn.confirmed_version().await?;
         let reads_own = plan
             .stored()
             .iter()
             .any(|read| (&read.name, &read.owner) == (&table.name, &table.owner));
-        let touched = txn.catalog().await?.touched();
+        let touched = self.txn.catalog().await?.touched();
         let reads = Vec::from_iter(touched.filter(|id| reads_own || *id != table.id));
-        ready.note_rest(cx, serde_json::json!((rest, reads)).to_string())?;
-        let writer = self.load_id(txn).await?.job();
-        txn.catalog().await?.close(writer);
-        self.intake.is_resumable = true;
+        ready.note_rest(self.cx, serde_json::json!((rest, reads)).to_string())?;
+        let writer = self.load_id().await?.job();
+        self.txn.catalog().await?.close(writer);
+        self.runner.intake.is_resumable = true;
         Ok(true)
     }
+}
 
+impl Runner {
     /// Gives up the rows of a resumable statement that has failed. The statement must not run again if another client has
     /// finished it.
     pub(crate) async fn give_up(&self, txn: &mut Transaction, error: Error) -> Error {

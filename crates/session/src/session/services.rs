@@ -7,12 +7,12 @@ use cortado_dataset::Depth;
 use cortado_engine::sql::{Description, Statement, Write};
 use cortado_engine::{Plan, Type};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Name, Object};
+use cortado_protocol::catalog::{Name, Object, ObjectKind, Stripes};
 use cortado_protocol::part::PartId;
 use cortado_sdk::Error;
 
 use super::{Call, Session};
-use crate::backups::{export_object, import_objects, pin_version};
+
 use crate::input::InputWriter;
 use crate::planner::pins::pin_views;
 use crate::rows::RowsWriter;
@@ -23,6 +23,8 @@ use crate::statements::tables::job_rows::{delete_job, table_of_job};
 use crate::statements::tables::resume::{resumable, resume};
 use crate::{Answer, Listener, Script, losses};
 
+/// About the most bytes of one commit of an import.
+const COMMIT_BYTES: usize = 1 << 20;
 /// The script of work that no statement has asked for.
 static NO_SCRIPT: LazyLock<Script> = LazyLock::new(Script::default);
 
@@ -62,8 +64,7 @@ impl Session {
     ) -> Result<Planned, Error> {
         self.end_unless_in_block();
         let at = script.statements().len().saturating_sub(1);
-        let (txn, runner, cx) = self.parts(Call { script, at, listener, depth });
-        plan_reports(txn, runner, cx, name).await
+        plan_reports(&mut self.lend(Call { script, at, listener, depth }), name).await
     }
 
     /// Describes a statement, and changes nothing. The columns of `COPY` are those that it carries.
@@ -72,9 +73,8 @@ impl Session {
     /// Like [`Session::execute`].
     pub async fn description(&mut self, script: &Script, at: usize) -> Result<Description, Error> {
         self.end_unless_in_block();
-        let (txn, runner, cx) = self.parts(Call::silent(script, at));
-        txn.begin_statement();
-        let described = describe_statement(txn, runner, cx).await;
+        self.txn.begin_statement();
+        let described = describe_statement(&mut self.lend(Call::silent(script, at))).await;
         self.end_unless_in_block();
         described
     }
@@ -97,8 +97,7 @@ impl Session {
         at: usize,
     ) -> Result<(Vec<(String, Type)>, InputWriter), Error> {
         let columns = self.description(script, at).await?.columns;
-        let (txn, _, cx) = self.parts(Call::silent(script, at));
-        let writer = input_writer(txn, cx, &columns).await;
+        let writer = input_writer(&mut self.lend(Call::silent(script, at)), &columns).await;
         self.end_unless_in_block();
         Ok((columns, writer?))
     }
@@ -116,8 +115,7 @@ impl Session {
     /// # Errors
     /// Those of the statement. [`Error::Conflict`] with the code 40001 if what it has read has changed.
     pub async fn resume(&mut self, job: JobId, listener: &dyn Listener) -> Result<Answer, Error> {
-        let (txn, runner, cx) = self.parts(Call { listener, ..Call::silent(&NO_SCRIPT, 0) });
-        resume(txn, runner, cx, job).await
+        resume(&mut self.lend(Call { listener, ..Call::silent(&NO_SCRIPT, 0) }), job).await
     }
 
     /// What the plan of a job writes, if another client can finish its statement.
@@ -133,8 +131,7 @@ impl Session {
     /// # Errors
     /// Like [`Requests::ask`](crate::Requests::ask).
     pub async fn table_of_job(&mut self, job: JobId) -> Result<Option<String>, Error> {
-        let (txn, runner, cx) = self.parts(Call::silent(&NO_SCRIPT, 0));
-        table_of_job(txn, runner, cx, job).await
+        table_of_job(&mut self.lend(Call::silent(&NO_SCRIPT, 0)), job).await
     }
 
     /// Deletes a job that has ended. If it has inserted rows, these go, too; if it has created a table, that goes.
@@ -143,8 +140,7 @@ impl Session {
     /// [`Error::NotFound`] if there is no such job, and no table has its rows; [`Error::Conflict`] if a plain view reads
     /// what would go; otherwise like [`Requests::ask`](crate::Requests::ask).
     pub async fn delete_job(&mut self, job: JobId) -> Result<(), Error> {
-        let (txn, runner, cx) = self.parts(Call::silent(&NO_SCRIPT, 0));
-        delete_job(txn, runner, cx, job).await
+        delete_job(&mut self.lend(Call::silent(&NO_SCRIPT, 0)), job).await
     }
 
     /// The tables that need a compaction. `settled` keeps the versions at which the others were looked at.
@@ -163,8 +159,7 @@ impl Session {
     /// # Errors
     /// Like [`Session::execute`]. The table keeps its rows in any case.
     pub async fn compact(&mut self, table: JobId) -> Result<(), Error> {
-        let (txn, runner, cx) = self.parts(Call::silent(&NO_SCRIPT, 0));
-        compact(txn, runner, cx, table).await
+        compact(&mut self.lend(Call::silent(&NO_SCRIPT, 0)), table).await
     }
 
     /// Pins the plain views that follow names, as those of release 0.2.0 do, to what these names mean now. `settled` keeps
@@ -182,7 +177,11 @@ impl Session {
     /// # Errors
     /// If the catalog has not begun; otherwise like [`Requests::ask`](crate::Requests::ask).
     pub async fn pin(&mut self) -> Result<(Vec<Object>, Vec<Name>), Error> {
-        pin_version(&mut self.txn).await
+        self.txn.end();
+        self.txn.begin_statement();
+        let objects = self.txn.catalog().await?.objects();
+        let objects = objects.map(|object| Object { content: None, ..object.clone() }).collect();
+        Ok((objects, self.txn.streams().await?.1.names.to_vec()))
     }
 
     /// An object of that version with its content, in which all loads are parts.
@@ -190,7 +189,12 @@ impl Session {
     /// # Errors
     /// With the code of a failed serialization if it has changed since.
     pub async fn export(&mut self, object: &Object) -> Result<Object, Error> {
-        export_object(&mut self.txn, object).await
+        match object.kind {
+            ObjectKind::Table => Ok(self.txn.table(object.id, Stripes::NONE).await?.object()),
+            ObjectKind::View | ObjectKind::Snapshot => {
+                self.txn.object(object.id, Stripes::NONE).await
+            }
+        }
     }
 
     /// An id for a part or an object that [`Session::import`] is going to commit.
@@ -205,7 +209,20 @@ impl Session {
     ///
     /// # Errors
     /// With the code of a failed serialization if a name is taken, or if the lease has ended.
-    pub async fn import(&mut self, objects: Vec<Object>) -> Result<(), Error> {
-        import_objects(&mut self.txn, objects).await
+    pub async fn import(&mut self, mut objects: Vec<Object>) -> Result<(), Error> {
+        objects.sort_by_key(|object| object.kind == ObjectKind::Snapshot);
+        let mut bytes = 0;
+        for object in objects {
+            bytes += 256 + object.content.as_ref().map_or(0, |content| content.bytes());
+            self.txn.catalog().await?.put(object);
+            if bytes >= COMMIT_BYTES {
+                self.txn.commit().await?;
+                self.txn.renew();
+                bytes = 0;
+            }
+        }
+        self.txn.commit().await?;
+        self.txn.end();
+        Ok(())
     }
 }

@@ -18,7 +18,7 @@ use crate::statements::tables::compaction::compact_crowded;
 use crate::statements::tables::returning::refuse_returning;
 use crate::statements::vacuum::vacuum;
 use crate::transaction::attempts::Attempts;
-use crate::{Answer, Event, StatementContext};
+use crate::{Answer, Event, Run, StatementContext};
 
 const LATE: &str = "the statement has taken longer than its statement_timeout";
 
@@ -70,7 +70,7 @@ impl Session {
             Ok(Answer::Unchanged)
         };
         self.end_unless_in_block();
-        let (txn, _, cx) = self.parts(call);
+        let Run { txn, cx, .. } = self.lend(call);
         check_repeatable(cx)?;
         if cx.env.options.detach {
             refuse_returning(cx, "with --detach")?;
@@ -92,10 +92,7 @@ impl Session {
                     .ok_or_else(|| Error::coded(SqlState::FAILED_TRANSACTION, failed))
             }
             (_, Some(_)) => self.run_in_block(call, statement).await,
-            (Statement::Vacuum(name), None) => {
-                let (txn, runner, cx) = self.parts(call);
-                vacuum(txn, runner, cx, name.as_deref()).await
-            }
+            (Statement::Vacuum(name), None) => vacuum(&mut self.lend(call), name.as_deref()).await,
             (_, None) => self.autocommit(call, statement.is_change()).await,
         }
     }
@@ -108,15 +105,15 @@ impl Session {
                 Err(error) => Err(self.runner.give_up(&mut self.txn, error).await),
                 outcome => outcome,
             };
-            let ((txn, runner, cx), error) = (self.parts(call), outcome.as_ref().err());
-            if !attempts.again(txn, error).await? {
+            let error = outcome.as_ref().err();
+            if !attempts.again(&mut self.txn, error).await? {
                 // Its job may have reported a complete result.
                 let has_failed = error.is_some_and(|error| !matches!(error, Error::Unreachable(_)));
-                if has_failed && runner.intake().files != 0 {
-                    cx.note("the statement has stored none of these rows");
+                if has_failed && self.runner.intake().files != 0 {
+                    call.listener.tell(Event::Note("the statement has stored none of these rows"));
                 }
                 let (answer, crowded) = outcome?;
-                compact_crowded(txn, runner, cx, crowded).await;
+                compact_crowded(&mut self.lend(call), crowded).await;
                 return Ok(answer);
             }
             call.listener.tell(Event::Again);
@@ -133,21 +130,20 @@ impl Session {
         if !is_change {
             return Ok((self.run(call).await?, Vec::new()));
         }
-        let (txn, runner, cx) = self.parts(call);
-        if let Some(mut answers) = recall(txn, runner, cx, cx.at).await? {
-            return Ok((answers.remove(&cx.at).unwrap_or(Answer::Unchanged), Vec::new()));
+        if let Some(mut answers) = recall(&mut self.lend(call), call.at).await? {
+            return Ok((answers.remove(&call.at).unwrap_or(Answer::Unchanged), Vec::new()));
         }
         let answer = self.run(call).await?;
-        let (txn, runner, cx) = self.parts(call);
-        remember(txn, runner, cx, cx.at, vec![(cx.at, fingerprint(&answer)?)]).await?;
-        Ok((answer, runner.commit_alone(txn, cx).await?))
+        let run = &mut self.lend(call);
+        remember(run, call.at, vec![(call.at, fingerprint(&answer)?)]).await?;
+        Ok((answer, run.commit_alone().await?))
     }
 
     async fn begin(&mut self, call: Call<'_>, is_read_only: bool) -> Result<Answer, Error> {
-        let (txn, runner, cx) = self.parts(call);
-        txn.begin_statement();
-        txn.catalog().await?;
-        self.block = Some(Block::new(cx, is_read_only, recall(txn, runner, cx, cx.at).await?));
+        let run = &mut self.lend(call);
+        run.txn.begin_statement();
+        run.txn.catalog().await?;
+        self.block = Some(Block::new(run.cx, is_read_only, recall(run, call.at).await?));
         Ok(Answer::Began)
     }
 
@@ -173,7 +169,7 @@ impl Session {
     async fn commit(&mut self, call: Call<'_>) -> Result<Answer, Error> {
         let block = self.block.replace(Block::failed()).unwrap_or_default();
         let variables = self.env.variables.clone();
-        let (txn, _, cx) = self.parts(call);
+        let Run { txn, cx, .. } = self.lend(call);
         let crowded = match txn.take_events() {
             Some(events) => match txn.store_events(cx, events).await {
                 // Beside events, a transaction can have changed only temporary tables.
@@ -185,9 +181,8 @@ impl Session {
         self.block = None;
         self.env.variables = if crowded.is_ok() { variables } else { block.variables() };
         self.env.variables.end(Lifetime::Transaction);
-        let (txn, runner, cx) = self.parts(call);
-        txn.end();
-        compact_crowded(txn, runner, cx, crowded?).await;
+        self.txn.end();
+        compact_crowded(&mut self.lend(call), crowded?).await;
         Ok(Answer::Committed)
     }
 
@@ -208,16 +203,15 @@ impl Session {
         block: &Block,
         replays: bool,
     ) -> Result<Option<Vec<JobId>>, Error> {
-        let (txn, runner, cx) = self.parts(call);
-        if block.is_recalled() || replays && recall(txn, runner, cx, block.at()).await?.is_some() {
+        let run = &mut self.lend(call);
+        if block.is_recalled() || replays && recall(run, block.at()).await?.is_some() {
             return Ok(Some(Vec::new()));
         }
         if replays && !self.replay(block).await? {
             return Ok(None);
         }
-        let (txn, runner, cx) = self.parts(call);
-        remember(txn, runner, cx, block.at(), block.answers()).await?;
-        txn.commit().await.map(Some)
+        remember(&mut self.lend(call), block.at(), block.answers()).await?;
+        self.txn.commit().await.map(Some)
     }
 
     /// Runs the statements of a block again. Returns whether each gives the answer that the caller has seen.

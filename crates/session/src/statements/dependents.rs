@@ -12,13 +12,13 @@ use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 
 use super::plain_views::{check_views, may_see};
+use crate::Run;
 use crate::plain_view::{PlainView, have_one_origin};
 use crate::planner::pins::{pin_views, pins_of};
 use crate::tables::definition_of;
 use crate::views::named::NamedView;
 use crate::views::requests;
 use crate::work::{PLAN, work_of};
-use crate::{Planner, StatementContext, Transaction};
 
 /// A plain view that reads some streams or materialized views.
 struct Reader {
@@ -53,19 +53,17 @@ pub(super) enum NewColumns<'c> {
 
 /// The plain views that read what `is_wanted` of some streams. It ends the transaction that there is.
 async fn find_readers(
-    txn: &mut Transaction,
-    planner: &mut Planner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     streams: &[JobId],
     is_wanted: impl Fn(NameId) -> bool,
 ) -> Result<Vec<Reader>, Error> {
-    if txn.all(ObjectKind::View).await?.is_empty() {
+    if run.txn.all(ObjectKind::View).await?.is_empty() {
         return Ok(Vec::new());
     }
-    pin_views(txn, &mut BTreeMap::new()).await?;
+    pin_views(run.txn, &mut BTreeMap::new()).await?;
     let mut readers = Vec::new();
-    for (name, id) in txn.all(ObjectKind::View).await? {
-        let object = txn.object(id, Stripes::NONE).await?;
+    for (name, id) in run.txn.all(ObjectKind::View).await? {
+        let object = run.txn.object(id, Stripes::NONE).await?;
         let Ok(PlainView { query, pins }) = definition_of(&object) else { continue };
         let may_read =
             |pin: &NameId| streams.iter().any(|stream| have_one_origin(*stream, pin.stream));
@@ -75,7 +73,7 @@ async fn find_readers(
         let full_name = object.full_name();
         let work = work_of(&Query::generated(format!("FROM public.{}", quoted(&full_name))));
         let prepare = |catalog: &Catalog| sql::prepare(PLAN, &work, catalog);
-        let found = match planner.plan(txn, cx.aside(), prepare).await {
+        let found = match run.aside().plan(prepare).await {
             // It can't be read as it is.
             Err(Error::Mistake { .. }) => continue,
             planned => planned?.1,
@@ -93,15 +91,12 @@ async fn find_readers(
 
 /// Lets streams with their views be dropped, or only one `view`. With `cascade`, the plain views that read these go first.
 pub(super) async fn drop_readers(
-    txn: &mut Transaction,
-    planner: &mut Planner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     streams: &[JobId],
     view: Option<NameId>,
     cascade: bool,
 ) -> Result<(), Error> {
-    let readers =
-        find_readers(txn, planner, cx, streams, |id| view.is_none_or(|view| view == id)).await?;
+    let readers = find_readers(run, streams, |id| view.is_none_or(|view| view == id)).await?;
     let Some(first) = readers.first() else { return Ok(()) };
     if !cascade {
         let message = format!(
@@ -110,33 +105,27 @@ pub(super) async fn drop_readers(
         );
         return Err(Error::Conflict(SqlState::DEPENDENTS.with(message)));
     }
-    let (port, directory) = txn.streams().await?;
+    let (port, directory) = run.txn.streams().await?;
     for stream in directory.with_data().iter().filter(|stream| streams.contains(&stream.job())) {
         port.caller().may_with(Right::Change, &stream.listed.owner)?;
     }
     let mut gone = Vec::new();
     for Reader { id, name, full_name, .. } in readers {
-        cx.note(&format!("the view '{name}' is dropped, too"));
-        txn.catalog().await?.remove(id);
+        run.cx.note(&format!("the view '{name}' is dropped, too"));
+        run.txn.catalog().await?.remove(id);
         gone.push(full_name);
     }
-    check_views(txn, planner, cx, gone, true).await?;
-    txn.commit().await?;
-    txn.end();
+    check_views(run, gone, true).await?;
+    run.txn.commit().await?;
+    run.txn.end();
     Ok(())
 }
 
 /// Checks that the plain views will find a materialized view under another name.
-pub(super) async fn check_renaming(
-    txn: &mut Transaction,
-    planner: &mut Planner,
-    cx: StatementContext<'_>,
-    view: &NamedView,
-) -> Result<(), Error> {
-    let readers =
-        find_readers(txn, planner, cx, &[view.stream.job()], |id| id == view.name_id()).await?;
+pub(super) async fn check_renaming(run: &mut Run<'_>, view: &NamedView) -> Result<(), Error> {
+    let readers = find_readers(run, &[view.stream.job()], |id| id == view.name_id()).await?;
     let Some(Reader { name, .. }) = readers.first() else { return Ok(()) };
-    if requests::has_protocol_25(&*txn.remote()?.port).await? {
+    if requests::has_protocol_25(&*run.txn.remote()?.port).await? {
         return Ok(());
     }
     Err(Error::Conflict(SqlState::DEPENDENTS.with(format!(
@@ -146,13 +135,11 @@ pub(super) async fn check_renaming(
 
 /// Checks that the plain views will read the same columns of a stream or a materialized view as they do now.
 pub(super) async fn check_readers(
-    txn: &mut Transaction,
-    planner: &mut Planner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     changed: NameId,
     new: NewColumns<'_>,
 ) -> Result<(), Error> {
-    for reader in find_readers(txn, planner, cx, &[changed.stream], |id| id == changed).await? {
+    for reader in find_readers(run, &[changed.stream], |id| id == changed).await? {
         if let Err(why) = reader.takes(new) {
             let message = format!("the view '{}' {why}; replace or drop it first", reader.name);
             return Err(Error::Conflict(SqlState::DEPENDENTS.with(message)));

@@ -18,7 +18,7 @@ use crate::local::scratch::TemporaryFiles;
 use crate::names::target_table;
 use crate::rows::RowsWriter;
 use crate::work::work_of;
-use crate::{Kind, Planner, Runner, StatementContext, Transaction};
+use crate::{Kind, Run, Transaction};
 
 /// For each column of a `COPY` into a stream, what reads its times by its format and its zone.
 async fn time_readers(
@@ -40,59 +40,50 @@ async fn time_readers(
 }
 
 pub(crate) async fn input_writer(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     columns: &[(String, Type)],
 ) -> Result<InputWriter, Error> {
-    let Some(Statement::CopyIn(insert, _)) = cx.statement() else {
+    let Some(Statement::CopyIn(insert, _)) = run.cx.statement() else {
         return Err(Error::bad_input("only COPY … FROM STDIN takes rows"));
     };
-    if txn.kind_of(&insert.name).await? == Some(Kind::Table) {
+    if run.txn.kind_of(&insert.name).await? == Some(Kind::Table) {
         let fields =
-            fields_for(&target_table(txn, cx, &insert.name, Stripes::NONE).await?, &insert.columns);
-        let scratch = TemporaryFiles::new(cx.folder(), txn.port());
+            fields_for(&target_table(run, &insert.name, Stripes::NONE).await?, &insert.columns);
+        let scratch = TemporaryFiles::new(run.cx.folder(), run.txn.port());
         return Ok(InputWriter::of_blocks(
             fields,
-            cx.env.variables.zone(),
-            client_key(&txn.me()),
+            run.cx.env.variables.zone(),
+            client_key(&run.txn.me()),
             scratch,
         ));
     }
-    let times = time_readers(txn, &insert.name, columns).await?;
-    Ok(InputWriter::of_events(RowsWriter::new(cx.folder(), columns.len(), txn.port())?, times))
+    let times = time_readers(run.txn, &insert.name, columns).await?;
+    Ok(InputWriter::of_events(
+        RowsWriter::new(run.cx.folder(), columns.len(), run.txn.port())?,
+        times,
+    ))
 }
 
-pub(crate) async fn describe_statement(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-) -> Result<Description, Error> {
+pub(crate) async fn describe_statement(run: &mut Run<'_>) -> Result<Description, Error> {
     let (mut works, mut all) = (Vec::new(), Description::default());
-    let is_open = cx.env.options.parameters.contains(&Parameter::Open);
-    match cx.statement() {
+    let is_open = run.cx.env.options.parameters.contains(&Parameter::Open);
+    match run.cx.statement() {
         Some(Statement::Query(query)) => {
-            return runner.planner().describe_work(txn, cx, &work_of(query)).await;
+            return run.describe_work(&work_of(query)).await;
         }
         Some(Statement::Explain { query, .. }) => {
             works.push(work_of(query));
             all.columns = Stage::line_columns();
         }
-        Some(Statement::CopyIn(insert, _)) => {
-            all.columns = copied_columns(txn, runner.planner(), cx, insert).await?
-        }
+        Some(Statement::CopyIn(insert, _)) => all.columns = copied_columns(run, insert).await?,
         Some(Statement::Declare(_, query)) if is_open => works.push(work_of(query)),
         Some(Statement::CreateTable(new)) if is_open => works.push(work_of(&new.query)),
-        Some(Statement::Insert(insert)) if is_open => {
-            works = works_of_insert(txn, runner.planner(), cx, insert).await?
+        Some(Statement::Insert(insert)) if is_open => works = works_of_insert(run, insert).await?,
+        Some(Statement::Change(change)) if is_open => {
+            works.push(work_of_change(any_target(run, &change.name).await?, change))
         }
-        Some(Statement::Change(change)) if is_open => works.push(work_of_change(
-            any_target(txn, runner.planner(), cx, &change.name).await?,
-            change,
-        )),
         Some(shown) if shown.has_rows() && !shown.is_change() => {
-            if let Answer::Rows(rows) =
-                (Box::pin(execute(txn, runner, cx)) as Reply<'_, Answer>).await?
-            {
+            if let Answer::Rows(rows) = (Box::pin(execute(run)) as Reply<'_, Answer>).await? {
                 all.columns = rows.columns;
             }
         }
@@ -101,29 +92,20 @@ pub(crate) async fn describe_statement(
     if let Some(
         Statement::Insert(Insert { returning: Some(returning), name, alias, .. })
         | Statement::Change(Change { returning: Some(returning), name, alias, .. }),
-    ) = cx.statement()
+    ) = run.cx.statement()
     {
-        all = runner
-            .planner()
-            .describe_work(txn, cx, &work_of(&returning.query(&quoted(name), alias)))
-            .await?;
+        all = run.describe_work(&work_of(&returning.query(&quoted(name), alias))).await?;
     }
     for work in works.iter().rev() {
-        all.parameters.extend(runner.planner().describe_work(txn, cx, work).await?.parameters);
+        all.parameters.extend(run.describe_work(work).await?.parameters);
     }
     Ok(all)
 }
 
 /// A table or a stream as a target of which any column may be left out.
-async fn any_target(
-    txn: &mut Transaction,
-    planner: &mut Planner,
-    cx: StatementContext<'_>,
-    name: &str,
-) -> Result<Target, Error> {
-    let all = planner
-        .describe_work(txn, cx, &work_of(&Query::generated(format!("FROM {}", quoted(name)))))
-        .await?;
+async fn any_target(run: &mut Run<'_>, name: &str) -> Result<Target, Error> {
+    let all =
+        run.describe_work(&work_of(&Query::generated(format!("FROM {}", quoted(name))))).await?;
     let constraints = Constraints { default: Some("NULL".to_owned()), ..Constraints::default() };
     let column = |(name, ty)| StoredColumn {
         constraints: constraints.clone(),
@@ -137,14 +119,9 @@ async fn any_target(
     })
 }
 
-async fn copied_columns(
-    txn: &mut Transaction,
-    planner: &mut Planner,
-    cx: StatementContext<'_>,
-    insert: &Insert,
-) -> Result<Vec<(String, Type)>, Error> {
+async fn copied_columns(run: &mut Run<'_>, insert: &Insert) -> Result<Vec<(String, Type)>, Error> {
     let all = Vec::from_iter(
-        any_target(txn, planner, cx, &insert.name)
+        any_target(run, &insert.name)
             .await?
             .columns
             .into_iter()
@@ -165,16 +142,8 @@ async fn copied_columns(
     if insert.columns.is_empty() { Ok(all) } else { insert.columns.iter().map(find).collect() }
 }
 
-async fn works_of_insert(
-    txn: &mut Transaction,
-    planner: &mut Planner,
-    cx: StatementContext<'_>,
-    insert: &Insert,
-) -> Result<Vec<Work>, Error> {
-    let target = Target {
-        given: insert.columns.clone(),
-        ..any_target(txn, planner, cx, &insert.name).await?
-    };
+async fn works_of_insert(run: &mut Run<'_>, insert: &Insert) -> Result<Vec<Work>, Error> {
+    let target = Target { given: insert.columns.clone(), ..any_target(run, &insert.name).await? };
     let work = |query: &Query| {
         if insert.by_name { work_of(query) } else { Work::Load(target.clone(), query.clone()) }
     };

@@ -4,30 +4,20 @@ use cortado_engine::sql::{Query, SqlState};
 use cortado_sdk::Error;
 
 use crate::work::work_of;
-use crate::{Answer, Planner, StatementContext, Transaction};
+use crate::{Answer, Run, StatementContext};
 
 const NO_INDEXES: &str = "tables have no indexes beside their primary keys";
 
-pub(super) async fn create_index(
-    txn: &mut Transaction,
-    planner: &mut Planner,
-    cx: StatementContext<'_>,
-    indexed: &Query,
-) -> Result<Answer, Error> {
-    planner.describe_work(txn, cx, &work_of(indexed)).await?;
-    cx.warn(&format!("{NO_INDEXES}, so nothing was made"));
+pub(super) async fn create_index(run: &mut Run<'_>, indexed: &Query) -> Result<Answer, Error> {
+    run.describe_work(&work_of(indexed)).await?;
+    run.cx.warn(&format!("{NO_INDEXES}, so nothing was made"));
     Ok(Answer::Unchanged)
 }
 
 /// Each write keeps the statistics of its table up to date.
-pub(super) async fn analyze(
-    txn: &mut Transaction,
-    planner: &mut Planner,
-    cx: StatementContext<'_>,
-    tables: &[Query],
-) -> Result<Answer, Error> {
+pub(super) async fn analyze(run: &mut Run<'_>, tables: &[Query]) -> Result<Answer, Error> {
     for table in tables {
-        planner.describe_work(txn, cx, &work_of(table)).await?;
+        run.describe_work(&work_of(table)).await?;
     }
     Ok(Answer::Unchanged)
 }

@@ -12,12 +12,10 @@ use crate::names::{check_lasting, check_owner, drop_temporary, nothing_to_drop, 
 use crate::plain_view::PlainView;
 use crate::planner::pins::pins_of;
 use crate::work::{PLAN, columns_of, work_of};
-use crate::{Answer, Kind, Planner, StatementContext, Transaction};
+use crate::{Answer, Kind, Run, Transaction};
 
 pub(super) async fn create_plain_view(
-    txn: &mut Transaction,
-    planner: &mut Planner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     name: &str,
     names: &[String],
     query: &Query,
@@ -35,9 +33,9 @@ pub(super) async fn create_plain_view(
         }
         prepared => prepared,
     };
-    let (prepared, sources) = planner.plan(txn, cx, prepare).await?;
+    let (prepared, sources) = run.plan(prepare).await?;
     check_lasting(&sources)?;
-    cx.warn_all(prepared.plan.warnings());
+    run.cx.warn_all(prepared.plan.warnings());
     let own = columns_of(&prepared).into_iter().map(|(name, _)| name).enumerate();
     let columns =
         Vec::from_iter(own.map(|(at, own)| (own.clone(), names.get(at).cloned().unwrap_or(own))));
@@ -61,24 +59,22 @@ pub(super) async fn create_plain_view(
     };
     let view = PlainView { query, pins };
     let content = Some(view.content());
-    let (id, owner, kind) = (txn.new_id().await?.job(), txn.me(), ObjectKind::View);
+    let (id, owner, kind) = (run.txn.new_id().await?.job(), run.txn.me(), ObjectKind::View);
     let object =
         Object { id, name: name.to_owned(), owner, kind, exists: true, changed: 0, content };
     if view.query.sources.values().any(|source| *source == object.full_name()) {
         let message = format!("the view '{name}' would read itself");
         return Err(Error::coded(SqlState::INVALID_DEFINITION, message));
     }
-    let replaced = take_name(txn, name).await?;
-    txn.catalog().await?.put(object);
-    check_readable(txn, planner, cx, name).await?;
-    check_views(txn, planner, cx, replaced, false).await?;
+    let replaced = take_name(run.txn, name).await?;
+    run.txn.catalog().await?.put(object);
+    check_readable(run, name).await?;
+    check_views(run, replaced, false).await?;
     Ok(Answer::Defined { kind: Kind::PlainView, name: name.to_owned() })
 }
 
 pub(super) async fn drop_objects(
-    txn: &mut Transaction,
-    planner: &mut Planner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     kind: ObjectKind,
     names: &[String],
     if_exists: bool,
@@ -86,25 +82,25 @@ pub(super) async fn drop_objects(
 ) -> Result<Answer, Error> {
     let (mut dropped, mut gone) = (Vec::new(), Vec::new());
     // A repeated name must not reach the table that a temporary one has hidden.
-    let hiding = Vec::from_iter(names.iter().map(|name| txn.temporary().named(name).is_some()));
+    let hiding = Vec::from_iter(names.iter().map(|name| run.txn.temporary().named(name).is_some()));
     for (name, is_temporary) in names.iter().zip(hiding) {
         if kind == ObjectKind::Table && is_temporary {
-            dropped.extend(drop_temporary(txn, name).await?.then_some(name.as_str()));
+            dropped.extend(drop_temporary(run.txn, name).await?.then_some(name.as_str()));
             continue;
         }
-        let found = txn.resolve(name).await?.filter(|object| object.kind == kind);
+        let found = run.txn.resolve(name).await?.filter(|object| object.kind == kind);
         match &found {
-            Some(object) if object.exists || txn.unfinished(name).await?.is_some() => {
+            Some(object) if object.exists || run.txn.unfinished(name).await?.is_some() => {
                 dropped.push(name.as_str())
             }
-            _ => drop(nothing_to_drop(txn, cx, kind.into(), name, if_exists).await?),
+            _ => drop(nothing_to_drop(run, kind.into(), name, if_exists).await?),
         }
         let Some(object) = found else { continue };
-        check_owner(txn, cx, name, &object)?;
-        txn.catalog().await?.remove(object.id);
+        check_owner(run, name, &object)?;
+        run.txn.catalog().await?.remove(object.id);
         gone.push(object.full_name());
     }
-    check_views(txn, planner, cx, gone, cascade).await?;
+    check_views(run, gone, cascade).await?;
     Ok(if dropped.is_empty() {
         Answer::Unchanged
     } else {
@@ -112,14 +108,9 @@ pub(super) async fn drop_objects(
     })
 }
 
-async fn check_readable(
-    txn: &mut Transaction,
-    planner: &mut Planner,
-    cx: StatementContext<'_>,
-    view: &str,
-) -> Result<(), Error> {
-    planner
-        .plan_query(txn, cx.aside(), &Query::generated(format!("FROM public.{}", quoted(view))))
+async fn check_readable(run: &mut Run<'_>, view: &str) -> Result<(), Error> {
+    run.aside()
+        .plan_query(&Query::generated(format!("FROM public.{}", quoted(view))))
         .await
         .map(drop)
 }
@@ -142,30 +133,28 @@ pub(super) async fn check_meanings(
 
 /// Checks the views that read the objects with these full names. With `cascade`, the broken ones are dropped.
 pub(super) async fn check_views(
-    txn: &mut Transaction,
-    planner: &mut Planner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     mut changed: Vec<String>,
     cascade: bool,
 ) -> Result<(), Error> {
     if changed.is_empty() {
         return Ok(());
     }
-    txn.catalog().await?.read_names();
+    run.txn.catalog().await?.read_names();
     let mut views = BTreeMap::new();
-    for (name, id) in txn.all(ObjectKind::View).await? {
-        views.insert(id, (name, txn.query(id).await?.sources));
+    for (name, id) in run.txn.all(ObjectKind::View).await? {
+        views.insert(id, (name, run.txn.query(id).await?.sources));
     }
     while let Some(source) = changed.pop() {
         let readers = Vec::from_iter(
             views.extract_if(.., |_, (_, sources)| sources.values().any(|read| *read == source)),
         );
         for (id, (name, _)) in readers {
-            let full_name = txn.object(id, Stripes::NONE).await?.full_name();
-            match check_readable(txn, planner, cx, &full_name).await {
+            let full_name = run.txn.object(id, Stripes::NONE).await?.full_name();
+            match check_readable(run, &full_name).await {
                 Err(Error::Mistake { .. }) if cascade => {
-                    cx.note(&format!("the view '{name}' is dropped, too"));
-                    txn.catalog().await?.remove(id);
+                    run.cx.note(&format!("the view '{name}' is dropped, too"));
+                    run.txn.catalog().await?.remove(id);
                 }
                 Err(Error::Mistake { error, .. }) => {
                     let why = error.message.split(';').next().unwrap_or_default();

@@ -8,13 +8,13 @@ use cortado_engine::sql::{Prepared, Query, SqlError, Statement, Work};
 use cortado_protocol::job::TableFiles;
 use cortado_sdk::Error;
 
+use crate::Run;
 use crate::answer::{Answer, Stage};
 use crate::job::{Job, Purpose};
 use crate::rows::{Rows, type_name};
 use crate::runner::jobs::detach_job;
 use crate::staging::Staging;
 use crate::work::{PLAN, columns_of, work_of};
-use crate::{Planner, Runner, StatementContext, Transaction};
 
 pub(crate) const BEGINS_AGAIN: &str = "a value does not fit the type that was guessed, so the statement begins again, with the types of all rows";
 
@@ -32,13 +32,8 @@ pub struct Planned {
 }
 
 /// Plans one job with this name for a script of `COPY` statements, so that it reads each file once.
-pub(crate) async fn plan_reports(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    name: &str,
-) -> Result<Planned, Error> {
-    let script = cx.script;
+pub(crate) async fn plan_reports(run: &mut Run<'_>, name: &str) -> Result<Planned, Error> {
+    let script = run.cx.script;
     let refused = |message: String, place| script.mistake(&SqlError::new(message, place));
     let report = |(number, statement): (usize, &Statement)| match statement {
         Statement::Copy { query, to } if to.ends_with(".csv") => Ok((to.clone(), query.clone())),
@@ -58,71 +53,62 @@ pub(crate) async fn plan_reports(
     if reports.is_empty() {
         return Err(refused("expected COPY (query) TO 'name.csv'".to_owned(), None));
     }
-    txn.begin_statement();
-    if cx.depth == Depth::AfterMisfit {
-        cx.note(BEGINS_AGAIN);
+    run.txn.begin_statement();
+    if run.cx.depth == Depth::AfterMisfit {
+        run.cx.note(BEGINS_AGAIN);
     }
-    let ready = runner.ready(txn, cx, name, Work::Reports(reports)).await?;
+    let ready = run.ready(name, Work::Reports(reports)).await?;
     ready.check_public()?;
-    if runner.planner().has_copies() {
+    if run.runner.planner().has_copies() {
         return Err(refused(
             "only `cortado sql` reads pipes and S3; write the input into a file".to_owned(),
             None,
         ));
     }
-    let Job { prepared, root, staging, tables, .. } = runner.job_of(txn, cx, ready).await?;
+    let Job { prepared, root, staging, tables, .. } = run.job_of(ready).await?;
     Ok(Planned { prepared, tables, root, staging })
 }
 
 pub(super) async fn run_query(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     query: &Query,
     answer: impl FnOnce(Rows) -> Answer,
 ) -> Result<Answer, Error> {
-    let ready = runner.ready(txn, cx, PLAN, work_of(query)).await?;
-    if cx.env.options.detach {
+    let ready = run.ready(PLAN, work_of(query)).await?;
+    if run.cx.env.options.detach {
         ready.check_public()?;
-        let job = runner.job_of(txn, cx, ready).await?;
-        return detach_job(txn, cx, &job, Purpose::Query).await;
+        let job = run.job_of(ready).await?;
+        return detach_job(run, &job, Purpose::Query).await;
     }
-    runner.rows(txn, cx, ready).await.map(answer)
+    run.rows(ready).await.map(answer)
 }
 
-pub(super) async fn describe_query(
-    txn: &mut Transaction,
-    planner: &mut Planner,
-    cx: StatementContext<'_>,
-    query: &Query,
-) -> Result<Answer, Error> {
-    let columns = columns_of(&planner.plan_query(txn, cx, query).await?).into_iter();
+pub(super) async fn describe_query(run: &mut Run<'_>, query: &Query) -> Result<Answer, Error> {
+    let columns = columns_of(&run.plan_query(query).await?).into_iter();
     let rows = columns.map(|(name, ty)| vec![Some(name), Some(type_name(ty))]);
     Ok(Answer::Rows(Rows::of(
-        cx.folder(),
+        run.cx.folder(),
         &[("column_name", Type::Text), ("column_type", Type::Text)],
         rows,
     )?))
 }
 
 pub(super) async fn explain(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     query: &Query,
     analyze: bool,
 ) -> Result<Answer, Error> {
     if !analyze {
-        return Ok(Answer::Plan(stages_of(&runner.planner().plan_query(txn, cx, query).await?)));
+        return Ok(Answer::Plan(stages_of(&run.plan_query(query).await?)));
     }
-    let ready = runner.ready(txn, cx, PLAN, work_of(query)).await?;
-    let (prepared, mut done) = runner.compute(txn, cx, ready).await?;
-    if let (Some(remote), Some(job)) = (txn.cluster(), done.job.filter(|job| !job.is_query())) {
+    let ready = run.ready(PLAN, work_of(query)).await?;
+    let (prepared, mut done) = run.compute(ready).await?;
+    if let (Some(remote), Some(job)) = (run.txn.cluster(), done.job.filter(|job| !job.is_query())) {
         done.stages = remote.profile(job).await?;
     }
     if done.stages.is_empty() {
         let warning = "the job's coordinator has changed, so its rows and times are not known";
-        cx.warn(warning);
+        run.cx.warn(warning);
     }
     let mut stages = stages_of(&prepared);
     for (stage, (rows, millis)) in stages.iter_mut().zip(done.stages) {

@@ -10,23 +10,20 @@ use cortado_engine::sql::TEMPORARY;
 use cortado_protocol::catalog::{ObjectKind, Stripes};
 use cortado_sdk::Error;
 
-use crate::{Answer, Rows, StatementContext, Transaction};
+use crate::{Answer, Rows, Run, StatementContext};
 
-pub(super) async fn show_tables(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
-) -> Result<Answer, Error> {
+pub(super) async fn show_tables(run: &mut Run<'_>) -> Result<Answer, Error> {
     let mut rows = Vec::new();
-    txn.catalog().await?.read_names();
-    let mut all = txn.all(ObjectKind::Table).await?;
-    let temporary = txn.temporary().objects();
+    run.txn.catalog().await?.read_names();
+    let mut all = run.txn.all(ObjectKind::Table).await?;
+    let temporary = run.txn.temporary().objects();
     all.extend(BTreeSet::from_iter(
         temporary.map(|table| (format!("{TEMPORARY}{}", table.name), table.id)),
     ));
     for (name, id) in all {
-        let table = match txn.table(id, Stripes::ALL).await {
+        let table = match run.txn.table(id, Stripes::ALL).await {
             Err(Error::Incomplete(why)) => {
-                cx.warn(&why.message);
+                run.cx.warn(&why.message);
                 rows.push(vec![Some(name), None, None, None, None, None]);
                 continue;
             }
@@ -44,7 +41,7 @@ pub(super) async fn show_tables(
     }
     let texts = ["name", "owner"].map(|name| (name, Type::Text));
     let counts = ["rows", "columns", "bytes", "loads"].map(|name| (name, Type::Int));
-    Ok(Answer::Rows(Rows::of(cx.folder(), &[&texts[..], &counts].concat(), rows)?))
+    Ok(Answer::Rows(Rows::of(run.cx.folder(), &[&texts[..], &counts].concat(), rows)?))
 }
 
 pub(super) fn show_variables(

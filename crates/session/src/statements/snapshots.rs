@@ -19,19 +19,17 @@ use crate::planner::lookup::no_such_snapshot;
 use crate::planner::pins::resolve_plain_view;
 use crate::snapshot::{Definition, Member, PREFIX, Snapshot, snapshot_name};
 use crate::tables::definition_of;
-use crate::{Answer, Kind, Rows, Runner, StatementContext, Transaction};
+use crate::{Answer, Kind, Rows, Run, StatementContext, Transaction};
 
 /// How often the tables are listed, while compactions replace their parts, before the streams are copied again.
 const LISTINGS: usize = 20;
 
 pub(super) async fn create_snapshot(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     name: &str,
     if_not_exists: bool,
 ) -> Result<Answer, Error> {
-    let port = txn.port().ok_or_else(|| {
+    let port = run.txn.port().ok_or_else(|| {
         Error::bad_input("snapshots need a cluster: name its profile with --cluster")
     })?;
     port.caller().may(Right::Change)?;
@@ -41,10 +39,10 @@ pub(super) async fn create_snapshot(
             NAME_BYTES - PREFIX.len()
         )));
     }
-    let all = txn.snapshots().await?;
+    let all = run.txn.snapshots().await?;
     if all.iter().any(|listed| listed.name == name && listed.owner == port.caller().name) {
         if if_not_exists {
-            cx.note(&format!("the snapshot '{name}' exists, and stays as it is"));
+            run.cx.note(&format!("the snapshot '{name}' exists, and stays as it is"));
             return Ok(Answer::Unchanged);
         }
         let message = format!(
@@ -53,18 +51,18 @@ pub(super) async fn create_snapshot(
         return Err(Error::Conflict(SqlState::DUPLICATE_TABLE.with(message)));
     }
     let previous = match all.iter().rfind(|listed| listed.owner == port.caller().name) {
-        Some(previous) => txn.open_snapshot(previous).await?,
+        Some(previous) => run.txn.open_snapshot(previous).await?,
         None => Snapshot::default(),
     };
-    let cx = StatementContext { settings: Some(&Settings::default()), ..cx };
+    let cx = StatementContext { settings: Some(&Settings::default()), ..run.cx };
     let mut snapshot = Snapshot::default();
-    for stream in txn.streams().await?.1.with_data() {
-        copy_stream(txn, runner, cx, &stream, &previous, &mut snapshot).await?;
+    for stream in run.txn.streams().await?.1.with_data() {
+        copy_stream(&mut run.with(cx), &stream, &previous, &mut snapshot).await?;
     }
-    txn.send(snapshot.parts.iter().map(|part| part.id).collect()).await?;
+    run.txn.send(snapshot.parts.iter().map(|part| part.id).collect()).await?;
     for _ in 0..LISTINGS {
-        let committed = commit_snapshot(txn, name, snapshot.clone()).await;
-        txn.renew();
+        let committed = commit_snapshot(run.txn, name, snapshot.clone()).await;
+        run.txn.renew();
         if !committed.as_ref().is_err_and(Error::is_stale) {
             return committed
                 .map(|()| Answer::Defined { kind: Kind::Snapshot, name: name.to_owned() });
@@ -139,20 +137,19 @@ async fn add_earlier_members(txn: &mut Transaction, snapshot: &mut Snapshot) -> 
 }
 
 pub(super) async fn drop_snapshot(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     name: &str,
     if_exists: bool,
 ) -> Result<Answer, Error> {
-    let Some(listed) = txn.snapshot_named(name).await? else {
+    let Some(listed) = run.txn.snapshot_named(name).await? else {
         if_exists.then_some(()).ok_or_else(|| no_such_snapshot(name))?;
-        txn.catalog().await?.read_names();
-        cx.note(&format!("there is no snapshot '{name}'"));
+        run.txn.catalog().await?.read_names();
+        run.cx.note(&format!("there is no snapshot '{name}'"));
         return Ok(Answer::Unchanged);
     };
-    txn.remote()?.port.caller().may_with(Right::Change, &listed.owner)?;
-    for (view, id) in txn.all(ObjectKind::View).await? {
-        let sources = txn.query(id).await?.sources;
+    run.txn.remote()?.port.caller().may_with(Right::Change, &listed.owner)?;
+    for (view, id) in run.txn.all(ObjectKind::View).await? {
+        let sources = run.txn.query(id).await?.sources;
         if sources
             .values()
             .filter_map(|key| AtSnapshot::of(key))
@@ -163,23 +160,20 @@ pub(super) async fn drop_snapshot(
             ))));
         }
     }
-    let transaction = txn.catalog().await?;
+    let transaction = run.txn.catalog().await?;
     transaction.read_names();
     transaction.remove(listed.id);
-    let name = if listed.owner == txn.me() { listed.name } else { listed.full_name() };
+    let name = if listed.owner == run.txn.me() { listed.name } else { listed.full_name() };
     Ok(Answer::Dropped { kind: Kind::Snapshot, name })
 }
 
-pub(super) async fn show_snapshots(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
-) -> Result<Answer, Error> {
-    let transaction = txn.catalog().await?;
+pub(super) async fn show_snapshots(run: &mut Run<'_>) -> Result<Answer, Error> {
+    let transaction = run.txn.catalog().await?;
     transaction.read_names();
     let (ids, mut objects) =
         (Vec::from_iter(transaction.objects().map(|object| object.id)), Vec::new());
     for id in ids {
-        objects.push(txn.object(id, Stripes::NONE).await?);
+        objects.push(run.txn.object(id, Stripes::NONE).await?);
     }
     let mut holders = BTreeMap::<JobId, usize>::new();
     for content in objects.iter().flat_map(|object| &object.content) {
@@ -210,7 +204,7 @@ pub(super) async fn show_snapshots(
     let texts = ["name", "owner", "created"].map(|name| (name, Type::Text));
     let counts = ["objects", "bytes", "own_bytes"].map(|name| (name, Type::Int));
     Ok(Answer::Rows(Rows::of(
-        cx.folder(),
+        run.cx.folder(),
         &[texts, counts].concat(),
         rows.into_iter().map(|(_, row)| row),
     )?))

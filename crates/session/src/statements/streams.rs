@@ -27,7 +27,7 @@ use crate::planner::pins::pin_views;
 use crate::sources::EVENTS_OF;
 use crate::streams::{self, NewStream, Started};
 use crate::views::named::NamedStream;
-use crate::{Answer, Kind, Planner, Rows, Runner, StatementContext, Transaction};
+use crate::{Answer, Kind, Rows, Run, Transaction};
 
 /// Nodes remember for so long which stream has a name.
 const NAMES_KEPT: Duration = Duration::from_millis(2_600);
@@ -37,18 +37,17 @@ const PUBLISHERS_LOOK: Duration = Duration::from_millis(1_100);
 const LIVE_MS: i64 = 60_000;
 
 pub(super) async fn create_stream(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     statement: &sql::NewStream,
 ) -> Result<Answer, Error> {
     let name = &statement.name;
     let text = cortado_stream::plan_of(statement)?;
-    let (port, directory) = txn.streams().await?;
+    let (port, directory) = run.txn.streams().await?;
     let is_interrupted = match directory.stream(name) {
         Some(stream) => streams::status(&*port, stream.job()).await?.schema_set.is_none(),
         None => false,
     };
-    if !is_interrupted && !may_create(txn, cx, Kind::Stream, name, statement.if_not_exists).await? {
+    if !is_interrupted && !may_create(run, Kind::Stream, name, statement.if_not_exists).await? {
         return Ok(Answer::Unchanged);
     }
     if statement.primary_key.is_empty()
@@ -56,9 +55,9 @@ pub(super) async fn create_stream(
     {
         let warning = "the stream has no PRIMARY KEY, so an event that is sent twice counts twice; the option \
                        id = false says that this is meant";
-        cx.warn(warning);
+        run.cx.warn(warning);
     }
-    free_name(txn, name).await?;
+    free_name(run.txn, name).await?;
     let taken = || {
         let advice = format!("choose another name, or DROP STREAM {name} first");
         let message = format!("another statement has begun to create the stream '{name}'");
@@ -73,31 +72,29 @@ pub(super) async fn create_stream(
         Ok(Started::OtherPlan) => taken(),
         Err(error) => error,
     };
-    not_created(txn, cx, Kind::Stream, name, statement.if_not_exists, error).await
+    not_created(run, Kind::Stream, name, statement.if_not_exists, error).await
 }
 
 pub(super) async fn alter_stream(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     name: &str,
     change: &StreamChange,
 ) -> Result<Answer, Error> {
-    let (port, directory) = txn.streams().await?;
+    let (port, directory) = run.txn.streams().await?;
     let Some(stream) = directory.stream(name) else {
-        return Err(Error::bad_input(missing_message(txn, Kind::Stream, name).await?));
+        return Err(Error::bad_input(missing_message(run.txn, Kind::Stream, name).await?));
     };
     stream.check_running()?;
     if let StreamChange::Rename(new) = change {
         port.caller().may_with(Right::Change, &stream.listed.owner)?;
-        claim_name(txn, cx, Kind::Stream, &stream.name_of(new)).await?;
-        pin_views(txn, &mut BTreeMap::new()).await?;
+        claim_name(run, Kind::Stream, &stream.name_of(new)).await?;
+        pin_views(run.txn, &mut BTreeMap::new()).await?;
         requests::status_after(
             &*port,
             ClientRequest::Stream(stream.job(), StreamRequest::Rename(new.clone())),
         )
         .await?;
-        cx.note("publishers, and tokens that name the stream, have to use the new name");
+        run.cx.note("publishers, and tokens that name the stream, have to use the new name");
         tokio::time::sleep(NAMES_KEPT).await;
         return Ok(Answer::Altered(stream.name_of(new)));
     }
@@ -114,7 +111,7 @@ pub(super) async fn alter_stream(
             .map_err(Error::bad_input)?;
         let retyped = columns.typed().into_iter().find(|new| new.name.eq_ignore_ascii_case(column));
         if let Some(wider) = retyped.filter(|new| new.ty.is_number()) {
-            widen_views(txn, cx, &mut views, &wider).await?;
+            widen_views(run, &mut views, &wider).await?;
         }
     }
     let names = Vec::from_iter(views.iter().map(|view| view.named.name()));
@@ -124,20 +121,19 @@ pub(super) async fn alter_stream(
         .map(|(name, changed)| (&**name, changed.open.view.inputs()))
         .collect();
     let has_horizon = matches!(change, StreamChange::Set(options) if options.iter().any(|option| option.key == "horizon"));
-    let from_ms = if has_horizon { time_after_all(txn, runner, cx, name).await? } else { i64::MIN };
+    let from_ms = if has_horizon { time_after_all(run, name).await? } else { i64::MIN };
     let files = cortado_stream::alter(&schema.plan, &schema.files, change, &readers, from_ms)?;
     let columns = schema.plan.columns_in(&files).map_err(Error::bad_input)?;
     let typed = columns.typed();
     if typed != schema.columns.typed() {
-        check_readers(txn, runner.planner(), cx, stream.listed.id, NewColumns::OfStream(&typed))
-            .await?;
+        check_readers(run, stream.listed.id, NewColumns::OfStream(&typed)).await?;
     }
     let [old, new] = [&schema.columns, &columns]
         .map(|columns| schema.plan.with_options(columns).map_err(Error::bad_input));
-    keep_history(txn, cx, &views, [old?.retention_ms(), new?.retention_ms()]).await?;
+    keep_history(run, &views, [old?.retention_ms(), new?.retention_ms()]).await?;
     streams::put_schemas(&*port, stream.job(), set.saturating_add(1), files).await?;
     if from_ms > i64::MIN {
-        cx.note(&format!(
+        run.cx.note(&format!(
             "the new horizon applies to events from {} on",
             cortado_stream::time_text(from_ms)
         ));
@@ -149,19 +145,14 @@ pub(super) async fn alter_stream(
 }
 
 /// A time after that of every event that a stream has, or that its live publishers send before they learn of a change.
-async fn time_after_all(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    name: &str,
-) -> Result<i64, Error> {
+async fn time_after_all(run: &mut Run<'_>, name: &str) -> Result<i64, Error> {
     let [_, time, ..] = cortado_stream::hidden_columns();
     let query = format!(
         "SELECT max({}) FROM {}",
         sql::quoted(&time.name),
         sql::quoted(&format!("{EVENTS_OF}{name}"))
     );
-    let rows = runner.rows_aside(txn, cx.aside(), sql::Query::generated(query)).await?.values(1)?;
+    let rows = run.aside().rows_aside(sql::Query::generated(query)).await?.values(1)?;
     let Some(newest_ms) =
         rows.into_iter().flatten().flatten().find_map(|ms| ms.parse::<i64>().ok())
     else {
@@ -186,23 +177,21 @@ async fn check_no_views(txn: &mut Transaction, name: &str) -> Result<(), Error> 
 
 /// Also deletes the earlier streams of the name, which would otherwise get it back.
 pub(super) async fn drop_stream(
-    txn: &mut Transaction,
-    planner: &mut Planner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     name: &str,
     if_exists: bool,
     cascade: bool,
 ) -> Result<Answer, Error> {
     if !cascade {
-        check_no_views(txn, name).await?;
+        check_no_views(run.txn, name).await?;
     }
-    let (port, directory) = txn.streams().await?;
+    let (port, directory) = run.txn.streams().await?;
     let jobs = directory.history(name);
     if jobs.is_empty() {
-        return nothing_to_drop(txn, cx, Kind::Stream, name, if_exists).await;
+        return nothing_to_drop(run, Kind::Stream, name, if_exists).await;
     }
     let ids = Vec::from_iter(jobs.iter().map(|listed| listed.id.stream));
-    drop_readers(txn, planner, cx, &ids, None, cascade).await?;
+    drop_readers(run, &ids, None, cascade).await?;
     // With views, the stream would first publish all their rows as final.
     if let Some(stream) = directory.stream(name).filter(NamedStream::is_running) {
         for view in directory.views_of(stream.job()) {
@@ -218,18 +207,15 @@ pub(super) async fn drop_stream(
     Ok(Answer::Dropped { kind: Kind::Stream, name: name.to_owned() })
 }
 
-pub(super) async fn show_streams(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
-) -> Result<Answer, Error> {
-    let (port, directory) = txn.streams().await?;
+pub(super) async fn show_streams(run: &mut Run<'_>) -> Result<Answer, Error> {
+    let (port, directory) = run.txn.streams().await?;
     let mut rows = Vec::new();
     for stream in directory.streams() {
         let columns = match stream.schema(&*port).await {
             Err(Error::NotFound(_) | Error::Ended(_)) => continue,
             schema => schema?.columns.typed().len().to_string(),
         };
-        warn_if_hidden(txn, cx, &stream.name, stream.listed.id).await?;
+        warn_if_hidden(run, &stream.name, stream.listed.id).await?;
         let views = directory.views_of(stream.job()).len().to_string();
         let state = if stream.is_running() { "running" } else { "ended" }.to_owned();
         let job = stream.job().to_string();
@@ -240,5 +226,5 @@ pub(super) async fn show_streams(
     rows.sort();
     let texts = ["name", "owner", "state"].map(|name| (name, Type::Text));
     let rest = [("columns", Type::Int), ("views", Type::Int), ("job", Type::Text)];
-    Ok(Answer::Rows(Rows::of(cx.folder(), &[texts, rest].concat(), rows)?))
+    Ok(Answer::Rows(Rows::of(run.cx.folder(), &[texts, rest].concat(), rows)?))
 }

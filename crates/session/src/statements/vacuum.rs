@@ -10,29 +10,25 @@ use super::snapshots::holders::warn_of_snapshots;
 use super::tables::compaction::purge;
 use crate::names::target_table;
 use crate::work::PLAN;
-use crate::{Answer, Kind, Runner, StatementContext, Transaction, streams};
+use crate::{Answer, Kind, Run, streams};
 
-pub(crate) async fn vacuum(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    name: Option<&str>,
-) -> Result<Answer, Error> {
-    txn.begin_statement();
-    Box::pin(warn_of_snapshots(txn, runner, cx, name)).await?;
-    if vacuum_streams(txn, cx, name).await? && name.is_some() {
-        txn.end();
+pub(crate) async fn vacuum(run: &mut Run<'_>, name: Option<&str>) -> Result<Answer, Error> {
+    run.txn.begin_statement();
+    Box::pin(warn_of_snapshots(run, name)).await?;
+    if vacuum_streams(run, name).await? && name.is_some() {
+        run.txn.end();
         return Ok(Answer::Vacuumed);
     }
     let tables = match name {
-        Some(name) => vec![target_table(txn, cx, name, Stripes::NONE).await?.id],
-        None => txn.all(ObjectKind::Table).await?.into_iter().map(|(_, id)| id).collect(),
+        Some(name) => vec![target_table(run, name, Stripes::NONE).await?.id],
+        None => run.txn.all(ObjectKind::Table).await?.into_iter().map(|(_, id)| id).collect(),
     };
     for table in tables {
-        purge(txn, runner, cx, table).await?;
+        purge(run, table).await?;
     }
-    txn.end();
-    if let Some(remote) = txn
+    run.txn.end();
+    if let Some(remote) = run
+        .txn
         .cluster()
         .filter(|remote| name.is_none() && remote.port.caller().may(Right::Operate).is_ok())
     {
@@ -43,16 +39,12 @@ pub(crate) async fn vacuum(
 
 /// Vacuums the stream that a name stands for, or whose view it does, or else all that the caller owns. Returns
 /// whether there was any.
-async fn vacuum_streams(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
-    name: Option<&str>,
-) -> Result<bool, Error> {
-    let Some(port) = txn.port() else { return Ok(false) };
-    let (_, directory) = txn.streams().await?;
+async fn vacuum_streams(run: &mut Run<'_>, name: Option<&str>) -> Result<bool, Error> {
+    let Some(port) = run.txn.port() else { return Ok(false) };
+    let (_, directory) = run.txn.streams().await?;
     let mut all = Vec::new();
     match name {
-        Some(name) => match txn.kind_of(name).await? {
+        Some(name) => match run.txn.kind_of(name).await? {
             Some(Kind::Stream) => all.extend(directory.stream(name)),
             Some(Kind::View) => all.extend(directory.view(name).map(|view| view.stream)),
             _ => {}
@@ -69,20 +61,20 @@ async fn vacuum_streams(
         stream.check_running()?;
         let has_columns = stream.complete_schema(&*port).await?.0.plan.has_columns();
         // The coordinator has read all acknowledged corrections before it answers.
-        txn.barrier(stream, cx.listener).await?;
+        run.txn.barrier(stream, run.cx.listener).await?;
         let outcome = streams::vacuum(&*port, stream.job(), LetterFilter::default()).await?;
-        cx.warn_all(streams::left_by(&outcome));
+        run.cx.warn_all(streams::left_by(&outcome));
         // In a stream with windows, the events that came too late lie among the others.
         let events = streams::status(&*port, stream.job()).await?.events;
         let has_late = !has_columns && events.retired > 0;
         if outcome.letters > 0 || has_late {
             let late = if has_late { ", besides the events that came too late" } else { "" };
-            cx.warn(&format!(
+            run.cx.warn(&format!(
                 "the stream keeps {} dead letters{late}; `cortado events dead delete --stream {} --containing TEXT` removes those with a text",
                 outcome.letters, stream.name));
         }
         if events.dead > outcome.letters {
-            cx.note(&format!("the rows of retired dead letters may quote values; `cortado events dead --stream {}` lists them", stream.name));
+            run.cx.note(&format!("the rows of retired dead letters may quote values; `cortado events dead --stream {}` lists them", stream.name));
         }
     }
     if !all.is_empty() {
@@ -92,7 +84,7 @@ async fn vacuum_streams(
             .filter(|listed| !listed.is_stream && listed.plan == PLAN && !listed.job.writes_table())
             .count();
         let results = if kept > 0 { format!("{kept} jobs and the") } else { "the".to_owned() };
-        cx.note(&format!(
+        run.cx.note(&format!(
             "{results} kept results of earlier queries have what those have read, until they expire or `cortado delete JOB` removes them"));
     }
     Ok(!all.is_empty())

@@ -24,7 +24,7 @@ use crate::runner::staleness::outdated;
 use crate::sources::StreamSource;
 use crate::views::named::NamedView;
 use crate::views::{options, requests};
-use crate::{Answer, Kind, Planner, Rows, Runner, StatementContext, Transaction};
+use crate::{Answer, Kind, Rows, Run};
 
 /// The columns of `SHOW VIEWS`.
 const COLUMNS: [(&str, Type); 12] = [
@@ -42,81 +42,69 @@ const COLUMNS: [(&str, Type); 12] = [
     ("warning", Type::Text),
 ];
 
-pub(super) async fn create_view(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    new: &NewView,
-) -> Result<Answer, Error> {
+pub(super) async fn create_view(run: &mut Run<'_>, new: &NewView) -> Result<Answer, Error> {
     if new.replaces
-        && let Some(old) = changed_view(txn, cx, &new.name).await?
+        && let Some(old) = changed_view(run, &new.name).await?
     {
-        return replace_view(txn, runner, cx, old, new).await;
+        return replace_view(run, old, new).await;
     }
-    let spec = options::spec_of(new).map_err(|error| cx.script.mistake(&error))?;
-    let (port, _) = txn.streams().await?;
-    let (draft, StreamSource { stream, retention_ms, .. }) =
-        draft_view(txn, runner.planner(), cx, &new.query).await?;
+    let spec = options::spec_of(new).map_err(|error| run.cx.script.mistake(&error))?;
+    let (port, _) = run.txn.streams().await?;
+    let (draft, StreamSource { stream, retention_ms, .. }) = draft_view(run, &new.query).await?;
     port.caller().may_with(Right::Change, &stream.listed.owner)?;
     let name = stream.name_of(&new.name);
-    if !may_create(txn, cx, Kind::View, &name, new.if_not_exists).await? {
+    if !may_create(run, Kind::View, &name, new.if_not_exists).await? {
         return Ok(Answer::Unchanged);
     }
     stream.check_running()?;
     if spec.retention_ms.is_some_and(|own| retention_ms.is_none_or(|of_stream| own < of_stream)) {
         let warning = "the view's retention is shorter than its stream's; it keeps each window at least as long \
                        as the stream keeps the window's events";
-        cx.warn(warning);
+        run.cx.warn(warning);
     }
-    cx.warn_all(draft.warnings());
+    run.cx.warn_all(draft.warnings());
 
-    let definition = define_view(txn, runner, cx, draft).await?;
+    let definition = define_view(run, draft).await?;
     let joined = View::open(&definition)?.joined_tables();
     let spec = ViewSpec { definition, ..spec };
-    free_name(txn, &name).await?;
+    free_name(run.txn, &name).await?;
     if let Err(error) = requests::record(&*port, stream.job(), ViewRequest::Create(spec)).await {
-        return not_created(txn, cx, Kind::View, &name, new.if_not_exists, error).await;
+        return not_created(run, Kind::View, &name, new.if_not_exists, error).await;
     }
     for table in joined {
         let note = format!(
             "the view keeps the present rows of the table '{table}', and its queries warn of later changes"
         );
-        cx.note(&note);
+        run.cx.note(&note);
     }
     Ok(Answer::Defined { kind: Kind::View, name })
 }
 
 pub(super) async fn drop_view(
-    txn: &mut Transaction,
-    planner: &mut Planner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     name: &str,
     if_exists: bool,
     cascade: bool,
 ) -> Result<Answer, Error> {
-    let (port, directory) = txn.streams().await?;
+    let (port, directory) = run.txn.streams().await?;
     let Some(view) = directory.view(name) else {
-        return nothing_to_drop(txn, cx, Kind::View, name, if_exists).await;
+        return nothing_to_drop(run, Kind::View, name, if_exists).await;
     };
     view.stream.check_running()?;
-    drop_readers(txn, planner, cx, &[view.stream.job()], Some(view.name_id()), cascade).await?;
+    drop_readers(run, &[view.stream.job()], Some(view.name_id()), cascade).await?;
     view.delete(&*port).await?;
     Ok(Answer::Dropped { kind: Kind::View, name: name.to_owned() })
 }
 
-pub(super) async fn show_views(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
-    with_plain: bool,
-) -> Result<Answer, Error> {
-    let mut rows = if with_plain && txn.port().is_none() {
+pub(super) async fn show_views(run: &mut Run<'_>, with_plain: bool) -> Result<Answer, Error> {
+    let mut rows = if with_plain && run.txn.port().is_none() {
         Vec::new()
     } else {
-        materialized_views(txn, cx).await?
+        materialized_views(run).await?
     };
-    txn.catalog().await?.read_names();
-    for (name, id) in if with_plain { txn.all(ObjectKind::View).await? } else { Vec::new() } {
-        let view = resolve_plain_view(txn, id).await?;
+    run.txn.catalog().await?.read_names();
+    for (name, id) in if with_plain { run.txn.all(ObjectKind::View).await? } else { Vec::new() } {
+        let view = resolve_plain_view(run.txn, id).await?;
         let mut known =
             vec![("name", name), ("state", "plain".to_owned()), ("query", view.query.text)];
         known.extend((!view.changes.is_empty()).then(|| ("warning", view.changes.join("; "))));
@@ -129,14 +117,11 @@ pub(super) async fn show_views(
         );
     }
     rows.sort();
-    Ok(Answer::Rows(Rows::of(cx.folder(), &COLUMNS, rows)?))
+    Ok(Answer::Rows(Rows::of(run.cx.folder(), &COLUMNS, rows)?))
 }
 
-async fn materialized_views(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
-) -> Result<Vec<Vec<Option<String>>>, Error> {
-    let (port, directory) = txn.streams().await?;
+async fn materialized_views(run: &mut Run<'_>) -> Result<Vec<Vec<Option<String>>>, Error> {
+    let (port, directory) = run.txn.streams().await?;
     let (mut rows, mut stream, mut statuses) = (Vec::new(), None, Vec::new());
     for named in directory.views() {
         let job = named.stream.job();
@@ -146,9 +131,8 @@ async fn materialized_views(
         let Some(status) = statuses.iter().find(|status| status.id == named.id).cloned() else {
             continue;
         };
-        warn_if_hidden(txn, cx, &named.name(), NameId { stream: job, view: Some(named.id) })
-            .await?;
-        let cached = txn.shared().views.get(port.caller(), &named.name());
+        warn_if_hidden(run, &named.name(), NameId { stream: job, view: Some(named.id) }).await?;
+        let cached = run.txn.shared().views.get(port.caller(), &named.name());
         let open = match cached.filter(|open| open.id == named.id && open.stream.job() == job) {
             None => named.open(&*port).await?,
             cached => cached,

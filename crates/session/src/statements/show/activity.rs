@@ -8,7 +8,7 @@ use cortado_protocol::job::ListedJob;
 use cortado_protocol::rights::Right;
 use cortado_sdk::{Error, requests};
 
-use crate::{Answer, Rows, StatementContext, Transaction, terms};
+use crate::{Answer, Rows, Run, terms};
 
 const COLUMNS: [(&str, Type); 5] = [
     ("job", Type::Text),
@@ -18,12 +18,9 @@ const COLUMNS: [(&str, Type); 5] = [
     ("statement", Type::Text),
 ];
 
-pub(crate) async fn show_queries(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
-) -> Result<Answer, Error> {
+pub(crate) async fn show_queries(run: &mut Run<'_>) -> Result<Answer, Error> {
     let mut found = Vec::new();
-    if let Some(remote) = txn.cluster() {
+    if let Some(remote) = run.txn.cluster() {
         let (port, mut own) = (&*remote.port, remote.shared.running.beside(remote.catalog.session));
         if port.caller().name.is_empty() {
             port.caller().may(Right::Submit)?;
@@ -73,7 +70,7 @@ pub(crate) async fn show_queries(
             Some(text),
         ]
     });
-    Ok(Answer::Rows(Rows::of(cx.folder(), &COLUMNS, rows)?))
+    Ok(Answer::Rows(Rows::of(run.cx.folder(), &COLUMNS, rows)?))
 }
 
 /// What a job does. The queries of a change are generated, and would mislead.

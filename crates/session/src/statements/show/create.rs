@@ -13,35 +13,33 @@ use crate::planner::pins::resolve_plain_view;
 use crate::tables::Table;
 use crate::views::options;
 use crate::work::columns_of;
-use crate::{Answer, Kind, Planner, Rows, StatementContext, Transaction};
+use crate::{Answer, Kind, Rows, Run, StatementContext};
 
 pub(crate) async fn show_create(
-    txn: &mut Transaction,
-    planner: &mut Planner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     shown: Shown,
     name: &str,
 ) -> Result<Answer, Error> {
-    let object = txn.resolve(name).await?.filter(|object| object.exists);
+    let object = run.txn.resolve(name).await?.filter(|object| object.exists);
     let statement = match (shown, object) {
         (Shown::Table, Some(object)) if object.kind == ObjectKind::Table => {
-            let table = txn.table(object.id, Stripes::NONE).await?;
-            let (settings, all) = (cx.env.variables.settings(), table.columns.iter());
+            let table = run.txn.table(object.id, Stripes::NONE).await?;
+            let (settings, all) = (run.cx.env.variables.settings(), table.columns.iter());
             for column in all.filter(|column| {
                 column.constraints.default.is_some() && column.constraints.settings != settings
             }) {
                 let (name, needed) = (&column.name, statements_of(&column.constraints.settings));
-                cx.note(&format!("the default of the column '{name}' was made after {needed}"));
+                run.cx.note(&format!("the default of the column '{name}' was made after {needed}"));
             }
             Some(table_text(&table, &settings))
         }
         (Shown::View, Some(object)) if object.kind == ObjectKind::View => {
-            Some(plain_view_text(txn, planner, cx, &object).await?)
+            Some(plain_view_text(run, &object).await?)
         }
-        _ if txn.port().is_none() => None,
+        _ if run.txn.port().is_none() => None,
         (Shown::Table, _) => None,
-        (Shown::Stream, _) => stream_text(txn, cx, name).await?,
-        (Shown::View | Shown::MaterializedView, _) => view_text(txn, cx, name).await?,
+        (Shown::Stream, _) => stream_text(run, name).await?,
+        (Shown::View | Shown::MaterializedView, _) => view_text(run, name).await?,
     };
     if statement.is_none() {
         let wanted = match shown {
@@ -49,46 +47,37 @@ pub(crate) async fn show_create(
             Shown::Stream => Kind::Stream,
             Shown::View | Shown::MaterializedView => Kind::View,
         };
-        let Some(kind) = txn.kind_of(name).await?.filter(|kind| *kind != wanted) else {
-            return undefined(txn, wanted, name).await;
+        let Some(kind) = run.txn.kind_of(name).await?.filter(|kind| *kind != wanted) else {
+            return undefined(run.txn, wanted, name).await;
         };
         let message = format!("'{name}' is a {kind}; write SHOW CREATE {}", kind.keywords());
         return Err(Error::coded(SqlState::WRONG_KIND, message));
     }
-    Ok(Answer::Rows(Rows::of(cx.folder(), &[("statement", Type::Text)], [vec![statement]])?))
+    Ok(Answer::Rows(Rows::of(run.cx.folder(), &[("statement", Type::Text)], [vec![statement]])?))
 }
 
-async fn plain_view_text(
-    txn: &mut Transaction,
-    planner: &mut Planner,
-    cx: StatementContext<'_>,
-    view: &Object,
-) -> Result<String, Error> {
-    let resolved = resolve_plain_view(txn, view.id).await?;
+async fn plain_view_text(run: &mut Run<'_>, view: &Object) -> Result<String, Error> {
+    let resolved = resolve_plain_view(run.txn, view.id).await?;
     let NamedQuery { mut text, columns, settings, .. } = resolved.query;
-    cx.warn_all(&resolved.changes);
-    warn_of_settings(cx, &settings);
-    let cx = StatementContext { settings: Some(&settings), ..cx };
+    run.cx.warn_all(&resolved.changes);
+    warn_of_settings(run.cx, &settings);
+    let cx = StatementContext { settings: Some(&settings), ..run.cx };
     let (own, names): (Vec<_>, Vec<_>) =
         columns.iter().map(|(own, name)| (&**own, &**name)).unzip();
     // A `*` may stand for more columns by now. The text does not bind if it is another owner's.
-    let now = planner.plan_query(txn, cx.aside(), &Query::generated(text.clone())).await;
+    let now = run.with(cx.aside()).plan_query(&Query::generated(text.clone())).await;
     if now.is_ok_and(|now| !columns_of(&now).iter().map(|(name, _)| name).eq(&own)) {
         text = format!("SELECT {} FROM ({text}) AS {}", list(own), quoted(&view.name));
     }
     Ok(format!("CREATE VIEW {} ({}) AS {text}", quoted(&view.name), list(names)))
 }
 
-async fn stream_text(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
-    name: &str,
-) -> Result<Option<String>, Error> {
-    let (port, directory) = txn.streams().await?;
+async fn stream_text(run: &mut Run<'_>, name: &str) -> Result<Option<String>, Error> {
+    let (port, directory) = run.txn.streams().await?;
     let Some(stream) = directory.stream(name) else { return Ok(None) };
     let (schema, _) = stream.typed_schema(&*port).await?;
     if schema.files.iter().any(|file| file.name != SchemaSet::COLUMNS_FILE) {
-        cx.warn("the stream also has JSON Schemas, which no statement can give it");
+        run.cx.warn("the stream also has JSON Schemas, which no statement can give it");
     }
     let refused = || {
         Error::coded(
@@ -99,24 +88,20 @@ async fn stream_text(
     statement_of(stream.listed.bare(), &schema.text, &schema.columns).map(Some).ok_or_else(refused)
 }
 
-async fn view_text(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
-    name: &str,
-) -> Result<Option<String>, Error> {
-    let (port, directory) = txn.streams().await?;
+async fn view_text(run: &mut Run<'_>, name: &str) -> Result<Option<String>, Error> {
+    let (port, directory) = run.txn.streams().await?;
     let Some(named) = directory.view(name) else { return Ok(None) };
     let Some(open) = named.open(&*port).await? else { return Ok(None) };
-    warn_of_settings(cx, open.view.settings());
+    warn_of_settings(run.cx, open.view.settings());
     let spec = named.options(&*port).await?;
     if spec.webhook.is_some() {
         let warning =
             "the webhook's secret, its headers and the path of its URL are left out; add them";
-        cx.warn(warning);
+        run.cx.warn(warning);
     }
     if directory.stream(open.view.stream()).is_none_or(|stream| stream.job() != named.stream.job())
     {
-        cx.warn(&format!(
+        run.cx.warn(&format!(
             "the query says {}; write {} there, which is the stream's name now",
             open.view.stream(),
             named.stream.name

@@ -10,28 +10,24 @@ use cortado_sdk::Error;
 
 use super::streams::removals_of;
 use crate::snapshot::{Member, Snapshot};
-use crate::{Kind, Runner, StatementContext, Transaction};
+use crate::{Kind, Run, StatementContext, Transaction};
 
 /// Warns of the snapshots with deleted rows of a table or a stream, or of anything.
-pub(crate) async fn warn_of_snapshots(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    name: Option<&str>,
-) -> Result<(), Error> {
-    let Some(port) = txn.port() else { return Ok(()) };
+pub(crate) async fn warn_of_snapshots(run: &mut Run<'_>, name: Option<&str>) -> Result<(), Error> {
+    let Some(port) = run.txn.port() else { return Ok(()) };
     if port.caller().role == Role::Client {
-        cx.note("an admin's snapshots keep deleted rows, and only an admin's VACUUM names them");
+        run.cx
+            .note("an admin's snapshots keep deleted rows, and only an admin's VACUUM names them");
     }
     let named = match name {
-        Some(name) => Some(id_of(txn, name).await?),
+        Some(name) => Some(id_of(run.txn, name).await?),
         None => None,
     };
     let mut removals = BTreeMap::new();
-    for listed in txn.snapshots().await? {
-        let (snapshot, mut names) = (txn.open_snapshot(&listed).await?, Vec::new());
+    for listed in run.txn.snapshots().await? {
+        let (snapshot, mut names) = (run.txn.open_snapshot(&listed).await?, Vec::new());
         for member in snapshot.members.iter().filter(|member| !member.parts.is_empty()) {
-            let now = successor_of(txn, member).await?;
+            let now = successor_of(run.txn, member).await?;
             // A restore changes ids, so a member without a successor may have got any name.
             if now.is_some() && named.is_some_and(|named| named != now) {
                 continue;
@@ -39,17 +35,18 @@ pub(crate) async fn warn_of_snapshots(
             let holds = match (member.kind, now) {
                 (_, None) => true,
                 (Kind::Table, Some(table)) => {
-                    has_deleted_rows(txn, runner, cx.aside(), &snapshot, member, table).await?
+                    has_deleted_rows(&mut run.aside(), &snapshot, member, table).await?
                 }
                 (_, Some(job)) => {
-                    if let Some(stream) = txn
+                    if let Some(stream) = run
+                        .txn
                         .streams()
                         .await?
                         .1
                         .stream(&job.to_string())
                         .filter(|_| !removals.contains_key(&job))
                     {
-                        removals.insert(job, removals_of(txn, &stream).await?);
+                        removals.insert(job, removals_of(run.txn, &stream).await?);
                     }
                     job != member.id || removals.get(&job) != Some(&member.removals)
                 }
@@ -62,7 +59,7 @@ pub(crate) async fn warn_of_snapshots(
             } else {
                 quoted(&listed.full_name())
             };
-            cx.warn(&format!("the snapshot '{}' may hold deleted rows of {}; DROP SNAPSHOT {snapshot} frees them", listed.name, names.join(", ")));
+            run.cx.warn(&format!("the snapshot '{}' may hold deleted rows of {}; DROP SNAPSHOT {snapshot} frees them", listed.name, names.join(", ")));
         }
     }
     Ok(())
@@ -86,9 +83,7 @@ async fn successor_of(txn: &mut Transaction, member: &Member) -> Result<Option<J
 
 /// Whether the parts of a member may have a row or a column that a table lacks. An update gives a row another id.
 async fn has_deleted_rows(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     snapshot: &Snapshot,
     member: &Member,
     table: JobId,
@@ -98,7 +93,7 @@ async fn has_deleted_rows(
     }
     let (then, now) = (
         snapshot.table(member, &member.name).stored(),
-        txn.table(table, Stripes::NONE).await?.stored(),
+        run.txn.table(table, Stripes::NONE).await?.stored(),
     );
     if !then.masks.is_empty()
         || now.columns.iter().take(then.columns.len()).any(|column| column.is_dropped())
@@ -112,12 +107,9 @@ async fn has_deleted_rows(
         "SELECT 1 AS found FROM kept ANTI JOIN present ON kept.{0} = present.{0} LIMIT 1",
         quoted(ROW_COLUMN)
     );
-    Ok(runner
-        .rows_aside(
-            txn,
-            StatementContext { sources: Some(&sources), ..cx },
-            Query::generated(query),
-        )
+    Ok(run
+        .with(StatementContext { sources: Some(&sources), ..run.cx })
+        .rows_aside(Query::generated(query))
         .await?
         .count
         > 0)

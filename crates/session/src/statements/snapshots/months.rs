@@ -8,16 +8,14 @@ use cortado_sdk::Error;
 
 use crate::snapshot::{Member, Snapshot};
 use crate::tables::{Step, Table};
-use crate::{Runner, StatementContext, Transaction};
+use crate::{Run, StatementContext};
 
 /// A part for each month is worth its place in the catalog if it has about so many bytes.
 const MONTH_BYTES: u64 = 256 << 10;
 
 /// Gives the rows of an unlisted table a part for each month of their time, if that pays.
 pub(super) async fn by_months(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     rows: Table,
     time: Option<&str>,
 ) -> Result<Table, Error> {
@@ -26,7 +24,7 @@ pub(super) async fn by_months(
             && matches!(column.ty, Type::Timestamp | Type::LocalTimestamp | Type::Date)
     };
     let Some(time) = time.filter(|_| rows.columns.iter().any(is_time)) else { return Ok(rows) };
-    let months = Box::pin(split(txn, runner, cx.aside(), &rows, &quoted(time))).await?;
+    let months = Box::pin(split(&mut run.aside(), &rows, &quoted(time))).await?;
     Ok(months.unwrap_or(rows))
 }
 
@@ -49,13 +47,7 @@ pub(super) fn add_shared(member: Member, mut rows: Table, previous: &Snapshot, t
 }
 
 /// A copy with a part for each month, unless these would be small, or have other types.
-async fn split(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    all: &Table,
-    time: &str,
-) -> Result<Option<Table>, Error> {
+async fn split(run: &mut Run<'_>, all: &Table, time: &str) -> Result<Option<Table>, Error> {
     let most = all.content.parts.iter().map(|part| part.bytes).sum::<u64>() / MONTH_BYTES;
     if most < 2 {
         return Ok(None);
@@ -64,12 +56,9 @@ async fn split(
     let query = format!(
         "SELECT min({time}) AS first, max({time}) AS last FROM whole GROUP BY date_trunc('month', {time})"
     );
-    let months = runner
-        .rows_aside(
-            txn,
-            StatementContext { sources: Some(&sources), ..cx },
-            Query::generated(query),
-        )
+    let months = run
+        .with(StatementContext { sources: Some(&sources), ..run.cx })
+        .rows_aside(Query::generated(query))
         .await?;
     if !(2..=most).contains(&months.count) {
         return Ok(None);
@@ -87,7 +76,7 @@ async fn split(
             sources: sources.clone(),
             ..empty.new_rows(PartId::default(), Vec::new(), query)
         };
-        let written = runner.write(txn, cx, &mut split, step).await?;
+        let written = run.write(&mut split, step).await?;
         split.append(written.rows);
     }
     Ok(Some(split).filter(|split| {

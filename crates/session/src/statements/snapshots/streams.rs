@@ -25,48 +25,47 @@ use crate::views::named::NamedStream;
 use crate::views::pages::Pages;
 use crate::views::snapshots;
 use crate::work::prepare_again;
-use crate::{Kind, Runner, StatementContext, Transaction, streams};
+use crate::{Kind, Run, StatementContext, Transaction, streams};
 
 /// The name of the jobs that write a snapshot's parts.
 const SNAPSHOT_PLAN: &str = "snapshot";
 
 /// Adds a stream and its views to a snapshot.
 pub(super) async fn copy_stream(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     stream: &NamedStream,
     previous: &Snapshot,
     to: &mut Snapshot,
 ) -> Result<(), Error> {
-    let ((port, directory), job) = (txn.streams().await?, stream.job());
+    let ((port, directory), job) = (run.txn.streams().await?, stream.job());
     let (id, owner, mut sources) = (job.to_string(), &stream.listed.owner, Sources::default());
     if stream.schema(&*port).await?.set.is_none() {
         return Ok(());
     }
-    add_stream(txn, &id, &id, &mut sources).await?;
+    add_stream(run.txn, &id, &id, &mut sources).await?;
     let (mut views, time) =
         (Vec::new(), sources.catalog.streams.get(&id).and_then(|table| table.time.clone()));
     for named in directory.views_of(job) {
         views.push((named.open(&*port).await?.ok_or_else(Error::stale)?, named));
     }
-    let removals = match removals_of(txn, stream).await {
+    let removals = match removals_of(run.txn, stream).await {
         // SQL does not read a stream without columns that has ended under an earlier release.
         Err(Error::BadInput(why)) if !stream.is_running() && views.is_empty() => {
-            cx.warn(&format!("the snapshot lacks the stream '{}': {why}", stream.name));
+            run.cx.warn(&format!("the snapshot lacks the stream '{}': {why}", stream.name));
             return Ok(());
         }
         removals => removals?,
     };
     let wanted = Vec::from_iter(views.iter().map(|(open, _)| open.id));
     let cut =
-        snapshots::take(&*port, txn.shared(), stream, &wanted, &ALL_TIMES, cx.listener).await?;
+        snapshots::take(&*port, run.txn.shared(), stream, &wanted, &ALL_TIMES, run.cx.listener)
+            .await?;
     let cut = cut.filter(|cut| sources.fits(job, cut)).ok_or_else(Error::stale)?;
     sources.set_cut(job, &cut);
-    cx.listener.tell(Event::Cut { stream: &stream.name, cut: &cut.cut, batches: cut.batches });
+    run.cx.listener.tell(Event::Cut { stream: &stream.name, cut: &cut.cut, batches: cut.batches });
 
     // The nodes keep a cut only briefly, so the views do not wait for the events.
-    let (folder, mut pages) = (cx.folder(), Vec::new());
+    let (folder, mut pages) = (run.cx.folder(), Vec::new());
     let fetched = async {
         for view in wanted {
             let first =
@@ -77,8 +76,7 @@ pub(super) async fn copy_stream(
         Ok(())
     };
     let ((events, misfits), ()) =
-        try_join(copy_events(txn, runner, cx.aside(), stream, time.as_deref(), sources), fetched)
-            .await?;
+        try_join(copy_events(&mut run.aside(), stream, time.as_deref(), sources), fetched).await?;
 
     let member = |kind, by_id: String, names: Option<(&str, String)>, warnings| {
         let (name, full) = names.unzip();
@@ -100,7 +98,7 @@ pub(super) async fn copy_stream(
         names,
         [lacks_of_stream(&stream.name, &cut, &ALL_TIMES), misfits].concat(),
     );
-    let events = by_months(txn, runner, cx, events, time.as_deref()).await?;
+    let events = by_months(run, events, time.as_deref()).await?;
     add_shared(of_events, events, previous, to);
     for ((open, named), pages) in views.into_iter().zip(pages) {
         let (name, view) = (named.name(), open.view.table(SNAPSHOT_PLAN));
@@ -110,8 +108,7 @@ pub(super) async fn copy_stream(
             .map(|_| (&*named.bare, named.full_name()));
         let (doubts, views) = (Warnings::new(&()), [(name.clone(), Arc::clone(&open))].into());
         warn_of_views(
-            txn,
-            StatementContext { listener: &doubts, ..cx },
+            &mut run.with(StatementContext { listener: &doubts, ..run.cx }),
             &Sources { views, ..Sources::default() },
         )
         .await?;
@@ -123,23 +120,21 @@ pub(super) async fn copy_stream(
         );
         let rows = match pages {
             Err(error) if error.code().is_of_data() => {
-                cx.warn(&format!("the snapshot lacks the view '{name}': {error}"));
+                run.cx.warn(&format!("the snapshot lacks the view '{name}': {error}"));
                 to.members.push(Member { failure: Some(error.diagnostic()), ..of_view });
                 continue;
             }
-            pages => pack_view(txn, cx, &view, owner.clone(), pages?).await?,
+            pages => pack_view(run, &view, owner.clone(), pages?).await?,
         };
         let time = view.window.map(|at| &*view.columns[at].name);
-        add_shared(of_view, by_months(txn, runner, cx, rows, time).await?, previous, to);
+        add_shared(of_view, by_months(run, rows, time).await?, previous, to);
     }
     Ok(())
 }
 
 /// The events at the cut that the sources have, ordered by time, and warnings of values that don't fit their columns.
 async fn copy_events(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     stream: &NamedStream,
     time: Option<&str>,
     sources: Sources,
@@ -151,21 +146,16 @@ async fn copy_events(
     };
     let order = time.map(|time| format!(" ORDER BY {}", quoted(time))).unwrap_or_default();
     let query = Query::generated(format!("SELECT * FROM \"{}\"{order}", stream.job()));
-    let (writer, (slots, _)) = (txn.new_id().await?, txn.terms().await?);
+    let (writer, (slots, _)) = (run.txn.new_id().await?, run.txn.terms().await?);
     let work = Work::Write(Box::new(Write {
         writer,
         slots,
         ..table.new_rows(PartId::default(), Vec::new(), query).write
     }));
-    let prepared = prepare_again(cx, SNAPSHOT_PLAN, &work, &sources.catalog)?;
+    let prepared = prepare_again(run.cx, SNAPSHOT_PLAN, &work, &sources.catalog)?;
     let misfits = Warnings::new(&());
-    runner
-        .warn_of_misfits(
-            txn,
-            StatementContext { listener: &misfits, ..cx },
-            &sources,
-            &prepared.plan,
-        )
+    run.with(StatementContext { listener: &misfits, ..run.cx })
+        .warn_of_misfits(&sources, &prepared.plan)
         .await?;
     let misfits = Vec::from_iter(
         misfits
@@ -173,9 +163,8 @@ async fn copy_events(
             .iter()
             .map(|warning| warning.replace(&stream.job().to_string(), &stream.name)),
     );
-    let (_, done) = runner
-        .compute(txn, cx, Ready { prepared, work, sources, pages: Default::default() })
-        .await?;
+    let (_, done) =
+        run.compute(Ready { prepared, work, sources, pages: Default::default() }).await?;
     let written: Written = done.loaded()?;
     table.widen(&written.columns)?;
     table.append(written.rows);

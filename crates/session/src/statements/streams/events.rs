@@ -20,7 +20,7 @@ use crate::streams::lines::{Form, Lines};
 use crate::streams::port::StreamPort;
 use crate::transaction::{NewEvents, Transaction};
 use crate::views::named::{NamedStream, StreamSchema};
-use crate::{Answer, Kind, Runner, StatementContext, streams};
+use crate::{Answer, Kind, Run, streams};
 
 /// A stream that a statement may change.
 pub(crate) struct ChangedStream {
@@ -31,16 +31,15 @@ pub(crate) struct ChangedStream {
 
 /// The stream that has a name, unless that stands for something else.
 pub(crate) async fn changed_stream(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     name: &str,
 ) -> Result<Option<ChangedStream>, Error> {
-    if txn.kind_of(name).await? != Some(Kind::Stream) {
+    if run.txn.kind_of(name).await? != Some(Kind::Stream) {
         return Ok(None);
     }
-    let (port, directory) = txn.streams().await?;
+    let (port, directory) = run.txn.streams().await?;
     let Some(stream) = directory.readable_stream(&*port, name).await? else { return Ok(None) };
-    cx.check_direct()?;
+    run.cx.check_direct()?;
     port.caller().may_with(Right::Change, &stream.listed.owner)?;
     stream.check_running()?;
     let ((schema, set), port) =
@@ -54,13 +53,11 @@ pub(crate) async fn changed_stream(
 }
 
 pub(crate) async fn insert_events(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     changed: ChangedStream,
     insert: &Insert,
 ) -> Result<Answer, Error> {
-    refuse_returning(cx, "for a stream")?;
+    refuse_returning(run.cx, "for a stream")?;
     if insert.on_conflict.as_ref().is_some_and(|conflict| !conflict.assignments.is_empty()) {
         let message = "a stream keeps the first event with a key; change that one with UPDATE";
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
@@ -69,8 +66,8 @@ pub(crate) async fn insert_events(
     if insert.query.is_none() {
         return Err(Error::coded(SqlState::UNSUPPORTED, "an event needs VALUES or a query"));
     }
-    let copy = as_copy(txn, insert, &changed.schema).await?;
-    let mut results = Vec::from_iter(cx.env.input.clone().map(Input::into_events).transpose()?);
+    let copy = as_copy(run.txn, insert, &changed.schema).await?;
+    let mut results = Vec::from_iter(run.cx.env.input.clone().map(Input::into_events).transpose()?);
     let queries = copy.as_ref().map_or(insert.queries(), std::slice::from_ref);
     for query in if results.is_empty() { queries } else { &[] } {
         let work = if query.is_list() && !insert.by_name {
@@ -79,7 +76,7 @@ pub(crate) async fn insert_events(
             let stream = stream_target(insert, &changed.schema);
             Work::Rows(Target { stream, ..Target::default() }, query.clone())
         };
-        results.push(Arc::new(runner.work_aside(txn, cx, work).await?));
+        results.push(Arc::new(run.work_aside(work).await?));
     }
     let given = results.first().map_or(&[][..], |rows| &rows.columns);
     let form = match copy {
@@ -90,18 +87,19 @@ pub(crate) async fn insert_events(
             &changed.schema,
         )?),
     };
-    let (ChangedStream { stream, schema, .. }, zone) = (changed, cx.env.variables.zone());
+    let (ChangedStream { stream, schema, .. }, zone) = (changed, run.cx.env.variables.zone());
     let (set, table, rows) =
         (schema.set, stream.name.clone(), results.iter().map(|rows| rows.count).sum());
-    let lines = txn.pending_lines(&stream, set)?.map_or_else(|| Lines::new(cx.folder()), Ok)?;
+    let lines =
+        run.txn.pending_lines(&stream, set)?.map_or_else(|| Lines::new(run.cx.folder()), Ok)?;
     let events = NewEvents {
         stream,
         set,
         lines: blocking(move || lines.with(&results, &form, &schema, &zone)).await?,
     };
-    match cx.is_in_block {
-        true => txn.hold_events(events),
-        false => txn.store_events(cx, events).await?,
+    match run.cx.is_in_block {
+        true => run.txn.hold_events(events),
+        false => run.txn.store_events(run.cx, events).await?,
     }
     Ok(Answer::Inserted { table, rows })
 }
@@ -128,27 +126,25 @@ async fn as_copy(
 }
 
 pub(crate) async fn correct_events(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     changed: ChangedStream,
     change: &Change,
 ) -> Result<Answer, Error> {
-    cx.check_outside_of_transactions()?;
+    run.cx.check_outside_of_transactions()?;
     let (ChangedStream { stream, port, schema }, deletes) =
         (changed, change.assignments.is_empty());
     let query = correction(change, &schema)?;
     let form = Form::Corrections(change.assignments.iter().map(|set| set.column.clone()).collect());
     let statement = if deletes { "DELETE" } else { "UPDATE" };
     // The query runs under the lock of corrections.
-    let mut lane = txn.open_lane(port, 0..1, schema.set).await?;
+    let mut lane = run.txn.open_lane(port, 0..1, schema.set).await?;
     let lines = lane.during(async {
-        let rows = Arc::new(runner.rows_aside(txn, cx, query).await?);
-        let (lines, zone) = (Lines::new(cx.folder())?, cx.env.variables.zone());
+        let rows = Arc::new(run.rows_aside(query).await?);
+        let (lines, zone) = (Lines::new(run.cx.folder())?, run.cx.env.variables.zone());
         blocking(move || lines.with(&[rows], &form, &schema, &zone)).await
     });
     let lines = lines.await;
-    let rows = txn.publish(lane, lines, statement).await?;
+    let rows = run.txn.publish(lane, lines, statement).await?;
     let table = stream.name;
     Ok(if deletes { Answer::Deleted { table, rows } } else { Answer::Updated { table, rows } })
 }

@@ -13,41 +13,33 @@ use crate::sources::lacks_of_view;
 use crate::statements::views::successors::{ChangedView, changed_view};
 use crate::views::named::{NamedStream, OpenView};
 use crate::views::{late, requests as views, snapshots};
-use crate::{Answer, Kind, StatementContext, Transaction, streams};
+use crate::{Answer, Kind, Run, streams};
 
 /// Ends the warnings of the events that came too late, for a stream and all its views.
-pub(crate) async fn acknowledge_stream(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
-    name: &str,
-) -> Result<Answer, Error> {
-    let Some(stream) = txn.streams().await?.1.stream(name) else {
-        return undefined(txn, Kind::Stream, name).await;
+pub(crate) async fn acknowledge_stream(run: &mut Run<'_>, name: &str) -> Result<Answer, Error> {
+    let Some(stream) = run.txn.streams().await?.1.stream(name) else {
+        return undefined(run.txn, Kind::Stream, name).await;
     };
     let warnings = |cut: &Snapshot| Vec::from_iter(late::of_stream(name, &ALL_TIMES, &cut.late));
-    acknowledge(txn, cx, &stream, None, warnings).await?;
+    acknowledge(run, &stream, None, warnings).await?;
     Ok(Answer::Altered(name.to_owned()))
 }
 
 /// Ends the warnings of what a view alone lacks.
-pub(crate) async fn acknowledge_view(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
-    name: &str,
-) -> Result<Answer, Error> {
-    let Some(ChangedView { named, open }) = changed_view(txn, cx, name).await? else {
-        return undefined(txn, Kind::View, name).await;
+pub(crate) async fn acknowledge_view(run: &mut Run<'_>, name: &str) -> Result<Answer, Error> {
+    let Some(ChangedView { named, open }) = changed_view(run, name).await? else {
+        return undefined(run.txn, Kind::View, name).await;
     };
     let warnings = |cut: &Snapshot| lacks_of_view(name, &open, cut, &KeyRange::all());
-    let left = acknowledge(txn, cx, &named.stream, Some(&open), warnings).await?;
+    let left = acknowledge(run, &named.stream, Some(&open), warnings).await?;
     if left.late.events() > 0 {
-        cx.note(&format!(
+        run.cx.note(&format!(
             "ALTER STREAM {} ACKNOWLEDGE WARNINGS ends the warnings of events that came too late",
             named.stream.name
         ));
     }
     if left.views.iter().any(|view| view.id == open.id && view.failed > 0) {
-        cx.note(
+        run.cx.note(
             "the events that the view still leaves out are kept; correct them, or replace the view",
         );
     }
@@ -57,13 +49,12 @@ pub(crate) async fn acknowledge_view(
 /// Acknowledges the gaps of a stream, or of one of its views. Tells which `warnings` end and which stay, and returns
 /// what queries are told from now on.
 async fn acknowledge(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     stream: &NamedStream,
     view: Option<&OpenView>,
     warnings: impl Fn(&Snapshot) -> Vec<String>,
 ) -> Result<Arc<Snapshot>, Error> {
-    let port = Arc::clone(&txn.remote()?.port);
+    let port = Arc::clone(&run.txn.remote()?.port);
     port.caller().may_with(Right::Change, &stream.listed.owner)?;
     stream.check_running()?;
     if !views::has_protocol_25(&*port).await? {
@@ -71,7 +62,8 @@ async fn acknowledge(
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
     }
     let (wanted, none) = (Vec::from_iter(view.map(|view| view.id)), 0..0);
-    let look = || snapshots::take(&*port, txn.shared(), stream, &wanted, &none, cx.listener);
+    let look =
+        || snapshots::take(&*port, run.txn.shared(), stream, &wanted, &none, run.cx.listener);
     // The gaps come first, so that the caller is told of all that is acknowledged.
     let (late, mut of_views) = streams::gaps(&*port, stream.job()).await?;
     let before = look().await?.ok_or_else(Error::stale)?;
@@ -88,8 +80,8 @@ async fn acknowledge(
     let after = look().await?.ok_or_else(Error::stale)?;
     let staying = warnings(&after);
     for ended in warnings(&before).iter().filter(|warning| !staying.contains(warning)) {
-        cx.note(&format!("acknowledged: {ended}"));
+        run.cx.note(&format!("acknowledged: {ended}"));
     }
-    cx.warn_all(&staying);
+    run.cx.warn_all(&staying);
     Ok(after)
 }

@@ -11,36 +11,34 @@ use crate::runner::writes::warn_of_values;
 use crate::statements::plain_views::{check_meanings, check_views};
 use crate::tables::Table;
 use crate::work::{PLAN, unrounded};
-use crate::{Answer, Kind, Runner, StatementContext, Transaction};
+use crate::{Answer, Kind, Run, StatementContext};
 
 /// Most columns, with the dropped ones.
 const COLUMNS: usize = 1_024;
 
 pub(crate) async fn alter_table(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     name: &str,
     if_exists: bool,
     changes: &[TableChange],
 ) -> Result<Answer, Error> {
-    if if_exists && txn.kind_of(name).await?.is_none() {
-        return nothing_to_drop(txn, cx, Kind::Table, name, true).await;
+    if if_exists && run.txn.kind_of(name).await?.is_none() {
+        return nothing_to_drop(run, Kind::Table, name, true).await;
     }
-    let mut table = target_table(txn, cx, name, Stripes::NONE).await?;
+    let mut table = target_table(run, name, Stripes::NONE).await?;
     let old_name = table.full_name();
     let before = table.columns.clone();
     for change in changes {
-        apply_change(txn, runner, cx, &mut table, change).await?;
+        apply_change(run, &mut table, change).await?;
     }
     for (at, column) in table.columns.iter().enumerate() {
         if before.get(at).is_none_or(|old| old.name != column.name) {
-            check_meanings(txn, &old_name, &column.name).await?;
+            check_meanings(run.txn, &old_name, &column.name).await?;
         }
     }
-    check_defaults(txn, runner, cx, &table).await?;
-    txn.catalog().await?.write(&table, Stripes::NONE);
-    check_views(txn, runner.planner(), cx, vec![old_name], false).await?;
+    check_defaults(run, &table).await?;
+    run.txn.catalog().await?.write(&table, Stripes::NONE);
+    check_views(run, vec![old_name], false).await?;
     if table.key().is_empty()
         && before
             .iter()
@@ -48,40 +46,38 @@ pub(crate) async fn alter_table(
             .any(|(old, new)| old.constraints.key.is_some() && new.is_dropped())
     {
         let warning = format!("the table '{}' has no primary key any more", table.name);
-        cx.warn(&warning);
+        run.cx.warn(&warning);
     }
     Ok(Answer::AlteredTable(table.name))
 }
 
 async fn apply_change(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     table: &mut Table,
     change: &TableChange,
 ) -> Result<(), Error> {
     match change {
         TableChange::Add { query, constraints, if_not_exists } => {
-            let ready = runner.ready(txn, cx, PLAN, unrounded(query.clone())).await?;
+            let ready = run.ready(PLAN, unrounded(query.clone())).await?;
             let column =
                 ready.prepared.plan.target_columns().first().ok_or_else(Error::unexpected)?;
             if *if_not_exists && table.place(&column.name).is_ok() {
-                cx.note(&format!("the column '{}' exists, and stays as it is", column.name));
+                run.cx.note(&format!("the column '{}' exists, and stays as it is", column.name));
                 return Ok(());
             }
             add_column(
                 table,
                 StoredColumn {
-                    constraints: with_settings(cx, constraints.clone()),
+                    constraints: with_settings(run.cx, constraints.clone()),
                     ..column.clone()
                 },
             )?;
             if !constraints.are_none() {
-                rewrite(txn, runner, cx, table, true).await?;
+                rewrite(run, table, true).await?;
             }
         }
         TableChange::Drop { column, if_exists: true } if table.place(column).is_err() => {
-            cx.note(&format!("there is no column '{column}'"));
+            run.cx.note(&format!("there is no column '{column}'"));
         }
         TableChange::Drop { column, .. } => drop_column(table, table.place(column)?)?,
         TableChange::RenameColumn { column, to } => {
@@ -90,14 +86,17 @@ async fn apply_change(
             table.columns[at].name.clone_from(to);
         }
         TableChange::Rename(to) if table.temporary.is_some() => {
-            check_free_temporary(txn, to)?;
+            check_free_temporary(run.txn, to)?;
             table.name.clone_from(to);
         }
         TableChange::Rename(to) => {
-            let name =
-                if table.owner == txn.me() { to.clone() } else { format!("{}:{to}", table.owner) };
-            make_room(txn, cx, ObjectKind::Table, &name, false, false).await?;
-            take_name(txn, &name).await?;
+            let name = if table.owner == run.txn.me() {
+                to.clone()
+            } else {
+                format!("{}:{to}", table.owner)
+            };
+            make_room(run, ObjectKind::Table, &name, false, false).await?;
+            take_name(run.txn, &name).await?;
             table.name.clone_from(to);
         }
         TableChange::AddKey(columns) => {
@@ -106,11 +105,11 @@ async fn apply_change(
                 let own = constraints_of(table, column)?;
                 (own.key, own.not_null) = (Some(place), true);
             }
-            rewrite(txn, runner, cx, table, false).await?;
+            rewrite(run, table, false).await?;
         }
         TableChange::Default(Assignment { column, value }) => {
             let own = constraints_of(table, column)?;
-            *own = with_settings(cx, Constraints { default: value.clone(), ..own.clone() });
+            *own = with_settings(run.cx, Constraints { default: value.clone(), ..own.clone() });
         }
         TableChange::NotNull { column, is_set } => {
             let own = constraints_of(table, column)?;
@@ -120,7 +119,7 @@ async fn apply_change(
                 )));
             }
             if !std::mem::replace(&mut own.not_null, *is_set) && *is_set {
-                rewrite(txn, runner, cx, table, false).await?;
+                rewrite(run, table, false).await?;
             }
         }
     }
@@ -128,16 +127,10 @@ async fn apply_change(
 }
 
 /// Checks and writes all rows again. Unfinished loads would escape that, so they are given up.
-async fn rewrite(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    table: &mut Table,
-    is_added: bool,
-) -> Result<(), Error> {
-    let written = runner.write(txn, cx, table, table.copy(is_added)).await?;
-    warn_of_values(cx, table, &written.misfits);
-    let transaction = txn.catalog().await?;
+async fn rewrite(run: &mut Run<'_>, table: &mut Table, is_added: bool) -> Result<(), Error> {
+    let written = run.write(table, table.copy(is_added)).await?;
+    warn_of_values(run.cx, table, &written.misfits);
+    let transaction = run.txn.catalog().await?;
     transaction.truncate(table);
     table.widen(&written.columns)?;
     table.append(written.rows);
@@ -153,12 +146,7 @@ pub(super) fn with_settings(cx: StatementContext<'_>, new: Constraints) -> Const
 }
 
 /// Fails if a default can't be computed, or does not fit its column.
-pub(super) async fn check_defaults(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    table: &Table,
-) -> Result<(), Error> {
+pub(super) async fn check_defaults(run: &mut Run<'_>, table: &Table) -> Result<(), Error> {
     let mut probe = Table {
         columns: table.columns.clone(),
         name: table.name.clone(),
@@ -173,7 +161,7 @@ pub(super) async fn check_defaults(
         vec![first],
         Query::generated("VALUES (DEFAULT)".to_owned()),
     );
-    runner.write(txn, cx.aside(), &mut probe, step).await.map(drop)
+    run.aside().write(&mut probe, step).await.map(drop)
 }
 
 fn invalid(message: String) -> Error {

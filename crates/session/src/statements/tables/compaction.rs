@@ -11,7 +11,7 @@ use cortado_sdk::Error;
 use crate::idempotency::kept_of;
 use crate::tables::{Table, compaction};
 use crate::transaction::attempts::Attempts;
-use crate::{Runner, StatementContext, Transaction};
+use crate::{Run, Transaction};
 
 /// What a merge takes.
 #[derive(Clone, Copy)]
@@ -52,29 +52,19 @@ pub(crate) async fn due_tables(
 }
 
 /// Merges some parts of a table, or all of them if many rows are deleted.
-pub(crate) async fn compact(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    table: JobId,
-) -> Result<(), Error> {
-    let listed = txn.object(table, Stripes::NONE).await.ok().and_then(|object| object.content);
+pub(crate) async fn compact(run: &mut Run<'_>, table: JobId) -> Result<(), Error> {
+    let listed = run.txn.object(table, Stripes::NONE).await.ok().and_then(|object| object.content);
     match listed.is_some_and(|content| compaction::is_sparse(&content.parts)) {
-        true => purge(txn, runner, cx, table).await,
-        false => merge_for(txn, runner, cx, table, Goal::Tier).await.map(drop),
+        true => purge(run, table).await,
+        false => merge_for(run, table, Goal::Tier).await.map(drop),
     }
 }
 
 /// Merges the small parts of tables whose compaction is behind. That slows their writers down.
-pub(crate) async fn compact_crowded(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    tables: Vec<JobId>,
-) {
+pub(crate) async fn compact_crowded(run: &mut Run<'_>, tables: Vec<JobId>) {
     for table in tables {
-        if let Err(error) = merge_for(txn, runner, cx, table, Goal::Crowd).await {
-            cx.warn(&format!(
+        if let Err(error) = merge_for(run, table, Goal::Crowd).await {
+            run.cx.warn(&format!(
                 "the change is stored, but a compaction after it has failed: {error}"
             ));
         }
@@ -82,14 +72,9 @@ pub(crate) async fn compact_crowded(
 }
 
 /// Writes all rows of a table again.
-pub(crate) async fn purge(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    table: JobId,
-) -> Result<(), Error> {
+pub(crate) async fn purge(run: &mut Run<'_>, table: JobId) -> Result<(), Error> {
     let mut made = Vec::new();
-    while let Some(part) = merge_for(txn, runner, cx, table, Goal::Purge(&made)).await? {
+    while let Some(part) = merge_for(run, table, Goal::Purge(&made)).await? {
         made.push(part);
     }
     Ok(())
@@ -97,40 +82,37 @@ pub(crate) async fn purge(
 
 /// Returns the new part, if older ones are left.
 async fn merge_for(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     table: JobId,
     goal: Goal<'_>,
 ) -> Result<Option<JobId>, Error> {
     let mut attempts = Attempts::new(true);
     loop {
-        let made = try_merge(txn, runner, cx, table, goal).await;
-        if !attempts.again(txn, made.as_ref().err()).await? {
+        let made = try_merge(run, table, goal).await;
+        if !attempts.again(run.txn, made.as_ref().err()).await? {
             return made;
         }
     }
 }
 
-async fn try_merge(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    id: JobId,
-    goal: Goal<'_>,
-) -> Result<Option<JobId>, Error> {
-    if txn.catalog().await?.object(id).is_none() {
+async fn try_merge(run: &mut Run<'_>, id: JobId, goal: Goal<'_>) -> Result<Option<JobId>, Error> {
+    if run.txn.catalog().await?.object(id).is_none() {
         return Ok(None);
     }
     // The rows of loads need their ids for good, before a merged part stores these.
-    if txn.object(id, Stripes::NONE).await?.content.is_some_and(|content| !content.loads.is_empty())
+    if run
+        .txn
+        .object(id, Stripes::NONE)
+        .await?
+        .content
+        .is_some_and(|content| !content.loads.is_empty())
     {
-        let table = txn.table(id, Stripes::NONE).await?;
-        txn.catalog().await?.write(&table, Stripes::ALL);
-        txn.commit().await?;
-        txn.end();
+        let table = run.txn.table(id, Stripes::NONE).await?;
+        run.txn.catalog().await?.write(&table, Stripes::ALL);
+        run.txn.commit().await?;
+        run.txn.end();
     }
-    let listed = txn.object(id, Stripes::NONE).await?.content.unwrap_or_default().parts;
+    let listed = run.txn.object(id, Stripes::NONE).await?.content.unwrap_or_default().parts;
     let parts = match goal {
         Goal::Tier => compaction::tier(&listed),
         Goal::Crowd => compaction::crowd(&listed),
@@ -139,24 +121,22 @@ async fn try_merge(
     if parts.is_empty() {
         return Ok(None);
     }
-    let mut table = txn.table(id, Stripes::NONE).await?;
-    let part = merge_parts(txn, runner, cx, &mut table, &parts).await?;
-    let edit = txn.catalog().await?.write(&table, Stripes::NONE);
+    let mut table = run.txn.table(id, Stripes::NONE).await?;
+    let part = merge_parts(run, &mut table, &parts).await?;
+    let edit = run.txn.catalog().await?.write(&table, Stripes::NONE);
     edit.frees_loads = matches!(goal, Goal::Purge(_));
-    txn.commit().await?;
+    run.txn.commit().await?;
     let is_left = |part: &Part| matches!(goal, Goal::Purge(made) if !made.contains(&part.id) && !parts.contains(part));
     Ok(listed.iter().any(is_left).then_some(part))
 }
 
 /// Puts one part and one mask in the place of these. Returns the id of that part.
 pub(super) async fn merge_parts(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     table: &mut Table,
     parts: &[Part],
 ) -> Result<JobId, Error> {
-    let written = runner.write(txn, cx.aside(), table, table.merge(parts, &kept_of(table))).await?;
+    let written = run.aside().write(table, table.merge(parts, &kept_of(table))).await?;
     table.replace(parts, [written.rows, written.mask]);
     Ok(written.rows.id)
 }

@@ -25,53 +25,46 @@ use crate::runner::writes::warn_of_values;
 use crate::statements::plain_views::check_views;
 use crate::tables::Table;
 use crate::work::columns_of;
-use crate::{Answer, Runner, Transaction};
+use crate::{Answer, Run};
 
-pub(crate) async fn create_table(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    new: &NewTable,
-) -> Result<Answer, Error> {
+pub(crate) async fn create_table(run: &mut Run<'_>, new: &NewTable) -> Result<Answer, Error> {
     let NewTable { name, if_not_exists, replaces, query, constraints, temporary } = new;
     let has_room = match temporary {
-        Some(_) => make_temporary_room(txn, cx, name, *if_not_exists, *replaces)?,
-        None if *replaces && txn.temporary().named(name).is_some() => {
+        Some(_) => make_temporary_room(run, name, *if_not_exists, *replaces)?,
+        None if *replaces && run.txn.temporary().named(name).is_some() => {
             return Err(Error::bad_input(format!(
                 "'{name}' is a temporary table; write CREATE OR REPLACE TEMP TABLE, or drop it before you replace the stored one"
             )));
         }
-        None => make_room(txn, cx, ObjectKind::Table, name, *if_not_exists, *replaces).await?,
+        None => make_room(run, ObjectKind::Table, name, *if_not_exists, *replaces).await?,
     };
     if !has_room {
         return Ok(Answer::Unchanged);
     }
-    let load = runner.load_id(txn).await?;
+    let load = run.load_id().await?;
     let mut table = Table {
         id: load.job(),
         name: name.clone(),
-        owner: txn.me(),
+        owner: run.txn.me(),
         temporary: *temporary,
         ..Table::default()
     };
     if !replaces
         && constraints.iter().all(|own| own.are_none())
-        && let Some(answer) = try_load(txn, runner, cx, &mut table, &[], query).await?
+        && let Some(answer) = try_load(run, &mut table, &[], query).await?
     {
         return Ok(answer);
     }
     let step = table.new_rows(load, Vec::new(), query.clone());
     let rest = Rest::Create { replaces: *replaces, constraints: constraints.clone() };
     let new =
-        runner.write(txn, StatementContext { rest: Some(&rest), ..cx }, &mut table, step).await?;
-    create_with(txn, runner, cx, table, constraints, &new).await
+        run.with(StatementContext { rest: Some(&rest), ..run.cx }).write(&mut table, step).await?;
+    create_with(run, table, constraints, &new).await
 }
 
 /// Creates a table from staged rows.
 pub(super) async fn create_with(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     mut table: Table,
     constraints: &[Constraints],
     new: &Written,
@@ -80,27 +73,22 @@ pub(super) async fn create_with(
         .columns
         .iter_mut()
         .zip(constraints)
-        .for_each(|(column, own)| column.constraints = with_settings(cx, own.clone()));
-    check_defaults(txn, runner, cx, &table).await?;
-    runner.describe_own_load(&table, new);
+        .for_each(|(column, own)| column.constraints = with_settings(run.cx, own.clone()));
+    check_defaults(run, &table).await?;
+    run.describe_own_load(&table, new);
     table.append_load(new);
     let replaced = match table.temporary {
-        Some(_) => drop_temporary(txn, &table.name).await.map(|_| Vec::new())?,
-        None => take_name(txn, &table.name).await?,
+        Some(_) => drop_temporary(run.txn, &table.name).await.map(|_| Vec::new())?,
+        None => take_name(run.txn, &table.name).await?,
     };
-    txn.catalog().await?.write(&table, Stripes::ALL);
-    check_views(txn, runner.planner(), cx, replaced, false).await?;
-    Ok(detached_or(runner, cx, Answer::Created { table: table.name, rows: new.rows.rows }))
+    run.txn.catalog().await?.write(&table, Stripes::ALL);
+    check_views(run, replaced, false).await?;
+    Ok(detached_or(run, Answer::Created { table: table.name, rows: new.rows.rows }))
 }
 
-pub(crate) async fn insert_rows(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    insert: &Insert,
-) -> Result<Answer, Error> {
-    let mut table = target_table(txn, cx, &insert.name, Stripes::NONE).await?;
-    cx.env.input.as_ref().map_or(Ok(()), |input| input.check(&table, &insert.columns))?;
+pub(crate) async fn insert_rows(run: &mut Run<'_>, insert: &Insert) -> Result<Answer, Error> {
+    let mut table = target_table(run, &insert.name, Stripes::NONE).await?;
+    run.cx.env.input.as_ref().map_or(Ok(()), |input| input.check(&table, &insert.columns))?;
     let conflict = conflict_of(&table, insert)?;
     let (given, query) = match &insert.query {
         None => (
@@ -109,14 +97,14 @@ pub(crate) async fn insert_rows(
         ),
         Some(query) if insert.by_name => {
             // The load plans the query again, and says how its files are read.
-            let prepared = runner.planner().plan_query(txn, cx.aside(), query).await?;
+            let prepared = run.aside().plan_query(query).await?;
             (columns_of(&prepared).into_iter().map(|(name, _)| name).collect(), query)
         }
         Some(query) => (insert.columns.clone(), query),
     };
     if insert.returning.is_none()
         && !query.is_list()
-        && let Some(answer) = try_load(txn, runner, cx, &mut table, &given, query).await?
+        && let Some(answer) = try_load(run, &mut table, &given, query).await?
     {
         return Ok(answer);
     }
@@ -129,57 +117,49 @@ pub(crate) async fn insert_rows(
         if insert.query.is_some() { insert.queries() } else { std::slice::from_ref(query) };
     let rest =
         Rest::Insert { table: table.id, alias: insert.alias.clone(), conflict: conflict.cloned() };
-    let staging = StatementContext { rest: Some(&rest), ..cx };
-    let new = stage_rows(txn, runner, staging, &mut table, given, queries, duplicates).await?;
-    runner.describe_own_load(&table, &new);
-    let answer = add_rows(txn, runner, cx, &mut table, &new, &insert.alias, conflict).await?;
-    Ok(detached_or(runner, cx, answer))
+    let staging = StatementContext { rest: Some(&rest), ..run.cx };
+    let new = stage_rows(&mut run.with(staging), &mut table, given, queries, duplicates).await?;
+    run.describe_own_load(&table, &new);
+    let answer = add_rows(run, &mut table, &new, &insert.alias, conflict).await?;
+    Ok(detached_or(run, answer))
 }
 
-fn detached_or(runner: &Runner, cx: StatementContext<'_>, answer: Answer) -> Answer {
-    runner
-        .intake()
-        .load
-        .filter(|_| cx.env.options.detach)
-        .map_or(answer, |load| Answer::Detached(load.job()))
+fn detached_or(run: &Run<'_>, answer: Answer) -> Answer {
+    let load = run.runner.intake().load.filter(|_| run.cx.env.options.detach);
+    load.map_or(answer, |load| Answer::Detached(load.job()))
 }
 
 /// Makes one part of the rows of some queries.
 async fn stage_rows(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     table: &mut Table,
     given: Vec<String>,
     queries: &[Query],
     duplicates: Duplicates,
 ) -> Result<Written, Error> {
-    let (load, mut pieces, mut misfits) =
-        (runner.load_id(txn).await?, Vec::<Written>::new(), Vec::new());
-    let later = StatementContext { listener: &Warnings::new(cx.listener), ..cx.aside() };
+    let (load, mut pieces, mut misfits) = (run.load_id().await?, Vec::<Written>::new(), Vec::new());
+    let later = StatementContext { listener: &Warnings::new(run.cx.listener), ..run.cx.aside() };
     for query in queries {
         let step = table.new_rows(load, given.clone(), query.clone()).with(duplicates);
         let mut piece =
-            runner.write(txn, if pieces.is_empty() { cx } else { later }, table, step).await?;
+            run.with(if pieces.is_empty() { run.cx } else { later }).write(table, step).await?;
         piece.misfits.retain(|misfit| !misfits.contains(misfit));
         misfits.append(&mut piece.misfits);
         pieces.push(piece);
     }
-    warn_of_values(cx, table, &misfits);
+    warn_of_values(run.cx, table, &misfits);
     if pieces.len() == 1 {
         return Ok(Written { misfits, ..pieces.remove(0) });
     }
     let mut staged = Table { content: Content::default(), ..table.clone() };
     pieces.into_iter().for_each(|piece| staged.append(piece.rows));
-    let all = runner.write(txn, cx.aside(), table, staged.copy(false).with(duplicates)).await?;
+    let all = run.aside().write(table, staged.copy(false).with(duplicates)).await?;
     Ok(Written { misfits, ..all })
 }
 
 /// Puts staged rows into their table. The answer counts or shows the rows that are inserted or updated.
 pub(super) async fn add_rows(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     table: &mut Table,
     new: &Written,
     alias: &str,
@@ -188,48 +168,46 @@ pub(super) async fn add_rows(
     let mut written = if table.has_stripes() { new.stripes } else { Stripes::ALL };
     let (mut inserted, mut updated, mut is_checked) = (new.clone(), Part::default(), false);
     if let Some(conflict) = conflict {
-        (inserted, is_checked) =
-            (runner.write(txn, cx.aside(), table, table.unmatched(new)).await?, true);
+        (inserted, is_checked) = (run.aside().write(table, table.unmatched(new)).await?, true);
         if !conflict.assignments.is_empty() {
             let step = table.upsert(new, alias, conflict)?;
-            updated = replace_rows(txn, runner, cx, table, step, &conflict.assignments).await?.rows;
+            updated = replace_rows(run, table, step, &conflict.assignments).await?.rows;
             is_checked = !table.is_key_among(&conflict.assignments);
         }
     }
     if !is_checked {
-        check_keys(txn, runner, cx, table, &inserted).await?;
+        check_keys(run, table, &inserted).await?;
     }
     if updated.rows > 0 {
         written = Stripes::ALL;
     }
     table.append_load(&inserted);
-    txn.catalog()
+    run.txn
+        .catalog()
         .await?
         .read(table.id, if table.key().is_empty() { Stripes::NONE } else { written });
-    let returned = returned_rows(txn, runner, cx, table, &[updated, inserted.rows]).await?;
-    store_table(txn, runner, cx, table, written).await?;
+    let returned = returned_rows(run, table, &[updated, inserted.rows]).await?;
+    store_table(run, table, written).await?;
     let (table, rows) = (table.name.clone(), inserted.rows.rows + updated.rows);
     Ok(returned.unwrap_or(Answer::Inserted { table, rows }))
 }
 
 /// Runs a statement as a load, if it is one.
 async fn try_load(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     table: &mut Table,
     given: &[String],
     query: &Query,
 ) -> Result<Option<Answer>, Error> {
-    let is_alone = cx.is_alone();
-    let is_strict = cx.env.variables.settings().has(Choice::StrictLength);
+    let is_alone = run.cx.is_alone();
+    let is_strict = run.cx.env.variables.settings().has(Choice::StrictLength);
     let is_checked = |column: &StoredColumn| {
         column.constraints.not_null
             || is_strict && matches!(column.declared, Some(Declared::Length(_)))
     };
     if !is_alone
         || table.temporary.is_some()
-        || cx.env.input.is_some()
+        || run.cx.env.input.is_some()
         || table.columns.iter().any(is_checked)
     {
         return Ok(None);
@@ -237,40 +215,40 @@ async fn try_load(
     let target = table.target(given.to_vec());
     let work = Work::Load(target.clone(), query.clone());
     let prepare = |catalog: &Catalog| sql::prepare(&target.name, &work, catalog);
-    let planned = runner.planner().try_plan(txn, cx, Lookup::Fresh, &[], prepare).await?;
+    let planned =
+        run.runner.planner().try_plan(run.txn, run.cx, Lookup::Fresh, &[], prepare).await?;
     let Some((prepared, sources)) = planned else { return Ok(None) };
-    let mut job = Job::new(prepared, sources.root, runner.planner().finder()).await?;
+    let mut job = Job::new(prepared, sources.root, run.runner.planner().finder()).await?;
     let mut purpose = Purpose::Create;
     if !table.columns.is_empty() {
         job.owner.clone_from(&table.owner);
-        purpose = Purpose::Insert { version: txn.confirmed_version().await? };
+        purpose = Purpose::Insert { version: run.txn.confirmed_version().await? };
     }
-    cx.warn_all(job.prepared.plan.warnings());
-    if !cx.env.options.detach {
-        return run_load(txn, cx, table, job, purpose).await.map(Some);
+    run.cx.warn_all(job.prepared.plan.warnings());
+    if !run.cx.env.options.detach {
+        return run_load(run, table, job, purpose).await.map(Some);
     }
     if job.prepared.plan.checks_values() {
         let warning = "values that do not fit their columns are not reported here; the job's result lists such columns";
-        cx.warn(warning);
+        run.cx.warn(warning);
     }
-    detach_job(txn, cx, &job, purpose).await.map(Some)
+    detach_job(run, &job, purpose).await.map(Some)
 }
 
 async fn run_load(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     table: &mut Table,
     job: Job,
     purpose: Purpose,
 ) -> Result<Answer, Error> {
-    let done = run_job(txn, cx, job, purpose).await?;
+    let done = run_job(run, job, purpose).await?;
     let Loaded { table: loaded, misfits } = done.loaded()?;
     table.adopt(&loaded)?;
-    warn_of_values(cx, table, &misfits);
+    warn_of_values(run.cx, table, &misfits);
     // A cluster has committed it.
-    if txn.port().is_none() {
-        txn.keep(done.blocks).await?;
-        txn.catalog().await?.write(table, Stripes::ALL);
+    if run.txn.port().is_none() {
+        run.txn.keep(done.blocks).await?;
+        run.txn.catalog().await?.write(table, Stripes::ALL);
     }
     let (table, rows) = (table.name.clone(), loaded.rows());
     Ok(if purpose == Purpose::Create {

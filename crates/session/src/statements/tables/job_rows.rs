@@ -13,7 +13,7 @@ use crate::statements::plain_views::check_views;
 use crate::tables::Table;
 use crate::transaction::attempts::Attempts;
 use crate::work::work_of;
-use crate::{Planner, Runner, StatementContext, Transaction};
+use crate::{Run, StatementContext, Transaction};
 
 /// What goes with a load.
 #[derive(Clone, Copy)]
@@ -24,36 +24,26 @@ enum Removal {
 }
 
 /// The table that a job has created, or that has rows which the job has inserted.
-pub(crate) async fn table_of_job(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    job: JobId,
-) -> Result<Option<String>, Error> {
+pub(crate) async fn table_of_job(run: &mut Run<'_>, job: JobId) -> Result<Option<String>, Error> {
     let mut attempts = Attempts::new(false);
     loop {
-        let found = find_table(txn, runner, cx.aside(), job).await;
-        if !attempts.again(txn, found.as_ref().err()).await? {
+        let found = find_table(&mut run.aside(), job).await;
+        if !attempts.again(run.txn, found.as_ref().err()).await? {
             return found;
         }
     }
 }
 
-async fn find_table(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    load: JobId,
-) -> Result<Option<String>, Error> {
-    if let Some(created) = txn.catalog().await?.object(load).filter(|object| object.exists) {
+async fn find_table(run: &mut Run<'_>, load: JobId) -> Result<Option<String>, Error> {
+    if let Some(created) = run.txn.catalog().await?.object(load).filter(|object| object.exists) {
         return Ok(Some(created.name.clone()));
     }
     let query = Query::generated(format!("SELECT 1 FROM t WHERE {} LIMIT 1", is_of(load)));
-    for (name, id) in txn.all(ObjectKind::Table).await? {
-        let Some(some) = parts_since(txn, id, load).await? else { continue };
+    for (name, id) in run.txn.all(ObjectKind::Table).await? {
+        let Some(some) = parts_since(run.txn, id, load).await? else { continue };
         let sources = [("t".to_owned(), StoredTable { shows_ids: true, ..some.stored() })].into();
-        let cx = StatementContext { sources: Some(&sources), ..cx };
-        if runner.query(txn, cx, work_of(&query)).await?.count > 0 {
+        let cx = StatementContext { sources: Some(&sources), ..run.cx };
+        if run.with(cx).query(work_of(&query)).await?.count > 0 {
             return Ok(Some(name));
         }
     }
@@ -78,23 +68,18 @@ async fn parts_since(
 }
 
 /// Deletes a job that has ended. If it has inserted rows, these go, too; if it has created a table, that goes.
-pub(crate) async fn delete_job(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    job: JobId,
-) -> Result<(), Error> {
-    let port = txn.remote()?.port.clone();
+pub(crate) async fn delete_job(run: &mut Run<'_>, job: JobId) -> Result<(), Error> {
+    let port = run.txn.remote()?.port.clone();
     port.caller().may(Right::Change)?;
     let request = if job.is_writer() { ClientRequest::Discard } else { ClientRequest::Delete };
-    if job.writes_table() && remove_load(txn, runner, cx, job, Removal::Table).await? {
+    if job.writes_table() && remove_load(run, job, Removal::Table).await? {
         return match port.ask(request(job)).await {
             Ok(_) | Err(Error::NotFound(_)) => Ok(()),
             Err(error) => Err(error),
         };
     }
     if !job.writes_table() {
-        check_unread(txn, runner.planner(), cx, job).await?;
+        check_unread(run, job).await?;
     }
     let deleted = port.ask(request(job)).await.map(drop);
     let may_have_rows = job.writes_table()
@@ -105,82 +90,59 @@ pub(crate) async fn delete_job(
     if !may_have_rows {
         return deleted;
     }
-    txn.end();
-    if remove_load(txn, runner, cx, job, Removal::Rows).await? { Ok(()) } else { deleted }
+    run.txn.end();
+    if remove_load(run, job, Removal::Rows).await? { Ok(()) } else { deleted }
 }
 
 /// Refuses to delete a stream that a plain view reads. Without a catalog that answers, that view fails afterwards.
-async fn check_unread(
-    txn: &mut Transaction,
-    planner: &mut Planner,
-    cx: StatementContext<'_>,
-    job: JobId,
-) -> Result<(), Error> {
-    match requests::spec(&*txn.remote()?.port, job).await {
+async fn check_unread(run: &mut Run<'_>, job: JobId) -> Result<(), Error> {
+    match requests::spec(&*run.txn.remote()?.port, job).await {
         Ok(spec) if spec.tables.is_empty() => {}
         Err(error @ Error::Unreachable(_)) => return Err(error),
         _ => return Ok(()),
     }
-    let checked = drop_readers(txn, planner, cx, &[job], None, false).await;
-    txn.end();
+    let checked = drop_readers(run, &[job], None, false).await;
+    run.txn.end();
     if matches!(checked, Err(Error::Unreachable(_))) { Ok(()) } else { checked }
 }
 
 /// Runs a step in a transaction of its own. Returns whether it has found anything of a load.
-async fn remove_load(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    load: JobId,
-    step: Removal,
-) -> Result<bool, Error> {
+async fn remove_load(run: &mut Run<'_>, load: JobId, step: Removal) -> Result<bool, Error> {
     let mut attempts = Attempts::new(true);
-    let cx = cx.aside();
+    let cx = run.cx.aside();
     loop {
         let found = match step {
-            Removal::Table => remove_table(txn, runner.planner(), cx, load).await,
-            Removal::Rows => remove_rows(txn, runner, cx, load).await,
+            Removal::Table => remove_table(&mut run.with(cx), load).await,
+            Removal::Rows => remove_rows(&mut run.with(cx), load).await,
         };
-        if !attempts.again(txn, found.as_ref().err()).await? {
+        if !attempts.again(run.txn, found.as_ref().err()).await? {
             return found;
         }
     }
 }
 
-async fn remove_table(
-    txn: &mut Transaction,
-    planner: &mut Planner,
-    cx: StatementContext<'_>,
-    load: JobId,
-) -> Result<bool, Error> {
-    let transaction = txn.catalog().await?;
+async fn remove_table(run: &mut Run<'_>, load: JobId) -> Result<bool, Error> {
+    let transaction = run.txn.catalog().await?;
     let Some(name) = transaction.object(load).filter(|object| object.exists).map(Object::full_name)
     else {
         return Ok(false);
     };
     transaction.remove(load);
-    check_views(txn, planner, cx, vec![name], false).await?;
-    txn.commit().await.map(|_| true)
+    check_views(run, vec![name], false).await?;
+    run.txn.commit().await.map(|_| true)
 }
 
-async fn remove_rows(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    load: JobId,
-) -> Result<bool, Error> {
+async fn remove_rows(run: &mut Run<'_>, load: JobId) -> Result<bool, Error> {
     let delete =
         Change { alias: "t".to_owned(), condition: Some(is_of(load)), ..Change::default() };
-    for (_, id) in txn.all(ObjectKind::Table).await? {
-        let Some(some) = parts_since(txn, id, load).await? else { continue };
-        let mut table = txn.table(id, Stripes::NONE).await?;
-        if replace_rows(txn, runner, cx, &mut table, some.change(&delete)?, &[]).await?.mask.rows
-            > 0
-        {
+    for (_, id) in run.txn.all(ObjectKind::Table).await? {
+        let Some(some) = parts_since(run.txn, id, load).await? else { continue };
+        let mut table = run.txn.table(id, Stripes::NONE).await?;
+        if replace_rows(run, &mut table, some.change(&delete)?, &[]).await?.mask.rows > 0 {
             table.content.counters.loads = table.content.counters.loads.saturating_sub(1);
-            txn.catalog().await?.read(id, Stripes::ALL);
-            store_table(txn, runner, cx, &mut table, Stripes::ALL).await?;
-            return txn.commit().await.map(|_| true);
+            run.txn.catalog().await?.read(id, Stripes::ALL);
+            store_table(run, &mut table, Stripes::ALL).await?;
+            return run.txn.commit().await.map(|_| true);
         }
     }
     Ok(false)

@@ -13,30 +13,25 @@ use cortado_protocol::catalog::{Fate, ObjectKind, Stripes};
 use cortado_sdk::Error;
 
 use super::insert::{add_rows, create_with};
-use crate::context::{Rest, StatementContext};
+use crate::context::Rest;
 use crate::job::loaded;
 use crate::names::make_room;
 use crate::rejects::check_accepted;
+use crate::runner::Intake;
 use crate::runner::writes::{forgotten, warn_of_values};
-use crate::runner::{Intake, Runner};
 use crate::tables::Table;
 use crate::transaction::attempts::Attempts;
-use crate::{Answer, Transaction};
+use crate::{Answer, Run};
 
 /// Commits the statement of a job that is done, and whose client was stopped.
-pub(crate) async fn resume(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    job: JobId,
-) -> Result<Answer, Error> {
-    let (plan, done) = txn.remote()?.result_of(job).await?;
+pub(crate) async fn resume(run: &mut Run<'_>, job: JobId) -> Result<Answer, Error> {
+    let (plan, done) = run.txn.remote()?.result_of(job).await?;
     check_accepted(&done.receipt)?;
     let (write, new) = (resumable(job, &plan)?, done.loaded()?);
     let mut attempts = Attempts::new(true);
     loop {
-        let answer = finish_statement(txn, runner, cx, write, &new).await;
-        if !attempts.again(txn, answer.as_ref().err()).await? {
+        let answer = finish_statement(run, write, &new).await;
+        if !attempts.again(run.txn, answer.as_ref().err()).await? {
             return answer?.ok_or_else(Error::stale);
         }
     }
@@ -53,18 +48,16 @@ pub(crate) fn resumable(job: JobId, plan: &Plan) -> Result<&Write, Error> {
 
 /// `None` if the rows do not fit the tables any more.
 async fn finish_statement(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     write: &Write,
     new: &Written,
 ) -> Result<Option<Answer>, Error> {
     let job = write.writer.job();
-    txn.catalog().await?.close(job);
-    match txn.remote()?.catalog.fate(job).await? {
+    run.txn.catalog().await?.close(job);
+    match run.txn.remote()?.catalog.fate(job).await? {
         Fate::Open => {}
         Fate::Committed => {
-            cx.note("the statement has stored these rows already");
+            run.cx.note("the statement has stored these rows already");
             return Ok(Some(Answer::Unchanged));
         }
         Fate::Unknown => return Err(forgotten(job)),
@@ -76,41 +69,41 @@ async fn finish_statement(
     }
     let (rest, reads): (Rest, Vec<JobId>) =
         loaded(write.rest.as_deref().unwrap_or_default().as_bytes())?;
-    let transaction = txn.catalog().await?;
+    let transaction = run.txn.catalog().await?;
     for id in reads {
         if transaction.object(id).is_none_or(|object| object.changed > job.version()) {
             return Ok(None);
         }
         transaction.read(id, Stripes::ALL);
     }
-    runner.begin_statement(Intake { load: Some(write.writer), ..Intake::default() });
+    run.runner.begin_statement(Intake { load: Some(write.writer), ..Intake::default() });
     let answer = match rest {
         Rest::Create { replaces, constraints } => {
             let (name, owner) = (write.target.name.clone(), write.owner.clone());
-            if owner != txn.me() {
+            if owner != run.txn.me() {
                 return Err(Error::forbidden(format!(
                     "only '{owner}' can resume the creation of its table"
                 )));
             }
-            make_room(txn, cx, ObjectKind::Table, &name, false, replaces).await?;
+            make_room(run, ObjectKind::Table, &name, false, replaces).await?;
             let mut table = Table { id: job, name, owner, ..Table::default() };
             table.widen(&new.columns)?;
-            create_with(txn, runner, cx, table, &constraints, new).await?
+            create_with(run, table, &constraints, new).await?
         }
         Rest::Insert { table, alias, conflict } => {
-            if txn.catalog().await?.object(table).is_none() {
+            if run.txn.catalog().await?.object(table).is_none() {
                 return Ok(None);
             }
-            let mut table = txn.table(table, Stripes::NONE).await?;
+            let mut table = run.txn.table(table, Stripes::NONE).await?;
             if !are_alike(&table.columns, &write.target.columns) {
                 return Ok(None);
             }
             table.widen(&new.columns)?;
-            warn_of_values(cx, &table, &new.misfits);
-            add_rows(txn, runner, cx, &mut table, new, &alias, conflict.as_ref()).await?
+            warn_of_values(run.cx, &table, &new.misfits);
+            add_rows(run, &mut table, new, &alias, conflict.as_ref()).await?
         }
     };
-    txn.commit().await.map(|_| Some(answer))
+    run.txn.commit().await.map(|_| Some(answer))
 }
 
 /// Whether rows that were checked against some columns fit these.

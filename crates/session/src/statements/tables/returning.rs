@@ -7,35 +7,33 @@ use cortado_sdk::Error;
 
 use crate::tables::Table;
 use crate::work::{PLAN, work_of};
-use crate::{Answer, Rows, Runner, StatementContext, Transaction};
+use crate::{Answer, Rows, Run, StatementContext};
 
 /// The answer of a statement with `RETURNING` that has changed the rows in these parts.
 pub(super) async fn returned_rows(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     table: &Table,
     parts: &[Part],
 ) -> Result<Option<Answer>, Error> {
     let Some(
         Statement::Insert(Insert { returning: Some(returning), alias, .. })
         | Statement::Change(Change { returning: Some(returning), alias, .. }),
-    ) = cx.statement()
+    ) = run.cx.statement()
     else {
         return Ok(None);
     };
     let (rows, sources) = table.rows_in(parts);
-    let cx = StatementContext { sources: Some(&sources), ..cx.aside() };
+    let cx = StatementContext { sources: Some(&sources), ..run.cx.aside() };
     let reworded = |error| reworded(cx, error);
     if let Some(probe) = returning.probe(&rows, alias) {
-        Box::pin(runner.planner().plan_query(txn, cx, &probe)).await.map_err(reworded)?;
+        Box::pin(run.with(cx).plan_query(&probe)).await.map_err(reworded)?;
     }
     let work = work_of(&returning.query(&rows, alias));
-    let ready = Box::pin(runner.ready(txn, cx, PLAN, work)).await.map_err(reworded)?;
+    let ready = Box::pin(run.with(cx).ready(PLAN, work)).await.map_err(reworded)?;
     Ok(Some(Answer::Rows(Rows {
         job: None,
         receipt: None,
-        ..Box::pin(runner.rows(txn, cx, ready)).await?
+        ..Box::pin(run.with(cx).rows(ready)).await?
     })))
 }
 

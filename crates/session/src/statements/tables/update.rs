@@ -10,28 +10,22 @@ use super::returning::returned_rows;
 use crate::names::target_table;
 use crate::runner::writes::warn_of_values;
 use crate::tables::{Step, Table, compaction};
-use crate::{Answer, Runner, StatementContext, Transaction};
+use crate::{Answer, Run};
 
-pub(crate) async fn change_rows(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    change: &Change,
-) -> Result<Answer, Error> {
+pub(crate) async fn change_rows(run: &mut Run<'_>, change: &Change) -> Result<Answer, Error> {
     if change.assignments.is_empty()
         && change.others.is_none()
         && change.condition.is_none()
         && change.returning.is_none()
     {
-        return truncate(txn, cx, std::slice::from_ref(&change.name)).await;
+        return truncate(run, std::slice::from_ref(&change.name)).await;
     }
-    let mut table = target_table(txn, cx, &change.name, Stripes::ALL).await?;
+    let mut table = target_table(run, &change.name, Stripes::ALL).await?;
     let step = table.change(change)?;
-    let written = replace_rows(txn, runner, cx, &mut table, step, &change.assignments).await?;
-    let (rows, returned) =
-        (written.mask.rows, returned_rows(txn, runner, cx, &table, &[written.rows]).await?);
+    let written = replace_rows(run, &mut table, step, &change.assignments).await?;
+    let (rows, returned) = (written.mask.rows, returned_rows(run, &table, &[written.rows]).await?);
     if rows > 0 {
-        store_table(txn, runner, cx, &mut table, Stripes::ALL).await?;
+        store_table(run, &mut table, Stripes::ALL).await?;
     }
     let table = table.name;
     Ok(returned.unwrap_or(if change.assignments.is_empty() {
@@ -41,34 +35,28 @@ pub(crate) async fn change_rows(
     }))
 }
 
-pub(crate) async fn truncate(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
-    names: &[String],
-) -> Result<Answer, Error> {
+pub(crate) async fn truncate(run: &mut Run<'_>, names: &[String]) -> Result<Answer, Error> {
     let mut rows = 0;
     for name in names {
-        let mut table = target_table(txn, cx, name, Stripes::ALL).await?;
+        let mut table = target_table(run, name, Stripes::ALL).await?;
         rows += table.stored().rows();
-        txn.catalog().await?.truncate(&mut table);
+        run.txn.catalog().await?.truncate(&mut table);
     }
     Ok(Answer::Deleted { table: names.join(", "), rows })
 }
 
 /// Masks some rows of a table, and appends those that these assignments make of them.
 pub(super) async fn replace_rows(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     table: &mut Table,
     step: Step,
     assignments: &[Assignment],
 ) -> Result<Written, Error> {
-    let written = runner.write(txn, cx, table, step).await?;
-    warn_of_values(cx, table, &written.misfits);
+    let written = run.write(table, step).await?;
+    warn_of_values(run.cx, table, &written.misfits);
     table.append(written.mask);
     if table.is_key_among(assignments) {
-        check_keys(txn, runner, cx, table, &written).await?;
+        check_keys(run, table, &written).await?;
     }
     if !assignments.is_empty() {
         table.append(written.rows);
@@ -78,27 +66,23 @@ pub(super) async fn replace_rows(
 
 /// Fails if a table has the key of a new row.
 pub(super) async fn check_keys(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     table: &mut Table,
     new: &Written,
 ) -> Result<(), Error> {
     if table.key().is_empty() || table.content.parts.is_empty() || new.rows.rows == 0 {
         return Ok(());
     }
-    runner.write(txn, cx.aside(), table, table.check_keys(new)).await.map(drop)
+    run.aside().write(table, table.check_keys(new)).await.map(drop)
 }
 
 /// Gives the transaction a new state of a table. A long transaction merges its own parts.
 pub(super) async fn store_table(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     table: &mut Table,
     written: Stripes,
 ) -> Result<(), Error> {
-    let transaction = txn.catalog().await?;
+    let transaction = run.txn.catalog().await?;
     let own = match table.temporary {
         Some(_) => compaction::of_temporary(&table.content.parts),
         None => compaction::crowd(&transaction.own_parts(table)),
@@ -106,8 +90,8 @@ pub(super) async fn store_table(
     if !own.is_empty() {
         // The merged part stores the ids of its rows, which no other commit may take first.
         transaction.read(table.id, Stripes::ALL);
-        merge_parts(txn, runner, cx, table, &own).await?;
+        merge_parts(run, table, &own).await?;
     }
-    txn.catalog().await?.write(table, written);
+    run.txn.catalog().await?.write(table, written);
     Ok(())
 }

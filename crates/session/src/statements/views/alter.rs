@@ -17,39 +17,37 @@ use crate::names::{claim_name, undefined};
 use crate::sources::KEYS_OF;
 use crate::statements::dependents::{NewColumns, check_readers, check_renaming};
 use crate::views::{options, requests};
-use crate::{Answer, Kind, Runner, StatementContext, Transaction};
+use crate::{Answer, Kind, Run, StatementContext};
 
 /// Most keys that one successor forgets.
 const FORGOTTEN: usize = 20_000;
 
 pub(crate) async fn alter_view(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     name: &str,
     change: &ViewChange,
 ) -> Result<Answer, Error> {
-    let Some(old) = changed_view(txn, cx, name).await? else {
-        return undefined(txn, Kind::View, name).await;
+    let Some(old) = changed_view(run, name).await? else {
+        return undefined(run.txn, Kind::View, name).await;
     };
-    let (port, named) = (Arc::clone(&txn.remote()?.port), &old.named);
+    let (port, named) = (Arc::clone(&run.txn.remote()?.port), &old.named);
     match change {
         ViewChange::Set(settings) => {
-            let options = options::changes(settings).map_err(|error| cx.script.mistake(&error))?;
+            let options =
+                options::changes(settings).map_err(|error| run.cx.script.mistake(&error))?;
             // A first webhook gets all rows, as that of a new view does.
             if options.webhook.is_some() && named.options(&*port).await?.webhook.is_none() {
-                install_successor(txn, cx, &old, Successor { options, ..Successor::default() })
-                    .await?;
+                install_successor(run, &old, Successor { options, ..Successor::default() }).await?;
             } else {
                 let request = ViewRequest::Alter(named.id, options);
                 requests::record(&*port, named.stream.job(), request).await?;
             }
         }
         ViewChange::Rename(new) => {
-            claim_name(txn, cx, Kind::View, &named.stream.name_of(new)).await?;
-            check_renaming(txn, runner.planner(), cx, named).await?;
+            claim_name(run, Kind::View, &named.stream.name_of(new)).await?;
+            check_renaming(run, named).await?;
             let options = ViewOptions { name: Some(new.clone()), ..ViewOptions::default() };
-            install_successor(txn, cx, &old, Successor { options, ..Successor::default() }).await?;
+            install_successor(run, &old, Successor { options, ..Successor::default() }).await?;
             return Ok(Answer::AlteredView(named.stream.name_of(new)));
         }
         ViewChange::Refresh => {
@@ -58,25 +56,22 @@ pub(crate) async fn alter_view(
             let job = named.stream.job().to_string();
             let alias = Some((old.open.view.stream(), &*job));
             let as_created =
-                StatementContext { alias, settings: Some(old.open.view.settings()), ..cx };
-            let (draft, _) = draft_view(txn, runner.planner(), as_created, &query).await?;
-            let definition = define_view(txn, runner, cx, draft).await?;
-            install_successor(txn, cx, &old, Successor { definition, ..Successor::default() })
-                .await?;
+                StatementContext { alias, settings: Some(old.open.view.settings()), ..run.cx };
+            let (draft, _) = draft_view(&mut run.with(as_created), &query).await?;
+            let definition = define_view(run, draft).await?;
+            install_successor(run, &old, Successor { definition, ..Successor::default() }).await?;
         }
     }
     Ok(Answer::AlteredView(named.name()))
 }
 
 pub(super) async fn replace_view(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     old: ChangedView,
     new: &NewView,
 ) -> Result<Answer, Error> {
-    let options = options::changes(&new.options).map_err(|error| cx.script.mistake(&error))?;
-    let (draft, source) = draft_view(txn, runner.planner(), cx, &new.query).await?;
+    let options = options::changes(&new.options).map_err(|error| run.cx.script.mistake(&error))?;
+    let (draft, source) = draft_view(run, &new.query).await?;
     if source.stream.job() != old.named.stream.job() {
         let (name, stream) = (old.named.name(), &old.named.stream.name);
         let message = format!(
@@ -84,21 +79,17 @@ pub(super) async fn replace_view(
         );
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
     }
-    cx.warn_all(draft.warnings());
-    let definition = define_view(txn, runner, cx, draft).await?;
+    run.cx.warn_all(draft.warnings());
+    let definition = define_view(run, draft).await?;
     let view = View::open(&definition)?;
-    check_readers(txn, runner.planner(), cx, old.named.name_id(), NewColumns::OfView(&view))
-        .await?;
-    install_successor(txn, cx, &old, Successor { options, definition, forgotten: Vec::new() })
-        .await?;
+    check_readers(run, old.named.name_id(), NewColumns::OfView(&view)).await?;
+    install_successor(run, &old, Successor { options, definition, forgotten: Vec::new() }).await?;
     Ok(Answer::AlteredView(old.named.name()))
 }
 
 /// Deletes what a view keeps of retired events for the keys of some rows.
 pub(crate) async fn forget_rows(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     old: ChangedView,
     change: &Change,
 ) -> Result<Answer, Error> {
@@ -127,22 +118,21 @@ pub(crate) async fn forget_rows(
         String::from_iter(columns)
     ));
     let mut keys = Vec::new();
-    runner.rows_aside(txn, cx, query.clone()).await?.visit(usize::MAX, |row| {
+    run.rows_aside(query.clone()).await?.visit(usize::MAX, |row| {
         keys.push(View::hash_of_key_texts(row.fields().take(places.len())))
     })?;
     for some in keys.chunks(FORGOTTEN) {
-        let old = changed_view(txn, cx, name).await?.ok_or_else(Error::stale)?;
+        let old = changed_view(run, name).await?.ok_or_else(Error::stale)?;
         let successor = Successor { forgotten: some.to_vec(), ..Successor::default() };
-        install_successor(txn, cx, &old, successor).await?;
+        install_successor(run, &old, successor).await?;
     }
-    let left =
-        if keys.is_empty() { 0 } else { runner.rows_aside(txn, cx.aside(), query).await?.count };
+    let left = if keys.is_empty() { 0 } else { run.aside().rows_aside(query).await?.count };
     if left > 0 {
         let warning = format!(
             "{left} of these rows have lost only their retired events; DELETE FROM {} removes the others",
             old.named.stream.name
         );
-        cx.warn(&warning);
+        run.cx.warn(&warning);
     }
     Ok(Answer::Deleted { table: old.named.name(), rows: (keys.len() as u64).saturating_sub(left) })
 }

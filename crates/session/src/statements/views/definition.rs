@@ -5,19 +5,17 @@ use cortado_engine::sql::{Query, SqlState};
 use cortado_engine::view::Draft;
 use cortado_sdk::Error;
 
+use crate::Run;
 use crate::names::check_lasting;
 use crate::sources::StreamSource;
 use crate::work::{not_planned, unrounded};
-use crate::{Planner, Runner, StatementContext, Transaction};
 
 /// Plans the query of a view. Returns its stream, too.
 pub(super) async fn draft_view(
-    txn: &mut Transaction,
-    planner: &mut Planner,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     query: &Query,
 ) -> Result<(Draft, StreamSource), Error> {
-    let (draft, mut sources) = planner.plan(txn, cx, |catalog| Draft::new(query, catalog)).await?;
+    let (draft, mut sources) = run.plan(|catalog| Draft::new(query, catalog)).await?;
     check_lasting(&sources)?;
     if sources.has_private {
         let message =
@@ -32,16 +30,11 @@ pub(super) async fn draft_view(
 }
 
 /// The definition of a view, with the present rows of the tables that it joins.
-pub(super) async fn define_view(
-    txn: &mut Transaction,
-    runner: &mut Runner,
-    cx: StatementContext<'_>,
-    draft: Draft,
-) -> Result<Bytes, Error> {
+pub(super) async fn define_view(run: &mut Run<'_>, draft: Draft) -> Result<Bytes, Error> {
     let mut results = Vec::new();
     for query in draft.queries() {
-        results.push(runner.query(txn, cx, unrounded(query)).await?);
+        results.push(run.query(unrounded(query)).await?);
     }
     let results = results.iter().map(|rows| rows.report().open()).collect::<Result<Vec<_>, _>>()?;
-    draft.define(results).map_err(|error| cx.script.mistake(&error))
+    draft.define(results).map_err(|error| run.cx.script.mistake(&error))
 }

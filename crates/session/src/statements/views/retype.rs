@@ -11,18 +11,17 @@ use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 
 use super::successors::{ChangedView, Successor, has_retired, install_successor};
+use crate::Run;
 use crate::views::requests;
-use crate::{StatementContext, Transaction};
 
 /// Replaces the views that read a column with another type, and removes them from `views`. It changes none unless all
 /// keep their history.
 pub(crate) async fn widen_views(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     views: &mut Vec<ChangedView>,
     column: &EventColumn,
 ) -> Result<(), Error> {
-    let port = Arc::clone(&txn.remote()?.port);
+    let port = Arc::clone(&run.txn.remote()?.port);
     let is_narrow = |input: &EventColumn| input.name == column.name && input.ty != column.ty;
     let mut widened = Vec::new();
     for changed in views.extract_if(.., |old| old.open.view.inputs().iter().any(is_narrow)) {
@@ -32,7 +31,7 @@ pub(crate) async fn widen_views(
             let message = format!("the view '{view}' reads the column '{column}', and {why}");
             Error::coded(SqlState::DEPENDENTS, message)
         };
-        cx.check_outside_of_transactions()?;
+        run.cx.check_outside_of_transactions()?;
         port.caller().may_with(Right::Change, &named.stream.listed.owner)?;
         if !requests::has_protocol_25(&*port).await? {
             return Err(refusal(
@@ -53,7 +52,7 @@ pub(crate) async fn widen_views(
         widened.push((changed, Successor { definition, ..Successor::default() }));
     }
     for (old, successor) in widened {
-        install_successor(txn, cx, &old, successor).await?;
+        install_successor(run, &old, successor).await?;
     }
     Ok(())
 }

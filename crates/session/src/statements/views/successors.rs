@@ -12,7 +12,7 @@ use cortado_stream::time_text;
 
 use crate::views::named::{NamedView, OpenView};
 use crate::views::{gaps, requests};
-use crate::{Kind, Port, StatementContext, Transaction, streams, terms};
+use crate::{Kind, Port, Run, streams, terms};
 
 /// A view that a statement may change.
 pub(crate) struct ChangedView {
@@ -32,31 +32,29 @@ pub(super) struct Successor {
 
 /// The materialized view that has a name, unless that stands for something else.
 pub(crate) async fn changed_view(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     name: &str,
 ) -> Result<Option<ChangedView>, Error> {
-    if txn.kind_of(name).await? != Some(Kind::View) {
+    if run.txn.kind_of(name).await? != Some(Kind::View) {
         return Ok(None);
     }
-    let (port, directory) = txn.streams().await?;
+    let (port, directory) = run.txn.streams().await?;
     let Some(named) = directory.view(name) else { return Ok(None) };
-    cx.check_outside_of_transactions()?;
+    run.cx.check_outside_of_transactions()?;
     port.caller().may_with(Right::Change, &named.stream.listed.owner)?;
     named.stream.check_running()?;
-    txn.shared().views.forget(port.caller(), name);
+    run.txn.shared().views.forget(port.caller(), name);
     let open = named.open(&*port).await?.ok_or_else(Error::stale)?;
     Ok(Some(ChangedView { named, open }))
 }
 
 /// Replaces a view, and returns once the successor has its place.
 pub(super) async fn install_successor(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
+    run: &mut Run<'_>,
     ChangedView { named, open: old }: &ChangedView,
     Successor { options, definition, forgotten }: Successor,
 ) -> Result<(), Error> {
-    let (port, job) = (Arc::clone(&txn.remote()?.port), named.stream.job());
+    let (port, job) = (Arc::clone(&run.txn.remote()?.port), named.stream.job());
     let new = (!definition.is_empty()).then(|| View::open(&definition));
     let new = new.transpose()?;
     let heir = Heir::new(&old.view, new.as_ref().unwrap_or(&old.view));
@@ -74,28 +72,22 @@ pub(super) async fn install_successor(
         forgotten,
     };
     let request = ViewRequest::Replace(succession, options, definition);
-    requests::replace(&*port, job, &named.name(), request, cx.listener).await?;
-    txn.shared().views.forget(port.caller(), &named.name());
-    txn.remote()?.forget_streams();
+    requests::replace(&*port, job, &named.name(), request, run.cx.listener).await?;
+    run.txn.shared().views.forget(port.caller(), &named.name());
+    run.txn.remote()?.forget_streams();
     if let Some((heir, new)) = heir.zip(new.as_ref()) {
-        tell_of_history(txn, cx, named, heir, new).await;
+        tell_of_history(run, named, heir, new).await;
     }
     Ok(())
 }
 
 /// Says from when a new definition holds, and what it can't compute.
-async fn tell_of_history(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
-    named: &NamedView,
-    heir: Heir<'_>,
-    new: &View,
-) {
+async fn tell_of_history(run: &mut Run<'_>, named: &NamedView, heir: Heir<'_>, new: &View) {
     let name = named.name();
-    let taken = txn.barrier(&named.stream, &()).await;
+    let taken = run.txn.barrier(&named.stream, &()).await;
     // The change has taken effect, so the statement must not fail.
     let Ok(Some(snapshot)) = taken else {
-        return cx.warn(&format!(
+        return run.cx.warn(&format!(
             "the view '{name}' has changed, but its stream does not say which events are retired; \
              queries of the view tell what it lacks"
         ));
@@ -105,23 +97,23 @@ async fn tell_of_history(
     };
     let Some(from_ms) = snapshot.from_ms.filter(|from_ms| Some(*from_ms) != status.from_ms) else {
         let note = format!("the change holds for all events of the view '{name}'");
-        return cx.note(&note);
+        return run.cx.note(&note);
     };
-    cx.note(&format!(
+    run.cx.note(&format!(
         "the change holds for the events from {} on; earlier ones are retired, and keep the values that they \
          were counted with",
         time_text(from_ms)
     ));
     let recomputed = heir.recomputed();
     if !recomputed.is_empty() {
-        cx.warn(&format!(
+        run.cx.warn(&format!(
             "the new expression of {} also applies to the rows of retired events; the earlier query gives the \
              earlier values again",
             recomputed.join(", ")
         ));
     }
     for unknown in snapshot.unknown.get(&status.id).into_iter().flatten() {
-        gaps::of_columns(&name, new, unknown, &KeyRange::all()).inspect(|text| cx.warn(text));
+        gaps::of_columns(&name, new, unknown, &KeyRange::all()).inspect(|text| run.cx.warn(text));
     }
 }
 
