@@ -64,22 +64,19 @@ pub(crate) enum Rest {
 impl<'a> StatementContext<'a> {
     /// The context of a statement that tells nobody of its steps.
     pub(crate) fn new(env: &'a Environment, script: &'a Script, at: usize) -> Self {
-        let (listener, depth) = (&(), Depth::Sample);
-        let (is_in_block, sources, rest, is_aside, only_binds, alias, settings) =
-            Default::default();
         Self {
             env,
             script,
             at,
-            listener,
-            is_in_block,
-            depth,
-            sources,
-            rest,
-            is_aside,
-            only_binds,
-            alias,
-            settings,
+            listener: &(),
+            is_in_block: false,
+            depth: Depth::Sample,
+            sources: None,
+            rest: None,
+            is_aside: false,
+            only_binds: false,
+            alias: None,
+            settings: None,
         }
     }
 

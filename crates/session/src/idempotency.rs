@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cortado_engine::Type;
 use cortado_engine::sql::{Query, SqlState, Statement, StoredColumn, quoted};
-use cortado_protocol::catalog::Stripes;
+use cortado_protocol::catalog::{Object, Stripes};
 use cortado_protocol::{content_hash, wide_hash};
 use cortado_sdk::Error;
 use serde_json::{Value, json};
@@ -40,16 +40,14 @@ pub(crate) fn check_repeatable(cx: StatementContext<'_>) -> Result<(), Error> {
     if !(1..=KEY_BYTES).contains(&key.len()) {
         return Err(Error::bad_input(format!("an idempotency key has 1 to {KEY_BYTES} bytes")));
     }
-    let mut from_copy = cx
-        .script
-        .statements()
-        .iter()
-        .skip_while(|statement| !matches!(statement, Statement::Copy { .. }));
+    let statements = cx.script.statements();
+    let mut from_copy =
+        statements.iter().skip_while(|next| !matches!(next, Statement::Copy { .. }));
     if from_copy.any(Statement::is_change) {
         let message = "a repeated COPY would overwrite its file with the rows after the change; run it without the key";
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
     }
-    if cx.script.statements().iter().any(Statement::changes_streams) {
+    if statements.iter().any(Statement::changes_streams) {
         let message = "an idempotency key covers tables and plain views; send statements about streams without one";
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
     }
@@ -57,7 +55,7 @@ pub(crate) fn check_repeatable(cx: StatementContext<'_>) -> Result<(), Error> {
         statement.returning().is_some()
             || matches!(statement, Statement::CreateTable(new) if new.temporary.is_some())
     };
-    if cx.script.statements().iter().any(is_forgotten) {
+    if statements.iter().any(is_forgotten) {
         let message = "an idempotency key keeps no rows of RETURNING and no temporary table; send these statements without one";
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
     }
@@ -75,13 +73,8 @@ async fn keyed_request(run: &mut Run<'_>) -> Result<Option<([String; 2], Table)>
         format!("{:x}", content_hash(script.as_bytes())),
     ];
     let owner = run.txn.me();
-    let listed = run
-        .txn
-        .catalog()
-        .await?
-        .objects()
-        .find(|object| object.name == TABLE && object.owner == owner)
-        .map(|object| object.id);
+    let is_own = |object: &&Object| object.name == TABLE && object.owner == owner;
+    let listed = run.txn.catalog().await?.objects().find(is_own).map(|object| object.id);
     if let Some(id) = listed {
         return Ok(Some((hashes, run.txn.table(id, Stripes::NONE).await?)));
     }
@@ -103,8 +96,7 @@ pub(crate) async fn recall(
         kept_of(&table)
     ));
     let sources = [(TABLE.to_owned(), table.stored())].into();
-    let aside = StatementContext { sources: Some(&sources), ..run.cx.aside() };
-    let row = run.with(aside).query(work_of(&query)).await?.values(1)?.pop();
+    let row = run.aside().reading(&sources).query(work_of(&query)).await?.values(1)?.pop();
     let Some([Some(earlier), Some(answers), Some(job)]) = row.as_deref() else {
         return Ok(None);
     };
@@ -131,19 +123,13 @@ pub(crate) async fn remember(
     else {
         return Ok(());
     };
-    let answers = json!(BTreeMap::from_iter(answers.into_iter().rev().take(ANSWERS)))
-        .to_string()
-        .replace('\'', "''");
-    let job = run
-        .runner
-        .intake()
-        .load
-        .filter(|_| !run.cx.is_in_block)
-        .map(|load| load.job().to_string())
-        .unwrap_or_default();
+    let answers = BTreeMap::from_iter(answers.into_iter().rev().take(ANSWERS));
+    let answers = json!(answers).to_string().replace('\'', "''");
+    let load = run.runner.intake().load.filter(|_| !run.cx.is_in_block);
+    let (job, made) =
+        (load.map(|load| load.job().to_string()).unwrap_or_default(), now().as_secs());
     let row = Query::generated(format!(
-        "VALUES ('{id}', '{script}', {at}, {}, '{answers}', '{job}')",
-        now().as_secs()
+        "VALUES ('{id}', '{script}', {at}, {made}, '{answers}', '{job}')"
     ));
     let step = table.new_rows(Default::default(), Vec::new(), row);
     let written = run.aside().write(&mut table, step).await?;

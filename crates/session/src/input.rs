@@ -31,10 +31,9 @@ impl Input {
 
     /// Checks that the rows were read for such columns.
     pub(crate) fn check(&self, table: &Table, given: &[String]) -> Result<(), Error> {
-        if matches!(self, Self::Blocks(copied) if copied.fields == fields_for(table, given)) {
-            Ok(())
-        } else {
-            Err(changed())
+        match self {
+            Self::Blocks(copied) if copied.fields == fields_for(table, given) => Ok(()),
+            _ => Err(changed()),
         }
     }
 }

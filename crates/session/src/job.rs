@@ -43,16 +43,6 @@ impl Job {
         Ok(job)
     }
 
-    /// The same, for files in a temporary folder.
-    pub(crate) async fn staged(
-        prepared: Prepared,
-        staging: Staging,
-        finder: &dyn Finder,
-    ) -> Result<Self, Error> {
-        let job = Self::new(prepared, staging.path.clone(), finder).await?;
-        Ok(Self { staging: Some(staging), ..job })
-    }
-
     pub(crate) fn without_files(prepared: Prepared) -> Self {
         let (root, staging, owner) = Default::default();
         Self { prepared, root, staging, tables: vec![TableFiles::none()], owner }

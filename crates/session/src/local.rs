@@ -110,13 +110,12 @@ fn add_pages(
     pages: &BTreeMap<String, Pages>,
     scratch: &TemporaryFiles,
 ) -> Result<(), Error> {
-    for (view, page) in
-        pages.iter().flat_map(|(view, pages)| pages.blocks.iter().map(move |page| (view, page)))
-    {
-        scratch.check_wanted()?;
-        computed
-            .add_page(view, page.read().map_err(|error| failed(error.into()))?)
-            .map_err(failed)?;
+    for (view, pages) in pages {
+        for page in &pages.blocks {
+            scratch.check_wanted()?;
+            let page = page.read().map_err(|error| failed(error.into()))?;
+            computed.add_page(view, page).map_err(failed)?;
+        }
     }
     Ok(())
 }

@@ -62,7 +62,8 @@ pub(crate) async fn of_statement(
 
 /// What a view has of retired events.
 async fn of_dropping(cluster: &dyn Requests, view: &NamedView) -> Result<Option<String>, Error> {
-    let Some(status) = view.status(cluster).await? else { return Ok(None) };
+    let all = views::list(cluster, view.stream.job()).await?;
+    let Some(status) = all.iter().find(|status| status.id == view.id) else { return Ok(None) };
     let retired = streams::status(cluster, view.stream.job()).await?.retired;
     let retired =
         retired.filter(|retired| retired.counted > 0 && status.from_ms < Some(retired.before_ms));

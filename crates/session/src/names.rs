@@ -1,6 +1,6 @@
 //! Checks the names of tables, streams and views, and words what is wrong with them.
 
-use cortado_engine::sql::{SqlState, TEMPORARY, nearest};
+use cortado_engine::sql::{SqlState, TEMPORARY};
 use cortado_protocol::catalog::{Name, NameId, Object, ObjectKind, Stripes};
 use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
@@ -47,10 +47,8 @@ pub(crate) async fn may_create(
         Kind::View => "write CREATE OR REPLACE MATERIALIZED VIEW".to_owned(),
         Kind::PlainView => "write CREATE OR REPLACE VIEW".to_owned(),
     };
-    Err(Error::Conflict(
-        SqlState::DUPLICATE_TABLE
-            .with(format!("{exists}; {advice}, or DROP {} {name} first", found.keywords())),
-    ))
+    let message = format!("{exists}; {advice}, or DROP {} {name} first", found.keywords());
+    Err(Error::Conflict(SqlState::DUPLICATE_TABLE.with(message)))
 }
 
 /// The outcome of a `CREATE` that has failed. If another statement was faster, it is that of a `CREATE` that comes later.
@@ -77,9 +75,7 @@ pub(crate) async fn warn_if_hidden(run: &mut Run<'_>, name: &str, id: NameId) ->
     let (_, directory) = run.txn.streams().await?;
     let found = match run.txn.public_kind_of(name).await? {
         Some(Kind::Stream) => directory.stream(name).map(|stream| stream.listed.id),
-        Some(Kind::View) => directory
-            .view(name)
-            .map(|view| NameId { stream: view.stream.job(), view: Some(view.id) }),
+        Some(Kind::View) => directory.view(name).map(|view| view.name_id()),
         _ => None,
     };
     // Statements turn names into lower case.
@@ -101,11 +97,8 @@ pub(crate) async fn make_room(
     if_not_exists: bool,
     replaces: bool,
 ) -> Result<bool, Error> {
-    let is_own = run
-        .txn
-        .named(name)
-        .await?
-        .is_some_and(|object| object.kind == kind && object.owner == run.txn.me());
+    let found = run.txn.named(name).await?;
+    let is_own = found.is_some_and(|object| object.kind == kind && object.owner == run.txn.me());
     Ok(replaces && is_own || may_create(run, kind.into(), name, if_not_exists).await?)
 }
 
@@ -136,16 +129,9 @@ pub(crate) async fn free_name(txn: &mut Transaction, name: &str) -> Result<(), E
 
 /// Checks that a stream or a materialized view can be given a name.
 pub(crate) async fn claim_name(run: &mut Run<'_>, kind: Kind, name: &str) -> Result<(), Error> {
-    if let Some(found) = run
-        .txn
-        .public_kind_of(name)
-        .await?
-        .filter(|found| matches!(found, Kind::Stream | Kind::View))
-    {
-        return Err(Error::Conflict(
-            SqlState::DUPLICATE_TABLE
-                .with(format!("the {found} '{name}' exists; choose another name")),
-        ));
+    if let Some(found @ (Kind::Stream | Kind::View)) = run.txn.public_kind_of(name).await? {
+        let message = format!("the {found} '{name}' exists; choose another name");
+        return Err(Error::Conflict(SqlState::DUPLICATE_TABLE.with(message)));
     }
     may_create(run, kind, name, false).await?;
     free_name(run.txn, name).await
@@ -189,47 +175,7 @@ pub(crate) async fn undefined<T>(
     kind: Kind,
     name: &str,
 ) -> Result<T, Error> {
-    Err(Error::coded(SqlState::UNDEFINED_TABLE, missing_message(txn, kind, name).await?))
-}
-
-/// The message for a name that nothing of this kind has.
-pub(crate) async fn missing_message(
-    txn: &mut Transaction,
-    kind: Kind,
-    name: &str,
-) -> Result<String, Error> {
-    const FILES: &str = "Files stand in single quotes: FROM 'sales.csv'";
-    if kind == Kind::Table
-        && let Some(job) = txn.unfinished(name).await?
-    {
-        return Ok(format!(
-            "there is no table '{name}' yet: job {job} has not finished creating it. If its client was \
-             stopped, run the same CREATE TABLE again"
-        ));
-    }
-    let names = txn.names().await?;
-    let of_client =
-        names.iter().find(|full| full.split_once(':').is_some_and(|(_, bare)| bare == name));
-    let near = nearest(name, names.iter().map(String::as_str)).filter(|near| *near != name);
-    let advice = match (of_client, near, kind) {
-        (Some(whole), ..) => format!("did you mean \"{whole}\"?"),
-        (_, Some(near), _) if near.to_lowercase() == name => {
-            format!("SHOW STREAMS says how to reach {near}")
-        }
-        (_, Some(near), _) => format!("did you mean {near}?"),
-        _ if txn.port().is_none() => {
-            format!(
-                "without a cluster, tables end with the command, and there are no streams. {FILES}"
-            )
-        }
-        (.., Kind::Table) => {
-            format!("SHOW TABLES, SHOW STREAMS and SHOW VIEWS list yours. {FILES}")
-        }
-        (.., Kind::Snapshot) => "SHOW SNAPSHOTS lists yours".to_owned(),
-        (.., Kind::Stream) => "SHOW STREAMS lists yours".to_owned(),
-        (.., Kind::View | Kind::PlainView) => "SHOW VIEWS lists yours".to_owned(),
-    };
-    Ok(format!("there is no {kind} '{name}'; {advice}"))
+    Err(Error::coded(SqlState::UNDEFINED_TABLE, txn.missing_message(kind, name).await?))
 }
 
 /// Like [`make_room`], for a temporary table.
@@ -285,12 +231,8 @@ pub(crate) async fn target_table(
     name: &str,
     rows: Stripes,
 ) -> Result<Table, Error> {
-    if let Some(found) = run
-        .txn
-        .resolve(name)
-        .await?
-        .filter(|object| object.exists && object.kind == ObjectKind::Table)
-    {
+    let found = run.txn.resolve(name).await?;
+    if let Some(found) = found.filter(|object| object.exists && object.kind == ObjectKind::Table) {
         check_owner(run, name, &found)?;
         return run.txn.table(found.id, rows).await;
     }

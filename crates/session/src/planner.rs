@@ -14,7 +14,6 @@ use cortado_sdk::Error;
 use self::pins::why_gone;
 use crate::files::{Files, Seen};
 use crate::finder::Finder;
-use crate::names::missing_message;
 use crate::pipes::Pipes;
 use crate::sources::Sources;
 use crate::work::not_planned;
@@ -73,18 +72,8 @@ impl Planner {
         self.pipes.drop_downloads();
     }
 
-    /// Calls `prepare` until the catalog has all that it needs. No name is taken from the cache.
-    pub(crate) async fn plan<T>(
-        &mut self,
-        txn: &mut Transaction,
-        cx: StatementContext<'_>,
-        prepare: impl Fn(&Catalog) -> Result<T, Unprepared>,
-    ) -> Result<(T, Sources), Error> {
-        self.try_plan(txn, cx, Lookup::Fresh, &[], prepare).await?.ok_or_else(not_planned)
-    }
-
-    /// Like [`Planner::plan`], but it begins with the `expected` names. There is no plan for a load
-    /// whose query has to run first.
+    /// Calls `prepare` until the catalog has all that it needs, and begins with the `expected` names. There is no plan for
+    /// a load whose query has to run first.
     pub(crate) async fn try_plan<T>(
         &mut self,
         txn: &mut Transaction,
@@ -133,7 +122,7 @@ impl Planner {
                     if !self.look_up(txn, cx, &name, lookup, &mut sources).await? {
                         let message = match why_gone(&name) {
                             Some(why) => why,
-                            None => missing_message(txn, Kind::Table, &name).await?,
+                            None => txn.missing_message(Kind::Table, &name).await?,
                         };
                         return Err(cx.script.mistake(&SqlError { message, ..error }));
                     }
@@ -163,16 +152,10 @@ impl Planner {
     fn learn_columns(&mut self, Catalog { stored, streams, views, .. }: &Catalog) {
         let of_tables =
             stored.values().flat_map(|table| table.visible()).map(|column| &column.name);
-        let typed = streams
-            .values()
-            .map(|stream| &stream.columns)
-            .chain(views.values().map(|view| &view.columns));
-        self.stored_columns.extend(
-            of_tables
-                .chain(typed.flatten().map(|column| &column.name))
-                .filter(|name| !name.starts_with('#'))
-                .cloned(),
-        );
+        let of_streams = streams.values().flat_map(|stream| &stream.columns);
+        let typed = of_streams.chain(views.values().flat_map(|view| &view.columns));
+        let names = of_tables.chain(typed.map(|column| &column.name));
+        self.stored_columns.extend(names.filter(|name| !name.starts_with('#')).cloned());
     }
 
     /// The types of the columns and of the parameters of some work.
@@ -183,7 +166,9 @@ impl Planner {
         work: &Work,
     ) -> Result<Description, Error> {
         let cx = StatementContext { only_binds: true, ..cx };
-        Ok(self.plan(txn, cx, |catalog| sql::describe(work, catalog)).await?.0)
+        let planned =
+            self.try_plan(txn, cx, Lookup::Fresh, &[], |known| sql::describe(work, known));
+        Ok(planned.await?.ok_or_else(not_planned)?.0)
     }
 }
 
@@ -194,9 +179,6 @@ fn hiding_names(txn: &Transaction, cx: StatementContext<'_>) -> BTreeSet<String>
             || cx.sources.is_some_and(|all| all.contains_key(name))
             || cx.alias.is_some_and(|(alias, _)| alias == name)
     };
-    txn.temporary()
-        .objects()
-        .map(|table| table.name.clone())
-        .filter(|name| !is_given(name))
-        .collect()
+    let names = txn.temporary().objects().map(|table| table.name.clone());
+    names.filter(|name| !is_given(name)).collect()
 }

@@ -14,6 +14,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::Name;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobSpec, JobStatus};
+use cortado_protocol::part::PartId;
 use cortado_sdk::Error;
 use cortado_sdk::requests::{self, status_after};
 use tokio::task::JoinHandle;
@@ -105,7 +106,12 @@ impl Remote {
             return self.query(job, keeps, is_profiled, listener).await;
         }
         let spec = self.start(job, purpose, listener).await?;
-        self.finish(job, &spec, listener).await
+        let ended = self.port.wait(&spec, &job.root, listener).await;
+        let status = self.settle(job, ended, listener).await?;
+        let fetched = fetching::fetch(&self.port, &status, &self.temporary).await;
+        let done = self.settle(job, fetched, listener).await?;
+        self.running = None;
+        Ok(done)
     }
 
     /// Submits a job and uploads its files.
@@ -121,7 +127,9 @@ impl Remote {
                 None => self.submit(job, terms::new_job_id()).await?,
             },
             Purpose::Create => self.submit_head(job).await?,
-            Purpose::Insert { version } => self.submit_insert(job, version).await?,
+            Purpose::Insert { version } => {
+                self.submit_write(job, new_load_id(version, false)).await?
+            }
         });
         listener.tell(Event::Submitted(spec.job));
         if !job.prepared.plan.tables().is_empty() {
@@ -143,21 +151,6 @@ impl Remote {
         self.shared.running.submitted(self.catalog.session, id);
         self.running = Some(id);
         Ok(spec)
-    }
-
-    /// Waits for the end of a job that was started, and fetches its result.
-    pub(crate) async fn finish(
-        &mut self,
-        job: &Job,
-        spec: &Arc<JobSpec>,
-        listener: &dyn Listener,
-    ) -> Result<Done, Error> {
-        let ended = self.port.wait(spec, &job.root, listener).await;
-        let status = self.settle(job, ended, listener).await?;
-        let fetched = fetching::fetch(&self.port, &status, &self.temporary).await;
-        let done = self.settle(job, fetched, listener).await?;
-        self.running = None;
-        Ok(done)
     }
 
     /// The plan and the result of a job that is done.
@@ -224,4 +217,8 @@ impl Remote {
             _ => Err(Error::unexpected()),
         }
     }
+}
+
+fn new_load_id(version: u64, creates: bool) -> JobId {
+    PartId { version, creates, random: terms::random(), ..PartId::default() }.job()
 }

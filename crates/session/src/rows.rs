@@ -239,13 +239,8 @@ impl RowsWriter {
     pub fn finish(mut self) -> Result<Rows, cortado_sdk::Error> {
         self.flush()?;
         let columns = (0..self.width).map(|at| (format!("#{}", at + 1), Type::Text)).collect();
-        Ok(Rows {
-            columns,
-            count: self.count,
-            job: None,
-            receipt: None,
-            file: Csv::File(self.file),
-        })
+        let file = Csv::File(self.file);
+        Ok(Rows { columns, count: self.count, job: None, receipt: None, file })
     }
 }
 

@@ -12,23 +12,22 @@ pub(crate) mod writes;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use cortado_engine::Receipt;
 use cortado_engine::sql::{
-    self, Catalog, Description, Prepared, Query, SqlState, Unprepared, Work,
+    self, Catalog, Description, Prepared, Query, SqlState, StoredTable, Unprepared, Work,
 };
+use cortado_engine::{Receipt, Type};
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::part::PartId;
 use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 
 use self::ready::Ready;
-use self::staleness::warn_of_views;
 use crate::planner::{Lookup, Planner};
 use crate::shared::Plans;
 use crate::sources::Sources;
 use crate::views::named::NamedStream;
 use crate::work::{PLAN, columns_of, not_planned, prepare_again, unrounded, work_of};
-use crate::{Rows, StatementContext, Transaction};
+use crate::{Answer, Rows, StatementContext, Transaction};
 
 /// How often a query begins, while snapshots expire or definitions change under it.
 const ATTEMPTS: usize = 6;
@@ -103,12 +102,27 @@ impl Run<'_> {
         self.with(self.cx.aside())
     }
 
+    /// A step whose generated query reads these tables under hidden names.
+    pub(crate) fn reading<'s>(&'s mut self, sources: &'s BTreeMap<String, StoredTable>) -> Run<'s> {
+        self.with(StatementContext { sources: Some(sources), ..self.cx })
+    }
+
+    /// The answer of a statement whose rows no query computes.
+    pub(crate) fn show(
+        &self,
+        columns: &[(&str, Type)],
+        rows: impl IntoIterator<Item = Vec<Option<String>>>,
+    ) -> Result<Answer, Error> {
+        Ok(Answer::Rows(Rows::of(self.cx.folder(), columns, rows)?))
+    }
+
     /// Calls `prepare` until the catalog has all that it needs. No name is taken from the cache.
     pub(crate) async fn plan<T>(
         &mut self,
         prepare: impl Fn(&Catalog) -> Result<T, Unprepared>,
     ) -> Result<(T, Sources), Error> {
-        self.runner.planner.plan(self.txn, self.cx, prepare).await
+        let planned = self.runner.planner.try_plan(self.txn, self.cx, Lookup::Fresh, &[], prepare);
+        planned.await?.ok_or_else(not_planned)
     }
 
     /// Plans a query that does not run.
@@ -174,7 +188,7 @@ impl Run<'_> {
                     Work::Reports(_) if !sources.needs_job() => prepared,
                     _ => prepare_again(self.cx, name, &work, &sources.catalog)?,
                 };
-                warn_of_views(self, &sources).await?;
+                self.warn_of_views(&sources.views).await?;
                 self.warn_of_misfits(&sources, &prepared.plan).await?;
                 return Ok(Ready { prepared, work, sources, pages });
             }

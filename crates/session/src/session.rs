@@ -165,13 +165,8 @@ impl Session {
         // Nobody is left to begin a detached job again.
         let depth = if self.env.options.detach { Depth::AllRows } else { Depth::Sample };
         let (owner, shared) = (self.txn.me(), Arc::clone(self.txn.shared()));
-        let listed = running::Statement {
-            owner,
-            began: Instant::now(),
-            script: script.clone(),
-            at,
-            job: None,
-        };
+        let began = Instant::now();
+        let listed = running::Statement { owner, began, script: script.clone(), at, job: None };
         let _listed =
             self.txn.cluster().map(|remote| shared.running.add(remote.catalog.session, listed));
         let answer = self.transact_in_time(Call { script, at, listener, depth }, cancelled).await;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use cortado_engine::Plan;
-use cortado_engine::sql::Catalog;
+use cortado_engine::sql::{Catalog, StoredTable};
 use cortado_engine::view::Having;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::NameId;
@@ -63,6 +63,12 @@ pub(crate) struct StreamSource {
 }
 
 impl Sources {
+    /// Adds a table whose rows only this session has.
+    pub(crate) fn add_private(&mut self, name: &str, table: StoredTable) {
+        self.catalog.stored.insert(name.to_owned(), table);
+        self.has_private = true;
+    }
+
     /// Whether there are views, and nothing that needs a job.
     pub(crate) fn has_only_views(&self) -> bool {
         let Catalog { files, stored, streams, views, .. } = &self.catalog;
@@ -181,11 +187,8 @@ impl Sources {
         let of_views = self.views_of(stream.job()).filter_map(|(name, open)| {
             Some(lacks_of_view(view_name(name), open, snapshot, &plan.key_range(name)?))
         });
-        for warning in of_views.flatten().chain(lacks_of_stream(
-            &stream.name,
-            snapshot,
-            &self.times_of(stream.job(), plan),
-        )) {
+        let of_events = lacks_of_stream(&stream.name, snapshot, &self.times_of(stream.job(), plan));
+        for warning in of_views.flatten().chain(of_events) {
             listener.tell(Event::Warning(&warning));
         }
     }
@@ -198,24 +201,15 @@ pub(crate) fn lacks_of_view(
     snapshot: &Snapshot,
     range: &KeyRange,
 ) -> Vec<String> {
-    let gaps = snapshot
-        .views
-        .iter()
-        .filter(|status| status.id == *id)
-        .flat_map(|status| gaps::of_view(name, view, status, range));
-    let unknown = snapshot
-        .unknown
-        .get(id)
-        .into_iter()
-        .flatten()
-        .filter_map(|columns| gaps::of_columns(name, view, columns, range));
+    let status = snapshot.views.iter().filter(|status| status.id == *id);
+    let gaps = status.flat_map(|status| gaps::of_view(name, view, status, range));
+    let unknown = snapshot.unknown.get(id).into_iter().flatten();
+    let unknown = unknown.filter_map(|columns| gaps::of_columns(name, view, columns, range));
     gaps.chain(unknown).chain(late::of_view(name, view, range, &snapshot.late)).collect()
 }
 
 /// Sentences about what the events of some times lack.
 pub(crate) fn lacks_of_stream(name: &str, snapshot: &Snapshot, times: &Range<i64>) -> Vec<String> {
-    gaps::of_stream(name, snapshot, times)
-        .into_iter()
-        .chain(late::of_stream(name, times, &snapshot.late))
-        .collect()
+    let late = late::of_stream(name, times, &snapshot.late);
+    gaps::of_stream(name, snapshot, times).into_iter().chain(late).collect()
 }

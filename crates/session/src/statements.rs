@@ -137,7 +137,7 @@ pub(crate) async fn execute(run: &mut Run<'_>) -> Result<Answer, Error> {
             Box::pin(drop_snapshot(run, name, *if_exists)).await
         }
 
-        Statement::Show(name) => show_variables(run.cx, *name),
+        Statement::Show(name) => show_variables(run, *name),
         Statement::ShowCreate(shown, name) => show_create(run, *shown, name).await,
         Statement::ShowQueries => show_queries(run).await,
         Statement::ShowSnapshots => show_snapshots(run).await,

@@ -10,6 +10,7 @@ mod temporary;
 mod transaction;
 
 pub use self::steps::Step;
+pub(crate) use self::steps::clauses_of;
 pub use self::table::Table;
 pub(crate) use self::table::definition_of;
 pub(crate) use self::temporary::TemporaryTables;

@@ -230,11 +230,8 @@ impl Transaction {
         }
         let transaction = self.catalog().await?;
         transaction.read(id, rows);
-        transaction
-            .object(id)
-            .filter(|object| object.content.is_some())
-            .cloned()
-            .ok_or_else(Error::stale)
+        let object = transaction.object(id).filter(|object| object.content.is_some());
+        object.cloned().ok_or_else(Error::stale)
     }
 
     /// The table with an id. The transaction depends on these of its rows.

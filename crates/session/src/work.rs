@@ -1,7 +1,9 @@
 //! The work that a query is planned as.
 
 use cortado_engine::Type;
-use cortado_engine::sql::{self, Catalog, Prepared, Query, RESULT_FILE, Target, Unprepared, Work};
+use cortado_engine::sql::{
+    self, Catalog, Prepared, Query, RESULT_FILE, Target, Unprepared, Work, quoted,
+};
 use cortado_sdk::Error;
 
 use crate::StatementContext;
@@ -40,4 +42,9 @@ pub(crate) fn prepare_again(
         Unprepared::Wrong(error) => cx.script.mistake(&error),
         other => Error::incomplete(other.to_string()),
     })
+}
+
+/// The query for all of a table or a view, also if a temporary table hides it.
+pub(crate) fn all_of(name: &str) -> Query {
+    Query::generated(format!("FROM public.{}", quoted(name)))
 }

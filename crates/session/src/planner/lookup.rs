@@ -16,7 +16,7 @@ use super::pins::{REPLACEMENTS, follow_view, resolve_plain_view};
 use super::{Lookup, Planner};
 use crate::input::{Copied, Input};
 use crate::sources::{EVENTS_OF, Sources, StreamSource, view_name};
-use crate::system::Layout;
+use crate::system::{Layout, Packed};
 use crate::tables::Table;
 use crate::views::named::OpenView;
 use crate::{StatementContext, Transaction, local};
@@ -45,36 +45,24 @@ impl Planner {
         if let Some(layout) = Layout::named(name)
             && (name.contains('.') || txn.kind_of(&format!("{}:{name}", txn.me())).await?.is_none())
         {
-            return Box::pin(self.add_system(txn, cx, name, layout, sources)).await.map(|()| true);
+            let Packed { table, blocks } = Box::pin(self.packed(txn, cx, layout, sources)).await?;
+            txn.keep_private(blocks);
+            sources.add_private(name, table);
+            sources.full_names.insert(name.to_owned(), layout.full_name());
+            return Ok(true);
         }
-        self.add_made(txn, cx, name, lookup, sources).await
-    }
 
-    /// Adds what a user has made under a name. Returns whether there is such a thing.
-    async fn add_made(
-        &mut self,
-        txn: &mut Transaction,
-        cx: StatementContext<'_>,
-        name: &str,
-        lookup: Lookup,
-        sources: &mut Sources,
-    ) -> Result<bool, Error> {
         if let Some(at) = AtSnapshot::of(name) {
             return Box::pin(add_member(txn, cx, at, sources)).await.map(|()| true);
         }
         if let Some(Input::Blocks(rows)) = cx.env.input.clone().filter(|_| name == INPUT) {
-            sources
-                .catalog
-                .stored
-                .insert(name.to_owned(), input_table(txn, name, &rows).await?.stored());
-            sources.has_private = true;
+            sources.add_private(name, input_table(txn, name, &rows).await?.stored());
             return Ok(true);
         }
         if name.starts_with(TEMPORARY)
             && let Some(table) = txn.temporary().named(name)
         {
-            sources.catalog.stored.insert(name.to_owned(), Table::of(table, &[])?.stored());
-            sources.has_private = true;
+            sources.add_private(name, Table::of(table, &[])?.stored());
             return Ok(true);
         }
         let alias = cx.alias.filter(|(alias, _)| *alias == name).map(|(_, stream)| stream);
@@ -116,8 +104,7 @@ fn add_cached(
 ) -> bool {
     let Some(port) = txn.port() else { return false };
     let is_meant = |open: &Arc<OpenView>| {
-        let id = NameId { stream: open.stream.job(), view: Some(open.id) };
-        lookup == Lookup::Cached && pinned.is_none_or(|pinned| pinned == id)
+        lookup == Lookup::Cached && pinned.is_none_or(|pinned| pinned == open.name_id())
     };
     let Some(view) = txn.shared().views.get(port.caller(), name).filter(is_meant) else {
         txn.shared().views.forget(port.caller(), name);

@@ -210,8 +210,6 @@ pub(super) fn why_gone(name: &str) -> Option<String> {
 pub(crate) fn pins_of(sources: &Sources) -> BTreeMap<String, NameId> {
     let streams =
         sources.streams.iter().map(|(name, source)| (name.clone(), source.stream.listed.id));
-    let views = sources.views.iter().map(|(name, view)| {
-        (name.clone(), NameId { stream: view.stream.job(), view: Some(view.id) })
-    });
+    let views = sources.views.iter().map(|(name, view)| (name.clone(), view.name_id()));
     streams.chain(views).collect()
 }

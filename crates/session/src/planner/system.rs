@@ -2,60 +2,51 @@
 
 use std::sync::Arc;
 
-use cortado_engine::sql::{Context, Description, Query, StoredColumn, quoted};
+use cortado_engine::sql::{Context, Description, StoredColumn};
 use cortado_protocol::rights::Role;
-use cortado_sdk::blocking;
-use cortado_sdk::{Error, Reply};
+use cortado_sdk::{Error, Reply, blocking};
 
 use super::Planner;
 use crate::sources::Sources;
 use crate::system::{Contents, Inventory, Known, Layout, Packed, Schema, Sheet, contents_of};
-use crate::work::work_of;
+use crate::work::{all_of, work_of};
 use crate::{Kind, StatementContext, Transaction};
 
 impl Planner {
-    /// Adds a system relation to the sources, under a name.
-    pub(super) async fn add_system(
-        &mut self,
-        txn: &mut Transaction,
-        cx: StatementContext<'_>,
-        name: &str,
-        layout: &'static Layout,
-        sources: &mut Sources,
-    ) -> Result<(), Error> {
-        txn.catalog().await?;
-        let Packed { table, blocks } = self.packed(txn, cx, layout, sources).await?;
-        txn.keep_private(blocks);
-        sources.catalog.stored.insert(name.to_owned(), table);
-        sources.full_names.insert(name.to_owned(), layout.full_name());
-        sources.has_private = true;
-        Ok(())
-    }
-
-    /// Gives the sources the context. A query that has it already needs the objects in it.
+    /// Gives the sources what queries read of their session. A query that has this already needs the objects in it.
     pub(super) async fn add_context(
-        &mut self,
+        &self,
         txn: &mut Transaction,
         cx: StatementContext<'_>,
         sources: &mut Sources,
     ) -> Result<(), Error> {
-        let mut context = session_context(txn, cx);
+        let variables = cx.env.variables.all();
+        let variables =
+            variables.map(|(name, value)| (name.to_lowercase(), value.to_owned())).collect();
+        let mut context = Context {
+            now_us: txn.now().as_micros() as i64,
+            user: txn.me(),
+            variables,
+            objects: None,
+        };
         if sources.catalog.context.is_some() {
-            context.objects =
-                Some(Box::pin(known_objects(txn, cx, sources)).await?.inventory.objects());
+            let known = Box::pin(known_objects(txn, cx, sources)).await?;
+            context.objects = Some(known.inventory.objects());
             sources.has_private = true;
         }
         sources.catalog.context = Some(context);
         Ok(())
     }
 
-    async fn packed(
+    /// The rows of a system relation.
+    pub(super) async fn packed(
         &mut self,
         txn: &mut Transaction,
         cx: StatementContext<'_>,
         layout: &'static Layout,
         sources: &mut Sources,
     ) -> Result<Packed, Error> {
+        txn.catalog().await?;
         let (mut sheet, me) = (Sheet::new(layout), txn.me());
         match if cx.only_binds { Contents::Empty } else { contents_of(layout) } {
             Contents::Empty => {}
@@ -99,7 +90,7 @@ impl Planner {
                 if (view.kind, view.schema) != (Kind::PlainView, Schema::Public) {
                     continue;
                 }
-                let all = work_of(&Query::generated(format!("FROM public.{}", quoted(&view.name))));
+                let all = work_of(&all_of(&view.name));
                 let Description { columns, declared, .. } =
                     match self.describe_work(txn, cx, &all).await {
                         Err(Error::Mistake { .. } | Error::BadInput(_) | Error::Incomplete(_)) => {
@@ -140,21 +131,7 @@ async fn known_objects(
         Some(last) if last.entries == entries.by_id => last,
         _ => Arc::new(Known::new(txn.me(), is_admin, entries.by_id)),
     };
-    txn.shared().inventories.insert(
-        caller,
-        (Arc::clone(&known), Arc::new(entries.shapes)),
-        known.bytes(),
-    );
+    let entry = (Arc::clone(&known), Arc::new(entries.shapes));
+    txn.shared().inventories.insert(caller, entry, known.bytes());
     Ok(Arc::clone(sources.known.insert(known)))
-}
-
-/// What queries read of their session.
-fn session_context(txn: &Transaction, cx: StatementContext<'_>) -> Context {
-    let variables = cx
-        .env
-        .variables
-        .all()
-        .map(|(name, value)| (name.to_lowercase(), value.to_owned()))
-        .collect();
-    Context { now_us: txn.now().as_micros() as i64, user: txn.me(), variables, objects: None }
 }

@@ -1,11 +1,12 @@
 //! Stores the blocks that this process has made, and fetches those over which it computes.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use cortado_engine::blocks::{Blocks, CachedBlocks};
-use cortado_engine::{Block, Plan, ScratchError, Spool};
+use cortado_engine::{Block, Plan, Spool};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::part::{BlockRequest, Part, Piece, Wanted};
 use cortado_protocol::{Coverage, JobId, frame};
@@ -28,16 +29,13 @@ const PARTS: usize = 256;
 
 /// Returns once all blocks are on W disks.
 pub(crate) async fn put(port: &dyn Port, slots: u8, blocks: Blocks) -> Result<(), Error> {
-    let blocks = Vec::from_iter(
-        blocks
-            .into_iter()
-            .flat_map(|(part, blocks)| blocks.into_iter().map(move |block| (part, block))),
-    );
+    let numbered =
+        |(part, blocks): (JobId, BTreeMap<u64, Block>)| std::iter::repeat(part).zip(blocks);
+    let blocks = Vec::from_iter(blocks.into_iter().flat_map(numbered));
     let stored = stream::iter(blocks).map(|(part, (number, block))| async move {
-        let bytes = block.read().map_err(failed)?;
-        port.ask(ClientRequest::Blocks(BlockRequest::Put { part, slots, number, bytes }))
-            .await
-            .map(drop)
+        let bytes = block.read().map_err(|error| Error::ended(error.to_string()))?;
+        let put = BlockRequest::Put { part, slots, number, bytes };
+        port.ask(ClientRequest::Blocks(put)).await.map(drop)
     });
     stored.buffer_unordered(AT_ONCE).try_collect().await
 }
@@ -176,8 +174,4 @@ async fn read(port: &dyn Port, wanted: &[Wanted]) -> Result<Vec<Piece>, Error> {
     pieces
         .filter(|pieces| response == ClientResponse::Chunk && !pieces.is_empty())
         .ok_or_else(Error::unexpected)
-}
-
-fn failed(error: ScratchError) -> Error {
-    Error::ended(error.to_string())
 }

@@ -94,10 +94,8 @@ impl CatalogClient {
 
     /// Keeps a version until [`CatalogClient::end_lease`].
     pub(super) fn begin_lease(&mut self, version: u64) {
-        let (port, hold) = (
-            Arc::clone(&self.port),
-            CatalogRequest::Hold(Lease { version, session: self.session }),
-        );
+        let port = Arc::clone(&self.port);
+        let hold = CatalogRequest::Hold(Lease { version, session: self.session });
         self.lease.spawn(async move {
             loop {
                 tokio::time::sleep(RENEW_EVERY).await;
@@ -127,12 +125,8 @@ impl CatalogClient {
                 self.list().await?;
             }
             let (id, sent_after) = (terms::random(), self.seen.map_or(0, |(version, _)| version));
-            let request = CatalogRequest::Commit(Box::new(Commit {
-                id,
-                session: self.session,
-                sent_after,
-                ..commit.clone()
-            }));
+            let named = Commit { id, session: self.session, sent_after, ..commit.clone() };
+            let request = CatalogRequest::Commit(Box::new(named));
             (self.has_sent, self.has_reserved) = (had_sent || commit.reserves.is_empty(), false);
             let verdict = match self.ask(request).await {
                 Ok(ClientResponse::Verdict(verdict)) => verdict,
@@ -151,10 +145,8 @@ impl CatalogClient {
             if verdict != Verdict::Busy || began.elapsed() >= self.port.patience() {
                 return Err(refusal(verdict));
             }
-            tokio::time::sleep(
-                (4 * began.elapsed()).min(LONGEST_PAUSE) * u32::from(id as u8) / 256,
-            )
-            .await;
+            let longest = (4 * began.elapsed()).min(LONGEST_PAUSE);
+            tokio::time::sleep(longest * u32::from(id as u8) / 256).await;
         }
     }
 }

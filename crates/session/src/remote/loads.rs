@@ -6,13 +6,11 @@ use cortado_engine::sql::{SqlState, StoredTable};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{CatalogRequest, Fate, Object};
 use cortado_protocol::job::{JobSpec, JobState};
-use cortado_protocol::part::PartId;
 use cortado_sdk::{Error, requests};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
-use super::Remote;
+use super::{Remote, new_load_id};
 use crate::job::{Job, loaded};
-use crate::terms;
 
 /// Descriptions that are fetched at the same time.
 const AT_ONCE: usize = 8;
@@ -49,14 +47,6 @@ impl Remote {
              table. The first load takes the table along",
             table.name
         )))
-    }
-
-    pub(super) async fn submit_insert(
-        &mut self,
-        job: &Job,
-        version: u64,
-    ) -> Result<JobSpec, Error> {
-        self.submit_write(job, new_id(version, false)).await
     }
 
     /// A statement begins again if the catalog does not take its id any more.
@@ -105,7 +95,7 @@ impl Remote {
                 _ => drop(self.catalog.ask(CatalogRequest::Abort(begun.id)).await?),
             }
         }
-        self.submit_load(job, new_id(listed.version, true)).await
+        self.submit_load(job, new_load_id(listed.version, true)).await
     }
 
     /// The state of a load that has taken a name. Its client may be about to submit it.
@@ -126,8 +116,4 @@ impl Remote {
             submitted => submitted,
         }
     }
-}
-
-fn new_id(version: u64, creates: bool) -> JobId {
-    PartId { version, creates, random: terms::random(), ..PartId::default() }.job()
 }

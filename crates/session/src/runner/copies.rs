@@ -43,15 +43,10 @@ impl Run<'_> {
             let all = Query::generated(format!("FROM {}", sql::quoted(&view)));
             let all = prepare_again(self.cx, PLAN, &unrounded(all), &catalog)?;
             let (columns, pages) = (columns_of(&all), [(view.clone(), pages)].into());
-            let rows = local::in_place(
-                Arc::clone(&port),
-                all,
-                pages,
-                Default::default(),
-                &self.cx.env.options,
-            )
-            .await?
-            .into_rows(columns);
+            let (own, options) = (Default::default(), &self.cx.env.options);
+            let rows = local::in_place(Arc::clone(&port), all, pages, own, options)
+                .await?
+                .into_rows(columns);
             let (key, file) = (key_of(&view), format!("view-{number}.ndjson"));
             let table = FileTable { rows: rows.count, ..staging::table(&file, &rows.columns) };
             staging.write(&file, rows, Some(Arc::clone(&port))).await?;
@@ -59,7 +54,8 @@ impl Run<'_> {
             catalog.views.entry(view).and_modify(|table| table.file = Some(key));
         }
         let prepared = prepare_again(self.cx, prepared.plan.name(), &work, &catalog)?;
-        Job::staged(prepared, staging, self.runner.planner.finder()).await
+        let job = Job::new(prepared, staging.path.clone(), self.runner.planner.finder()).await?;
+        Ok(Job { staging: Some(staging), ..job })
     }
 }
 

@@ -26,11 +26,8 @@ impl Run<'_> {
             loads: vec![Load::from(&new.rows)],
             ..StoredTable::default()
         };
-        *result = format!(
-            "{}\n",
-            serde_json::json!(Loaded { table: stored, misfits: new.misfits.clone() })
-        )
-        .into();
+        let loaded = Loaded { table: stored, misfits: new.misfits.clone() };
+        *result = format!("{}\n", serde_json::json!(loaded)).into();
         receipt.queries.clear();
         receipt.tables = vec![TableReceipt {
             name: "input".to_owned(),

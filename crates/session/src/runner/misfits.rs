@@ -50,9 +50,9 @@ impl Run<'_> {
             let counts = match self.count_misfits(table, &added, plan.time_range(name)).await {
                 // The job fails at a node of an earlier release, which can still run the query.
                 Err(Error::Ended(_)) => {
-                    added
-                        .iter()
-                        .for_each(|column| warn(column, "an unknown number of stored values"));
+                    for column in &added {
+                        warn(column, "an unknown number of stored values");
+                    }
                     continue;
                 }
                 counts => counts?,
@@ -106,12 +106,8 @@ fn counting(table: &StreamTable, columns: &[EventColumn], times: Range<i64>) -> 
     };
     let bounds: String =
         [(">=", times.start), ("<", times.end)].into_iter().filter_map(bound).collect();
-    let text = format!(
-        "SELECT {} FROM public.{} WHERE true{bounds}",
-        counts.join(", "),
-        quoted(&table.name)
-    );
-    Query { text, place: None }
+    let (counts, name) = (counts.join(", "), quoted(&table.name));
+    Query { text: format!("SELECT {counts} FROM public.{name} WHERE true{bounds}"), place: None }
 }
 
 /// The columns that a plan reads, and that some batch of the cut may not have been checked against. No batch has an
@@ -132,10 +128,8 @@ async fn unchecked_columns(
     let oldest = table.cut.batches().map(|(edge, _)| sets.get(edge).copied().unwrap_or(0)).min();
     let read =
         table.columns.iter().enumerate().filter(|(at, _)| plan.reads_column(&table.name, *at));
-    let mut checked: Vec<_> = read
-        .map(|(_, column)| column.clone())
-        .filter(|column| !hidden_columns().contains(column))
-        .collect();
+    let mut checked = Vec::from_iter(read.map(|(_, column)| column.clone()));
+    checked.retain(|column| !hidden_columns().contains(column));
     let (schema, mut unchecked) = (stream.schema(cluster).await?, Vec::new());
     for set in oldest.unwrap_or(newest)..newest {
         let request = ClientRequest::Stream(table.job, StreamRequest::SchemaSet(set));

@@ -23,7 +23,6 @@ use super::kept::keep_result;
 use super::ready::Ready;
 use crate::job::{Done, Job, Purpose};
 use crate::remote::blocks;
-use crate::work::prepare_again;
 use crate::{Port, Run, StatementContext, Transaction, local, terms};
 
 /// Most bytes of tables that a plan reads in this process, unless no node can take it.
@@ -45,12 +44,7 @@ impl Run<'_> {
             return Ok((ready.prepared, done));
         }
         if self.txn.port().is_some() && self.txn.copy_private(&mut ready.sources.catalog).await? {
-            ready.prepared = prepare_again(
-                self.cx,
-                ready.prepared.plan.name(),
-                &ready.work,
-                &ready.sources.catalog,
-            )?;
+            ready.prepare_again(self.cx)?;
         }
         let purpose = purpose_of(self.txn, &ready.prepared.plan, keeps, is_explain(self.cx));
         let plan = &ready.prepared.plan;

@@ -42,15 +42,8 @@ impl Ready {
         }
     }
 
-    /// Adds to a plan that writes what is left of its statement.
-    pub(crate) fn note_rest(
-        &mut self,
-        cx: StatementContext<'_>,
-        rest: String,
-    ) -> Result<(), Error> {
-        if let Work::Write(write) = &mut self.work {
-            write.rest = Some(rest);
-        }
+    /// Plans it again, after a change of its work or its catalog.
+    pub(super) fn prepare_again(&mut self, cx: StatementContext<'_>) -> Result<(), Error> {
         let name = self.prepared.plan.name();
         self.prepared = prepare_again(cx, name, &self.work, &self.sources.catalog)?;
         Ok(())

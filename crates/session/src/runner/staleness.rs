@@ -1,47 +1,51 @@
 //! Warns of a view whose meaning, or whose copy of a joined table, is out of date.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use cortado_engine::sql::StoredTable;
 use cortado_engine::view::{Freshness, View};
 use cortado_protocol::catalog::{ObjectKind, Stripes};
 use cortado_protocol::table::LoadId;
 use cortado_sdk::Error;
 
-use crate::sources::Sources;
+use crate::views::named::OpenView;
 use crate::{Run, Transaction};
 
-/// Warns of the views whose definitions may not mean what they say.
-pub(crate) async fn warn_of_views(run: &mut Run<'_>, sources: &Sources) -> Result<(), Error> {
-    for (name, open) in &sources.views {
-        run.cx.warn_all(outdated(name, &open.view));
-    }
-    warn_of_stale_joins(run, sources).await
-}
-
-async fn warn_of_stale_joins(run: &mut Run<'_>, sources: &Sources) -> Result<(), Error> {
-    for (view, open) in &sources.views {
-        for name in open.view.joined_tables() {
-            let table = match joined_table(run.txn, &name).await {
-                // The view has its own copy.
-                Err(Error::Incomplete(_) | Error::Conflict(_)) => None,
-                table => table?,
-            };
-            let change = match table {
-                None => "was dropped since, or is not yours to read",
-                Some(table) => match open.view.freshness(&name, &table) {
-                    Freshness::Stale => "has changed since",
-                    Freshness::SameSize if has_predecessor(&table) => {
-                        "may have been replaced since"
-                    }
-                    Freshness::SameSize | Freshness::Fresh => continue,
-                },
-            };
-            run.cx.warn(&format!(
+impl Run<'_> {
+    /// Warns of the views whose definitions may not mean what they say.
+    pub(crate) async fn warn_of_views(
+        &mut self,
+        views: &BTreeMap<String, Arc<OpenView>>,
+    ) -> Result<(), Error> {
+        for (name, open) in views {
+            self.cx.warn_all(outdated(name, &open.view));
+        }
+        for (view, open) in views {
+            for name in open.view.joined_tables() {
+                let table = match joined_table(self.txn, &name).await {
+                    // The view has its own copy.
+                    Err(Error::Incomplete(_) | Error::Conflict(_)) => None,
+                    table => table?,
+                };
+                let change = match table {
+                    None => "was dropped since, or is not yours to read",
+                    Some(table) => match open.view.freshness(&name, &table) {
+                        Freshness::Stale => "has changed since",
+                        Freshness::SameSize if has_predecessor(&table) => {
+                            "may have been replaced since"
+                        }
+                        Freshness::SameSize | Freshness::Fresh => continue,
+                    },
+                };
+                self.cx.warn(&format!(
                 "the view '{view}' joins the table '{name}' as it was when the view was created, and that table \
                  {change}; REFRESH MATERIALIZED VIEW {view} takes its present rows"
             ));
+            }
         }
+        Ok(())
     }
-    Ok(())
 }
 
 async fn joined_table(txn: &mut Transaction, name: &str) -> Result<Option<StoredTable>, Error> {

@@ -1,7 +1,9 @@
 //! Computes the parts of a statement.
 
 use cortado_engine::blocks::Written;
-use cortado_engine::sql::{Choice, Declared, Misfit, Origin, SqlState, StoredColumn, Work};
+use cortado_engine::sql::{
+    Choice, Declared, Misfit, Origin, SqlState, StoredColumn, StoredTable, Work,
+};
 use cortado_protocol::catalog::{CatalogRequest, Fate};
 use cortado_protocol::part::PartId;
 use cortado_protocol::{JobId, content_hash};
@@ -59,18 +61,12 @@ impl Run<'_> {
                 self.runner.intake.files.wrapping_add(content_hash(files.content_hash.as_bytes()));
         }
         let written: Written = done.loaded()?;
-        if let Some(column) = written
-            .misfits
-            .iter()
-            .find(|(_, misfit)| *misfit == Misfit::TooLong)
-            .and_then(|(at, _)| table.columns.get(*at))
+        let too_long = written.misfits.iter().find(|(_, misfit)| *misfit == Misfit::TooLong);
+        if let Some(column) = too_long.and_then(|(at, _)| table.columns.get(*at))
             && cx.env.variables.settings().has(Choice::StrictLength)
         {
-            let message = format!(
-                "a text is too long for the column '{}', which is {}",
-                column.name,
-                column.type_name()
-            );
+            let (name, ty) = (&column.name, column.type_name());
+            let message = format!("a text is too long for the column '{name}', which is {ty}");
             return Err(Error::coded(SqlState::TOO_LONG, message));
         }
         if let Some(load) = first.filter(|_| {
@@ -107,13 +103,14 @@ impl Run<'_> {
             return Ok(false);
         };
         self.txn.confirmed_version().await?;
-        let reads_own = plan
-            .stored()
-            .iter()
-            .any(|read| (&read.name, &read.owner) == (&table.name, &table.owner));
+        let is_own = |read: &StoredTable| read.name == table.name && read.owner == table.owner;
+        let reads_own = plan.stored().iter().any(is_own);
         let touched = self.txn.catalog().await?.touched();
         let reads = Vec::from_iter(touched.filter(|id| reads_own || *id != table.id));
-        ready.note_rest(self.cx, serde_json::json!((rest, reads)).to_string())?;
+        if let Work::Write(write) = &mut ready.work {
+            write.rest = Some(serde_json::json!((rest, reads)).to_string());
+        }
+        ready.prepare_again(self.cx)?;
         let writer = self.load_id().await?.job();
         self.txn.catalog().await?.close(writer);
         self.runner.intake.is_resumable = true;

@@ -25,14 +25,14 @@ const INPUT_BYTES: usize = 1 << 20;
 #[derive(Default)]
 pub(super) struct Block {
     is_read_only: bool,
-    has_failed: bool,
-    /// Those of the session before it.
-    variables: Variables,
+    pub(super) has_failed: bool,
+    /// Those of the session before it, to which a rollback returns.
+    pub(super) variables: Variables,
     savepoints: Vec<Savepoint>,
     /// Whether the caller has seen more than `ran` has, so that a conflict fails it.
     is_unrepeatable: bool,
     /// The place of `BEGIN` in its script.
-    at: usize,
+    pub(super) at: usize,
     ran: Vec<Ran>,
     /// About their size.
     ran_bytes: usize,
@@ -81,27 +81,9 @@ impl Block {
         block.as_mut().ok_or_else(|| Error::coded(SqlState::NO_TRANSACTION, message))
     }
 
-    pub(super) const fn has_failed(&self) -> bool {
-        self.has_failed
-    }
-
-    pub(super) const fn fail(&mut self) {
-        self.has_failed = true;
-    }
-
-    /// The place of `BEGIN` in its script.
-    pub(super) const fn at(&self) -> usize {
-        self.at
-    }
-
     /// Whether an earlier request with the same idempotency key has committed it.
     pub(super) const fn is_recalled(&self) -> bool {
         self.recalled.is_some()
-    }
-
-    /// The variables to which a rollback returns.
-    pub(super) fn variables(&self) -> Variables {
-        self.variables.clone()
     }
 
     /// Its statements, if these are all that the caller has seen.

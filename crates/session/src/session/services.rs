@@ -12,7 +12,6 @@ use cortado_protocol::part::PartId;
 use cortado_sdk::Error;
 
 use super::{Call, Session};
-
 use crate::input::InputWriter;
 use crate::planner::pins::pin_views;
 use crate::rows::RowsWriter;

@@ -32,12 +32,12 @@ impl Session {
     /// Whether a transaction waits for `ROLLBACK`.
     #[must_use]
     pub fn has_failed(&self) -> bool {
-        self.block.as_ref().is_some_and(Block::has_failed)
+        self.block.as_ref().is_some_and(|block| block.has_failed)
     }
 
     /// A script could not be parsed. So a transaction that has begun can only be rolled back.
     pub fn fail_transaction(&mut self) {
-        self.block.iter_mut().for_each(Block::fail);
+        self.block.iter_mut().for_each(|block| block.has_failed = true);
     }
 
     /// Gives a statement up at its `statement_timeout`, or when it is cancelled. `COMMIT` is never interrupted.
@@ -82,9 +82,9 @@ impl Session {
             (Statement::Begin { .. }, Some(_)) => in_vain("a transaction has begun already"),
             (Statement::Commit | Statement::Rollback, None) => in_vain("no transaction has begun"),
             (Statement::Begin { is_read_only }, None) => self.begin(call, *is_read_only).await,
-            (Statement::Commit, Some(block)) if !block.has_failed() => self.commit(call).await,
+            (Statement::Commit, Some(block)) if !block.has_failed => self.commit(call).await,
             (Statement::Commit | Statement::Rollback, Some(block)) => {
-                (self.env.variables, self.block) = (block.variables(), None);
+                (self.env.variables, self.block) = (block.variables.clone(), None);
                 self.txn.end();
                 let failed = "a statement has failed, so the transaction is rolled back";
                 (*statement == Statement::Rollback)
@@ -179,7 +179,7 @@ impl Session {
             None => self.commit_block(call, &block).await,
         };
         self.block = None;
-        self.env.variables = if crowded.is_ok() { variables } else { block.variables() };
+        self.env.variables = if crowded.is_ok() { variables } else { block.variables };
         self.env.variables.end(Lifetime::Transaction);
         self.txn.end();
         compact_crowded(&mut self.lend(call), crowded?).await;
@@ -204,13 +204,13 @@ impl Session {
         replays: bool,
     ) -> Result<Option<Vec<JobId>>, Error> {
         let run = &mut self.lend(call);
-        if block.is_recalled() || replays && recall(run, block.at()).await?.is_some() {
+        if block.is_recalled() || replays && recall(run, block.at).await?.is_some() {
             return Ok(Some(Vec::new()));
         }
         if replays && !self.replay(block).await? {
             return Ok(None);
         }
-        remember(&mut self.lend(call), block.at(), block.answers()).await?;
+        remember(&mut self.lend(call), block.at, block.answers()).await?;
         self.txn.commit().await.map(Some)
     }
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use cortado_engine::sql::{self, Catalog, HIDDEN, Query, SqlState, Unprepared, Work, quoted};
+use cortado_engine::sql::{self, Catalog, HIDDEN, Unprepared, Work};
 use cortado_engine::view::View;
 use cortado_engine::{Field, Plan};
 use cortado_protocol::JobId;
@@ -11,14 +11,14 @@ use cortado_protocol::catalog::{NameId, ObjectKind, Stripes};
 use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 
-use super::plain_views::{check_views, may_see};
+use super::plain_views::{check_views, has_dependents, may_see};
 use crate::Run;
 use crate::plain_view::{PlainView, have_one_origin};
 use crate::planner::pins::{pin_views, pins_of};
 use crate::tables::definition_of;
 use crate::views::named::NamedView;
 use crate::views::requests;
-use crate::work::{PLAN, work_of};
+use crate::work::{PLAN, all_of, work_of};
 
 /// A plain view that reads some streams or materialized views.
 struct Reader {
@@ -71,7 +71,7 @@ async fn find_readers(
             continue;
         }
         let full_name = object.full_name();
-        let work = work_of(&Query::generated(format!("FROM public.{}", quoted(&full_name))));
+        let work = work_of(&all_of(&full_name));
         let prepare = |catalog: &Catalog| sql::prepare(PLAN, &work, catalog);
         let found = match run.aside().plan(prepare).await {
             // It can't be read as it is.
@@ -103,7 +103,7 @@ pub(super) async fn drop_readers(
             "the view '{}' reads '{}'; replace or drop it first, or write DROP … CASCADE, which drops it, too",
             first.name, first.sources[0]
         );
-        return Err(Error::Conflict(SqlState::DEPENDENTS.with(message)));
+        return Err(has_dependents(message));
     }
     let (port, directory) = run.txn.streams().await?;
     for stream in directory.with_data().iter().filter(|stream| streams.contains(&stream.job())) {
@@ -128,9 +128,9 @@ pub(super) async fn check_renaming(run: &mut Run<'_>, view: &NamedView) -> Resul
     if requests::has_protocol_25(&*run.txn.remote()?.port).await? {
         return Ok(());
     }
-    Err(Error::Conflict(SqlState::DEPENDENTS.with(format!(
+    Err(has_dependents(format!(
         "the view '{name}' reads it, and can follow a new name only once all nodes are upgraded; see `cortado nodes`"
-    ))))
+    )))
 }
 
 /// Checks that the plain views will read the same columns of a stream or a materialized view as they do now.
@@ -142,7 +142,7 @@ pub(super) async fn check_readers(
     for reader in find_readers(run, &[changed.stream], |id| id == changed).await? {
         if let Err(why) = reader.takes(new) {
             let message = format!("the view '{}' {why}; replace or drop it first", reader.name);
-            return Err(Error::Conflict(SqlState::DEPENDENTS.with(message)));
+            return Err(has_dependents(message));
         }
     }
     Ok(())
@@ -158,10 +158,8 @@ impl Reader {
                     drop(changed.views.insert(name.clone(), view.table(name)))
                 }
                 NewColumns::OfStream(columns) => {
-                    changed
-                        .streams
-                        .entry(name.clone())
-                        .and_modify(|stream| stream.columns = columns.to_vec());
+                    let stream = changed.streams.entry(name.clone());
+                    stream.and_modify(|stream| stream.columns = columns.to_vec());
                 }
             }
         }

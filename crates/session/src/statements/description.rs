@@ -17,6 +17,7 @@ use crate::input::{InputWriter, fields_for};
 use crate::local::scratch::TemporaryFiles;
 use crate::names::target_table;
 use crate::rows::RowsWriter;
+use crate::tables::clauses_of;
 use crate::work::work_of;
 use crate::{Kind, Run, Transaction};
 
@@ -50,12 +51,8 @@ pub(crate) async fn input_writer(
         let fields =
             fields_for(&target_table(run, &insert.name, Stripes::NONE).await?, &insert.columns);
         let scratch = TemporaryFiles::new(run.cx.folder(), run.txn.port());
-        return Ok(InputWriter::of_blocks(
-            fields,
-            run.cx.env.variables.zone(),
-            client_key(&run.txn.me()),
-            scratch,
-        ));
+        let (zone, owner) = (run.cx.env.variables.zone(), client_key(&run.txn.me()));
+        return Ok(InputWriter::of_blocks(fields, zone, owner, scratch));
     }
     let times = time_readers(run.txn, &insert.name, columns).await?;
     Ok(InputWriter::of_events(
@@ -102,41 +99,29 @@ pub(crate) async fn describe_statement(run: &mut Run<'_>) -> Result<Description,
     Ok(all)
 }
 
+async fn columns_named(run: &mut Run<'_>, name: &str) -> Result<Vec<(String, Type)>, Error> {
+    let all = work_of(&Query::generated(format!("FROM {}", quoted(name))));
+    Ok(run.describe_work(&all).await?.columns)
+}
+
 /// A table or a stream as a target of which any column may be left out.
 async fn any_target(run: &mut Run<'_>, name: &str) -> Result<Target, Error> {
-    let all =
-        run.describe_work(&work_of(&Query::generated(format!("FROM {}", quoted(name))))).await?;
-    let constraints = Constraints { default: Some("NULL".to_owned()), ..Constraints::default() };
     let column = |(name, ty)| StoredColumn {
-        constraints: constraints.clone(),
+        constraints: Constraints { default: Some("NULL".to_owned()), ..Constraints::default() },
         declared: Some(sql::Declared::Type),
         ..StoredColumn::new(name, ty)
     };
-    Ok(Target {
-        name: name.to_owned(),
-        columns: all.columns.into_iter().map(column).collect(),
-        ..Target::default()
-    })
+    let columns = columns_named(run, name).await?.into_iter().map(column).collect();
+    Ok(Target { name: name.to_owned(), columns, ..Target::default() })
 }
 
 async fn copied_columns(run: &mut Run<'_>, insert: &Insert) -> Result<Vec<(String, Type)>, Error> {
-    let all = Vec::from_iter(
-        any_target(run, &insert.name)
-            .await?
-            .columns
-            .into_iter()
-            .map(|column| (column.name, column.ty)),
-    );
+    let all = columns_named(run, &insert.name).await?;
     let find = |name: &String| {
-        let found = all
-            .iter()
-            .filter(|(column, _)| column.to_lowercase() == name.to_lowercase())
-            .max_by_key(|(column, _)| column == name);
-        found.cloned().ok_or_else(|| {
-            Error::coded(
-                SqlState::UNDEFINED_COLUMN,
-                format!("'{}' has no column '{name}'", insert.name),
-            )
+        let alike = all.iter().filter(|(column, _)| column.to_lowercase() == name.to_lowercase());
+        alike.max_by_key(|(column, _)| column == name).cloned().ok_or_else(|| {
+            let message = format!("'{}' has no column '{name}'", insert.name);
+            Error::coded(SqlState::UNDEFINED_COLUMN, message)
         })
     };
     if insert.columns.is_empty() { Ok(all) } else { insert.columns.iter().map(find).collect() }
@@ -155,34 +140,16 @@ async fn works_of_insert(run: &mut Run<'_>, insert: &Insert) -> Result<Vec<Work>
         condition: conflict.condition,
         returning: None,
     });
-    Ok(insert
-        .queries()
-        .iter()
-        .map(work)
-        .chain(update.map(|change| work_of_change(target.clone(), &change)))
-        .collect())
+    let update = update.map(|change| work_of_change(target.clone(), &change));
+    Ok(insert.queries().iter().map(work).chain(update).collect())
 }
 
 /// A query with all expressions of an `UPDATE` or a `DELETE`.
-fn work_of_change(
-    target: Target,
-    Change { name, alias, assignments, others, condition, .. }: &Change,
-) -> Work {
-    let (given, values): (_, Vec<_>) = assignments
-        .iter()
-        .map(|set| (set.column.clone(), set.value.as_deref().unwrap_or("NULL")))
-        .unzip();
-    let others = others.as_ref().map(|others| format!(", {others}")).unwrap_or_default();
-    let (values, condition) = (
-        if values.is_empty() { "NULL".to_owned() } else { values.join(", ") },
-        condition.as_deref().unwrap_or("true"),
-    );
-    Work::Load(
-        Target { given, ..target },
-        Query::generated(format!(
-            "SELECT {values} FROM {} AS {}{others} WHERE {condition}",
-            quoted(name),
-            quoted(alias)
-        )),
-    )
+fn work_of_change(target: Target, change: &Change) -> Work {
+    let sets = change.assignments.iter();
+    let (given, values): (_, Vec<_>) =
+        sets.map(|set| (set.column.clone(), set.value.as_deref().unwrap_or("NULL"))).unzip();
+    let values = if values.is_empty() { "NULL".to_owned() } else { values.join(", ") };
+    let query = Query::generated(format!("SELECT {values} {}", clauses_of(change, &change.name)));
+    Work::Load(Target { given, ..target }, query)
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cortado_engine::sql::{
-    self, Catalog, HIDDEN, NamedQuery, Query, SqlError, SqlState, Unprepared, quoted,
+    self, Catalog, HIDDEN, NamedQuery, Query, SqlError, SqlState, Unprepared,
 };
 use cortado_protocol::catalog::{Object, ObjectKind, Stripes};
 use cortado_sdk::Error;
@@ -11,7 +11,7 @@ use cortado_sdk::Error;
 use crate::names::{check_lasting, check_owner, drop_temporary, nothing_to_drop, take_name};
 use crate::plain_view::PlainView;
 use crate::planner::pins::pins_of;
-use crate::work::{PLAN, columns_of, work_of};
+use crate::work::{PLAN, all_of, columns_of, work_of};
 use crate::{Answer, Kind, Run, Transaction};
 
 pub(super) async fn create_plain_view(
@@ -20,11 +20,9 @@ pub(super) async fn create_plain_view(
     names: &[String],
     query: &Query,
 ) -> Result<Answer, Error> {
-    let prepare = |catalog: &Catalog| match sql::prepare(
-        PLAN,
-        &work_of(query),
-        &Catalog { parameters: Vec::new(), ..catalog.clone() },
-    ) {
+    let work = work_of(query);
+    let unbound = |catalog: &Catalog| Catalog { parameters: Vec::new(), ..catalog.clone() };
+    let prepare = |catalog: &Catalog| match sql::prepare(PLAN, &work, &unbound(catalog)) {
         Err(Unprepared::NeedsFiles(pattern)) => {
             let message = format!(
                 "a view can't read the files '{pattern}'; store them with CREATE TABLE first"
@@ -68,7 +66,7 @@ pub(super) async fn create_plain_view(
     }
     let replaced = take_name(run.txn, name).await?;
     run.txn.catalog().await?.put(object);
-    check_readable(run, name).await?;
+    run.aside().plan_query(&all_of(name)).await?;
     check_views(run, replaced, false).await?;
     Ok(Answer::Defined { kind: Kind::PlainView, name: name.to_owned() })
 }
@@ -108,13 +106,6 @@ pub(super) async fn drop_objects(
     })
 }
 
-async fn check_readable(run: &mut Run<'_>, view: &str) -> Result<(), Error> {
-    run.aside()
-        .plan_query(&Query::generated(format!("FROM public.{}", quoted(view))))
-        .await
-        .map(drop)
-}
-
 /// A view is bound whenever it is read. So a table gets no column that could change what one of its views means.
 pub(super) async fn check_meanings(
     txn: &mut Transaction,
@@ -124,8 +115,10 @@ pub(super) async fn check_meanings(
     for (name, id) in txn.all(ObjectKind::View).await? {
         let view = txn.query(id).await?;
         if view.sources.values().any(|source| source == table) && may_see(&view.text, column) {
-            return Err(Error::Conflict(SqlState::DEPENDENTS.with(format!("this could change what the view '{name}' means; drop the view, alter the table, and \
-                 create the view again, all in one transaction"))));
+            return Err(has_dependents(format!(
+                "this could change what the view '{name}' means; drop the view, alter the table, and \
+                 create the view again, all in one transaction"
+            )));
         }
     }
     Ok(())
@@ -151,7 +144,7 @@ pub(super) async fn check_views(
         );
         for (id, (name, _)) in readers {
             let full_name = run.txn.object(id, Stripes::NONE).await?.full_name();
-            match check_readable(run, &full_name).await {
+            match run.aside().plan_query(&all_of(&full_name)).await.map(drop) {
                 Err(Error::Mistake { .. }) if cascade => {
                     run.cx.note(&format!("the view '{name}' is dropped, too"));
                     run.txn.catalog().await?.remove(id);
@@ -161,7 +154,7 @@ pub(super) async fn check_views(
                     let message = format!(
                         "the view '{name}' could not be read any more ({why}); replace or drop it first"
                     );
-                    return Err(Error::Conflict(SqlState::DEPENDENTS.with(message)));
+                    return Err(has_dependents(message));
                 }
                 checked => checked?,
             }
@@ -173,13 +166,8 @@ pub(super) async fn check_views(
 
 /// Whether a query may name a column, or may depend on all columns of a table. It errs toward yes.
 pub(super) fn may_see(query: &str, column: &str) -> bool {
-    let words = |text: &str| {
-        Vec::from_iter(
-            text.to_lowercase()
-                .split(|c: char| !c.is_alphanumeric() && c != '_')
-                .map(str::to_owned),
-        )
-    };
+    let is_gap = |c: char| !c.is_alphanumeric() && c != '_';
+    let words = |text: &str| Vec::from_iter(text.to_lowercase().split(is_gap).map(str::to_owned));
     let all = words(query);
     let count = |word: &str| all.iter().filter(|other| *other == word).count();
     let has_wildcard = query.replace("(*)", "").contains('*') || count("from") > count("select");
@@ -187,4 +175,9 @@ pub(super) fn may_see(query: &str, column: &str) -> bool {
         ["distinct", "union", "intersect", "except", "all"].iter().any(|word| count(word) > 0);
     let is_named = !column.starts_with(HIDDEN) && words(column).iter().all(|word| count(word) > 0);
     is_named || count("natural") > 0 || has_wildcard && compares_rows
+}
+
+/// The error of a statement that would break a plain view.
+pub(super) fn has_dependents(message: String) -> Error {
+    Error::Conflict(SqlState::DEPENDENTS.with(message))
 }

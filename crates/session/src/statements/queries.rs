@@ -60,10 +60,8 @@ pub(crate) async fn plan_reports(run: &mut Run<'_>, name: &str) -> Result<Planne
     let ready = run.ready(name, Work::Reports(reports)).await?;
     ready.check_public()?;
     if run.runner.planner().has_copies() {
-        return Err(refused(
-            "only `cortado sql` reads pipes and S3; write the input into a file".to_owned(),
-            None,
-        ));
+        let message = "only `cortado sql` reads pipes and S3; write the input into a file";
+        return Err(refused(message.to_owned(), None));
     }
     let Job { prepared, root, staging, tables, .. } = run.job_of(ready).await?;
     Ok(Planned { prepared, tables, root, staging })
@@ -86,11 +84,7 @@ pub(super) async fn run_query(
 pub(super) async fn describe_query(run: &mut Run<'_>, query: &Query) -> Result<Answer, Error> {
     let columns = columns_of(&run.plan_query(query).await?).into_iter();
     let rows = columns.map(|(name, ty)| vec![Some(name), Some(type_name(ty))]);
-    Ok(Answer::Rows(Rows::of(
-        run.cx.folder(),
-        &[("column_name", Type::Text), ("column_type", Type::Text)],
-        rows,
-    )?))
+    run.show(&[("column_name", Type::Text), ("column_type", Type::Text)], rows)
 }
 
 pub(super) async fn explain(

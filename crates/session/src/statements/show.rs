@@ -10,7 +10,7 @@ use cortado_engine::sql::TEMPORARY;
 use cortado_protocol::catalog::{ObjectKind, Stripes};
 use cortado_sdk::Error;
 
-use crate::{Answer, Rows, Run, StatementContext};
+use crate::{Answer, Run};
 
 pub(super) async fn show_tables(run: &mut Run<'_>) -> Result<Answer, Error> {
     let mut rows = Vec::new();
@@ -41,23 +41,14 @@ pub(super) async fn show_tables(run: &mut Run<'_>) -> Result<Answer, Error> {
     }
     let texts = ["name", "owner"].map(|name| (name, Type::Text));
     let counts = ["rows", "columns", "bytes", "loads"].map(|name| (name, Type::Int));
-    Ok(Answer::Rows(Rows::of(run.cx.folder(), &[&texts[..], &counts].concat(), rows)?))
+    run.show(&[&texts[..], &counts].concat(), rows)
 }
 
-pub(super) fn show_variables(
-    cx: StatementContext<'_>,
-    name: Option<&'static str>,
-) -> Result<Answer, Error> {
-    let (folder, text) = (cx.folder(), |text: &str| Some(text.to_owned()));
-    let rows = match name {
-        Some(name) => {
-            Rows::of(folder, &[(name, Type::Text)], [vec![text(cx.env.variables.get(name))]])
-        }
-        None => Rows::of(
-            folder,
-            &[("name", Type::Text), ("setting", Type::Text)],
-            cx.env.variables.all().map(|(name, value)| vec![text(name), text(value)]),
-        ),
-    };
-    Ok(Answer::Rows(rows?))
+pub(super) fn show_variables(run: &Run<'_>, name: Option<&'static str>) -> Result<Answer, Error> {
+    let (variables, text) = (&run.cx.env.variables, |text: &str| Some(text.to_owned()));
+    if let Some(name) = name {
+        return run.show(&[(name, Type::Text)], [vec![text(variables.get(name))]]);
+    }
+    let rows = variables.all().map(|(name, value)| vec![text(name), text(value)]);
+    run.show(&[("name", Type::Text), ("setting", Type::Text)], rows)
 }

@@ -15,11 +15,12 @@ use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 
 use self::streams::copy_stream;
+use super::plain_views::has_dependents;
 use crate::planner::lookup::no_such_snapshot;
 use crate::planner::pins::resolve_plain_view;
 use crate::snapshot::{Definition, Member, PREFIX, Snapshot, snapshot_name};
 use crate::tables::definition_of;
-use crate::{Answer, Kind, Rows, Run, StatementContext, Transaction};
+use crate::{Answer, Kind, Run, StatementContext, Transaction};
 
 /// How often the tables are listed, while compactions replace their parts, before the streams are copied again.
 const LISTINGS: usize = 20;
@@ -79,13 +80,8 @@ async fn commit_snapshot(
 ) -> Result<(), Error> {
     for (_, id) in [txn.all(ObjectKind::Table).await?, txn.all(ObjectKind::View).await?].concat() {
         let object = txn.object(id, Stripes::NONE).await?;
-        let member = Member::new(
-            object.kind.into(),
-            id,
-            &object.owner,
-            &object.name,
-            vec![object.full_name()],
-        );
+        let full_names = vec![object.full_name()];
+        let member = Member::new(object.kind.into(), id, &object.owner, &object.name, full_names);
         match object.kind {
             ObjectKind::View => {
                 let query = Some(resolve_plain_view(txn, id).await?.query);
@@ -102,21 +98,12 @@ async fn commit_snapshot(
 /// Adds what the plain views read of other snapshots, because these may be dropped.
 async fn add_earlier_members(txn: &mut Transaction, snapshot: &mut Snapshot) -> Result<(), Error> {
     loop {
-        let sources = snapshot
-            .members
-            .iter_mut()
-            .flat_map(|member| &mut member.query)
-            .flat_map(|query| query.sources.values_mut());
-        let Some((name, earlier, source)) = sources
-            .filter_map(|source| {
-                AtSnapshot::of(source)
-                    .map(|at| (at.name.to_owned(), at.snapshot.to_owned()))
-                    .map(|(name, earlier)| (name, earlier, source))
-            })
-            .next()
-        else {
-            return Ok(());
-        };
+        let queries = snapshot.members.iter_mut().flat_map(|member| &mut member.query);
+        let found = queries.flat_map(|query| query.sources.values_mut()).find_map(|source| {
+            let at = AtSnapshot::of(source)?;
+            Some((at.name.to_owned(), at.snapshot.to_owned(), source))
+        });
+        let Some((name, earlier, source)) = found else { return Ok(()) };
         let alias = format!("{name} of {earlier}");
         source.clone_from(&alias);
         if snapshot.members.iter().all(|member| member.name != alias)
@@ -127,10 +114,8 @@ async fn add_earlier_members(txn: &mut Transaction, snapshot: &mut Snapshot) -> 
                 other.find(&txn.me(), AtSnapshot { name: &name, snapshot: &earlier })
             {
                 let (query, full_names) = (member.query_at(&earlier), vec![alias.clone()]);
-                snapshot.add(
-                    Member { name: alias, full_names, query, ..member.clone() },
-                    &other.table(member, &name),
-                );
+                let copy = Member { name: alias, full_names, query, ..member.clone() };
+                snapshot.add(copy, &other.table(member, &name));
             }
         }
     }
@@ -150,14 +135,11 @@ pub(super) async fn drop_snapshot(
     run.txn.remote()?.port.caller().may_with(Right::Change, &listed.owner)?;
     for (view, id) in run.txn.all(ObjectKind::View).await? {
         let sources = run.txn.query(id).await?.sources;
-        if sources
-            .values()
-            .filter_map(|key| AtSnapshot::of(key))
-            .any(|at| at.snapshot == listed.full_name())
-        {
-            return Err(Error::Conflict(SqlState::DEPENDENTS.with(format!(
-                "the view '{view}' reads the snapshot; replace or drop the view first"
-            ))));
+        let mut members = sources.values().filter_map(|key| AtSnapshot::of(key));
+        if members.any(|at| at.snapshot == listed.full_name()) {
+            let message =
+                format!("the view '{view}' reads the snapshot; replace or drop the view first");
+            return Err(has_dependents(message));
         }
     }
     let transaction = run.txn.catalog().await?;
@@ -177,12 +159,9 @@ pub(super) async fn show_snapshots(run: &mut Run<'_>) -> Result<Answer, Error> {
     }
     let mut holders = BTreeMap::<JobId, usize>::new();
     for content in objects.iter().flat_map(|object| &object.content) {
-        content
-            .parts
-            .iter()
-            .map(|part| &part.id)
-            .chain(&content.loads)
-            .for_each(|id| *holders.entry(*id).or_default() += 1);
+        for id in content.parts.iter().map(|part| &part.id).chain(&content.loads) {
+            *holders.entry(*id).or_default() += 1;
+        }
     }
     let mut rows = Vec::new();
     for (object, name) in objects.iter().filter_map(|object| Some((object, snapshot_name(object)?)))
@@ -193,19 +172,11 @@ pub(super) async fn show_snapshots(run: &mut Run<'_>) -> Result<Answer, Error> {
         let counts =
             [members as u64, parts.map(|part| part.bytes).sum(), own.map(|part| part.bytes).sum()];
         let texts = [name.to_owned(), object.owner.clone(), cortado_stream::time_text(created_ms)];
-        rows.push((
-            created_ms,
-            Vec::from_iter(
-                texts.into_iter().chain(counts.map(|count| count.to_string())).map(Some),
-            ),
-        ));
+        let row = texts.into_iter().chain(counts.map(|count| count.to_string()));
+        rows.push((created_ms, Vec::from_iter(row.map(Some))));
     }
     rows.sort();
     let texts = ["name", "owner", "created"].map(|name| (name, Type::Text));
     let counts = ["objects", "bytes", "own_bytes"].map(|name| (name, Type::Int));
-    Ok(Answer::Rows(Rows::of(
-        run.cx.folder(),
-        &[texts, counts].concat(),
-        rows.into_iter().map(|(_, row)| row),
-    )?))
+    run.show(&[texts, counts].concat(), rows.into_iter().map(|(_, row)| row))
 }

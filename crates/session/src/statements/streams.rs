@@ -20,14 +20,13 @@ use super::dependents::{NewColumns, check_readers, drop_readers};
 use super::views::retype::widen_views;
 use super::views::successors::ChangedView;
 use crate::names::{
-    claim_name, free_name, may_create, missing_message, not_created, nothing_to_drop,
-    warn_if_hidden,
+    claim_name, free_name, may_create, not_created, nothing_to_drop, warn_if_hidden,
 };
 use crate::planner::pins::pin_views;
 use crate::sources::EVENTS_OF;
 use crate::streams::{self, NewStream, Started};
 use crate::views::named::NamedStream;
-use crate::{Answer, Kind, Rows, Run, Transaction};
+use crate::{Answer, Kind, Run};
 
 /// Nodes remember for so long which stream has a name.
 const NAMES_KEPT: Duration = Duration::from_millis(2_600);
@@ -82,18 +81,15 @@ pub(super) async fn alter_stream(
 ) -> Result<Answer, Error> {
     let (port, directory) = run.txn.streams().await?;
     let Some(stream) = directory.stream(name) else {
-        return Err(Error::bad_input(missing_message(run.txn, Kind::Stream, name).await?));
+        return Err(Error::bad_input(run.txn.missing_message(Kind::Stream, name).await?));
     };
     stream.check_running()?;
     if let StreamChange::Rename(new) = change {
         port.caller().may_with(Right::Change, &stream.listed.owner)?;
         claim_name(run, Kind::Stream, &stream.name_of(new)).await?;
         pin_views(run.txn, &mut BTreeMap::new()).await?;
-        requests::status_after(
-            &*port,
-            ClientRequest::Stream(stream.job(), StreamRequest::Rename(new.clone())),
-        )
-        .await?;
+        let rename = ClientRequest::Stream(stream.job(), StreamRequest::Rename(new.clone()));
+        requests::status_after(&*port, rename).await?;
         run.cx.note("publishers, and tokens that name the stream, have to use the new name");
         tokio::time::sleep(NAMES_KEPT).await;
         return Ok(Answer::Altered(stream.name_of(new)));
@@ -115,11 +111,8 @@ pub(super) async fn alter_stream(
         }
     }
     let names = Vec::from_iter(views.iter().map(|view| view.named.name()));
-    let readers: Vec<_> = names
-        .iter()
-        .zip(&views)
-        .map(|(name, changed)| (&**name, changed.open.view.inputs()))
-        .collect();
+    let inputs = views.iter().map(|changed| changed.open.view.inputs());
+    let readers: Vec<_> = names.iter().map(String::as_str).zip(inputs).collect();
     let has_horizon = matches!(change, StreamChange::Set(options) if options.iter().any(|option| option.key == "horizon"));
     let from_ms = if has_horizon { time_after_all(run, name).await? } else { i64::MIN };
     let files = cortado_stream::alter(&schema.plan, &schema.files, change, &readers, from_ms)?;
@@ -147,11 +140,8 @@ pub(super) async fn alter_stream(
 /// A time after that of every event that a stream has, or that its live publishers send before they learn of a change.
 async fn time_after_all(run: &mut Run<'_>, name: &str) -> Result<i64, Error> {
     let [_, time, ..] = cortado_stream::hidden_columns();
-    let query = format!(
-        "SELECT max({}) FROM {}",
-        sql::quoted(&time.name),
-        sql::quoted(&format!("{EVENTS_OF}{name}"))
-    );
+    let events = sql::quoted(&format!("{EVENTS_OF}{name}"));
+    let query = format!("SELECT max({}) FROM {events}", sql::quoted(&time.name));
     let rows = run.aside().rows_aside(sql::Query::generated(query)).await?.values(1)?;
     let Some(newest_ms) =
         rows.into_iter().flatten().flatten().find_map(|ms| ms.parse::<i64>().ok())
@@ -162,19 +152,6 @@ async fn time_after_all(run: &mut Run<'_>, name: &str) -> Result<i64, Error> {
     Ok(if now_ms - newest_ms < LIVE_MS { newest_ms.max(now_ms) + LIVE_MS } else { newest_ms + 1 })
 }
 
-/// Checks that a stream can be dropped without `CASCADE`.
-async fn check_no_views(txn: &mut Transaction, name: &str) -> Result<(), Error> {
-    let (_, directory) = txn.streams().await?;
-    let views = directory.views_under(name);
-    if views.is_empty() {
-        return Ok(());
-    }
-    Err(Error::conflict(format!(
-        "the stream '{name}' has views: {}; drop them first, or add CASCADE to delete their rows, too",
-        views.join(", ")
-    )))
-}
-
 /// Also deletes the earlier streams of the name, which would otherwise get it back.
 pub(super) async fn drop_stream(
     run: &mut Run<'_>,
@@ -182,10 +159,14 @@ pub(super) async fn drop_stream(
     if_exists: bool,
     cascade: bool,
 ) -> Result<Answer, Error> {
-    if !cascade {
-        check_no_views(run.txn, name).await?;
-    }
     let (port, directory) = run.txn.streams().await?;
+    let views = directory.views_under(name);
+    if !cascade && !views.is_empty() {
+        return Err(Error::conflict(format!(
+            "the stream '{name}' has views: {}; drop them first, or add CASCADE to delete their rows, too",
+            views.join(", ")
+        )));
+    }
     let jobs = directory.history(name);
     if jobs.is_empty() {
         return nothing_to_drop(run, Kind::Stream, name, if_exists).await;
@@ -226,5 +207,5 @@ pub(super) async fn show_streams(run: &mut Run<'_>) -> Result<Answer, Error> {
     rows.sort();
     let texts = ["name", "owner", "state"].map(|name| (name, Type::Text));
     let rest = [("columns", Type::Int), ("views", Type::Int), ("job", Type::Text)];
-    Ok(Answer::Rows(Rows::of(run.cx.folder(), &[texts, rest].concat(), rows)?))
+    run.show(&[texts, rest].concat(), rows)
 }

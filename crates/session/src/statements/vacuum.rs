@@ -27,10 +27,9 @@ pub(crate) async fn vacuum(run: &mut Run<'_>, name: Option<&str>) -> Result<Answ
         purge(run, table).await?;
     }
     run.txn.end();
-    if let Some(remote) = run
-        .txn
-        .cluster()
-        .filter(|remote| name.is_none() && remote.port.caller().may(Right::Operate).is_ok())
+    if let Some(remote) = run.txn.cluster()
+        && name.is_none()
+        && remote.port.caller().may(Right::Operate).is_ok()
     {
         remote.catalog.ask(CatalogRequest::FreeUnlisted).await?;
     }
@@ -49,12 +48,10 @@ async fn vacuum_streams(run: &mut Run<'_>, name: Option<&str>) -> Result<bool, E
             Some(Kind::View) => all.extend(directory.view(name).map(|view| view.stream)),
             _ => {}
         },
-        None => all.extend(
-            directory
-                .streams()
-                .into_iter()
-                .filter(|stream| stream.is_running() && stream.listed.owner == port.caller().name),
-        ),
+        None => {
+            all = directory.streams();
+            all.retain(|stream| stream.is_running() && stream.listed.owner == port.caller().name);
+        }
     }
     for stream in &all {
         port.caller().may_with(Right::Change, &stream.listed.owner)?;

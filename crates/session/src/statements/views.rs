@@ -8,7 +8,7 @@ pub(super) mod successors;
 use cortado_engine::Type;
 use cortado_engine::sql::NewView;
 use cortado_engine::view::View;
-use cortado_protocol::catalog::{NameId, ObjectKind};
+use cortado_protocol::catalog::ObjectKind;
 use cortado_protocol::rights::Right;
 use cortado_protocol::view::{ViewRequest, ViewSpec, ViewStatus};
 use cortado_sdk::Error;
@@ -24,7 +24,7 @@ use crate::runner::staleness::outdated;
 use crate::sources::StreamSource;
 use crate::views::named::NamedView;
 use crate::views::{options, requests};
-use crate::{Answer, Kind, Rows, Run};
+use crate::{Answer, Kind, Run};
 
 /// The columns of `SHOW VIEWS`.
 const COLUMNS: [(&str, Type); 12] = [
@@ -105,19 +105,17 @@ pub(super) async fn show_views(run: &mut Run<'_>, with_plain: bool) -> Result<An
     run.txn.catalog().await?.read_names();
     for (name, id) in if with_plain { run.txn.all(ObjectKind::View).await? } else { Vec::new() } {
         let view = resolve_plain_view(run.txn, id).await?;
-        let mut known =
-            vec![("name", name), ("state", "plain".to_owned()), ("query", view.query.text)];
-        known.extend((!view.changes.is_empty()).then(|| ("warning", view.changes.join("; "))));
-        rows.push(
-            COLUMNS
-                .map(|(column, _)| {
-                    known.iter().find(|(key, _)| *key == column).map(|(_, value)| value.clone())
-                })
-                .to_vec(),
-        );
+        let value = |(column, _)| match column {
+            "name" => Some(name.clone()),
+            "state" => Some("plain".to_owned()),
+            "query" => Some(view.query.text.clone()),
+            "warning" if !view.changes.is_empty() => Some(view.changes.join("; ")),
+            _ => None,
+        };
+        rows.push(COLUMNS.map(value).to_vec());
     }
     rows.sort();
-    Ok(Answer::Rows(Rows::of(run.cx.folder(), &COLUMNS, rows)?))
+    run.show(&COLUMNS, rows)
 }
 
 async fn materialized_views(run: &mut Run<'_>) -> Result<Vec<Vec<Option<String>>>, Error> {
@@ -131,9 +129,9 @@ async fn materialized_views(run: &mut Run<'_>) -> Result<Vec<Vec<Option<String>>
         let Some(status) = statuses.iter().find(|status| status.id == named.id).cloned() else {
             continue;
         };
-        warn_if_hidden(run, &named.name(), NameId { stream: job, view: Some(named.id) }).await?;
+        warn_if_hidden(run, &named.name(), named.name_id()).await?;
         let cached = run.txn.shared().views.get(port.caller(), &named.name());
-        let open = match cached.filter(|open| open.id == named.id && open.stream.job() == job) {
+        let open = match cached.filter(|open| open.name_id() == named.name_id()) {
             None => named.open(&*port).await?,
             cached => cached,
         };

@@ -69,18 +69,9 @@ type Values<'r> = [Option<&'r [u8]>];
 
 impl Lines {
     pub(crate) fn new(folder: &Path) -> Result<Self, Error> {
-        let (file, times) = (
-            Arc::new(temporary::file(folder)?.into_file()),
-            RangeInclusive::new(i64::MAX, i64::MIN),
-        );
-        Ok(Self {
-            file,
-            lengths: Vec::new(),
-            in_batch: 0,
-            folder: folder.to_owned(),
-            events: 0,
-            times,
-        })
+        let file = Arc::new(temporary::file(folder)?.into_file());
+        let (folder, times) = (folder.to_owned(), RangeInclusive::new(i64::MAX, i64::MIN));
+        Ok(Self { file, lengths: Vec::new(), in_batch: 0, folder, events: 0, times })
     }
 
     /// Adds the lines of more rows, whose local times are those of the zone.

@@ -68,10 +68,8 @@ impl Inventory {
         let mut names =
             BTreeSet::from_iter(entries.values().map(|entry| (entry.schema, entry.name.clone())));
         for (NameId { stream, view }, entry) in entries {
-            let (oid, places) = (
-                oids.of(&format!("{stream} {}", serde_json::json!(view))),
-                key_of(&entry.shape.columns),
-            );
+            let oid = oids.of(&format!("{stream} {}", serde_json::json!(view)));
+            let places = key_of(&entry.shape.columns);
             let key = (!places.is_empty()).then(|| {
                 let (mut name, mut number) = (format!("{}_pkey", entry.name), 0);
                 while !names.insert((entry.schema, name.clone())) {
@@ -86,21 +84,14 @@ impl Inventory {
         }
         let owners = BTreeSet::from_iter(entries.values().map(|entry| &entry.owner).chain([&me]));
         let roles = owners.into_iter().map(|name| (name.clone(), oids.of(&format!("role {name}"))));
-        Self {
-            roles: roles.chain([(SYSTEM.1.to_owned(), SYSTEM.0)]).collect(),
-            me,
-            is_admin,
-            relations,
-        }
+        let roles = roles.chain([(SYSTEM.1.to_owned(), SYSTEM.0)]).collect();
+        Self { me, is_admin, roles, relations }
     }
 
     /// That of temporary tables exists only with them.
     pub(super) fn schemas(&self) -> BTreeSet<Schema> {
-        self.relations
-            .iter()
-            .map(|relation| relation.entry.schema)
-            .chain([Schema::Public])
-            .collect()
+        let used = self.relations.iter().map(|relation| relation.entry.schema);
+        used.chain([Schema::Public]).collect()
     }
 
     pub(super) fn of_kinds(&self, kinds: &[Kind]) -> impl Iterator<Item = &Relation> {
@@ -115,52 +106,28 @@ impl Inventory {
     /// What functions know about each oid.
     pub(crate) fn objects(&self) -> BTreeMap<i64, CatalogObject> {
         let mut all = BTreeMap::new();
-        let mut add = |oid, kind, schema: &str, name: &str, definition| {
-            all.insert(
-                oid,
-                CatalogObject {
-                    kind,
-                    name: name.to_owned(),
-                    schema: schema.to_owned(),
-                    definition,
-                    bytes: None,
-                },
-            );
+        let object = |kind, schema: &str, name: &str, definition| CatalogObject {
+            kind,
+            name: name.to_owned(),
+            schema: schema.to_owned(),
+            definition,
+            bytes: None,
         };
         for schema in self.schemas() {
-            add(schema.oid(), ObjectKind::Schema, "", schema.name(), String::new());
+            all.insert(schema.oid(), object(ObjectKind::Schema, "", schema.name(), String::new()));
         }
         for (name, oid) in &self.roles {
-            add(*oid, ObjectKind::Role, "", name, String::new());
+            all.insert(*oid, object(ObjectKind::Role, "", name, String::new()));
         }
         for Relation { oid, entry, key } in &self.relations {
-            let schema = entry.schema.name();
-            add(
-                *oid,
-                ObjectKind::Relation,
-                schema,
-                &entry.name,
-                entry.shape.query.clone().unwrap_or_default(),
-            );
-            if let Some(key) = key {
-                add(
-                    key.index,
-                    ObjectKind::Relation,
-                    schema,
-                    &key.name,
-                    key.index_definition(entry),
-                );
-                add(
-                    key.constraint,
-                    ObjectKind::Constraint,
-                    schema,
-                    &key.name,
-                    format!("PRIMARY KEY ({})", key.list(entry)),
-                );
-            }
-        }
-        for relation in &self.relations {
-            all.entry(relation.oid).and_modify(|object| object.bytes = relation.entry.shape.bytes);
+            let (schema, query) = (entry.schema.name(), entry.shape.query.clone());
+            let own = object(ObjectKind::Relation, schema, &entry.name, query.unwrap_or_default());
+            all.insert(*oid, CatalogObject { bytes: entry.shape.bytes, ..own });
+            let Some(key) = key else { continue };
+            let index = key.index_definition(entry);
+            all.insert(key.index, object(ObjectKind::Relation, schema, &key.name, index));
+            let primary = format!("PRIMARY KEY ({})", key.list(entry));
+            all.insert(key.constraint, object(ObjectKind::Constraint, schema, &key.name, primary));
         }
         all
     }
@@ -193,11 +160,8 @@ impl Key {
 
     pub(super) fn index_definition(&self, table: &Entry) -> String {
         let [index, name] = [&self.name, &table.name].map(|name| identifier(name));
-        format!(
-            "CREATE UNIQUE INDEX {index} ON {}.{name} USING btree ({})",
-            table.schema.name(),
-            self.list(table)
-        )
+        let (schema, columns) = (table.schema.name(), self.list(table));
+        format!("CREATE UNIQUE INDEX {index} ON {schema}.{name} USING btree ({columns})")
     }
 
     fn list(&self, table: &Entry) -> String {

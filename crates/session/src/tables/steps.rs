@@ -64,12 +64,8 @@ impl Table {
     }
 
     fn same_key(&self, left: &str, right: &str) -> String {
-        Vec::from_iter(
-            self.key()
-                .iter()
-                .map(|name| format!("{} = {}", column(left, name), column(right, name))),
-        )
-        .join(" AND ")
+        let equal = |name| format!("{} = {}", column(left, name), column(right, name));
+        Vec::from_iter(self.key().into_iter().map(equal)).join(" AND ")
     }
 
     /// The rows of a query that gives these columns.
@@ -80,16 +76,9 @@ impl Table {
 
     /// All its rows in their order, as new ones. The last column gets its default if it `is_added`.
     pub(crate) fn copy(&self, is_added: bool) -> Step {
-        let before = Self {
-            columns: self.columns[..self.columns.len() - usize::from(is_added)].to_vec(),
-            ..Self::default()
-        };
-        let text = format!(
-            "SELECT {} FROM {} ORDER BY {}",
-            before.all_of(OLD),
-            quoted(OLD),
-            column(OLD, ROW_COLUMN)
-        );
+        let columns = self.columns[..self.columns.len() - usize::from(is_added)].to_vec();
+        let (before, id) = (Self { columns, ..Self::default() }, column(OLD, ROW_COLUMN));
+        let text = format!("SELECT {} FROM {} ORDER BY {id}", before.all_of(OLD), quoted(OLD));
         let given = before.names().map(str::to_owned).collect();
         self.step(Origin::Changed(0), given, Some(Query::generated(text)))
             .reading(OLD, self.stored())
@@ -124,47 +113,25 @@ impl Table {
     /// # Errors
     /// Like [`Table::change`].
     pub fn upsert(&self, new: &Written, alias: &str, conflict: &OnConflict) -> Result<Step, Error> {
-        let condition = format!(
-            "{} AND ({})",
-            self.same_key(alias, "excluded"),
-            conflict.condition.as_deref().unwrap_or("true")
-        );
-        let from = format!(
-            "FROM {} AS {}, {} AS excluded WHERE {condition}",
-            quoted(OLD),
-            quoted(alias),
-            quoted(NEW)
-        );
-        Ok(self.beside(
-            new,
-            self.update([alias, "excluded"], &conflict.assignments, &from, false, true)?,
-        ))
+        let same_key = self.same_key(alias, "excluded");
+        let condition = conflict.condition.as_deref().unwrap_or("true");
+        let [old, own, staged] = [OLD, alias, NEW].map(quoted);
+        let from =
+            format!("FROM {old} AS {own}, {staged} AS excluded WHERE {same_key} AND ({condition})");
+        let step = self.update([alias, "excluded"], &conflict.assignments, &from, false, true)?;
+        Ok(self.beside(new, step))
     }
 
     /// The mask of `UPDATE` or `DELETE`, and the new rows of `UPDATE` or those that `DELETE` returns.
     ///
     /// # Errors
     /// If an assignment names no column, or that of another one.
-    pub fn change(
-        &self,
-        Change { alias, assignments, others, condition, returning, .. }: &Change,
-    ) -> Result<Step, Error> {
-        let joined = others.as_ref().map(|others| format!(", {others}")).unwrap_or_default();
-        let from = format!(
-            "FROM {} AS {}{joined} WHERE {}",
-            quoted(OLD),
-            quoted(alias),
-            condition.as_deref().unwrap_or("true")
-        );
-        Ok(self
-            .update(
-                [alias, alias],
-                assignments,
-                &from,
-                others.is_some(),
-                !assignments.is_empty() || returning.is_some(),
-            )?
-            .reading(OLD, self.stored()))
+    pub fn change(&self, change: &Change) -> Result<Step, Error> {
+        let Change { alias, assignments, others, returning, .. } = change;
+        let from = clauses_of(change, OLD);
+        let has_rows = !assignments.is_empty() || returning.is_some();
+        let step = self.update([alias, alias], assignments, &from, others.is_some(), has_rows)?;
+        Ok(step.reading(OLD, self.stored()))
     }
 
     /// If a row `may_repeat` in the join, it has to get the same values each time. It gets the load of `loader`.
@@ -253,4 +220,11 @@ impl Table {
 
 fn column(source: &str, name: &str) -> String {
     format!("{}.{}", quoted(source), quoted(name))
+}
+
+/// The clauses that select the rows of an `UPDATE` or a `DELETE` from a source.
+pub(crate) fn clauses_of(Change { alias, others, condition, .. }: &Change, source: &str) -> String {
+    let joined = others.as_ref().map(|others| format!(", {others}")).unwrap_or_default();
+    let condition = condition.as_deref().unwrap_or("true");
+    format!("FROM {} AS {}{joined} WHERE {condition}", quoted(source), quoted(alias))
 }

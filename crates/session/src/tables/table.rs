@@ -65,10 +65,9 @@ impl Table {
     /// Turns a load into a part, given its result.
     pub(crate) fn adopt(&mut self, described: &StoredTable) -> Result<(), Error> {
         self.widen(&described.columns)?;
-        described
-            .loads
-            .iter()
-            .for_each(|load| self.append(load.part(described.columns.len() as u16)));
+        for load in &described.loads {
+            self.append(load.part(described.columns.len() as u16));
+        }
         self.content.counters.loads += 1;
         Ok(())
     }
@@ -147,10 +146,9 @@ impl Table {
     /// What queries would know of it if it had these parts.
     pub(super) fn stored_in(&self, parts: &[Part]) -> StoredTable {
         let mut columns = self.columns.clone();
-        columns
-            .iter_mut()
-            .zip(&self.content.ranges)
-            .for_each(|(column, range)| column.range = *range);
+        for (column, range) in columns.iter_mut().zip(&self.content.ranges) {
+            column.range = *range;
+        }
         let [loads, masks] = [false, true].map(|masks| {
             parts.iter().filter(|part| part.is_mask() == masks).map(Load::from).collect()
         });
@@ -209,18 +207,13 @@ impl Table {
                 && self.columns[*at].name.to_lowercase() == name.to_lowercase()
         };
         let alike = Vec::from_iter((0..self.columns.len()).filter(is_alike));
-        alike
-            .iter()
-            .copied()
-            .find(|at| alike.len() == 1 || self.columns[*at].name == name)
-            .ok_or_else(|| {
-                let hint = nearest(name, self.names())
-                    .map_or(String::new(), |near| format!("; did you mean '{near}'?"));
-                Error::coded(
-                    SqlState::UNDEFINED_COLUMN,
-                    format!("the table '{}' has no column '{name}'{hint}", self.name),
-                )
-            })
+        let is_meant = |at: &usize| alike.len() == 1 || self.columns[*at].name == name;
+        alike.iter().copied().find(is_meant).ok_or_else(|| {
+            let near = nearest(name, self.names());
+            let hint = near.map_or(String::new(), |near| format!("; did you mean '{near}'?"));
+            let message = format!("the table '{}' has no column '{name}'{hint}", self.name);
+            Error::coded(SqlState::UNDEFINED_COLUMN, message)
+        })
     }
 }
 

@@ -62,11 +62,8 @@ impl CatalogTransaction {
     pub(crate) fn complete(&mut self, later: &Listed) {
         for own in Arc::make_mut(&mut self.objects).values_mut().filter(|own| own.content.is_none())
         {
-            own.content = later
-                .objects
-                .get(&own.id)
-                .filter(|object| object.changed == own.changed)
-                .and_then(|object| object.content.clone());
+            let same = later.objects.get(&own.id).filter(|object| object.changed == own.changed);
+            own.content = same.and_then(|object| object.content.clone());
         }
     }
 
@@ -134,13 +131,8 @@ impl CatalogTransaction {
     pub fn own_parts(&self, table: &Table) -> Vec<Part> {
         let listed = self.listed.get(&table.id).map_or(self.objects.get(&table.id), Option::as_ref);
         let others = ids(&content_of(listed));
-        table
-            .content
-            .parts
-            .iter()
-            .filter(|part| part.id.is_written() && !others.contains(&part.id))
-            .copied()
-            .collect()
+        let is_own = |part: &&Part| part.id.is_written() && !others.contains(&part.id);
+        table.content.parts.iter().filter(is_own).copied().collect()
     }
 
     /// The objects that it has read or changed.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use cortado_engine::blocks::Blocks;
 use cortado_engine::{Block, Plan};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Object, ObjectKind};
+use cortado_protocol::catalog::{Content, Object, ObjectKind};
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::kept::KeptResult;
 use cortado_sdk::Error;
@@ -44,26 +44,17 @@ impl Transaction {
     pub(crate) async fn send(&mut self, parts: BTreeSet<JobId>) -> Result<(), Error> {
         let Some(remote) = &mut self.remote else { return Ok(()) };
         let slots = remote.terms().await?.slots;
-        blocks::put(
-            &*remote.port,
-            slots,
-            self.blocks.extract_if(.., |part, _| parts.contains(part)).collect(),
-        )
-        .await
+        let unsent = self.blocks.extract_if(.., |part, _| parts.contains(part)).collect();
+        blocks::put(&*remote.port, slots, unsent).await
     }
 
     /// Drops the blocks that no table has.
     pub(crate) fn drop_unlisted(&mut self) {
-        self.drop_unlisted_private();
+        let listed = parts_of(self.temporary.objects().chain(self.temporary().objects()));
+        self.private.retain(|part, _| listed.contains(part));
         if !self.blocks.is_empty() {
-            let objects =
-                self.kept.iter().chain(self.catalog.iter().flat_map(CatalogTransaction::objects));
-            let listed = BTreeSet::from_iter(
-                objects
-                    .flat_map(|object| &object.content)
-                    .flat_map(|content| &content.parts)
-                    .map(|part| part.id),
-            );
+            let changed = self.catalog.iter().flat_map(CatalogTransaction::objects);
+            let listed = parts_of(self.kept.iter().chain(changed));
             self.blocks.retain(|part, _| listed.contains(part));
         }
     }
@@ -90,11 +81,8 @@ impl Transaction {
             return Ok(Vec::new());
         };
         let is_crowded = |object: &&Object| {
-            object.kind == ObjectKind::Table
-                && object
-                    .content
-                    .iter()
-                    .any(|content| !compaction::crowd(&content.parts).is_empty())
+            let has_crowd = |content: &Content| !compaction::crowd(&content.parts).is_empty();
+            object.kind == ObjectKind::Table && object.content.iter().any(has_crowd)
         };
         let edited = commit.edits.iter().filter_map(|edit| transaction.object(edit.object));
         let crowded = edited.filter(is_crowded).map(|object| object.id).collect();
@@ -122,4 +110,9 @@ impl Transaction {
         self.remote.iter_mut().for_each(|remote| remote.catalog.end_lease());
         ended.iter().flat_map(CatalogTransaction::touched).collect()
     }
+}
+
+fn parts_of<'o>(objects: impl Iterator<Item = &'o Object>) -> BTreeSet<JobId> {
+    let contents = objects.flat_map(|object| &object.content);
+    contents.flat_map(|content| &content.parts).map(|part| part.id).collect()
 }

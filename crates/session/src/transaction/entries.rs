@@ -60,27 +60,18 @@ impl Transaction {
     pub(crate) async fn entries(&mut self, known: &Shapes) -> Result<Entries, Error> {
         let (transaction, me, mut all) =
             (self.catalog().await?.clone(), self.me(), Entries::default());
-        let mut objects = Vec::from_iter(
-            transaction
-                .objects()
-                .filter(|object| object.exists && !object.name.starts_with(HIDDEN)),
-        );
+        let is_shown = |object: &&Object| object.exists && !object.name.starts_with(HIDDEN);
+        let mut objects = Vec::from_iter(transaction.objects().filter(is_shown));
         // A list has the contents of objects that follow each other by name.
         objects.sort_by_key(|object| &object.name);
         if self.remote.is_some() {
-            let own = objects
-                .iter()
-                .filter(|object| object.owner == me)
-                .map(|object| object.name.clone())
-                .collect();
+            let own = objects.iter().filter(|object| object.owner == me);
+            let own = own.map(|object| object.name.clone()).collect();
             self.add_streams(known, own, &mut all).await?;
         }
         let (mut namesakes, mut later) = (BTreeMap::<String, usize>::new(), None);
-        for name in objects
-            .iter()
-            .map(|object| &object.name)
-            .chain(all.by_id.values().map(|entry| &entry.name))
-        {
+        let of_streams = all.by_id.values().map(|entry| &entry.name);
+        for name in objects.iter().map(|object| &object.name).chain(of_streams) {
             *namesakes.entry(name.clone()).or_default() += 1;
         }
         let temporary = Vec::from_iter(transaction.temporary.objects());
@@ -105,16 +96,8 @@ impl Transaction {
                     || namesakes.get(&object.name) == Some(&1)
                         && Layout::named(&object.name).is_none();
                 let name = if is_short { object.name.clone() } else { object.full_name() };
-                all.by_id.insert(
-                    id,
-                    Entry {
-                        kind: object.kind.into(),
-                        schema,
-                        name,
-                        owner: object.owner.clone(),
-                        shape,
-                    },
-                );
+                let (kind, owner) = (object.kind.into(), object.owner.clone());
+                all.by_id.insert(id, Entry { kind, schema, name, owner, shape });
             }
         }
         Ok(all)
@@ -142,11 +125,8 @@ impl Transaction {
     async fn shape_of(&mut self, object: &Object) -> Result<Arc<Shape>, Error> {
         if object.kind == ObjectKind::Table {
             let table = self.table_of(object).await?;
-            return Ok(Arc::new(Shape {
-                bytes: Some(table.bytes()),
-                columns: table.columns,
-                query: None,
-            }));
+            let bytes = Some(table.bytes());
+            return Ok(Arc::new(Shape { bytes, columns: table.columns, query: None }));
         }
         let NamedQuery { text, columns, .. } = definition_of(object)?;
         let columns = columns.into_iter().map(|(_, name)| StoredColumn::new(name, Type::Text));
@@ -172,10 +152,8 @@ impl Transaction {
             } else {
                 listed.id.stream.to_string()
             };
-            all.by_id.insert(
-                listed.id,
-                Entry { kind: Kind::Stream, schema, name, owner: listed.owner, shape },
-            );
+            let entry = Entry { kind: Kind::Stream, schema, name, owner: listed.owner, shape };
+            all.by_id.insert(listed.id, entry);
         }
         let mut views = stream::iter(directory.views())
             .map(|view| async move { (of_view(port, &view, known).await, view) })
@@ -185,11 +163,9 @@ impl Transaction {
             let Some(shape) = all.checked(Some(key), shape)? else { continue };
             let has_name = !taken.contains(&name)
                 && directory.view(&name).is_some_and(|named| key_of(&named) == key);
-            let name = if has_name { name } else { format!("{}:{}", view.stream.job(), view.bare) };
-            all.by_id.insert(
-                key.0,
-                Entry { kind: Kind::View, schema, name, owner: view.stream.listed.owner, shape },
-            );
+            let name = if has_name { name } else { view.name_by_id() };
+            let owner = view.stream.listed.owner;
+            all.by_id.insert(key.0, Entry { kind: Kind::View, schema, name, owner, shape });
         }
         Ok(())
     }
@@ -197,7 +173,7 @@ impl Transaction {
 
 /// The definition of a materialized view never changes.
 fn key_of(view: &NamedView) -> (NameId, u64) {
-    (NameId { stream: view.stream.job(), view: Some(view.id) }, 0)
+    (view.name_id(), 0)
 }
 
 async fn of_view(
@@ -209,11 +185,8 @@ async fn of_view(
         return Ok(Some(Arc::clone(shape)));
     }
     let Some(open) = view.open(port).await? else { return Ok(None) };
-    Ok(Some(Arc::new(Shape {
-        bytes: None,
-        columns: plain(open.view.columns()),
-        query: Some(open.view.query().to_owned()),
-    })))
+    let query = Some(open.view.query().to_owned());
+    Ok(Some(Arc::new(Shape { columns: plain(open.view.columns()), query, bytes: None })))
 }
 
 async fn of_stream(port: &dyn Port, stream: &NamedStream) -> Result<Option<Arc<Shape>>, Error> {

@@ -30,7 +30,10 @@ impl Transaction {
         let edge = lane.edge();
         self.publish(lane, is_kept.map(|()| lines), "INSERT").await?;
         // The statement has taken effect, whether or not the coordinator can say this now.
-        if let Ok(Some(repeats @ 1..)) = self.repeats(&stream, edge).await {
+        if let Ok((_, status)) = self.after_barrier(&stream).await
+            && let Some(repeats @ 1..) =
+                status.lateness.and_then(|late| late.repeats.get(&edge).copied())
+        {
             cx.note(&format!("{repeats} of these rows do not count, because the stream has or had events with their keys"));
         }
         Ok(())
@@ -52,12 +55,6 @@ impl Transaction {
                 ),
             )),
         }
-    }
-
-    /// How many events of a statement do not count, once they are all folded.
-    async fn repeats(&mut self, stream: &NamedStream, edge: Edge) -> Result<Option<u64>, Error> {
-        let (_, status) = self.after_barrier(stream).await?;
-        Ok(status.lateness.and_then(|lateness| lateness.repeats.get(&edge).copied()))
     }
 
     /// Waits at a stream's read barrier. Returns the time before which its events are retired, and its status.

@@ -1,6 +1,6 @@
 //! What a name stands for. Each owner has names of its own, and `OWNER:NAME` reaches those of another one.
 
-use cortado_engine::sql::{HIDDEN, PUBLIC};
+use cortado_engine::sql::{HIDDEN, PUBLIC, nearest};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Object, ObjectKind};
 use cortado_sdk::{Error, requests};
@@ -97,14 +97,9 @@ impl Transaction {
         listed.sort_by_key(|object| (&object.name, &object.owner));
         for alike in listed.chunk_by(|a, b| a.name == b.name) {
             for object in alike.iter().filter(|object| object.exists && object.kind == kind) {
-                names.push((
-                    if alike.len() == 1 || object.owner == me {
-                        object.name.clone()
-                    } else {
-                        object.full_name()
-                    },
-                    object.id,
-                ));
+                let is_short = alike.len() == 1 || object.owner == me;
+                let name = if is_short { object.name.clone() } else { object.full_name() };
+                names.push((name, object.id));
             }
         }
         Ok(names)
@@ -123,14 +118,52 @@ impl Transaction {
         Ok(names)
     }
 
+    /// The message for a name that nothing of this kind has.
+    pub(crate) async fn missing_message(
+        &mut self,
+        kind: Kind,
+        name: &str,
+    ) -> Result<String, Error> {
+        const FILES: &str = "Files stand in single quotes: FROM 'sales.csv'";
+        if kind == Kind::Table
+            && let Some(job) = self.unfinished(name).await?
+        {
+            return Ok(format!(
+                "there is no table '{name}' yet: job {job} has not finished creating it. If its client was \
+             stopped, run the same CREATE TABLE again"
+            ));
+        }
+        let names = self.names().await?;
+        let of_client =
+            names.iter().find(|full| full.split_once(':').is_some_and(|(_, bare)| bare == name));
+        let near = nearest(name, names.iter().map(String::as_str)).filter(|near| *near != name);
+        let advice = match (of_client, near, kind) {
+            (Some(whole), ..) => format!("did you mean \"{whole}\"?"),
+            (_, Some(near), _) if near.to_lowercase() == name => {
+                format!("SHOW STREAMS says how to reach {near}")
+            }
+            (_, Some(near), _) => format!("did you mean {near}?"),
+            _ if self.port().is_none() => {
+                format!(
+                    "without a cluster, tables end with the command, and there are no streams. {FILES}"
+                )
+            }
+            (.., Kind::Table) => {
+                format!("SHOW TABLES, SHOW STREAMS and SHOW VIEWS list yours. {FILES}")
+            }
+            (.., Kind::Snapshot) => "SHOW SNAPSHOTS lists yours".to_owned(),
+            (.., Kind::Stream) => "SHOW STREAMS lists yours".to_owned(),
+            (.., Kind::View | Kind::PlainView) => "SHOW VIEWS lists yours".to_owned(),
+        };
+        Ok(format!("there is no {kind} '{name}'; {advice}"))
+    }
+
     /// The load that has begun to create a table, and has not ended.
     pub(crate) async fn unfinished(&mut self, name: &str) -> Result<Option<JobId>, Error> {
         let Some(table) = self.named(name).await?.filter(|object| !object.exists) else {
             return Ok(None);
         };
-        Ok(requests::state(&*self.remote()?.port, table.id)
-            .await?
-            .filter(|state| !state.is_final())
-            .map(|_| table.id))
+        let state = requests::state(&*self.remote()?.port, table.id).await?;
+        Ok(state.filter(|state| !state.is_final()).map(|_| table.id))
     }
 }

@@ -3,7 +3,7 @@
 //! They lie in its memory and in files without names, so they end with the process. The nodes get copies in parts that no
 //! table lists, which go with the transaction's lease.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use cortado_engine::blocks::{Blocks, Written};
@@ -72,10 +72,8 @@ impl Transaction {
     /// Lets a catalog name copies of its private parts, which a job can read. Returns whether it has any.
     pub(crate) async fn copy_private(&mut self, catalog: &mut Catalog) -> Result<bool, Error> {
         let mut copies = BTreeMap::new();
-        let parts = catalog
-            .stored
-            .values_mut()
-            .flat_map(|table| table.loads.iter_mut().chain(&mut table.masks));
+        let tables = catalog.stored.values_mut();
+        let parts = tables.flat_map(|table| table.loads.iter_mut().chain(&mut table.masks));
         for part in Vec::from_iter(parts) {
             let Some(blocks) = self.private.get(&part.job).cloned() else { continue };
             let id = self.new_id().await?.with(part.job.part_kind().unwrap_or(PartKind::Rows));
@@ -83,16 +81,5 @@ impl Transaction {
             self.blocks.insert(part.job, blocks);
         }
         Ok(!copies.is_empty())
-    }
-
-    pub(super) fn drop_unlisted_private(&mut self) {
-        let tables = self.temporary.objects().chain(self.temporary().objects());
-        let listed = BTreeSet::from_iter(
-            tables
-                .flat_map(|table| &table.content)
-                .flat_map(|content| &content.parts)
-                .map(|part| part.id),
-        );
-        self.private.retain(|part, _| listed.contains(part));
     }
 }

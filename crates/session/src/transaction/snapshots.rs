@@ -1,5 +1,7 @@
 //! Finds snapshots, and reads and writes their manifests.
 
+use std::collections::BTreeMap;
+
 use cortado_engine::blocks::{pack_text, unpack_text};
 use cortado_engine::sql::SqlState;
 use cortado_protocol::catalog::{Content, Object, ObjectKind, Stripes};
@@ -11,6 +13,7 @@ use serde_json::json;
 use super::Transaction;
 use crate::remote::blocks;
 use crate::snapshot::{Definition, PREFIX, Snapshot, snapshot_name};
+use crate::{local, terms};
 
 /// A snapshot as it is listed.
 pub(crate) struct NamedSnapshot {
@@ -86,24 +89,13 @@ impl Transaction {
                 "the definitions are too long for one snapshot; let each owner create one",
             )
         })?;
-        let (manifest, bytes, hash) =
-            (id.with(PartKind::Rows), block.len() as u64, tally.hash.cast_signed());
-        parts.push(Part {
-            id: manifest,
-            slots,
-            blocks: 1,
-            rows: 1,
-            bytes,
-            hash,
-            width: 1,
-            first_row: 0,
-        });
-        self.keep([(manifest, [(0, block.into())].into())].into()).await?;
-        let definition = json!(Definition {
-            created_ms: cortado_sdk::publisher::now_ms(),
-            members: members.len()
-        })
-        .to_string();
+        let (manifest, mut blocks) = (id.with(PartKind::Rows), BTreeMap::new());
+        let mut part = Part { id: manifest, slots, width: 1, ..Part::default() };
+        local::add_block(&mut part, &mut blocks, tally, block.into());
+        parts.push(Part { rows: 1, ..part });
+        self.keep([(manifest, blocks)].into()).await?;
+        let definition = Definition { created_ms: terms::now_ms(), members: members.len() };
+        let definition = json!(definition).to_string();
         let (name, content) =
             (format!("{PREFIX}{name}"), Some(Content { definition, parts, ..Content::default() }));
         self.catalog().await?.put(Object {

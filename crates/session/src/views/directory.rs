@@ -34,24 +34,19 @@ impl Directory {
     }
 
     fn of_job(&self, job: JobId) -> Option<&Name> {
-        self.names
-            .binary_search_by_key(&NameId::of(job), |listed| listed.id)
-            .ok()
-            .map(|at| &self.names[at])
+        let at = self.names.binary_search_by_key(&NameId::of(job), |listed| listed.id).ok()?;
+        Some(&self.names[at])
     }
 
     /// The stream that a name stands for: the caller's own, or else an admin's, or else a client's.
     fn current(&self, name: &str) -> Option<&Name> {
         let own = self.me.stream_name(name);
-        Name::current(
-            self.all_streams().filter(|listed| listed.owner == self.me.name && listed.full == own),
-        )
-        .or_else(|| {
-            Name::current(
-                self.all_streams().filter(|listed| listed.full == name && listed.is_admins()),
-            )
-        })
-        .or_else(|| Name::current(self.all_streams().filter(|listed| listed.full == name)))
+        let among = |is_meant: &dyn Fn(&Name) -> bool| {
+            Name::current(self.all_streams().filter(|listed| is_meant(listed)))
+        };
+        among(&|listed| listed.owner == self.me.name && listed.full == own)
+            .or_else(|| among(&|listed| listed.full == name && listed.is_admins()))
+            .or_else(|| among(&|listed| listed.full == name))
     }
 
     fn is_current(&self, stream: &Name) -> bool {
@@ -69,15 +64,9 @@ impl Directory {
         cluster: &dyn Requests,
         name: &str,
     ) -> Result<Option<NamedStream>, Error> {
-        Ok(match self.stream(name) {
-            Some(stream)
-                if self.view(name).is_some()
-                    && !stream.schema(cluster).await?.plan.has_columns() =>
-            {
-                None
-            }
-            stream => stream,
-        })
+        let Some(stream) = self.stream(name) else { return Ok(None) };
+        let yields = self.view(name).is_some() && !stream.schema(cluster).await?.plan.has_columns();
+        Ok((!yields).then_some(stream))
     }
 
     /// The stream or the view that a query reads under a name, unless a table hides it.
@@ -134,10 +123,8 @@ impl Directory {
         let Some(last) = self.current(name) else {
             return Vec::from_iter(name.parse().ok().and_then(|job| self.of_job(job)));
         };
-        self.all_streams()
-            .filter(|other| other.is_namesake(last) && *other != last)
-            .chain([last])
-            .collect()
+        let earlier = self.all_streams().filter(|other| other.is_namesake(last) && *other != last);
+        earlier.chain([last]).collect()
     }
 
     /// The view with a name. Of several, the caller's own has it, or else that of the oldest stream with its name.
@@ -168,11 +155,8 @@ impl Directory {
 
     /// The names of the views of all streams that have had a name.
     pub(crate) fn views_under(&self, name: &str) -> Vec<String> {
-        self.history(name)
-            .iter()
-            .flat_map(|listed| self.views_of(listed.id.stream))
-            .map(|view| view.name())
-            .collect()
+        let streams = self.history(name).into_iter().map(|listed| listed.id.stream);
+        streams.flat_map(|stream| self.views_of(stream)).map(|view| view.name()).collect()
     }
 
     fn views_where(&self, is_wanted: impl Fn(&Name) -> bool) -> Vec<NamedView> {

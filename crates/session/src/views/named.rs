@@ -7,7 +7,7 @@ use cortado_engine::view::View;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Name, NameId, NameState};
 use cortado_protocol::stream::SchemaFile;
-use cortado_protocol::view::{ViewId, ViewRequest, ViewResponse, ViewSpec, ViewStatus};
+use cortado_protocol::view::{ViewId, ViewRequest, ViewResponse, ViewSpec};
 use cortado_sdk::Error;
 use cortado_sdk::requests::{self, Requests};
 use cortado_stream::{Columns, StreamPlan};
@@ -54,6 +54,12 @@ pub(crate) struct OpenView {
     pub(crate) view: View,
     /// The length of its definition.
     pub(crate) bytes: usize,
+}
+
+impl OpenView {
+    pub(crate) fn name_id(&self) -> NameId {
+        NameId { stream: self.stream.job(), view: Some(self.id) }
+    }
 }
 
 impl NamedStream {
@@ -150,14 +156,6 @@ impl NamedView {
     pub(crate) fn is_called(&self, name: &str) -> bool {
         let name = name.strip_prefix(PUBLIC).unwrap_or(name);
         name[Name::prefix(name).len()..] == self.bare
-    }
-
-    /// Its state; `None` if it was dropped since it was listed.
-    pub(crate) async fn status(&self, cluster: &dyn Requests) -> Result<Option<ViewStatus>, Error> {
-        Ok(views::list(cluster, self.stream.job())
-            .await?
-            .into_iter()
-            .find(|view| view.id == self.id))
     }
 
     /// Its options without secrets.

@@ -24,25 +24,15 @@ const KEYS: [&str; 9] = [
 pub(crate) fn spec_of(new: &NewView) -> Result<ViewSpec, SqlError> {
     let ViewOptions { retention_ms, refresh_ms, webhook, .. } = changes(&new.options)?;
     if let Some(webhook) = &webhook {
-        if let Some(first) = new
-            .options
-            .iter()
-            .find(is_of_webhook)
-            .filter(|_| new.options.iter().all(|option| option.key != "webhook"))
-        {
+        let has_url = new.options.iter().any(|option| option.key == "webhook");
+        if let Some(first) = new.options.iter().find(is_of_webhook).filter(|_| !has_url) {
             return Err(mistake(first, "it belongs to a webhook; add webhook = 'URL'"));
         }
         // A place would make the error quote the line, with its secrets.
         Webhook::of_view(&new.name, webhook).map_err(|message| SqlError::new(message, None))?;
     }
-    let refresh_ms = refresh_ms.unwrap_or(REFRESH_MS);
-    Ok(ViewSpec {
-        name: new.name.clone(),
-        retention_ms,
-        refresh_ms,
-        webhook,
-        ..ViewSpec::default()
-    })
+    let (name, refresh_ms) = (new.name.clone(), refresh_ms.unwrap_or(REFRESH_MS));
+    Ok(ViewSpec { name, retention_ms, refresh_ms, webhook, ..ViewSpec::default() })
 }
 
 /// The options that a statement names.

@@ -8,7 +8,8 @@ use cortado_protocol::job::ListedJob;
 use cortado_protocol::rights::Right;
 use cortado_sdk::{Error, requests};
 
-use crate::{Answer, Rows, Run, terms};
+use crate::shared::running::Statement;
+use crate::{Answer, Run, terms};
 
 const COLUMNS: [(&str, Type); 5] = [
     ("job", Type::Text),
@@ -30,11 +31,8 @@ pub(crate) async fn show_queries(run: &mut Run<'_>) -> Result<Answer, Error> {
         for ListedJob { job, owner, plan, state, .. } in
             jobs.into_iter().filter(|listed| !listed.is_stream && !listed.state.is_final())
         {
-            let (age, text) = match own
-                .iter()
-                .position(|running| running.job == Some(job))
-                .map(|at| own.swap_remove(at))
-            {
+            let at = own.iter().position(|running| running.job == Some(job));
+            let (age, text) = match at.map(|at| own.swap_remove(at)) {
                 Some(own) => (Some(own.began.elapsed()), own.script.outline(own.at)),
                 None => {
                     let work = match requests::spec(port, job).await {
@@ -50,15 +48,9 @@ pub(crate) async fn show_queries(run: &mut Run<'_>) -> Result<Answer, Error> {
             };
             found.push((age, Some(job), owner, state.name(), text));
         }
-        found.extend(own.into_iter().map(|running| {
-            (
-                Some(running.began.elapsed()),
-                None,
-                running.owner,
-                "running",
-                running.script.outline(running.at),
-            )
-        }));
+        for Statement { owner, began, script, at, .. } in own {
+            found.push((Some(began.elapsed()), None, owner, "running", script.outline(at)));
+        }
     }
     found.sort_by(|a, b| b.cmp(a));
     let rows = found.into_iter().map(|(age, job, owner, state, text)| {
@@ -70,7 +62,7 @@ pub(crate) async fn show_queries(run: &mut Run<'_>) -> Result<Answer, Error> {
             Some(text),
         ]
     });
-    Ok(Answer::Rows(Rows::of(run.cx.folder(), &COLUMNS, rows)?))
+    run.show(&COLUMNS, rows)
 }
 
 /// What a job does. The queries of a change are generated, and would mislead.

@@ -13,7 +13,7 @@ use crate::planner::pins::resolve_plain_view;
 use crate::tables::Table;
 use crate::views::options;
 use crate::work::columns_of;
-use crate::{Answer, Kind, Rows, Run, StatementContext};
+use crate::{Answer, Kind, Run, StatementContext};
 
 pub(crate) async fn show_create(
     run: &mut Run<'_>,
@@ -53,7 +53,7 @@ pub(crate) async fn show_create(
         let message = format!("'{name}' is a {kind}; write SHOW CREATE {}", kind.keywords());
         return Err(Error::coded(SqlState::WRONG_KIND, message));
     }
-    Ok(Answer::Rows(Rows::of(run.cx.folder(), &[("statement", Type::Text)], [vec![statement]])?))
+    run.show(&[("statement", Type::Text)], [vec![statement]])
 }
 
 async fn plain_view_text(run: &mut Run<'_>, view: &Object) -> Result<String, Error> {
@@ -79,12 +79,8 @@ async fn stream_text(run: &mut Run<'_>, name: &str) -> Result<Option<String>, Er
     if schema.files.iter().any(|file| file.name != SchemaSet::COLUMNS_FILE) {
         run.cx.warn("the stream also has JSON Schemas, which no statement can give it");
     }
-    let refused = || {
-        Error::coded(
-            SqlState::UNSUPPORTED,
-            format!("only its TOML plan can make the stream '{name}' again"),
-        )
-    };
+    let message = format!("only its TOML plan can make the stream '{name}' again");
+    let refused = || Error::coded(SqlState::UNSUPPORTED, message);
     statement_of(stream.listed.bare(), &schema.text, &schema.columns).map(Some).ok_or_else(refused)
 }
 
@@ -108,11 +104,8 @@ async fn view_text(run: &mut Run<'_>, name: &str) -> Result<Option<String>, Erro
         ));
     }
     let options = with_options(&options::of_spec(&spec));
-    Ok(Some(format!(
-        "CREATE MATERIALIZED VIEW {}{options} AS {}",
-        quoted(&named.bare),
-        open.view.query()
-    )))
+    let (name, query) = (quoted(&named.bare), open.view.query());
+    Ok(Some(format!("CREATE MATERIALIZED VIEW {name}{options} AS {query}")))
 }
 
 fn warn_of_settings(cx: StatementContext<'_>, of_view: &Settings) {
@@ -129,12 +122,8 @@ fn statements_of(Settings { dialect, zone }: &Settings) -> String {
 fn table_text(table: &Table, settings: &Settings) -> String {
     let column = |column: &StoredColumn| {
         let not_null = if column.constraints.not_null { " NOT NULL" } else { "" };
-        let default = column
-            .constraints
-            .default
-            .as_ref()
-            .map(|value| format!(" DEFAULT {value}"))
-            .unwrap_or_default();
+        let default = column.constraints.default.as_ref();
+        let default = default.map(|value| format!(" DEFAULT {value}")).unwrap_or_default();
         let mut ty = column.type_name();
         if column.ty.element().unwrap_or(column.ty) == Type::Timestamp
             && settings.has(Choice::LocalTimestamp)

@@ -10,7 +10,7 @@ use cortado_sdk::Error;
 
 use super::streams::removals_of;
 use crate::snapshot::{Member, Snapshot};
-use crate::{Kind, Run, StatementContext, Transaction};
+use crate::{Kind, Run, Transaction};
 
 /// Warns of the snapshots with deleted rows of a table or a stream, or of anything.
 pub(crate) async fn warn_of_snapshots(run: &mut Run<'_>, name: Option<&str>) -> Result<(), Error> {
@@ -38,14 +38,8 @@ pub(crate) async fn warn_of_snapshots(run: &mut Run<'_>, name: Option<&str>) -> 
                     has_deleted_rows(&mut run.aside(), &snapshot, member, table).await?
                 }
                 (_, Some(job)) => {
-                    if let Some(stream) = run
-                        .txn
-                        .streams()
-                        .await?
-                        .1
-                        .stream(&job.to_string())
-                        .filter(|_| !removals.contains_key(&job))
-                    {
+                    let stream = run.txn.streams().await?.1.stream(&job.to_string());
+                    if let Some(stream) = stream.filter(|_| !removals.contains_key(&job)) {
                         removals.insert(job, removals_of(run.txn, &stream).await?);
                     }
                     job != member.id || removals.get(&job) != Some(&member.removals)
@@ -91,10 +85,8 @@ async fn has_deleted_rows(
     if table != member.id {
         return Ok(true);
     }
-    let (then, now) = (
-        snapshot.table(member, &member.name).stored(),
-        run.txn.table(table, Stripes::NONE).await?.stored(),
-    );
+    let then = snapshot.table(member, &member.name).stored();
+    let now = run.txn.table(table, Stripes::NONE).await?.stored();
     if !then.masks.is_empty()
         || now.columns.iter().take(then.columns.len()).any(|column| column.is_dropped())
     {
@@ -107,10 +99,5 @@ async fn has_deleted_rows(
         "SELECT 1 AS found FROM kept ANTI JOIN present ON kept.{0} = present.{0} LIMIT 1",
         quoted(ROW_COLUMN)
     );
-    Ok(run
-        .with(StatementContext { sources: Some(&sources), ..run.cx })
-        .rows_aside(Query::generated(query))
-        .await?
-        .count
-        > 0)
+    Ok(run.reading(&sources).rows_aside(Query::generated(query)).await?.count > 0)
 }

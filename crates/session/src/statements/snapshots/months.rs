@@ -6,9 +6,9 @@ use cortado_engine::sql::{Query, StoredColumn, quoted};
 use cortado_protocol::part::{Part, PartId};
 use cortado_sdk::Error;
 
+use crate::Run;
 use crate::snapshot::{Member, Snapshot};
 use crate::tables::{Step, Table};
-use crate::{Run, StatementContext};
 
 /// A part for each month is worth its place in the catalog if it has about so many bytes.
 const MONTH_BYTES: u64 = 256 << 10;
@@ -34,11 +34,8 @@ pub(super) fn add_shared(member: Member, mut rows: Table, previous: &Snapshot, t
         (old.kind, &old.owner, &old.name) == (member.kind, &member.owner, &member.name)
             && are_alike(&old.columns, &rows.columns)
     };
-    let known = previous
-        .members
-        .iter()
-        .find(is_same)
-        .map_or(&[][..], |old| &previous.parts[old.parts.clone()]);
+    let same = previous.members.iter().find(is_same);
+    let known = same.map_or(&[][..], |old| &previous.parts[old.parts.clone()]);
     let content = |part: &Part| (part.hash, part.rows, part.blocks);
     for part in &mut rows.content.parts {
         *part = *known.iter().find(|old| content(old) == content(part)).unwrap_or(part);
@@ -48,7 +45,7 @@ pub(super) fn add_shared(member: Member, mut rows: Table, previous: &Snapshot, t
 
 /// A copy with a part for each month, unless these would be small, or have other types.
 async fn split(run: &mut Run<'_>, all: &Table, time: &str) -> Result<Option<Table>, Error> {
-    let most = all.content.parts.iter().map(|part| part.bytes).sum::<u64>() / MONTH_BYTES;
+    let most = all.bytes() / MONTH_BYTES;
     if most < 2 {
         return Ok(None);
     }
@@ -56,10 +53,7 @@ async fn split(run: &mut Run<'_>, all: &Table, time: &str) -> Result<Option<Tabl
     let query = format!(
         "SELECT min({time}) AS first, max({time}) AS last FROM whole GROUP BY date_trunc('month', {time})"
     );
-    let months = run
-        .with(StatementContext { sources: Some(&sources), ..run.cx })
-        .rows_aside(Query::generated(query))
-        .await?;
+    let months = run.reading(&sources).rows_aside(Query::generated(query)).await?;
     if !(2..=most).contains(&months.count) {
         return Ok(None);
     }

@@ -17,7 +17,6 @@ use crate::listener::{Event, Warnings};
 use crate::planner::lookup::add_stream;
 use crate::runner::copies::pack_view;
 use crate::runner::ready::Ready;
-use crate::runner::staleness::warn_of_views;
 use crate::snapshot::{Member, Snapshot};
 use crate::sources::{Sources, lacks_of_stream, lacks_of_view};
 use crate::tables::Table;
@@ -81,43 +80,26 @@ pub(super) async fn copy_stream(
     let member = |kind, by_id: String, names: Option<(&str, String)>, warnings| {
         let (name, full) = names.unzip();
         let full_names = full.into_iter().chain([by_id.clone()]).collect();
-        Member {
-            warnings,
-            removals,
-            ..Member::new(kind, job, owner, name.unwrap_or(&by_id), full_names)
-        }
+        let empty = Member::new(kind, job, owner, name.unwrap_or(&by_id), full_names);
+        Member { warnings, removals, ..empty }
     };
-    let has_name = directory
-        .readable_stream(&*port, &stream.name)
-        .await?
-        .is_some_and(|stream| stream.job() == job);
+    let readable = directory.readable_stream(&*port, &stream.name).await?;
+    let has_name = readable.is_some_and(|stream| stream.job() == job);
     let names = has_name.then(|| (stream.listed.bare(), stream.listed.full.clone()));
-    let of_events = member(
-        Kind::Stream,
-        id,
-        names,
-        [lacks_of_stream(&stream.name, &cut, &ALL_TIMES), misfits].concat(),
-    );
+    let warnings = [lacks_of_stream(&stream.name, &cut, &ALL_TIMES), misfits].concat();
+    let of_events = member(Kind::Stream, id, names, warnings);
     let events = by_months(run, events, time.as_deref()).await?;
     add_shared(of_events, events, previous, to);
     for ((open, named), pages) in views.into_iter().zip(pages) {
         let (name, view) = (named.name(), open.view.table(SNAPSHOT_PLAN));
-        let names = directory
-            .view(&name)
-            .filter(|view| view.stream.job() == job)
-            .map(|_| (&*named.bare, named.full_name()));
+        let has_name = directory.view(&name).is_some_and(|view| view.stream.job() == job);
+        let names = has_name.then(|| (&*named.bare, named.full_name()));
         let (doubts, views) = (Warnings::new(&()), [(name.clone(), Arc::clone(&open))].into());
-        warn_of_views(
-            &mut run.with(StatementContext { listener: &doubts, ..run.cx }),
-            &Sources { views, ..Sources::default() },
-        )
-        .await?;
-        let of_view = member(
-            Kind::View,
-            format!("{job}:{}", named.bare),
-            names,
-            [lacks_of_view(&name, &open, &cut, &KeyRange::all()), doubts.told()].concat(),
-        );
+        let cx = StatementContext { listener: &doubts, ..run.cx };
+        run.with(cx).warn_of_views(&views).await?;
+        let warnings =
+            [lacks_of_view(&name, &open, &cut, &KeyRange::all()), doubts.told()].concat();
+        let of_view = member(Kind::View, named.name_by_id(), names, warnings);
         let rows = match pages {
             Err(error) if error.code().is_of_data() => {
                 run.cx.warn(&format!("the snapshot lacks the view '{name}': {error}"));
@@ -147,22 +129,15 @@ async fn copy_events(
     let order = time.map(|time| format!(" ORDER BY {}", quoted(time))).unwrap_or_default();
     let query = Query::generated(format!("SELECT * FROM \"{}\"{order}", stream.job()));
     let (writer, (slots, _)) = (run.txn.new_id().await?, run.txn.terms().await?);
-    let work = Work::Write(Box::new(Write {
-        writer,
-        slots,
-        ..table.new_rows(PartId::default(), Vec::new(), query).write
-    }));
+    let write = table.new_rows(PartId::default(), Vec::new(), query).write;
+    let work = Work::Write(Box::new(Write { writer, slots, ..write }));
     let prepared = prepare_again(run.cx, SNAPSHOT_PLAN, &work, &sources.catalog)?;
     let misfits = Warnings::new(&());
     run.with(StatementContext { listener: &misfits, ..run.cx })
         .warn_of_misfits(&sources, &prepared.plan)
         .await?;
-    let misfits = Vec::from_iter(
-        misfits
-            .told()
-            .iter()
-            .map(|warning| warning.replace(&stream.job().to_string(), &stream.name)),
-    );
+    let with_name = |warning: &String| warning.replace(&stream.job().to_string(), &stream.name);
+    let misfits = misfits.told().iter().map(with_name).collect();
     let (_, done) =
         run.compute(Ready { prepared, work, sources, pages: Default::default() }).await?;
     let written: Written = done.loaded()?;
@@ -177,10 +152,6 @@ pub(super) async fn removals_of(txn: &mut Transaction, stream: &NamedStream) -> 
     let cut = txn.barrier(stream, &()).await?.ok_or_else(Error::stale)?;
     let status = streams::status(&*port, stream.job()).await?;
     let views = Vec::from_iter(cut.views.iter().map(|view| (view.id, view.expired_ms)));
-    Ok(content_hash(&frame::to_postcard(&(
-        status.deleted(),
-        status.retired.map_or(0, |retired| retired.counted),
-        cut.schema_set,
-        views,
-    ))))
+    let retired = status.retired.map_or(0, |retired| retired.counted);
+    Ok(content_hash(&frame::to_postcard(&(status.deleted(), retired, cut.schema_set, views))))
 }

@@ -18,9 +18,10 @@ use crate::sources::EVENTS_OF;
 use crate::statements::tables::returning::refuse_returning;
 use crate::streams::lines::{Form, Lines};
 use crate::streams::port::StreamPort;
+use crate::tables::clauses_of;
 use crate::transaction::{NewEvents, Transaction};
 use crate::views::named::{NamedStream, StreamSchema};
-use crate::{Answer, Kind, Run, streams};
+use crate::{Answer, Kind, Rows, Run, streams};
 
 /// A stream that a statement may change.
 pub(crate) struct ChangedStream {
@@ -78,25 +79,17 @@ pub(crate) async fn insert_events(
         };
         results.push(Arc::new(run.work_aside(work).await?));
     }
-    let given = results.first().map_or(&[][..], |rows| &rows.columns);
     let form = match copy {
         Some(_) => Form::Copies,
-        None => Form::Values(named(
-            insert,
-            Vec::from_iter(given.iter().map(|(name, _)| name.clone())),
-            &changed.schema,
-        )?),
+        None => Form::Values(named(insert, &results, &changed.schema)?),
     };
     let (ChangedStream { stream, schema, .. }, zone) = (changed, run.cx.env.variables.zone());
     let (set, table, rows) =
         (schema.set, stream.name.clone(), results.iter().map(|rows| rows.count).sum());
     let lines =
         run.txn.pending_lines(&stream, set)?.map_or_else(|| Lines::new(run.cx.folder()), Ok)?;
-    let events = NewEvents {
-        stream,
-        set,
-        lines: blocking(move || lines.with(&results, &form, &schema, &zone)).await?,
-    };
+    let lines = blocking(move || lines.with(&results, &form, &schema, &zone)).await?;
+    let events = NewEvents { stream, set, lines };
     match run.cx.is_in_block {
         true => run.txn.hold_events(events),
         false => run.txn.store_events(run.cx, events).await?,
@@ -195,9 +188,10 @@ fn check_key(names: &[String], schema: &StreamSchema) -> Result<(), Error> {
 }
 
 /// The columns that get the columns of an `INSERT`'s query.
-fn named(insert: &Insert, given: Vec<String>, schema: &StreamSchema) -> Result<Vec<String>, Error> {
+fn named(insert: &Insert, rows: &[Arc<Rows>], schema: &StreamSchema) -> Result<Vec<String>, Error> {
+    let given = rows.first().map_or(&[][..], |rows| &rows.columns);
     let names = match &insert.columns[..] {
-        _ if insert.by_name => return Ok(given),
+        _ if insert.by_name => return Ok(given.iter().map(|(name, _)| name.clone()).collect()),
         [] => {
             schema.columns.iter().take(given.len()).map(|column| column.name().to_owned()).collect()
         }
@@ -212,18 +206,12 @@ fn named(insert: &Insert, given: Vec<String>, schema: &StreamSchema) -> Result<V
 }
 
 /// The query for the events that a statement corrects. See [`Form::Corrections`].
-fn correction(
-    Change { name, alias, assignments, others, condition, .. }: &Change,
-    schema: &StreamSchema,
-) -> Result<Query, Error> {
+fn correction(change: &Change, schema: &StreamSchema) -> Result<Query, Error> {
+    let Change { name, alias, assignments, others, .. } = change;
     let mut values = Vec::new();
     for Assignment { column, value } in assignments {
-        if schema
-            .columns
-            .find(column)
-            .map_err(|why| Error::coded(SqlState::UNDEFINED_COLUMN, why))?
-            .identifies(&schema.plan)
-        {
+        let undefined = |why| Error::coded(SqlState::UNDEFINED_COLUMN, why);
+        if schema.columns.find(column).map_err(undefined)?.identifies(&schema.plan) {
             let message = format!(
                 "the column '{column}' belongs to the key or the time of an event; DELETE the event, and INSERT one with another key"
             );
@@ -233,19 +221,9 @@ fn correction(
     }
     let [id, time, horizon, line] =
         hidden_columns().map(|column| format!("{}.{}", quoted(alias), quoted(&column.name)));
-    let (joined, order) = others
-        .as_ref()
-        .map(|others| (format!(", {others}"), format!(" ORDER BY {id}, {time}")))
-        .unwrap_or_default();
+    let order = others.as_ref().map(|_| format!(" ORDER BY {id}, {time}")).unwrap_or_default();
     values.extend([id, time, horizon, if assignments.is_empty() { "''".to_owned() } else { line }]);
-    let values = Vec::from_iter(
-        values.iter().enumerate().map(|(at, value)| format!("{value} AS \"#{at}\"")),
-    )
-    .join(", ");
-    let (events, condition) =
-        (quoted(&format!("{EVENTS_OF}{name}")), condition.as_deref().unwrap_or("true"));
-    Ok(Query::generated(format!(
-        "SELECT {values} FROM {events} AS {}{joined} WHERE {condition}{order}",
-        quoted(alias)
-    )))
+    let named = values.iter().enumerate().map(|(at, value)| format!("{value} AS \"#{at}\""));
+    let from = clauses_of(change, &format!("{EVENTS_OF}{name}"));
+    Ok(Query::generated(format!("SELECT {} {from}{order}", Vec::from_iter(named).join(", "))))
 }

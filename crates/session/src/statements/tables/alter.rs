@@ -39,12 +39,9 @@ pub(crate) async fn alter_table(
     check_defaults(run, &table).await?;
     run.txn.catalog().await?.write(&table, Stripes::NONE);
     check_views(run, vec![old_name], false).await?;
-    if table.key().is_empty()
-        && before
-            .iter()
-            .zip(&table.columns)
-            .any(|(old, new)| old.constraints.key.is_some() && new.is_dropped())
-    {
+    let mut changed = before.iter().zip(&table.columns);
+    let has_lost_key = changed.any(|(old, new)| old.constraints.key.is_some() && new.is_dropped());
+    if has_lost_key && table.key().is_empty() {
         let warning = format!("the table '{}' has no primary key any more", table.name);
         run.cx.warn(&warning);
     }
@@ -65,13 +62,8 @@ async fn apply_change(
                 run.cx.note(&format!("the column '{}' exists, and stays as it is", column.name));
                 return Ok(());
             }
-            add_column(
-                table,
-                StoredColumn {
-                    constraints: with_settings(run.cx, constraints.clone()),
-                    ..column.clone()
-                },
-            )?;
+            let own = with_settings(run.cx, constraints.clone());
+            add_column(table, StoredColumn { constraints: own, ..column.clone() })?;
             if !constraints.are_none() {
                 rewrite(run, table, true).await?;
             }
@@ -156,11 +148,8 @@ pub(super) async fn check_defaults(run: &mut Run<'_>, table: &Table) -> Result<(
     probe.columns.retain(|column| column.constraints.default.is_some());
     let Some(first) = probe.names().next().map(str::to_owned) else { return Ok(()) };
     probe.columns.iter_mut().for_each(|column| column.constraints.not_null = false);
-    let step = probe.new_rows(
-        Default::default(),
-        vec![first],
-        Query::generated("VALUES (DEFAULT)".to_owned()),
-    );
+    let defaults = Query::generated("VALUES (DEFAULT)".to_owned());
+    let step = probe.new_rows(Default::default(), vec![first], defaults);
     run.aside().write(&mut probe, step).await.map(drop)
 }
 
@@ -173,11 +162,10 @@ fn constraints_of<'t>(table: &'t mut Table, column: &str) -> Result<&'t mut Cons
 }
 
 fn check_no_key(table: &Table) -> Result<(), Error> {
-    table
-        .key()
-        .is_empty()
-        .then_some(())
-        .ok_or_else(|| invalid(format!("the table '{}' has a primary key already", table.name)))
+    match table.key().is_empty() {
+        true => Ok(()),
+        false => Err(invalid(format!("the table '{}' has a primary key already", table.name))),
+    }
 }
 
 /// Checks that the column at a place can have a name.

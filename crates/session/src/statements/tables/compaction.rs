@@ -28,13 +28,8 @@ pub(crate) async fn due_tables(
     settled: &mut BTreeMap<JobId, u64>,
 ) -> Result<Vec<JobId>, Error> {
     txn.end();
-    let all: BTreeMap<_, _> = txn
-        .catalog()
-        .await?
-        .objects()
-        .filter(|object| object.kind == ObjectKind::Table)
-        .map(|object| (object.id, object.changed))
-        .collect();
+    let tables = txn.catalog().await?.objects().filter(|object| object.kind == ObjectKind::Table);
+    let all = BTreeMap::from_iter(tables.map(|table| (table.id, table.changed)));
     let (before, mut due) = (std::mem::take(settled), Vec::new());
     for (id, changed) in all {
         let is_settled = before.get(&id) == Some(&changed)
@@ -100,13 +95,8 @@ async fn try_merge(run: &mut Run<'_>, id: JobId, goal: Goal<'_>) -> Result<Optio
         return Ok(None);
     }
     // The rows of loads need their ids for good, before a merged part stores these.
-    if run
-        .txn
-        .object(id, Stripes::NONE)
-        .await?
-        .content
-        .is_some_and(|content| !content.loads.is_empty())
-    {
+    let content = run.txn.object(id, Stripes::NONE).await?.content;
+    if content.is_some_and(|content| !content.loads.is_empty()) {
         let table = run.txn.table(id, Stripes::NONE).await?;
         run.txn.catalog().await?.write(&table, Stripes::ALL);
         run.txn.commit().await?;

@@ -69,11 +69,9 @@ pub(super) async fn create_with(
     constraints: &[Constraints],
     new: &Written,
 ) -> Result<Answer, Error> {
-    table
-        .columns
-        .iter_mut()
-        .zip(constraints)
-        .for_each(|(column, own)| column.constraints = with_settings(run.cx, own.clone()));
+    for (column, own) in table.columns.iter_mut().zip(constraints) {
+        column.constraints = with_settings(run.cx, own.clone());
+    }
     check_defaults(run, &table).await?;
     run.describe_own_load(&table, new);
     table.append_load(new);
@@ -182,10 +180,8 @@ pub(super) async fn add_rows(
         written = Stripes::ALL;
     }
     table.append_load(&inserted);
-    run.txn
-        .catalog()
-        .await?
-        .read(table.id, if table.key().is_empty() { Stripes::NONE } else { written });
+    let read = if table.key().is_empty() { Stripes::NONE } else { written };
+    run.txn.catalog().await?.read(table.id, read);
     let returned = returned_rows(run, table, &[updated, inserted.rows]).await?;
     store_table(run, table, written).await?;
     let (table, rows) = (table.name.clone(), inserted.rows.rows + updated.rows);
@@ -199,13 +195,12 @@ async fn try_load(
     given: &[String],
     query: &Query,
 ) -> Result<Option<Answer>, Error> {
-    let is_alone = run.cx.is_alone();
     let is_strict = run.cx.env.variables.settings().has(Choice::StrictLength);
     let is_checked = |column: &StoredColumn| {
         column.constraints.not_null
             || is_strict && matches!(column.declared, Some(Declared::Length(_)))
     };
-    if !is_alone
+    if !run.cx.is_alone()
         || table.temporary.is_some()
         || run.cx.env.input.is_some()
         || table.columns.iter().any(is_checked)
@@ -261,11 +256,8 @@ async fn run_load(
 /// The `ON CONFLICT` of a statement, if it can apply.
 fn conflict_of<'i>(table: &Table, insert: &'i Insert) -> Result<Option<&'i OnConflict>, Error> {
     let (Some(conflict), key) = (&insert.on_conflict, table.key()) else { return Ok(None) };
-    let named: Vec<_> = conflict
-        .key
-        .iter()
-        .map(|name| Ok(&*table.columns[table.place(name)?].name))
-        .collect::<Result<_, Error>>()?;
+    let column = |name: &String| Ok(&*table.columns[table.place(name)?].name);
+    let named = conflict.key.iter().map(column).collect::<Result<Vec<_>, Error>>()?;
     let advice = match key.is_empty() {
         true if named.is_empty() && conflict.assignments.is_empty() => return Ok(None),
         true => "has none; add one with ALTER TABLE … ADD PRIMARY KEY".to_owned(),

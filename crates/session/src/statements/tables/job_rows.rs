@@ -13,7 +13,7 @@ use crate::statements::plain_views::check_views;
 use crate::tables::Table;
 use crate::transaction::attempts::Attempts;
 use crate::work::work_of;
-use crate::{Run, StatementContext, Transaction};
+use crate::{Run, Transaction};
 
 /// What goes with a load.
 #[derive(Clone, Copy)]
@@ -42,8 +42,7 @@ async fn find_table(run: &mut Run<'_>, load: JobId) -> Result<Option<String>, Er
     for (name, id) in run.txn.all(ObjectKind::Table).await? {
         let Some(some) = parts_since(run.txn, id, load).await? else { continue };
         let sources = [("t".to_owned(), StoredTable { shows_ids: true, ..some.stored() })].into();
-        let cx = StatementContext { sources: Some(&sources), ..run.cx };
-        if run.with(cx).query(work_of(&query)).await?.count > 0 {
+        if run.reading(&sources).query(work_of(&query)).await?.count > 0 {
             return Ok(Some(name));
         }
     }
@@ -109,11 +108,10 @@ async fn check_unread(run: &mut Run<'_>, job: JobId) -> Result<(), Error> {
 /// Runs a step in a transaction of its own. Returns whether it has found anything of a load.
 async fn remove_load(run: &mut Run<'_>, load: JobId, step: Removal) -> Result<bool, Error> {
     let mut attempts = Attempts::new(true);
-    let cx = run.cx.aside();
     loop {
         let found = match step {
-            Removal::Table => remove_table(&mut run.with(cx), load).await,
-            Removal::Rows => remove_rows(&mut run.with(cx), load).await,
+            Removal::Table => remove_table(&mut run.aside(), load).await,
+            Removal::Rows => remove_rows(&mut run.aside(), load).await,
         };
         if !attempts.again(run.txn, found.as_ref().err()).await? {
             return found;

@@ -30,11 +30,8 @@ pub(super) async fn returned_rows(
     }
     let work = work_of(&returning.query(&rows, alias));
     let ready = Box::pin(run.with(cx).ready(PLAN, work)).await.map_err(reworded)?;
-    Ok(Some(Answer::Rows(Rows {
-        job: None,
-        receipt: None,
-        ..Box::pin(run.with(cx).rows(ready)).await?
-    })))
+    let rows = Box::pin(run.with(cx).rows(ready)).await?;
+    Ok(Some(Answer::Rows(Rows { job: None, receipt: None, ..rows })))
 }
 
 /// Fails if the statement has `RETURNING`. `case` completes the message.

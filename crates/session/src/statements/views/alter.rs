@@ -16,6 +16,7 @@ use super::successors::{ChangedView, Successor, changed_view, install_successor}
 use crate::names::{claim_name, undefined};
 use crate::sources::KEYS_OF;
 use crate::statements::dependents::{NewColumns, check_readers, check_renaming};
+use crate::tables::clauses_of;
 use crate::views::{options, requests};
 use crate::{Answer, Kind, Run, StatementContext};
 
@@ -93,8 +94,7 @@ pub(crate) async fn forget_rows(
     old: ChangedView,
     change: &Change,
 ) -> Result<Answer, Error> {
-    let (Change { name, alias, assignments, others, condition, .. }, view) =
-        (change, &old.open.view);
+    let (Change { name, alias, assignments, .. }, view) = (change, &old.open.view);
     if !assignments.is_empty() {
         let message = format!(
             "'{name}' is a view; UPDATE the events of the stream '{}'",
@@ -106,17 +106,9 @@ pub(crate) async fn forget_rows(
     let columns = places
         .iter()
         .map(|at| format!("{}.{}, ", quoted(alias), quoted(&view.columns()[*at].name)));
-    let joined = others.as_ref().map(|others| format!(", {others}")).unwrap_or_default();
-    let from = format!(
-        "FROM {} AS {}{joined} WHERE {}",
-        quoted(&format!("{KEYS_OF}{name}")),
-        quoted(alias),
-        condition.as_deref().unwrap_or("true")
-    );
-    let query = Query::generated(format!(
-        "SELECT DISTINCT {}1 AS \"#\" {from}",
-        String::from_iter(columns)
-    ));
+    let (columns, from) =
+        (String::from_iter(columns), clauses_of(change, &format!("{KEYS_OF}{name}")));
+    let query = Query::generated(format!("SELECT DISTINCT {columns}1 AS \"#\" {from}"));
     let mut keys = Vec::new();
     run.rows_aside(query.clone()).await?.visit(usize::MAX, |row| {
         keys.push(View::hash_of_key_texts(row.fields().take(places.len())))
