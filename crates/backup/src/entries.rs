@@ -28,11 +28,8 @@ pub(crate) async fn fetch(
         BTreeMap::from_iter(extent.numbers.iter().map(|number| (number, extent.slots)));
     let mut pieces = BTreeMap::<u64, Vec<Entry>>::new();
     while let Some((&first, &slots)) = missing.first_key_value() {
-        let numbers = missing
-            .iter()
-            .filter(|(_, lacked)| **lacked == slots)
-            .map(|(number, _)| *number)
-            .collect();
+        let alike = missing.iter().filter(|(_, lacked)| **lacked == slots);
+        let numbers = alike.map(|(number, _)| *number).collect();
         for piece in read(cluster, job, &Extent { numbers, slots, ..*extent }).await? {
             let number = piece.head.key.number;
             let lacks = missing
@@ -78,10 +75,9 @@ async fn read(cluster: &dyn Requests, job: JobId, extent: &Extent) -> Result<Vec
         loop {
             let request = EntryRequest::Read { job, extent: extent.clone(), offset: list.len() };
             let (_, tail) = cluster.ask(ClientRequest::Entries(request)).await?;
-            match frame::from_postcard::<Fragment>(&tail)
-                .map_err(|_| Error::unexpected())?
-                .append_to(&mut list)
-            {
+            let fragment: Fragment =
+                frame::from_postcard(&tail).map_err(|_| Error::unexpected())?;
+            match fragment.append_to(&mut list) {
                 Some(true) => return decode(&list).ok_or_else(Error::unexpected),
                 Some(false) => {}
                 None => break,
@@ -97,14 +93,8 @@ pub(crate) async fn store(cluster: &dyn Requests, entry: Entry) -> Result<(), Er
     let bytes = entry.encode();
     'attempts: for _ in 0..ATTEMPTS {
         for offset in (0..bytes.len()).step_by(FRAGMENT_BYTES) {
-            match cluster
-                .ask(ClientRequest::Entries(EntryRequest::Write(Fragment::of(
-                    &bytes,
-                    offset,
-                    FRAGMENT_BYTES,
-                ))))
-                .await
-            {
+            let write = EntryRequest::Write(Fragment::of(&bytes, offset, FRAGMENT_BYTES));
+            match cluster.ask(ClientRequest::Entries(write)).await {
                 Err(error) if error.is_stale() => continue 'attempts,
                 answer => drop(answer?),
             }

@@ -92,29 +92,19 @@ impl Stream {
 impl Index {
     /// The parts of its objects, each once.
     pub(crate) fn parts(&self) -> BTreeMap<JobId, Part> {
-        self.objects
-            .iter()
-            .flat_map(|object| &object.content)
-            .flat_map(|content| &content.parts)
-            .map(|part| (part.id, *part))
-            .collect()
+        let contents = self.objects.iter().flat_map(|object| &object.content);
+        contents.flat_map(|content| &content.parts).map(|part| (part.id, *part)).collect()
     }
 
     /// What users know by name.
     pub(crate) fn items(&self) -> Vec<Item> {
-        self.objects
-            .iter()
-            .map(Item::of_object)
-            .filter(|item| !item.is_hidden())
-            .chain(self.streams.iter().map(Stream::item))
-            .collect()
+        let objects = self.objects.iter().map(Item::of_object).filter(|item| !item.is_hidden());
+        objects.chain(self.streams.iter().map(Stream::item)).collect()
     }
 
     pub(crate) fn summary(&self, id: String) -> Summary {
-        let (created, bytes) = (
-            cortado_stream::time_text(self.created_ms),
-            self.files.iter().map(|file| file.bytes).sum(),
-        );
+        let created = cortado_stream::time_text(self.created_ms);
+        let bytes = self.files.iter().map(|file| file.bytes).sum();
         Summary { id, created, bytes, objects: self.items() }
     }
 }

@@ -53,11 +53,8 @@ pub(crate) async fn list(
             }
             described => described?,
         };
-        index.files.extend(image.extents.into_iter().map(|extent| File {
-            job: stream.spec.job,
-            extent,
-            bytes: 0,
-        }));
+        let file = |extent| File { job: stream.spec.job, extent, bytes: 0 };
+        index.files.extend(image.extents.into_iter().map(file));
         index.streams.push(stream);
     }
     index.files.sort_by_key(|file| file.extent.edge.is_part());
@@ -91,10 +88,8 @@ async fn describe(
         return Err(Error::stale());
     }
     let spec = JobSpec { plan_name: name.to_owned(), ..spec };
-    Ok((
-        Stream { spec, rules, views, batches: cut.batches(), heritage: image.heritage.clone() },
-        image,
-    ))
+    let heritage = image.heritage.clone();
+    Ok((Stream { spec, rules, views, batches: cut.batches(), heritage }, image))
 }
 
 /// Whether the image of a stream that has ended has all its batches, and all its outputs.
@@ -104,10 +99,8 @@ async fn reaches_end(
     (image, cut): (&Image, &Cut),
     status: &StreamStatus,
 ) -> Result<bool, Error> {
-    let (mut after, floors) = (
-        Cursor::default(),
-        image.heritage.floors.iter().flat_map(|past| past.floors.iter().copied()),
-    );
+    let mut after = Cursor::default();
+    let floors = image.heritage.floors.iter().flat_map(|past| past.floors.iter().copied());
     let ends = floors.chain(image.extents.iter().map(|extent| (extent.edge, extent.numbers.end())));
     ends.filter(|(edge, _)| edge.is_output()).for_each(|(edge, end)| after.advance(edge, end, 0));
     let rows = StreamRequest::Rows { output: DEAD_PROCESSING.to_owned(), after: after.clone() };

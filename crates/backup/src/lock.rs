@@ -83,16 +83,11 @@ impl Lock {
         bucket.put(&key, Bytes::new()).await?;
         let all = bucket.list(folder, usize::MAX).await?;
         let seen_ms = |lock: &str| {
-            all.iter()
-                .filter(|held| held.key.starts_with(lock))
-                .map(|held| held.written_ms)
-                .max()
-                .unwrap_or(0)
+            let signs = all.iter().filter(|held| held.key.starts_with(lock));
+            signs.map(|held| held.written_ms).max().unwrap_or(0)
         };
-        for other in all
-            .iter()
-            .filter(|held| held.key != key && rivals.iter().any(|end| held.key.ends_with(end)))
-        {
+        let is_rival = |other: &str| other != key && rivals.iter().any(|end| other.ends_with(end));
+        for other in all.iter().filter(|held| is_rival(&held.key)) {
             if seen_ms(&key) < seen_ms(&other.key) + DEAD_AFTER_MS {
                 return bucket.delete(&[key]).await.map(|()| None);
             }

@@ -82,12 +82,8 @@ impl Repository {
     }
 
     async fn read(&self, name: &str) -> Result<Bytes, Error> {
-        self.0
-            .get(name)
-            .await?
-            .ok_or(MISSING)
-            .and_then(|file| format::open(name, &file))
-            .map_err(|what| self.fault(name, what))
+        let file = self.0.get(name).await?.ok_or_else(|| self.fault(name, MISSING))?;
+        format::open(name, &file).map_err(|what| self.fault(name, what))
     }
 
     pub(crate) async fn index(&self, id: &str) -> Result<Index, Error> {
@@ -104,10 +100,8 @@ impl Repository {
         let number =
             self.ids().await?.last().and_then(|id| number_of(id)).unwrap_or(0).saturating_add(1);
         let id = format!("{number}-{:08x}", terms::random() as u32);
-        let (name, json) = (
-            index_name(&id),
-            serde_json::to_vec(index).map_err(|error| Error::ended(error.to_string()))?,
-        );
+        let name = index_name(&id);
+        let json = serde_json::to_vec(index).map_err(|error| Error::ended(error.to_string()))?;
         self.0.put(&name, format::seal(&name, &json)).await?;
         self.0.sync(INDEXES).await.map(|()| id)
     }
@@ -124,10 +118,8 @@ impl Repository {
 
     /// Returns the size of the file.
     pub(crate) async fn add_entries(&self, name: &str, entries: Vec<Entry>) -> Result<u64, Error> {
-        let file = format::seal(
-            name,
-            &frame::to_postcard(&Vec::from_iter(entries.into_iter().map(|entry| entry.encode()))),
-        );
+        let encoded = Vec::from_iter(entries.into_iter().map(|entry| entry.encode()));
+        let file = format::seal(name, &frame::to_postcard(&encoded));
         let bytes = file.len() as u64;
         self.0.put(name, file).await.map(|()| bytes)
     }
@@ -138,11 +130,8 @@ impl Repository {
         files: &[File],
         listed: &BTreeMap<String, u64>,
     ) -> Result<(), Error> {
-        files
-            .iter()
-            .map(File::name)
-            .find(|name| !listed.contains_key(name))
-            .map_or(Ok(()), |name| Err(self.fault(&name, MISSING)))
+        let missing = files.iter().map(File::name).find(|name| !listed.contains_key(name));
+        missing.map_or(Ok(()), |name| Err(self.fault(&name, MISSING)))
     }
 
     /// The same, and that they have their sizes.
@@ -152,18 +141,13 @@ impl Repository {
         listed: &BTreeMap<String, u64>,
     ) -> Result<(), Error> {
         self.check_present(files, listed)?;
-        files
-            .iter()
-            .find(|file| listed[&file.name()] != file.bytes)
-            .map_or(Ok(()), |file| Err(self.fault(&file.name(), DAMAGED)))
+        let damaged = files.iter().find(|file| listed[&file.name()] != file.bytes);
+        damaged.map_or(Ok(()), |file| Err(self.fault(&file.name(), DAMAGED)))
     }
 }
 
 /// Reads a list of encoded entries.
 pub(crate) fn decode(list: &[u8]) -> Option<Vec<Entry>> {
-    frame::from_postcard::<Vec<Bytes>>(list)
-        .ok()?
-        .iter()
-        .map(|bytes| Entry::decode(bytes).ok())
-        .collect()
+    let encoded: Vec<Bytes> = frame::from_postcard(list).ok()?;
+    encoded.iter().map(|bytes| Entry::decode(bytes).ok()).collect()
 }

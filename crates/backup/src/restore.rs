@@ -87,12 +87,8 @@ pub async fn restore(
     let ids = new_ids(session, &index).await?;
     index.files.retain(|file| ids.contains_key(&file.job));
     store(cluster, source, &index.files, &ids, watcher).await.map_err(in_vain)?;
-    let paused = index
-        .streams
-        .iter()
-        .filter(|stream| stream.heritage.has_webhooks)
-        .map(|stream| stream.spec.plan_name.clone())
-        .collect();
+    let paused = index.streams.iter().filter(|stream| stream.heritage.has_webhooks);
+    let paused = paused.map(|stream| stream.spec.plan_name.clone()).collect();
     let restored = Restored { backup: index.summary(id), paused };
     give_names(cluster, session, index, &ids).await.map(|()| restored).map_err(|error| {
         watcher.warn("some objects may be restored, each of them whole; --skip-existing restores the others");
@@ -129,10 +125,8 @@ async fn new_ids(session: &mut Session, index: &Index) -> Result<BTreeMap<JobId,
     let mut ids = BTreeMap::from_iter(index.streams.iter().map(of_stream));
     for (id, part) in index.parts() {
         let kind = if part.is_mask() { PartKind::Mask } else { PartKind::Rows };
-        ids.insert(
-            id,
-            PartId { kind, creates: id.has_loaded_blocks(), ..session.new_id().await? }.job(),
-        );
+        let new = PartId { kind, creates: id.has_loaded_blocks(), ..session.new_id().await? };
+        ids.insert(id, new.job());
     }
     Ok(ids)
 }
@@ -151,21 +145,12 @@ async fn store(
         if file.job.is_part() { 0 } else { 1 + u8::from(file.extent.edge == Edge::JOB) }
     };
     for phase in 0..3 {
-        let stored = stream::iter(files.iter().filter(|file| phase_of(file) == phase)).map(
-            |file| async move {
-                let entries = source
-                    .entries(file)
-                    .await?
-                    .into_iter()
-                    .map(|entry| Ok(moved(entry, ids[&file.job], file)));
-                stream::iter(entries)
-                    .try_for_each_concurrent(ENTRIES_AT_ONCE, |entry| {
-                        entries::store(cluster, entry)
-                    })
-                    .await
-                    .map(|()| file.bytes)
-            },
-        );
+        let due = files.iter().filter(|file| phase_of(file) == phase);
+        let stored = stream::iter(due).map(|file| async move {
+            let all = stream::iter(source.entries(file).await?).map(Ok);
+            let store = |entry| entries::store(cluster, moved(entry, ids[&file.job], file));
+            all.try_for_each_concurrent(ENTRIES_AT_ONCE, store).await.map(|()| file.bytes)
+        });
         let mut stored = stored.buffer_unordered(AT_ONCE);
         while let Some(size) = stored.try_next().await? {
             (done, bytes) = (done + 1, bytes + size);
@@ -197,11 +182,9 @@ async fn give_names(
     let first = session.new_id().await?;
     for (place, object) in (0..).zip(&mut index.objects) {
         object.id = PartId { random: first.random.wrapping_add(place), ..first }.job();
-        object
-            .content
-            .iter_mut()
-            .flat_map(|content| &mut content.parts)
-            .for_each(|part| part.id = ids[&part.id]);
+        for part in object.content.iter_mut().flat_map(|content| &mut content.parts) {
+            part.id = ids[&part.id];
+        }
         follow_restore(object, ids)?;
     }
     session.import(index.objects).await?;

@@ -114,14 +114,9 @@ impl Selection {
 
     /// Checks that each name means one of the items that some place has.
     pub(crate) fn check(&self, place: &str, items: &[Item]) -> Result<(), Error> {
-        let Some(name) = self
-            .only
-            .iter()
-            .chain(&self.except)
-            .find(|name| !items.iter().any(|item| item.is_called(name)))
-        else {
-            return Ok(());
-        };
+        let mut names = self.only.iter().chain(&self.except);
+        let unknown = names.find(|name| !items.iter().any(|item| item.is_called(name)));
+        let Some(name) = unknown else { return Ok(()) };
         Err(match items.iter().find(|item| item.views.contains(name)) {
             Some(stream) => Error::bad_input(format!(
                 "the view '{name}' goes with its stream; name {}",

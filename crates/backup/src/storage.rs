@@ -53,13 +53,8 @@ impl Storage {
     pub(crate) fn at(target: &str) -> Result<Self, Error> {
         if target.starts_with(cortado_s3::SCHEME) {
             let (bucket, key) = Bucket::of(target).map_err(error_of)?;
-            return Ok(Self::Bucket(
-                bucket,
-                key.split('/')
-                    .filter(|part| !part.is_empty())
-                    .flat_map(|part| [part, "/"])
-                    .collect(),
-            ));
+            let parts = key.split('/').filter(|part| !part.is_empty());
+            return Ok(Self::Bucket(bucket, parts.flat_map(|part| [part, "/"]).collect()));
         }
         if target.is_empty() || target.contains("://") || target.starts_with("s3:") {
             return Err(Error::bad_input(format!(
@@ -86,26 +81,19 @@ impl Storage {
                     for entry in if_found(fs::read_dir(path))?.into_iter().flatten() {
                         let entry = entry?;
                         let name = format!("{folder}/{}", entry.file_name().to_string_lossy());
-                        all.extend(
-                            if_found(fs::metadata(entry.path()))?
-                                .map(|metadata| (name, metadata.len())),
-                        );
+                        let metadata = if_found(fs::metadata(entry.path()))?;
+                        all.extend(metadata.map(|metadata| (name, metadata.len())));
                     }
                     Ok(all)
                 })
                 .await
             }
             Self::Bucket(bucket, prefix) => {
-                let listed = bucket
-                    .list(&format!("{prefix}{folder}"), usize::MAX)
-                    .await
-                    .map_err(error_of)?;
-                Ok(listed
-                    .iter()
-                    .filter_map(|object| {
-                        Some((object.key.strip_prefix(prefix)?.to_owned(), object.bytes))
-                    })
-                    .collect())
+                let listed = bucket.list(&format!("{prefix}{folder}"), usize::MAX).await;
+                let files = listed.map_err(error_of)?.into_iter().filter_map(|object| {
+                    Some((object.key.strip_prefix(prefix)?.to_owned(), object.bytes))
+                });
+                Ok(files.collect())
             }
         }
     }

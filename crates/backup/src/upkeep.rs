@@ -63,11 +63,8 @@ impl Repository {
         for id in ids {
             match damage_in(self.index(&id).await)? {
                 Ok(index) => {
-                    faults.extend(
-                        self.check_sizes(&index.files, &present)
-                            .err()
-                            .map(|why| format!("backup {id}: {why}")),
-                    );
+                    let fault = self.check_sizes(&index.files, &present).err();
+                    faults.extend(fault.map(|why| format!("backup {id}: {why}")));
                     all.push(index.summary(id));
                 }
                 Err(damage) => faults.push(damage.to_string()),
@@ -94,10 +91,8 @@ impl Repository {
                 .map(|file| async move { (file, self.entries(file).await) })
                 .buffer_unordered(AT_ONCE);
             while let Some((file, entries)) = reads.next().await {
-                read.insert(
-                    file.name(),
-                    damage_in(entries)?.err().map(|damage| damage.to_string()),
-                );
+                let damage = damage_in(entries)?.err();
+                read.insert(file.name(), damage.map(|damage| damage.to_string()));
                 verified.bytes += file.bytes;
                 watcher.progress(read.len(), total, verified.bytes);
             }
@@ -134,14 +129,8 @@ impl Repository {
         // Damage to a file that the oldest backup has too is no reason to keep that backup.
         let mut old = None;
         if let Some(oldest) = deleted.first() {
-            old = Some(
-                damage_in(self.index(oldest).await)?
-                    .unwrap_or_default()
-                    .files
-                    .iter()
-                    .map(File::name)
-                    .collect(),
-            );
+            let index = damage_in(self.index(oldest).await)?.unwrap_or_default();
+            old = Some(index.files.iter().map(File::name).collect());
         }
         for id in &kept {
             let index = self.check(id, &present, old.take()).await;
@@ -151,12 +140,9 @@ impl Repository {
                     self.0.shown(&index_name(id))
                 ))
             };
-            damage_in(index)?
-                .map_err(refused)?
-                .files
-                .iter()
-                .map(File::name)
-                .for_each(|name| _ = unused.remove(&name));
+            for file in damage_in(index)?.map_err(refused)?.files {
+                unused.remove(&file.name());
+            }
         }
         unused.retain(|name, _| is_ours(name));
         self.0.delete(&Vec::from_iter(deleted.iter().map(|id| index_name(id)))).await?;
@@ -178,10 +164,8 @@ impl Repository {
     ) -> Result<Index, Error> {
         let index = self.index(id).await?;
         self.check_sizes(&index.files, present)?;
-        let new = index
-            .files
-            .iter()
-            .filter(|file| old.as_ref().is_some_and(|old| !old.contains(&file.name())));
+        let is_new = |file: &&File| old.as_ref().is_some_and(|old| !old.contains(&file.name()));
+        let new = index.files.iter().filter(is_new);
         stream::iter(new.map(Ok))
             .try_for_each_concurrent(AT_ONCE, async |file| self.entries(file).await.map(drop))
             .await?;

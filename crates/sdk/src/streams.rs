@@ -17,7 +17,7 @@ use cortado_stream::slots_of_stream;
 use tokio::time::Instant;
 
 use crate::requests::{self, Requests, status_after};
-use crate::views::has_protocol_25;
+use crate::views::{has_protocol_25, record};
 use crate::{Error, terms};
 
 /// Time limit for the end of a stopped stream's publishers. Those of nodes end by themselves.
@@ -75,11 +75,13 @@ pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started
         tables: Vec::new(),
     };
     await_catalog(cluster).await?;
-    let is_rival = |other: &JobId| *other != job && Some(*other) != before;
+    let is_rival = |other: &ListedJob| {
+        other.state == JobState::Running && other.job != job && Some(other.job) != before
+    };
     match status_after(cluster, ClientRequest::submit(rules, spec)).await {
         Err(taken) if taken.code() == SqlState::DUPLICATE_TABLE => {
-            let other = running(cluster, new.name).await?.filter(is_rival).ok_or(taken)?;
-            return adopt(cluster, other, new).await;
+            let other = find(cluster, new.name).await?.filter(is_rival).ok_or(taken)?;
+            return adopt(cluster, other.job, new).await;
         }
         submitted => drop(submitted?),
     }
@@ -99,41 +101,25 @@ async fn await_catalog(cluster: &dyn Requests) -> Result<(), Error> {
     Ok(())
 }
 
-/// The jobs of all streams that the caller may see, in the order of their ids.
-/// Some may be missing if the others are enough for the caller.
-async fn list_until(
-    cluster: &dyn Requests,
-    are_enough: impl Fn(&[ListedJob]) -> bool,
-) -> Result<Vec<ListedJob>, Error> {
+/// The stream of a name: the one that runs, otherwise the newest.
+///
+/// # Errors
+/// [`Error::Unreachable`] if none is found to run, and silent members may have one; otherwise like [`Requests::ask`].
+pub async fn find(cluster: &dyn Requests, name: &str) -> Result<Option<ListedJob>, Error> {
     let began = Instant::now();
     loop {
         let mut listing = requests::jobs::<ListedJob>(cluster).await?;
         listing.jobs.retain(|job| job.is_stream);
-        match listing.gap.filter(|_| !are_enough(&listing.jobs)) {
-            None => return Ok(listing.jobs),
+        let found = newest(&listing.jobs, name, &cluster.caller().name).cloned();
+        let runs = found.as_ref().is_some_and(|stream| stream.state == JobState::Running);
+        match listing.gap.filter(|_| !runs) {
+            None => return Ok(found),
             Some(gap) if began.elapsed() >= cluster.patience() => {
                 return Err(Error::unreachable(gap));
             }
             Some(_) => tokio::time::sleep(LOOK_EVERY).await,
         }
     }
-}
-
-/// The stream of a name: the one that runs, otherwise the newest.
-///
-/// # Errors
-/// [`Error::Unreachable`] if none is found to run, and silent members may have one; otherwise like [`Requests::ask`].
-pub async fn find(cluster: &dyn Requests, name: &str) -> Result<Option<ListedJob>, Error> {
-    let pick = |streams: &[ListedJob]| newest(streams, name, &cluster.caller().name).cloned();
-    let runs = |streams: &[ListedJob]| {
-        pick(streams).is_some_and(|stream| stream.state == JobState::Running)
-    };
-    Ok(pick(&list_until(cluster, runs).await?))
-}
-
-async fn running(cluster: &dyn Requests, name: &str) -> Result<Option<JobId>, Error> {
-    let found = find(cluster, name).await?;
-    Ok(found.filter(|found| found.state == JobState::Running).map(|found| found.job))
 }
 
 /// Takes a running stream for the new one, if it has the same plan.
@@ -301,8 +287,7 @@ pub async fn acknowledge_late(
     job: JobId,
     late: LateTimes,
 ) -> Result<(), Error> {
-    let request = StreamRequest::View(ViewRequest::Acknowledge(Acknowledgement::Late(late)));
-    status_after(cluster, ClientRequest::Stream(job, request)).await.map(drop)
+    record(cluster, job, ViewRequest::Acknowledge(Acknowledgement::Late(late))).await
 }
 
 /// Sentences about the members and the webhooks that may still hold what a vacuum has removed.

@@ -382,8 +382,8 @@ impl Framer {
         if !is_complete {
             return (consumed > 0).then_some(consumed);
         }
-        let Context { line, is_line_start, is_element, .. } = broken.context();
-        let (text, is_open) = (broken.text(), broken.is_open());
+        let Context { line, is_line_start, is_element, .. } = broken.context;
+        let (text, is_open) = (&broken.text[..], broken.is_open());
         let field = self.plan.events_at().filter(|_| !is_open && !broken.is_cut());
         let mut one = |text| out(line, Line::new(&self.plan, self.rules, text));
         match field.and_then(|field| wrapper::elements_of_broken(text, field)) {

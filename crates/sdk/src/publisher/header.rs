@@ -1,6 +1,6 @@
 //! The heads of batches.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 
 use cortado_protocol::job::{BatchHeader, trace_id};
 use cortado_protocol::stream::{Publisher, StreamHeader};
@@ -46,6 +46,5 @@ impl Stamp {
 /// Milliseconds since the Unix epoch.
 #[must_use]
 pub fn now_ms() -> i64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    now.map_or(0, |since| since.as_millis() as i64)
+    UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as i64)
 }

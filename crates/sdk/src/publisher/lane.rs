@@ -152,9 +152,8 @@ impl<P: Port> Lane<P> {
             return Ok(true);
         }
         let (seal, status) = await_seal(&self.port, &self.publisher, 0).await?;
-        match seal
-            .filter(|_| status.publishers.iter().any(|listed| listed.publisher == self.publisher))
-        {
+        let is_listed = status.publishers.iter().any(|listed| listed.publisher == self.publisher);
+        match seal.filter(|_| is_listed) {
             Some(seal) => Ok(seal.end > 0),
             None => Err(ClientError::new(
                 ErrorKind::Unavailable,
@@ -173,18 +172,10 @@ impl<P: Port> Lane<P> {
         if let Some(failure) = &self.failure {
             return Err(failure.clone());
         }
-        let stamp = Stamp {
-            number,
-            schema_set: self.schema_set(),
-            low_watermark_ms,
-            sent_at_ms: now_ms(),
-            last,
-        };
-        match self
-            .port
-            .send(stamp.header(self.port.job(), &self.publisher, &payload), payload)
-            .await?
-        {
+        let (schema_set, sent_at_ms) = (self.schema_set(), now_ms());
+        let stamp = Stamp { number, schema_set, low_watermark_ms, sent_at_ms, last };
+        let header = stamp.header(self.port.job(), &self.publisher, &payload);
+        match self.port.send(header, payload).await? {
             Outcome::Durable { rejected: 0 } => Ok(true),
             Outcome::Durable { .. } => Err(ClientError::new(
                 ErrorKind::BadInput,
@@ -210,14 +201,10 @@ async fn try_open(port: &impl Port, publisher: &Publisher) -> Result<bool, Clien
         let status = status(port).await?;
         let is_listed =
             status.publishers.iter().any(|listed| listed.publisher == *publisher && !listed.ended);
+        let is_alone = rivals(&status, &publisher.name, Some(publisher)).next().is_none();
         match answer {
             // Two coordinators may each have opened one.
-            Ok(_)
-                if is_listed
-                    && rivals(&status, &publisher.name, Some(publisher)).next().is_none() =>
-            {
-                return Ok(true);
-            }
+            Ok(_) if is_listed && is_alone => return Ok(true),
             Ok(_) => {
                 withdraw(port, publisher).await;
                 return Ok(false);

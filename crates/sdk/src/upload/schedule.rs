@@ -51,7 +51,7 @@ pub(super) struct Homes {
 }
 
 /// The state of all batches of an upload.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Schedule {
     job: JobId,
     homes: Option<Homes>,
@@ -121,15 +121,7 @@ impl Flying {
 
 impl Schedule {
     pub(super) fn new(job: JobId, homes: Option<Homes>) -> Self {
-        Self {
-            job,
-            homes,
-            nodes: BTreeMap::new(),
-            members: Vec::new(),
-            waiting: VecDeque::new(),
-            flying: HashMap::new(),
-            bytes: 0,
-        }
+        Self { job, homes, ..Self::default() }
     }
 
     /// Sets the members that take work, by the newest view.

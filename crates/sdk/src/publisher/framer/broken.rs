@@ -48,9 +48,9 @@ struct Peek {
 
 /// Text that is no event, from its start to where it is taken to end.
 pub(super) struct Broken {
-    context: Context,
+    pub(super) context: Context,
     /// The text so far, up to one byte more than an event may have.
-    text: Vec<u8>,
+    pub(super) text: Vec<u8>,
     depth: usize,
     is_in_string: bool,
     is_escaped: bool,
@@ -69,14 +69,6 @@ impl Broken {
             shape: Shape::Flat,
             peek: None,
         }
-    }
-
-    pub(super) fn context(&self) -> Context {
-        self.context
-    }
-
-    pub(super) fn text(&self) -> &[u8] {
-        &self.text
     }
 
     /// Whether the text is too long to be kept whole.
