@@ -9,12 +9,12 @@ use std::time::{Duration, Instant};
 
 use cortado_protocol::job::{JobStatus, ListedJob};
 use cortado_protocol::listing::Listing;
+use cortado_session::lock;
 use cortado_stream::StreamPlan;
 use serde_json::{Map, Value};
 use tracing::Instrument;
 
 use crate::answer::{Answer, Refused};
-use crate::lock::lock;
 
 /// How long an answer is kept that may change.
 pub(crate) const SHORT: Duration = Duration::from_millis(500);

@@ -113,7 +113,8 @@ pub(crate) async fn log(
     let wait = Duration::from_secs(wait.into());
     match site.monitor.events(boot, after, wait).await {
         ClientResponse::Log { boot, events } => {
-            let events = events.iter().map(|event| Event::new(site.node, boot, event)).collect();
+            let events =
+                events.iter().map(|event| Event::new(site.config.node, boot, event)).collect();
             Ok(Answer::json(&Log { boot, events }).to(&headers))
         }
         other => Err(Refused::unexpected(&other)),
@@ -154,9 +155,9 @@ pub(crate) struct Version {
 pub(crate) async fn version(State(site): State<Arc<Site>>, headers: HeaderMap) -> Response {
     let version = Version {
         version: env!("CARGO_PKG_VERSION"),
-        revision: site.revision,
+        revision: site.config.revision,
         protocol: PROTOCOL_VERSION,
-        node: site.node.to_string(),
+        node: site.config.node.to_string(),
     };
     Answer::json(&version).to(&headers)
 }

@@ -10,10 +10,9 @@ use cortado_protocol::stream::{Cursor, Place, Row, RowPages, StreamRequest, Stre
 use cortado_protocol::{JobId, frame};
 use cortado_report::{Content, Line, News, has_lists, strip_lists, text_of};
 use cortado_session::inside::Inside;
+use cortado_session::lock;
 use serde_json::{Map, Value};
 use tokio::sync::watch;
-
-use crate::lock::lock;
 
 /// Rows that are kept.
 const ROWS: usize = 2_000;
@@ -286,36 +285,23 @@ impl Feed {
 /// Reads an output until the feed has no reader any more.
 async fn follow(inside: &Inside, job: JobId, output: &str, feed: &Arc<Feed>) {
     let mut state: Option<(Cursor, News)> = None;
-    let mut has_ended = false;
     while !feed.is_idle() {
-        let pause = if has_ended {
-            RETRY
-        } else {
-            match step(inside, job, output, &mut state, feed).await {
-                Ok((_, true)) => {
-                    has_ended = true;
-                    RETRY
-                }
-                Ok((true, false)) => Duration::ZERO,
-                Ok((false, false)) => EVERY,
-                Err(error) => {
-                    feed.failed(error);
-                    RETRY
-                }
-            }
-        };
+        let has_ended = lock(&feed.kept).ended;
+        let stepped =
+            if has_ended { Ok(RETRY) } else { step(inside, job, output, &mut state, feed).await };
+        let pause = stepped.map_err(|error| feed.failed(error)).unwrap_or(RETRY);
         tokio::time::sleep(pause).await;
     }
 }
 
-/// Reads the next rows; returns whether there may be more, and whether the stream has ended.
+/// Reads the next rows; returns the pause before the next step.
 async fn step(
     inside: &Inside,
     job: JobId,
     output: &str,
     state: &mut Option<(Cursor, News)>,
     feed: &Feed,
-) -> Result<(bool, bool), ClientError> {
+) -> Result<Duration, ClientError> {
     let begins = state.is_none();
     let (cursor, news) = match state {
         Some(state) => state,
@@ -335,5 +321,9 @@ async fn step(
         feed.take(gap, lines, ended);
     }
     *cursor = next;
-    Ok((more, ended))
+    Ok(match (ended, more) {
+        (true, _) => RETRY,
+        (false, true) => Duration::ZERO,
+        (false, false) => EVERY,
+    })
 }

@@ -5,9 +5,9 @@ use std::sync::{Arc, Mutex, Weak};
 
 use cortado_protocol::JobId;
 use cortado_session::inside::Inside;
+use cortado_session::lock;
 
 use crate::feed::Feed;
-use crate::lock::lock;
 
 /// Feeds by stream and output. A feed ends after a while without readers.
 #[derive(Default)]

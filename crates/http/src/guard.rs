@@ -43,7 +43,7 @@ pub(crate) async fn guard(
     let mut response = match check(&site, from.ip(), &request, is_member) {
         // A browser asks before a page of another member shows a token (CORS).
         Ok(_) if asks_before => StatusCode::NO_CONTENT.into_response(),
-        Ok(Asks { caller, token }) => {
+        Ok((caller, token)) => {
             request.extensions_mut().insert(caller);
             request.extensions_mut().insert(token);
             next.run(request).await
@@ -81,55 +81,42 @@ pub(crate) async fn guard(
     response
 }
 
-/// The origin of a request.
-struct Asks {
-    caller: Caller,
-    token: Shown,
-}
-
-impl Asks {
-    /// A reader without a token.
-    fn reader() -> Self {
-        Self { caller: Caller::new("", Role::Reader), token: Shown(None) }
-    }
-}
-
+/// Who sends a request, and the token that it shows.
 fn check(
     site: &Site,
     from: IpAddr,
     request: &Request,
     is_member: Option<bool>,
-) -> Result<Asks, Refused> {
+) -> Result<(Caller, Shown), Refused> {
     let headers = request.headers();
     let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-    if !is_known(host, &site.hosts) {
-        return Err(Refused::new(
-            StatusCode::MISDIRECTED_REQUEST,
-            format!(
-                "this node is not known as '{host}'; http_hosts in its configuration has the names"
-            ),
-        ));
+    if !is_known(host, &site.config.hosts) {
+        let message = format!(
+            "this node is not known as '{host}'; http_hosts in its configuration has the names"
+        );
+        return Err(Refused::new(StatusCode::MISDIRECTED_REQUEST, message));
     }
     if is_member == Some(false) && !request.method().is_safe() {
         let message = "only pages of this cluster's nodes may change something";
         return Err(Refused::new(StatusCode::FORBIDDEN, message));
     }
+    let reader = || (Caller::new("", Role::Reader), Shown(None));
     // A browser's question before a page shows a token has none.
     if request.method() == Method::OPTIONS {
-        return Ok(Asks::reader());
+        return Ok(reader());
     }
     if headers.contains_key(AUTHORIZATION) {
-        let asks = holder(site, headers)?;
+        let (caller, token) = holder(site, headers)?;
         // A publisher has none of the rights of other roles. The handler of events checks its streams.
         if !posts_events(request) {
-            asks.caller.may(Right::Any)?;
+            caller.may(Right::Any)?;
         }
-        return Ok(asks);
+        return Ok((caller, token));
     }
     let path = request.uri().path();
     let is_page = path == "/" || path.starts_with("/page/");
     let is_here = from.to_canonical().is_loopback();
-    let is_free = match site.readers {
+    let is_free = match site.config.readers {
         Readers::Everyone => true,
         Readers::Local => is_here,
         Readers::Tokens => false,
@@ -137,9 +124,9 @@ fn check(
     // These paths report the health of the process to programs that can't keep a secret.
     let is_probe = is_here && ["/healthz", "/readyz"].contains(&path);
     if is_free || is_page || is_probe {
-        return Ok(Asks::reader());
+        return Ok(reader());
     }
-    let who = match site.readers {
+    let who = match site.config.readers {
         Readers::Tokens => "nobody reads from this node without a token",
         Readers::Local | Readers::Everyone => {
             "only programs on this node's own machine read without a token"
@@ -159,15 +146,14 @@ fn posts_events(request: &Request) -> bool {
 }
 
 /// The owner of the token in the request.
-fn holder(site: &Site, headers: &HeaderMap) -> Result<Asks, Refused> {
+fn holder(site: &Site, headers: &HeaderMap) -> Result<(Caller, Shown), Refused> {
     let shown = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
     let token = shown.and_then(|shown| {
         let (scheme, token) = shown.split_once(' ')?;
         scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
     });
     let holder = token.map(|token| site.holder(token)).transpose()?.flatten();
-    let asks = |(id, caller)| Asks { caller, token: Shown(Some(id)) };
-    holder.map(asks).ok_or_else(|| {
+    holder.map(|(id, caller)| (caller, Shown(Some(id)))).ok_or_else(|| {
         Refused::new(
             StatusCode::UNAUTHORIZED,
             "this is no token of this cluster, or it was revoked; `cortado init token` makes one",
@@ -210,7 +196,7 @@ async fn is_page_of_a_member(site: &Site, origin: &HeaderValue, headers: &Header
         return false;
     };
     // This node's own page, under one of its names or through a tunnel.
-    if headers.get(HOST).is_some_and(|asked| asked == host) && is_known(host, &site.hosts) {
+    if headers.get(HOST).is_some_and(|asked| asked == host) && is_known(host, &site.config.hosts) {
         return true;
     }
     // A reader may have typed the name.

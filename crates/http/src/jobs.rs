@@ -281,11 +281,8 @@ pub(crate) async fn result(
     let mut guard = None;
     if spreadsheet == Some(true) {
         let text = spec(&site, id).await?.0.plan_toml;
-        let plan = tokio::task::spawn_blocking(move || Plan::parse_within(&text, Budget::ACCEPTED))
-            .await
-            .ok()
-            .and_then(Result::ok);
-        let plan = plan.ok_or_else(|| {
+        let parse = move || Plan::parse_within(&text, Budget::ACCEPTED).ok();
+        let plan = tokio::task::spawn_blocking(parse).await.ok().flatten().ok_or_else(|| {
             Refused::new(StatusCode::CONFLICT, format!("the plan of job {id} can't be read"))
         })?;
         guard = FormulaGuard::of_output(&plan, &name);

@@ -20,7 +20,6 @@ mod feed;
 mod feeds;
 mod guard;
 mod jobs;
-mod lock;
 mod metrics;
 mod names;
 mod node;
@@ -85,42 +84,31 @@ impl Http {
         monitor: Arc<dyn Monitor>,
         runtime: impl Deref<Target = Runtime> + Send + 'static,
     ) -> io::Result<Self> {
-        let (handle, spare_files) = (runtime.handle().clone(), config.spare_files);
+        let handle = runtime.handle().clone();
         let bind = |port: Option<u16>, purpose: &str| {
             let Some(addr) = port.map(|port| SocketAddr::new(config.bind, port)) else {
                 return Ok(None);
             };
             let _entered = handle.enter();
             listen(addr).map(Some).map_err(|error| {
-                io::Error::new(
-                    error.kind(),
-                    format!("can't listen on {addr} for {purpose}: {error}"),
-                )
+                let message = format!("can't listen on {addr} for {purpose}: {error}");
+                io::Error::new(error.kind(), message)
             })
         };
         let http = bind(config.http_port, "HTTP")?;
         let addr = http.as_ref().map(TcpListener::local_addr).transpose()?;
         let postgres = bind(config.pg_port, "PostgreSQL clients")?;
-        let (site, (stopping, mut stop)) =
-            (Arc::new(Site::new(config, monitor)), watch::channel(false));
+        let site = Arc::new(Site::new(config, monitor));
+        let (stopping, mut stop) = watch::channel(false);
         if let Some(listener) = postgres {
-            let places = site.places.beside(spare_files);
-            let (site, refusal) = (
-                Arc::clone(&site),
-                Failure::fatal(
-                    SqlState::TOO_BUSY,
-                    format!("this node has {} connections", places.limit),
-                ),
-            );
-            handle.spawn(serve::run(
-                listener,
-                places,
-                move |socket, _| postgres::serve(Arc::clone(&site), socket),
-                refusal.encoded(),
-                stop.clone(),
-            ));
+            let (places, site) = (site.places.beside(site.config.spare_files), Arc::clone(&site));
+            let why = format!("this node has {} connections", places.limit);
+            let refusal = Failure::fatal(SqlState::TOO_BUSY, why).encoded();
+            let serve = move |socket, _| postgres::serve(Arc::clone(&site), socket);
+            handle.spawn(serve::run(listener, places, serve, refusal, stop.clone()));
         }
-        let (router, certificate) = (routes::router(Arc::clone(&site)), site.certificate.clone());
+        let router = routes::router(Arc::clone(&site));
+        let certificate = site.config.certificate.clone();
         let serve =
             move |socket, from| serve::http(socket, from, router.clone(), certificate.clone());
         let (places, refusal) = (site.places.clone(), serve::refusal(site.places.limit));

@@ -42,7 +42,7 @@ pub(crate) async fn metrics(
 async fn text(site: &Site, caller: &Caller) -> String {
     let Metrics { meters, node: mut sheet, process } = site.monitor.metrics(caller).await;
     let help = "Open HTTP connections";
-    sheet.one("http_connections", help, site.connections());
+    sheet.one("http_connections", help, site.places.taken() as u64);
     let help = "How many HTTP connections may be open";
     sheet.one("http_connections_limit", help, site.places.limit as u64);
     if let Some(started) = site.parts() {

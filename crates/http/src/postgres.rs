@@ -7,14 +7,13 @@ use cortado_engine::sql::{SqlState, Statement, bytes_beside_rows};
 use cortado_postgres::{Connection, Credential, Failure, Host, Login, Tokens, greet};
 use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_sdk::Error;
-use cortado_session::{Options, Reply, Script, Session};
+use cortado_session::{Options, Reply, Script, Session, lock};
 use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
 use crate::answer::Refused;
 use crate::body::BODY_BYTES;
-use crate::lock::lock;
 use crate::site::{Shown, Site};
 use crate::sql::permits::{Permit, RequestPermit};
 use crate::sql::port::{session_of, too_busy};
@@ -33,7 +32,7 @@ struct Client {
 
 /// Serves a connection to its end.
 pub(crate) async fn serve(site: Arc<Site>, socket: TcpStream) {
-    let tls = site.certificate.as_ref().map(|certificate| certificate.for_postgres());
+    let tls = site.config.certificate.as_ref().map(|certificate| certificate.for_postgres());
     let greeted = greet(socket, tls, |user| tokens_of(&site, user), &site.cancellers);
     let Some(login) = Box::pin(greeted).await else { return };
     let (client, session) = match admit(&site, &login) {
@@ -85,16 +84,8 @@ fn admit(site: &Arc<Site>, login: &Login) -> Result<(Arc<Client>, Session), Fail
     let permit = Arc::new(site.permits.idle(&caller.name));
     let session = session_of(site, &caller, None, &permit, Options::default())
         .map_err(|problem| starting(problem.into()))?;
-    Ok((
-        Arc::new(Client {
-            site: Arc::clone(site),
-            caller,
-            token: Shown(Some(id)),
-            permit,
-            upload: Mutex::default(),
-        }),
-        session,
-    ))
+    let (site, token) = (Arc::clone(site), Shown(Some(id)));
+    Ok((Arc::new(Client { site, caller, token, permit, upload: Mutex::default() }), session))
 }
 
 impl Client {

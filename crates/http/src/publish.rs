@@ -127,8 +127,8 @@ impl Request<'_> {
             _ => Asker::Caller(self.caller, Right::Change),
         };
         let stream = names::listed(self.site, asker, name).await?;
-        if len > self.site.events_bytes {
-            return Err(Limits::large(self.site.events_bytes).too_many_bytes());
+        if len > self.site.config.events_bytes {
+            return Err(self.large_limits().too_many_bytes());
         }
         let route = self.route(&stream).await?;
         let _place = match self.is_tiny(len) {
@@ -148,6 +148,11 @@ impl Request<'_> {
         }
     }
 
+    /// What a few requests at a time may use.
+    fn large_limits(&self) -> Limits {
+        Limits { bytes: self.site.config.events_bytes }
+    }
+
     /// A length of 0 is unknown.
     fn is_tiny(&self, len: usize) -> bool {
         (1..=TINY_BYTES).contains(&len) && self.form.coding == Coding::Identity
@@ -163,7 +168,7 @@ impl Request<'_> {
             plan: streams::plan(self.site, stream.job).await?,
             client: self.caller.name.clone(),
             owner: stream.owner.clone(),
-            node: self.site.node,
+            node: self.site.config.node,
             backfill: self.backfill,
         })
     }
@@ -179,10 +184,10 @@ impl Request<'_> {
             return Ok((all.freeze(), None));
         }
         let place = self.site.publishers.enter(route, Size::Large).await;
-        if body::read_on(body, &mut all, self.site.events_bytes, LARGE_TIME).await? {
+        if body::read_on(body, &mut all, self.site.config.events_bytes, LARGE_TIME).await? {
             return Ok((all.freeze(), Some(place)));
         }
-        Err(Limits::large(self.site.events_bytes).too_many_bytes())
+        Err(self.large_limits().too_many_bytes())
     }
 
     /// Frames the body. A small body may turn out to be large; then it is framed again, with a place for that.
@@ -220,7 +225,7 @@ impl Request<'_> {
                 framed => return framed,
             }
         }
-        within(Limits::large(self.site.events_bytes)).await?
+        within(self.large_limits()).await?
     }
 
     async fn store(
@@ -231,11 +236,8 @@ impl Request<'_> {
     ) -> Result<Receipt, Refused> {
         let Framed { batches, lines } = self.frame(route, body, large).await?;
         let (batches, plan): (Arc<[Events]>, _) = (batches.into(), Arc::clone(&route.plan));
-        let stored = self
-            .site
-            .publishers
-            .post(route, Arc::clone(&batches), self.is_tiny(body.len()))
-            .await?;
+        let is_single = self.is_tiny(body.len());
+        let stored = self.site.publishers.post(route, Arc::clone(&batches), is_single).await?;
         let is_all_valid = stored.iter().all(|stored| stored.is_all_valid);
         let receipt = move || Receipt::of(&plan, batches.iter().zip(&stored), &lines);
         if is_all_valid { Ok(receipt()) } else { self.site.publishers.work(receipt).await }

@@ -14,11 +14,11 @@ use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{JobId, Rules};
 use cortado_sdk::publisher::{Events, Live, Outcome, Port, Stored};
 use cortado_session::inside::Inside;
+use cortado_session::lock;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
 use crate::answer::Refused;
-use crate::lock::lock;
 
 /// Time until a request to this node has to be answered, or a batch has to be durable.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -173,31 +173,21 @@ impl Publisher {
     async fn publish(&mut self, batches: &[Events]) -> Result<Vec<Stored>, Refused> {
         self.look().await?;
         let port = self.port.clone();
-        match tokio::join!(self.send(batches), port.is_cancelled()) {
-            (_, true) => Err(Refused::new(
-                StatusCode::CONFLICT,
-                "the stream was cancelled: it takes no more events",
-            )),
-            (sent, false) => sent,
-        }
+        let (sent, is_cancelled) = tokio::join!(self.send(batches), port.is_cancelled());
+        let message = "the stream was cancelled: it takes no more events";
+        if is_cancelled { Err(Refused::new(StatusCode::CONFLICT, message)) } else { sent }
     }
 
     async fn send(&mut self, batches: &[Events]) -> Result<Vec<Stored>, Refused> {
         let mut all = Vec::with_capacity(batches.len());
         for events in batches {
             let late = |_| Err(ClientError::new(ErrorKind::Unavailable, "no outcome in time"));
-            match timeout(BATCH_TIME, self.live.send(events)).await.unwrap_or_else(late) {
-                Ok(stored) => all.push(stored),
-                // Nothing is stored.
-                Err(error)
-                    if all.is_empty()
-                        && self.live.is_open()
-                        && error.kind == ErrorKind::Unavailable =>
-                {
-                    return Err(error.into());
-                }
-                Err(error) => return Err(refusal(error, !all.is_empty())),
-            }
+            let stored = timeout(BATCH_TIME, self.live.send(events)).await.unwrap_or_else(late);
+            let is_nothing_stored = all.is_empty() && self.live.is_open();
+            all.push(stored.map_err(|error| match error.kind {
+                ErrorKind::Unavailable if is_nothing_stored => error.into(),
+                _ => refusal(error, !all.is_empty()),
+            })?);
         }
         Ok(all)
     }

@@ -12,12 +12,12 @@ use axum::http::StatusCode;
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::{JobId, NodeId, Rules};
 use cortado_sdk::publisher::{Events, Live, LiveOptions, Naming, Stored, newest_rules};
+use cortado_session::lock;
 use cortado_stream::StreamPlan;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use crate::answer::Refused;
-use crate::lock::lock;
 use crate::publisher::{Post, Publisher, State, StreamPort};
 
 /// How much older an event may be than earlier ones, before its window is published without it.
@@ -123,12 +123,8 @@ pub(crate) struct Publishers {
 impl Default for Publishers {
     fn default() -> Self {
         let places = Places::new(REQUESTS.1, LARGE_REQUESTS.1);
-        Self {
-            all: Mutex::default(),
-            last: Mutex::default(),
-            places,
-            readers: Arc::new(Semaphore::new(READERS)),
-        }
+        let readers = Arc::new(Semaphore::new(READERS));
+        Self { all: Mutex::default(), last: Mutex::default(), places, readers }
     }
 }
 
@@ -139,11 +135,8 @@ impl Publishers {
     }
 
     /// A publisher's name contains its client and this node. A lane acts for the stream's owner.
-    fn handle(
-        &self,
-        Route { port, plan, owner, node, backfill, .. }: &Route,
-        poster: Poster,
-    ) -> Arc<Handle> {
+    fn handle(&self, route: &Route, poster: Poster) -> Arc<Handle> {
+        let Route { port, plan, owner, node, .. } = route;
         let (mut all, key) = (lock(&self.all), (port.job, poster));
         if let Some(handle) = all.get(&key).filter(|handle| !handle.posts.is_closed()) {
             return Arc::clone(handle);
@@ -152,20 +145,13 @@ impl Publishers {
         let (name, port) = match &key.1 {
             Poster::Client(client, true) => (format!("backfill:{client}@{node}"), port.clone()),
             Poster::Client(client, false) => (format!("http:{client}@{node}"), port.clone()),
-            Poster::Lane(lane) => (
-                format!("http{}@{node}", lane + 1),
-                StreamPort {
-                    inside: port.inside.acting_as(Caller::new(owner, Role::Client)),
-                    job: port.job,
-                },
-            ),
+            Poster::Lane(lane) => {
+                let inside = port.inside.acting_as(Caller::new(owner, Role::Client));
+                (format!("http{}@{node}", lane + 1), StreamPort { inside, job: port.job })
+            }
         };
-        let options = LiveOptions {
-            name,
-            naming: Naming::Numbered,
-            backfill: *backfill,
-            disorder_ms: DISORDER_MS,
-        };
+        let (naming, backfill) = (Naming::Numbered, route.backfill);
+        let options = LiveOptions { name, naming, backfill, disorder_ms: DISORDER_MS };
         let live = Live::new(port.clone(), StreamPlan::clone(plan), options);
         let ((posts, posted), state) = (mpsc::channel(WAITING), Arc::default());
         if matches!(key.1, Poster::Lane(_)) {

@@ -6,9 +6,8 @@ use std::time::{Duration, Instant};
 
 use cortado_protocol::JobId;
 use cortado_protocol::stream::Cursor;
+use cortado_session::lock;
 use serde_json::{Map, Value};
-
-use crate::lock::lock;
 
 /// Time without a request after which metrics are dropped.
 const IDLE: Duration = Duration::from_secs(300);

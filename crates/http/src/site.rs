@@ -9,7 +9,6 @@ use axum::response::Response;
 use bytes::Bytes;
 use cortado_membership::View;
 use cortado_postgres::Cancellers;
-use cortado_protocol::NodeId;
 use cortado_protocol::access::Access;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::rights::{Caller, Role};
@@ -24,12 +23,11 @@ use crate::cache::{Cache, SHORT};
 use crate::datasets::store::Datasets;
 use crate::feeds::Feeds;
 use crate::metrics::meters::Meters;
-use crate::node::{Config, Monitor, Readers, Started};
+use crate::node::{Config, Monitor, Started};
 use crate::publishers::Publishers;
 use crate::rollups::Rollups;
 use crate::serve::Places;
 use crate::sql::permits::Permits;
-use crate::tls::Certificate;
 
 /// How long a node that has just started waits for its peers before it refuses a page as that of a
 /// stranger.
@@ -49,15 +47,9 @@ struct Start {
 
 /// The state that all handlers and connections share.
 pub(crate) struct Site {
-    pub(crate) node: NodeId,
-    pub(crate) readers: Readers,
-    pub(crate) hosts: Vec<String>,
-    pub(crate) events_bytes: usize,
-    pub(crate) certificate: Option<Arc<Certificate>>,
-    pub(crate) revision: &'static str,
+    pub(crate) config: Config,
     pub(crate) monitor: Arc<dyn Monitor>,
     pub(crate) meters: Meters,
-    reader_bytes: u64,
     pub(crate) cache: Cache,
     pub(crate) feeds: Feeds,
     pub(crate) rollups: Rollups,
@@ -65,7 +57,6 @@ pub(crate) struct Site {
     pub(crate) permits: Arc<Permits>,
     pub(crate) cancellers: Cancellers,
     pub(crate) shared: Arc<Shared>,
-    pub(crate) slow_statement: Duration,
     pub(crate) places: Places,
     started: SetOnce<Start>,
 }
@@ -73,15 +64,8 @@ pub(crate) struct Site {
 impl Site {
     pub(crate) fn new(config: Config, monitor: Arc<dyn Monitor>) -> Self {
         Self {
-            node: config.node,
-            readers: config.readers,
-            hosts: config.hosts,
-            events_bytes: config.events_bytes,
-            certificate: config.certificate,
-            revision: config.revision,
             monitor,
             meters: Meters::default(),
-            reader_bytes: config.reader_bytes,
             cache: Cache::default(),
             feeds: Feeds::default(),
             rollups: Rollups::default(),
@@ -89,15 +73,15 @@ impl Site {
             permits: Arc::default(),
             cancellers: Cancellers::default(),
             shared: Arc::new(Shared::within(config.cache_bytes)),
-            slow_statement: config.slow_statement,
             places: Places::within(config.spare_files),
             started: SetOnce::new(),
+            config,
         }
     }
 
     pub(crate) fn started(&self, parts: Started) {
-        let datasets =
-            Arc::new(Datasets::new(parts.data.join("datasets"), parts.reserve, self.reader_bytes));
+        let root = parts.data.join("datasets");
+        let datasets = Arc::new(Datasets::new(root, parts.reserve, self.config.reader_bytes));
         // The guard checks the right to read before a request is sent.
         let inside = Inside::new(Arc::clone(&parts.node), Caller::new("", Role::Reader));
         // Only the first call has an effect.
@@ -111,12 +95,7 @@ impl Site {
 
     /// `http` or `https`: all nodes of a cluster use the same.
     pub(crate) fn scheme(&self) -> &'static str {
-        if self.certificate.is_some() { "https" } else { "http" }
-    }
-
-    /// Open connections.
-    pub(crate) fn connections(&self) -> u64 {
-        self.places.taken() as u64
+        if self.config.certificate.is_some() { "https" } else { "http" }
     }
 
     /// Sends requests to this node, once it has read its log.

@@ -375,10 +375,8 @@ async fn lines(
                 None => {
                     let stops = |_| std::io::Error::other("the node stops");
                     let inside = site.inside().map_err(stops)?;
-                    let failed = |error: cortado_protocol::client::ClientError| {
-                        std::io::Error::other(error.message)
-                    };
-                    let answer = rows(inside, job, &output, at.clone()).await.map_err(failed)?;
+                    let answer = rows(inside, job, &output, at.clone()).await;
+                    let answer = answer.map_err(|error| std::io::Error::other(error.message))?;
                     if answer.gone > 0 {
                         return Ok(None);
                     }

@@ -37,6 +37,14 @@ impl Asked {
         Ok(Self { datasets, dataset })
     }
 
+    /// Fails if the dataset does not exist.
+    pub(super) fn existing(self) -> Result<Self, Refused> {
+        if self.dataset.exists() {
+            return Ok(self);
+        }
+        Err(Refused::not_found(format!("you have no dataset '{}' on this node", self.dataset.name)))
+    }
+
     /// Waits for the lock to change a file of the dataset. Fails if a job reads the dataset.
     pub(super) async fn change(&self, path: &str) -> Result<(DatasetFile, FileLock), Refused> {
         let place = self.dataset.place(path)?;
@@ -65,10 +73,6 @@ impl Asked {
         let name = &self.dataset.name;
         let message = format!("job {job} reads '{name}': wait for its end, or use another name");
         Err(Refused::new(StatusCode::CONFLICT, message))
-    }
-
-    pub(super) fn not_found(&self) -> Refused {
-        Refused::not_found(format!("you have no dataset '{}' on this node", self.dataset.name))
     }
 }
 

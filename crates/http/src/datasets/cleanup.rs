@@ -34,15 +34,12 @@ pub(crate) async fn clean_up(datasets: Arc<Datasets>, inside: Inside, abandoned:
         }
         Ok(all)
     });
-    match unfinished.await {
-        Ok(all) => {
-            for (owner, dataset, job) in all {
-                let inside = inside.acting_as(Caller::new(owner, Role::Client));
-                let sending = Sending::new(inside, job, dataset.path.clone(), &datasets.reads);
-                tokio::spawn(sending.run(dataset));
-            }
-        }
-        Err(error) => tracing::error!(?error, "datasets can't be read"),
+    let unfinished =
+        unfinished.await.inspect_err(|error| tracing::error!(?error, "datasets can't be read"));
+    for (owner, dataset, job) in unfinished.unwrap_or_default() {
+        let inside = inside.acting_as(Caller::new(owner, Role::Client));
+        let sending = Sending::new(inside, job, dataset.path.clone(), &datasets.reads);
+        tokio::spawn(sending.run(dataset));
     }
     loop {
         tokio::time::sleep(LOOK_EVERY).await;

@@ -82,10 +82,7 @@ pub(crate) async fn one(
     Path(Named { name }): Path<Named>,
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
-    let asked = Asked::new(&site, holder, &name)?;
-    if !asked.dataset.exists() {
-        return Err(asked.not_found());
-    }
+    let asked = Asked::new(&site, holder, &name)?.existing()?;
     let report = on_disk(move || DatasetReport::of(asked.dataset)).await?;
     Ok(Answer::json(&report).to(&headers))
 }
@@ -106,10 +103,7 @@ pub(crate) async fn delete(
     holder: Result<Holder, Refused>,
     Path(Named { name }): Path<Named>,
 ) -> Result<StatusCode, Refused> {
-    let asked = Asked::new(&site, holder, &name)?;
-    if !asked.dataset.exists() {
-        return Err(asked.not_found());
-    }
+    let asked = Asked::new(&site, holder, &name)?.existing()?;
     asked.is_free().await?;
     on_disk(move || std::fs::remove_dir_all(asked.dataset.path)).await?;
     Ok(StatusCode::NO_CONTENT)
@@ -138,7 +132,11 @@ pub(crate) async fn put(
     headers: HeaderMap,
     mut body: Body,
 ) -> Result<StatusCode, Refused> {
-    let taken = take(&site, holder, &name, &path, &headers, &mut body).await;
+    let taken = async {
+        let asked = Asked::new(&site, holder, &name)?;
+        take(&asked, &path, &headers, &mut body).await
+    };
+    let taken = taken.await;
     if taken.is_err() {
         body::drop_rest(&mut body).await;
     }
@@ -146,14 +144,11 @@ pub(crate) async fn put(
 }
 
 async fn take(
-    site: &Site,
-    holder: Result<Holder, Refused>,
-    name: &str,
+    asked: &Asked,
     path: &str,
     headers: &HeaderMap,
     body: &mut Body,
 ) -> Result<(), Refused> {
-    let asked = Asked::new(site, holder, name)?;
     let length = headers.get(CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok());
     let Some(length) = length else {
         let message = "the length of the file is missing: send a file, not a pipe";

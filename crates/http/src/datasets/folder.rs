@@ -8,7 +8,6 @@
 //!   .jobs/ID                           a job that reads it; with a text: why it could not
 //! ```
 
-use std::fmt;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -65,19 +64,6 @@ pub(super) struct FileReport {
     bytes: u64,
     /// How many of them have arrived.
     received: u64,
-}
-
-impl FileReport {
-    /// Whether the file is incomplete.
-    fn is_part(&self) -> bool {
-        self.received < self.bytes
-    }
-}
-
-impl fmt::Display for FileReport {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} of {} bytes of {} have arrived", self.received, self.bytes, self.name)
-    }
 }
 
 /// A job that reads a dataset, or could not.
@@ -241,8 +227,10 @@ impl Dataset {
 
     /// A sentence about a file that has not arrived as a whole, if there is one.
     pub(super) fn incomplete(&self) -> io::Result<Option<String>> {
-        let part = self.files()?.0.into_iter().find(FileReport::is_part);
-        Ok(part.map(|part| format!("{part}: send the rest first, or delete it")))
+        let part = self.files()?.0.into_iter().find(|file| file.received < file.bytes);
+        Ok(part.map(|FileReport { name, bytes, received }| {
+format!("{received} of {bytes} bytes of {name} have arrived: send the rest first, or delete it")
+}))
     }
 
     /// Its files, and the time of the last change.
@@ -262,11 +250,8 @@ impl Dataset {
                 }
                 changed = changed.max(data.modified()?);
                 let (name, bytes) = part_of(&name).unwrap_or((&name, data.len()));
-                files.push(FileReport {
-                    name: format!("{before}{name}"),
-                    bytes,
-                    received: data.len(),
-                });
+                let (name, received) = (format!("{before}{name}"), data.len());
+                files.push(FileReport { name, bytes, received });
             }
         }
         files.sort_by(|one, other| one.name.cmp(&other.name));
@@ -336,7 +321,9 @@ impl DatasetFile {
     /// Begins a new version of this length.
     pub(super) fn create(&self, length: u64) -> io::Result<Stored> {
         Upload::remove(&self.upload_path())?;
-        self.remove_part()?;
+        if let Some(part) = self.stored()?.filter(|stored| stored.path != self.path()) {
+            fs::remove_file(part.path)?;
+        }
         fs::create_dir_all(&self.folder)?;
         let path = self.folder.join(format!(".{}.{length}.part", self.name));
         File::create_new(&path)?.sync_all()?;
@@ -349,13 +336,6 @@ impl DatasetFile {
         fs::rename(&stored.path, self.path())?;
         File::open(&self.folder)?.sync_all()?;
         Ok(Stored { path: self.path(), ..stored.clone() })
-    }
-
-    fn remove_part(&self) -> io::Result<()> {
-        match self.stored()? {
-            Some(stored) if stored.path != self.path() => fs::remove_file(stored.path),
-            _ => Ok(()),
-        }
     }
 
     /// Removes it. Returns false if it does not exist.

@@ -5,9 +5,8 @@ use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, Weak};
 
+use cortado_session::lock;
 use tokio::sync::{OwnedMutexGuard, watch};
-
-use crate::lock::lock;
 
 /// The files that requests are changing now.
 #[derive(Default)]

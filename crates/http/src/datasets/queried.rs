@@ -12,13 +12,12 @@ use cortado_protocol::JobId;
 use cortado_protocol::job::TableFiles;
 use cortado_protocol::rights::{Caller, Right};
 use cortado_sdk::Error;
-use cortado_session::{Finder, Reply};
+use cortado_session::{Finder, Reply, lock};
 use serde::de::DeserializeOwned;
 
 use super::folder::{self, Dataset};
 use super::reading::{FindError, Question};
 use super::store::Datasets;
-use crate::lock::lock;
 
 /// Finds the files of a statement in its caller's datasets. Its methods block.
 pub(crate) struct Queried {
@@ -117,13 +116,8 @@ impl Finder for Queried {
         types: Vec<(String, String)>,
         survey: Survey,
     ) -> Reply<'_, Discovered> {
-        self.find(Question::Columns {
-            folder,
-            pattern,
-            options: options.to_string(),
-            types,
-            survey,
-        })
+        let options = options.to_string();
+        self.find(Question::Columns { folder, pattern, options, types, survey })
     }
 
     fn scan(&self, folder: PathBuf, prepared: Prepared) -> Reply<'_, Vec<TableFiles>> {

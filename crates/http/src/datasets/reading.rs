@@ -158,12 +158,10 @@ impl ReaderPool {
         let memory_bytes = self.memory_bytes;
         let (sender, told) = mpsc::channel(AHEAD);
         std::thread::Builder::new().name("dataset".to_owned()).spawn(move || {
-            let failed = match follow(&question, &sender, memory_bytes) {
-                Ok(()) => return,
-                Err(error) => Told::Failed(error.to_string()),
-            };
-            // The receiver may be gone.
-            let _ = sender.blocking_send((failed, Bytes::new()));
+            if let Err(error) = follow(&question, &sender, memory_bytes) {
+                // The receiver may be gone.
+                let _ = sender.blocking_send((Told::Failed(error.to_string()), Bytes::new()));
+            }
         })?;
         let next = |(mut told, permit): (mpsc::Receiver<_>, _)| async move {
             Some((told.recv().await?, (told, permit)))
@@ -199,7 +197,10 @@ fn follow(
     let told = process.0.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
     let mut told = BufReader::with_capacity(64 << 10, told);
     loop {
-        let Some((message, tail)) = next(&mut told)? else { return Err(process.end(memory_bytes)) };
+        let (message, tail) = next(&mut told).map_err(|error| match error.kind() {
+            io::ErrorKind::UnexpectedEof => process.end(memory_bytes),
+            _ => error,
+        })?;
         let is_last = matches!(message, Told::All | Told::Failed(_));
         if sender.blocking_send((message, tail)).is_err() || is_last {
             return Ok(());
@@ -207,20 +208,13 @@ fn follow(
     }
 }
 
-/// The next message; `None` at the end.
-fn next(told: &mut impl Read) -> io::Result<Option<(Told, Bytes)>> {
+fn next(told: &mut impl Read) -> io::Result<(Told, Bytes)> {
     let mut prefix = [0; PREFIX_BYTES];
-    match told.read_exact(&mut prefix) {
-        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
-        read => read?,
-    }
+    told.read_exact(&mut prefix)?;
     let wrong = |error| io::Error::new(io::ErrorKind::InvalidData, error);
     let mut message = vec![0; frame::frame_len(prefix, MESSAGE_BYTES).map_err(wrong)?];
-    match told.read_exact(&mut message) {
-        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
-        read => read?,
-    }
-    frame::decode(&message.into()).map(Some).map_err(wrong)
+    told.read_exact(&mut message)?;
+    frame::decode(&message.into()).map_err(wrong)
 }
 
 /// The process. Dropping it ends the process.
@@ -325,14 +319,8 @@ fn files(folder: &Path, text: &str, rules: Rules) -> Result<Files, Told> {
     let plan = sniffed.complete(text);
     let parsed = parse(&plan)?;
     parsed.check_rules().map_err(Told::Failed)?;
-    let tables = scan(folder, &parsed).map_err(wrong)?;
-    Ok(Files {
-        name: parsed.name().to_owned(),
-        plan,
-        note: sniffed.note,
-        warnings: sniffed.warnings,
-        tables,
-    })
+    let (name, tables) = (parsed.name().to_owned(), scan(folder, &parsed).map_err(wrong)?);
+    Ok(Files { name, plan, note: sniffed.note, warnings: sniffed.warnings, tables })
 }
 
 fn tell_batches(folder: &Path, spec: &JobSpec, rules: Rules, tables: &[u16]) -> io::Result<Told> {

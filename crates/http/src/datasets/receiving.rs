@@ -1,7 +1,6 @@
 //! Writes the bodies of requests to files.
 
-use std::fs::File;
-use std::io::{self, Write};
+use std::io::Write;
 use std::time::Duration;
 
 use axum::body::Body;
@@ -51,7 +50,7 @@ pub(super) async fn receive(
             datasets.check_space(pending.len() as u64, 0)?;
             let bytes = pending.split().freeze();
             stored.offset += bytes.len() as u64;
-            file = write(file, bytes).await?;
+            file = on_disk(move || file.write_all(&bytes).map(|()| file)).await?;
         }
     }
     on_disk(move || file.sync_data()).await?;
@@ -60,14 +59,6 @@ pub(super) async fn receive(
         stored = on_disk(move || place.finish(&stored)).await?;
     }
     ended.unwrap_or(Ok(())).map(|()| stored)
-}
-
-async fn write(mut file: File, bytes: Bytes) -> Result<File, Refused> {
-    let write = move || -> io::Result<File> {
-        file.write_all(&bytes)?;
-        Ok(file)
-    };
-    on_disk(write).await
 }
 
 /// The next bytes of a body; `None` at its end.
@@ -85,18 +76,11 @@ async fn next(body: &mut Body, held: &FileLock) -> Result<Option<Bytes>, Refused
             let message = format!("nothing came for {seconds} s; what has come is kept");
             Refused::new(StatusCode::REQUEST_TIMEOUT, message)
         };
-        match frame.map_err(late)? {
-            None => return Ok(None),
-            Some(Err(error)) => {
-                return Err(Refused::bad(format!(
-                    "the body broke off: {error}; what has come is kept"
-                )));
-            }
-            Some(Ok(frame)) => {
-                if let Ok(data) = frame.into_data() {
-                    return Ok(Some(data));
-                }
-            }
+        let Some(frame) = frame.map_err(late)? else { return Ok(None) };
+        let broken =
+            |error| Refused::bad(format!("the body broke off: {error}; what has come is kept"));
+        if let Ok(data) = frame.map_err(broken)?.into_data() {
+            return Ok(Some(data));
         }
     }
 }

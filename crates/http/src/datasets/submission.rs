@@ -94,11 +94,9 @@ async fn begin(
 ) -> Result<Submitted, Refused> {
     let Query(What { dataset, plan, job }) =
         what.map_err(|error| Refused::bad(error.body_text()))?;
-    let caller = holder.as_ref().map(|Holder(caller)| caller.clone()).map_err(Clone::clone)?;
-    let asked = Asked::new(site, holder, &dataset)?;
-    if !asked.dataset.exists() {
-        return Err(asked.not_found());
-    }
+    let Holder(caller) = holder?;
+    let Asked { datasets, dataset } =
+        Asked::new(site, Ok(Holder(caller.clone())), &dataset)?.existing()?;
     let job = match job {
         Some(chosen) => jobs::job_id(&chosen)?,
         None => JobId(uuid::Uuid::now_v7().as_u128()),
@@ -114,7 +112,6 @@ async fn begin(
             return Err(Refused::bad(message));
         }
     };
-    let Asked { datasets, dataset } = asked;
     let source = dataset.clone();
     if let Some(message) = on_disk(move || source.incomplete()).await? {
         return Err(Refused::new(StatusCode::CONFLICT, message));

@@ -25,17 +25,12 @@ const PIECE_BYTES: usize = 64 << 10;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limits {
     /// Of its body, before and after decompression.
-    bytes: usize,
+    pub(super) bytes: usize,
 }
 
 impl Limits {
     /// What every request may use.
     pub(super) const SMALL: Self = Self { bytes: BODY_BYTES };
-
-    /// What a few requests at a time may use.
-    pub(super) fn large(bytes: usize) -> Self {
-        Self { bytes }
-    }
 
     fn events(self) -> usize {
         self.bytes / BYTES_PER_EVENT

@@ -52,10 +52,8 @@ impl Key {
                     _ => self.id(&format!("{content}.{number}")),
                 };
                 let text = line.claimed.and_then(|_| with_id(plan, rules, line.text, id));
-                Events::push_to(
-                    &mut batches,
-                    Line { text: text.as_deref().unwrap_or(line.text), ..line },
-                );
+                let text = text.as_deref().unwrap_or(line.text);
+                Events::push_to(&mut batches, Line { text, ..line });
             }
         }
         Framed { batches, lines }

@@ -3,10 +3,9 @@
 use std::sync::Mutex;
 
 use cortado_sdk::Error;
-use cortado_session::{Event, Listener, Observer, Progress, check_accepted};
+use cortado_session::{Event, Listener, Observer, Progress, check_accepted, lock};
 
 use super::outcome::{Remarks, SqlCut};
-use crate::lock::lock;
 
 /// The observer of a session, which keeps its reports for the response.
 #[derive(Default)]
@@ -56,11 +55,8 @@ impl Listener for Notes {
                 }
             }
             Event::Cut { stream, cut, batches } => {
-                remarks.cuts.push(SqlCut {
-                    stream: stream.to_owned(),
-                    cut: cut.to_owned(),
-                    batches,
-                });
+                let (stream, cut) = (stream.to_owned(), cut.to_owned());
+                remarks.cuts.push(SqlCut { stream, cut, batches });
             }
             Event::Read { .. } | Event::Filling { .. } | Event::Left { .. } => {}
         }

@@ -126,10 +126,8 @@ impl Outcome {
     /// Whether its body is small in every format. Each row of NDJSON repeats the names.
     pub(super) fn is_small(&self) -> bool {
         let names: usize = self.rows.columns.iter().map(|(name, _)| name.len() + 8).sum();
-        self.rows
-            .report()
-            .in_memory
-            .is_some_and(|csv| csv.len() + names * self.rows.count as usize <= PIECE_BYTES)
+        let names = names * self.rows.count as usize;
+        self.rows.report().in_memory.is_some_and(|csv| csv.len() + names <= PIECE_BYTES)
     }
 
     /// Writes the body. JSON has at most `most` rows.

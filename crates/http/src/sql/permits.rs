@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use cortado_session::Allowance;
+use cortado_session::lock;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::answer::Refused;
-use crate::lock::lock;
 
 /// Fast requests. Each has a thread, and takes a place for requests to the cluster.
 const FAST: Limits = Limits { per_client: 32, total: 64 };
@@ -106,11 +106,8 @@ impl RequestPermit {
     pub(crate) async fn enter_slow_queue(&self) -> Result<(), Refused> {
         let mut slow = self.slow.lock().await;
         if slow.is_none() {
-            let admitted = self
-                .permits
-                .slow_or_waiting
-                .try_take(&self.client)
-                .ok_or_else(|| busy("long statements"))?;
+            let admitted = self.permits.slow_or_waiting.try_take(&self.client);
+            let admitted = admitted.ok_or_else(|| busy("long statements"))?;
             lock(&self.fast).take();
             *slow = Some([admitted, self.permits.slow.take(&self.client).await]);
         }
@@ -153,12 +150,8 @@ impl Queue {
     }
 
     fn try_take(&self, client: &str) -> Option<Permit> {
-        Some(Permit {
-            _permits: [
-                self.own(client).try_acquire_owned().ok()?,
-                Arc::clone(&self.all).try_acquire_owned().ok()?,
-            ],
-        })
+        let own = self.own(client).try_acquire_owned().ok()?;
+        Some(Permit { _permits: [own, Arc::clone(&self.all).try_acquire_owned().ok()?] })
     }
 
     fn own(&self, client: &str) -> Arc<Semaphore> {
@@ -167,9 +160,9 @@ impl Queue {
             return Arc::clone(own);
         }
         clients.retain(|_, permits| Arc::strong_count(permits) > 1);
-        Arc::clone(
-            clients.entry(client.to_owned()).or_insert(Arc::new(Semaphore::new(self.per_client))),
-        )
+        let own = Arc::new(Semaphore::new(self.per_client));
+        clients.insert(client.to_owned(), Arc::clone(&own));
+        own
     }
 }
 

@@ -15,7 +15,7 @@ use cortado_sdk::Error;
 use cortado_sdk::publisher::Outcome;
 use cortado_sdk::upload::Polling;
 use cortado_session::inside::{Inside, STATUS_WAIT};
-use cortado_session::{Allowance, Observer, Options, Port, Reply, Requests, Session};
+use cortado_session::{Allowance, Observer, Options, Port, Reply, Requests, Session, lock};
 use tempfile::TempDir;
 
 use super::abandoned;
@@ -25,7 +25,6 @@ use crate::answer::Refused;
 use crate::datasets::queried::{Hold, Queried};
 use crate::datasets::sending::Sending;
 use crate::datasets::store::Datasets;
-use crate::lock::lock;
 use crate::publisher::StreamPort;
 use crate::site::Site;
 

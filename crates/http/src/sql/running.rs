@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use cortado_engine::sql::Statement;
 use cortado_protocol::rights::{Caller, Right};
 use cortado_sdk::Error;
-use cortado_session::{Answer, Options, Script, Session};
+use cortado_session::{Answer, Options, Script, Session, lock};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
@@ -24,7 +24,6 @@ use super::pipe::{PIECE_BYTES, Pipe};
 use super::port::session_of;
 use super::request::Choices;
 use crate::answer::Refused;
-use crate::lock::lock;
 use crate::request_id::Routine;
 use crate::site::Site;
 
@@ -82,15 +81,10 @@ impl Running {
         check_rights(script, &self.caller)?;
         script.check_closed()?;
         let folder = abandoned::folder(self.site.data()?);
-        let mut session = session_of(
-            &self.site,
-            &self.caller,
-            self.choices.dataset.clone(),
-            &self.permit,
-            options,
-        )?
-        .keeping(self.choices.keep.unwrap_or(true))
-        .idempotent(self.idempotency_key.clone());
+        let dataset = self.choices.dataset.clone();
+        let mut session = session_of(&self.site, &self.caller, dataset, &self.permit, options)?
+            .keeping(self.choices.keep.unwrap_or(true))
+            .idempotent(self.idempotency_key.clone());
         let (notes, mut answer) = (Notes::default(), Answer::Unchanged);
         for at in 0..script.statements().len() {
             notes.begin_statement();
@@ -126,16 +120,9 @@ impl Running {
         if let Err(error) = session.cancel().await {
             tracing::warn!(%error, "the job of a statement can't be cancelled");
         }
-        log_if_slow(
-            &self.site,
-            &self.caller,
-            script,
-            at,
-            began.elapsed(),
-            lock(&notes.remarks).job.as_deref(),
-            answer.as_ref().err(),
-        );
-        if script.statements()[at].is_change() || lock(&notes.remarks).job.is_some() {
+        let (job, error) = (lock(&notes.remarks).job.clone(), answer.as_ref().err());
+        log_if_slow(&self.site, &self.caller, script, at, began.elapsed(), job.as_deref(), error);
+        if script.statements()[at].is_change() || job.is_some() {
             self.site.cache.job_changed();
         }
         lock(&notes.failure).take().map_or(answer, Err)
@@ -151,12 +138,9 @@ pub(crate) fn log_if_slow(
     job: Option<&str>,
     error: Option<&Error>,
 ) {
-    if took >= site.slow_statement && !site.slow_statement.is_zero() {
-        let (took_ms, code, statement) = (
-            took.as_millis() as u64,
-            error.map(|error| error.code().to_string()),
-            script.outline(at),
-        );
+    if took >= site.config.slow_statement && !site.config.slow_statement.is_zero() {
+        let (took_ms, statement) = (took.as_millis() as u64, script.outline(at));
+        let code = error.map(|error| error.code().to_string());
         tracing::warn!(client = caller.name, took_ms, job, code, statement, "a slow statement");
     }
 }

@@ -77,22 +77,12 @@ pub(crate) async fn sql(
     }
     let (sql, options) = SqlRequest::read(&text)?;
     let (respond, response) = oneshot::channel();
-    let idempotency_key = headers
-        .get("idempotency-key")
-        .map(|key| str::from_utf8(key.as_bytes()).map(str::to_owned))
-        .transpose();
-    let idempotency_key =
-        idempotency_key.map_err(|_| Refused::bad("the Idempotency-Key is no UTF-8 text"))?;
-    let running = Running {
-        site: Arc::clone(&site),
-        caller,
-        choices,
-        format,
-        idempotency_key,
-        permit,
-        began,
-        respond,
-    };
+    let key = headers.get("idempotency-key").map(|key| str::from_utf8(key.as_bytes()));
+    let key = key.transpose().map_err(|_| Refused::bad("the Idempotency-Key is no UTF-8 text"))?;
+    let (idempotency_key, revoked) = (key.map(str::to_owned), site.until_revoked(token));
+    let site = Arc::clone(&site);
+    let running =
+        Running { site, caller, choices, format, idempotency_key, permit, began, respond };
     let span = tracing::Span::current();
     threads::spawn(move || {
         span.in_scope(|| running.answer(&sql, options));
@@ -101,7 +91,7 @@ pub(crate) async fn sql(
     let stops = || Refused::new(StatusCode::SERVICE_UNAVAILABLE, "the node stops");
     tokio::select! {
         biased;
-        is_revoked = site.until_revoked(token) => Err(match is_revoked {
+        is_revoked = revoked => Err(match is_revoked {
             true => Refused::new(StatusCode::UNAUTHORIZED, "the token was revoked"),
             false => stops(),
         }),

@@ -6,9 +6,8 @@ use std::sync::Mutex;
 
 use cortado_engine::lend_stack;
 use cortado_session::inside::STACK_BYTES;
+use cortado_session::lock;
 use tokio::runtime::{Builder, Runtime};
-
-use crate::lock::lock;
 
 /// It lasts as long as the process, since the timers of a statement would panic without it.
 static RUNTIME: Mutex<Option<Runtime>> = Mutex::new(None);
