@@ -102,23 +102,20 @@ impl Connection {
         host: Arc<dyn Host>,
         cancellers: &Cancellers,
     ) -> Option<Box<Self>> {
-        let (Login { mut wire, variables, .. }, ((id, secret), cancellation)) =
-            (login, cancellers.add());
-        wire.send(&Authentication::Ok)
-            .and(wire.send(&BackendKeyData::new(id, SecretKey::I32(secret))))
-            .ok()?;
-        let (prepared, portals, is_implicit, is_skipping, reported) = Default::default();
-        let session = session.served().beginning_with(variables);
+        let Login { mut wire, variables, .. } = login;
+        let ((id, secret), cancellation) = cancellers.add();
+        wire.send(&Authentication::Ok).ok()?;
+        wire.send(&BackendKeyData::new(id, SecretKey::I32(secret))).ok()?;
         let mut connection = Box::new(Self {
             wire,
-            session,
+            session: session.served().beginning_with(variables),
             host,
             cancellation,
-            prepared,
-            portals,
-            is_implicit,
-            is_skipping,
-            reported,
+            prepared: HashMap::new(),
+            portals: HashMap::new(),
+            is_implicit: false,
+            is_skipping: false,
+            reported: None,
         });
         connection.report_ready().await.ok().map(|()| connection)
     }
@@ -130,9 +127,8 @@ impl Connection {
     pub async fn wait(&mut self) -> Result<(), Failure> {
         self.wire.shrink();
         let is_idle = !self.wire.has_input() && !self.is_implicit;
-        self.wire
-            .fill(1, if self.session.is_in_transaction() { IDLE_TIME } else { Duration::MAX })
-            .await?;
+        let limit = if self.session.is_in_transaction() { IDLE_TIME } else { Duration::MAX };
+        self.wire.fill(1, limit).await?;
         // A request that has found no statement has no effect on a later one.
         if is_idle {
             self.cancellation.clear();

@@ -13,6 +13,8 @@ pub(crate) use self::reading::Reader;
 pub(crate) fn write_value(options: &CopyOptions, value: Option<&[u8]>, out: &mut Vec<u8>) {
     let &CopyOptions { format, delimiter, quote, escape, ref null, .. } = options;
     let Some(value) = value else { return out.extend_from_slice(null.as_bytes()) };
+    let is_special =
+        |&byte: &u8| byte == delimiter || byte == quote || matches!(byte, b'\n' | b'\r');
     if format == CopyFormat::Text {
         if value.iter().all(|&byte| byte >= b' ' && byte != b'\\' && byte != delimiter) {
             return out.extend_from_slice(value);
@@ -24,17 +26,11 @@ pub(crate) fn write_value(options: &CopyOptions, value: Option<&[u8]>, out: &mut
                 None => out.push(byte),
             }
         }
-    } else if value == null.as_bytes()
-        || value == END
-        || value
-            .iter()
-            .any(|&byte| byte == delimiter || byte == quote || matches!(byte, b'\n' | b'\r'))
-    {
+    } else if value == null.as_bytes() || value == END || value.iter().any(is_special) {
         out.push(quote);
         for &byte in value {
-            out.extend(
-                (byte == quote || byte == escape).then_some(escape).into_iter().chain([byte]),
-            );
+            out.extend((byte == quote || byte == escape).then_some(escape));
+            out.push(byte);
         }
         out.push(quote);
     } else {

@@ -40,10 +40,8 @@ impl Failure {
     #[must_use]
     pub fn encoded(&self) -> Vec<u8> {
         let mut bytes = bytes::BytesMut::new();
-        ErrorResponse::new(self.fields())
-            .encode(&mut bytes)
-            .map(|()| bytes.into())
-            .unwrap_or_default()
+        let encoded = ErrorResponse::new(self.fields()).encode(&mut bytes);
+        encoded.map(|()| bytes.into()).unwrap_or_default()
     }
 
     /// The client does not follow the protocol.
@@ -60,16 +58,11 @@ impl Failure {
         let code = error.code();
         match error {
             Error::Mistake { error, .. } => {
-                let before = |line: usize| {
-                    text.split_inclusive('\n')
-                        .take(line.saturating_sub(1))
-                        .map(|line| line.chars().count())
-                        .sum::<usize>()
-                };
-                Self {
-                    position: error.place.map(|at| before(at.line) + at.column),
-                    ..Self::new(code, error.message)
-                }
+                let position = error.place.map(|at| {
+                    let before = text.split_inclusive('\n').take(at.line.saturating_sub(1));
+                    before.flat_map(str::chars).count() + at.column
+                });
+                Self { position, ..Self::new(code, error.message) }
             }
             // The path is the node's own.
             Error::Io { source, .. } => {
@@ -85,11 +78,8 @@ impl Failure {
     }
 
     pub(crate) fn fields(&self) -> Vec<(u8, String)> {
-        let mut all = fields(
-            if self.is_fatal { "FATAL" } else { "ERROR" },
-            &self.code.to_string(),
-            &self.message,
-        );
+        let severity = if self.is_fatal { "FATAL" } else { "ERROR" };
+        let mut all = fields(severity, &self.code.to_string(), &self.message);
         all.extend(self.position.map(|at| (b'P', at.to_string())));
         all
     }

@@ -47,9 +47,8 @@ pub async fn greet(
     cancellers: &Cancellers,
 ) -> Option<Login> {
     let is_local = socket.peer_addr().ok()?.ip().to_canonical().is_loopback();
-    tokio::time::timeout(TIME, negotiate(Box::new(socket), is_local, tls, tokens_of, cancellers))
-        .await
-        .ok()?
+    let login = negotiate(Box::new(socket), is_local, tls, tokens_of, cancellers);
+    tokio::time::timeout(TIME, login).await.ok()?
 }
 
 /// It reads no byte ahead, so nothing from before TLS can count as encrypted.
@@ -62,11 +61,10 @@ pub(crate) async fn negotiate(
 ) -> Option<Login> {
     let mut channel = Channel { is_private: is_local, binding: None };
     let startup = loop {
-        let length = socket
-            .read_u32()
-            .await
-            .ok()
-            .filter(|length| (8..=LOGIN_BYTES).contains(&(*length as usize)))?;
+        let length = socket.read_u32().await.ok()?;
+        if !(8..=LOGIN_BYTES).contains(&(length as usize)) {
+            return None;
+        }
         let mut packet = BytesMut::from(&length.to_be_bytes()[..]);
         packet.resize(length as usize, 0);
         socket.read_exact(&mut packet[4..]).await.ok()?;
@@ -121,10 +119,8 @@ fn decode(mut packet: BytesMut) -> Option<Frontend> {
 }
 
 /// The user, and the variables with which the session begins.
-fn read_startup(
-    Startup { protocol_number_major, protocol_number_minor, mut parameters, .. }: Startup,
-    wire: &mut Wire,
-) -> Result<(String, Vec<Assigned>), Failure> {
+fn read_startup(startup: Startup, wire: &mut Wire) -> Result<(String, Vec<Assigned>), Failure> {
+    let Startup { protocol_number_major, protocol_number_minor, mut parameters, .. } = startup;
     let extensions = Vec::from_iter(
         parameters.extract_if(.., |name, _| name.starts_with("_pq_.")).map(|(name, _)| name),
     );
@@ -133,10 +129,8 @@ fn read_startup(
     }
     let user = parameters.remove("user").unwrap_or_default();
     if parameters.remove("database").is_some_and(|name| name != DATABASE) {
-        return Err(Failure::new(
-            SqlState::NO_SUCH_DATABASE,
-            format!("the only database is '{DATABASE}'"),
-        ));
+        let message = format!("the only database is '{DATABASE}'");
+        return Err(Failure::new(SqlState::NO_SUCH_DATABASE, message));
     }
     let options = parameters.remove("options").unwrap_or_default();
     let options = options

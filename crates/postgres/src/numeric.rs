@@ -16,12 +16,8 @@ pub(crate) fn write(text: &str, out: &mut Vec<u8>) -> Option<()> {
         .collect::<Option<_>>()?;
     while digits.pop_if(|digit| *digit == 0).is_some() {}
     let zeros = digits.iter().take_while(|digit| **digit == 0).count();
-    let head = [
-        (digits.len() - zeros) as i16,
-        (before / 4) as i16 - 1 - zeros as i16,
-        sign,
-        fraction.len() as i16,
-    ];
+    let weight = (before / 4) as i16 - 1 - zeros as i16;
+    let head = [(digits.len() - zeros) as i16, weight, sign, fraction.len() as i16];
     out.extend(head.iter().chain(&digits[zeros..]).flat_map(|word| word.to_be_bytes()));
     Some(())
 }
@@ -37,19 +33,14 @@ pub(crate) fn read(bytes: &[u8]) -> Option<String> {
         && digits.iter().all(|digit| (0..10_000).contains(digit));
     is_valid.then_some(())?;
     let digit = |power: i16| {
-        format!(
-            "{:04}",
-            usize::try_from(weight - power).ok().and_then(|at| digits.get(at)).unwrap_or(&0)
-        )
+        let digit = usize::try_from(weight - power).ok().and_then(|at| digits.get(at));
+        format!("{:04}", digit.unwrap_or(&0))
     };
     let whole = String::from_iter((0..=weight).rev().map(digit));
     let fraction = String::from_iter((1..=scale / 4 + 1).map(|power| digit(-power)));
     let (sign, point) = (if sign == 0 { "" } else { "-" }, if scale == 0 { "" } else { "." });
-    Some(format!(
-        "{sign}{:0>1}{point}{}",
-        whole.trim_start_matches('0'),
-        &fraction[..scale as usize]
-    ))
+    let (whole, fraction) = (whole.trim_start_matches('0'), &fraction[..scale as usize]);
+    Some(format!("{sign}{whole:0>1}{point}{fraction}"))
 }
 
 #[cfg(test)]

@@ -38,20 +38,15 @@ pub(crate) async fn ask(
 ) -> Result<Credential, Failure> {
     if channel.is_private && tokens.iter().any(|(_, keys)| keys.is_none()) {
         let answer = answer_to(wire, Authentication::CleartextPassword).await?;
-        return Ok(Credential::Password(
-            answer.into_password().map_err(Failure::violation)?.password,
-        ));
+        let answer = answer.into_password().map_err(Failure::violation)?;
+        return Ok(Credential::Password(answer.password));
     }
     let binding = channel.binding.as_ref().map(Digest::as_ref);
     let first = answer_to(wire, Authentication::SASL(scram::mechanisms(binding))).await?;
     let first = first.into_sasl_initial_response().map_err(Failure::violation)?;
-    let exchange = Exchange::begin(
-        &first.auth_method,
-        &first.data.unwrap_or_default(),
-        binding,
-        &ScramKeys::salt(user),
-        &uuid::Uuid::new_v4().simple().to_string(),
-    )?;
+    let (salt, nonce) = (ScramKeys::salt(user), uuid::Uuid::new_v4().simple().to_string());
+    let message = first.data.unwrap_or_default();
+    let exchange = Exchange::begin(&first.auth_method, &message, binding, &salt, &nonce)?;
     let last =
         answer_to(wire, Authentication::SASLContinue(exchange.challenge.clone().into())).await?;
     let last = last.into_sasl_response().map_err(Failure::violation)?;

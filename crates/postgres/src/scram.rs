@@ -39,10 +39,8 @@ impl Exchange {
         salt: &[u8],
         own_nonce: &str,
     ) -> Result<Self, Failure> {
-        let (flag, first) = str::from_utf8(message)
-            .ok()
-            .and_then(|text| text.split_once(",,"))
-            .ok_or_else(malformed)?;
+        let message = str::from_utf8(message).map_err(|_| malformed())?;
+        let (flag, first) = message.split_once(",,").ok_or_else(malformed)?;
         let bound = match (mechanism, flag, binding) {
             (BOUND, "p=tls-server-end-point", Some(hash)) => hash,
             // `y` says that the client was offered no binding. If there was an offer, somebody has removed it.
@@ -73,15 +71,10 @@ impl Exchange {
         message: &[u8],
         tokens: impl IntoIterator<Item = (u64, ScramKeys)>,
     ) -> Result<(u64, String), Failure> {
-        let (last, proof) = str::from_utf8(message)
-            .ok()
-            .and_then(|text| text.rsplit_once(",p="))
-            .ok_or_else(malformed)?;
-        let proof: [u8; 32] = BASE64
-            .decode(proof.as_bytes())
-            .ok()
-            .and_then(|bytes| bytes.try_into().ok())
-            .ok_or_else(malformed)?;
+        let message = str::from_utf8(message).map_err(|_| malformed())?;
+        let (last, proof) = message.rsplit_once(",p=").ok_or_else(malformed)?;
+        let proof = BASE64.decode(proof.as_bytes()).map_err(|_| malformed())?;
+        let proof: [u8; 32] = proof.try_into().map_err(|_| malformed())?;
         if !last.split(',').take(2).eq(&self.expected) {
             return Err(Failure::violation(
                 "the proof is for another connection; behind a proxy that ends TLS, set channel_binding=disable",

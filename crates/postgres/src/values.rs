@@ -33,15 +33,15 @@ pub(crate) fn carrier(ty: Type) -> (Type, i16, u32) {
 /// The type that a client gives a parameter; `None` if the client leaves it open.
 pub(crate) fn declared(id: u32) -> Result<Option<Type>, Failure> {
     match postgres::find(id) {
-        None if ![0, 705].contains(&id) => Err(Failure::new(
-            SqlState::UNSUPPORTED,
-            format!(
+        Some((row, true)) => Ok(Type::array_of(row.ty)),
+        Some((row, false)) => Ok(Some(row.ty)),
+        None if [0, 705].contains(&id) => Ok(None),
+        None => {
+            let message = format!(
                 "a parameter has the type with the OID {id}, which is not supported; pass a text"
-            ),
-        )),
-        found => Ok(found.and_then(
-            |(row, is_array)| if is_array { Type::array_of(row.ty) } else { Some(row.ty) },
-        )),
+            );
+            Err(Failure::new(SqlState::UNSUPPORTED, message))
+        }
     }
 }
 
@@ -103,16 +103,12 @@ impl Codec {
         let ty = self.ty;
         if self.is_binary && ty.plain() != Type::Text {
             return read_binary(ty, bytes).map(Cow::Owned).ok_or_else(|| {
-                Failure::new(
-                    SqlState::INVALID_BINARY,
-                    format!("these {} bytes are no finite {ty:#}", bytes.len()),
-                )
+                let message = format!("these {} bytes are no finite {ty:#}", bytes.len());
+                Failure::new(SqlState::INVALID_BINARY, message)
             });
         }
-        let text = str::from_utf8(bytes)
-            .ok()
-            .filter(|text| !text.contains('\0'))
-            .ok_or_else(Failure::not_utf8)?;
+        let text = str::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
+        let text = text.ok_or_else(Failure::not_utf8)?;
         let code = if ty.is_timestamp() || matches!(ty, Type::Date | Type::Time | Type::Interval) {
             SqlState::INVALID_TIME
         } else {
@@ -128,16 +124,12 @@ impl Codec {
     }
 
     pub(crate) fn parameter(self, bytes: Option<&[u8]>) -> Result<Parameter, Failure> {
-        Ok(
-            match (
-                self.ty.plain(),
-                bytes.map(|bytes| self.read(bytes)).transpose()?.map(Cow::into_owned),
-            ) {
-                (Type::Text, text) => text.map_or(Parameter::Null, Parameter::Text),
-                (Type::Int, Some(number)) => Parameter::Number(number),
-                (ty, text) => Parameter::Typed(ty, text),
-            },
-        )
+        let text = bytes.map(|bytes| self.read(bytes)).transpose()?.map(Cow::into_owned);
+        Ok(match (self.ty.plain(), text) {
+            (Type::Text, text) => text.map_or(Parameter::Null, Parameter::Text),
+            (Type::Int, Some(number)) => Parameter::Number(number),
+            (ty, text) => Parameter::Typed(ty, text),
+        })
     }
 }
 
@@ -244,10 +236,8 @@ fn read_binary(ty: Type, bytes: &[u8]) -> Option<String> {
     let number = match (ty, bytes.len()) {
         (Type::Array(item), _) => return Codec::new(item.into(), true).read_array(bytes),
         (Type::Json, _) => {
-            return Codec::new(ty, false)
-                .read(bytes.strip_prefix(&[JSONB]).unwrap_or(bytes))
-                .ok()
-                .map(Into::into);
+            let json = bytes.strip_prefix(&[JSONB]).unwrap_or(bytes);
+            return Codec::new(ty, false).read(json).ok().map(Into::into);
         }
         (Type::Interval, 16) => {
             let (all, mut text) = (i128::from_be_bytes(bytes.try_into().ok()?), Vec::new());
@@ -258,14 +248,12 @@ fn read_binary(ty: Type, bytes: &[u8]) -> Option<String> {
         (Type::Numeric(_), _) => return numeric::read(bytes),
         (Type::Uuid, _) => return Uuid::from_slice(bytes).ok().map(|uuid| uuid.to_string()),
         (Type::Float, 4) => {
-            return Some(f32::from_bits(whole() as u32))
-                .filter(|float| float.is_finite())
-                .map(|float| format!("{float:?}"));
+            let float = f32::from_bits(whole() as u32);
+            return float.is_finite().then(|| format!("{float:?}"));
         }
         (Type::Float, 8) => {
-            return Some(f64::from_bits(whole() as u64))
-                .filter(|float| float.is_finite())
-                .map(|float| format!("{float:?}"));
+            let float = f64::from_bits(whole() as u64);
+            return float.is_finite().then(|| format!("{float:?}"));
         }
         (Type::Bool, 1) | (Type::Int, 2 | 4 | 8) => whole(),
         (Type::Oid, 4) => (whole() as u32).into(),

@@ -39,10 +39,8 @@ async fn within(
     work: impl Future<Output = io::Result<()>>,
 ) -> Result<(), Failure> {
     let late = |_| {
-        Failure::fatal(
-            SqlState::IDLE,
-            format!("the node has waited {} s for the client", limit.as_secs()),
-        )
+        let message = format!("the node has waited {} s for the client", limit.as_secs());
+        Failure::fatal(SqlState::IDLE, message)
     };
     tokio::time::timeout(limit, work).await.map_err(late)?.map_err(Failure::violation)
 }
@@ -107,10 +105,9 @@ impl Wire {
     pub(crate) async fn next(&mut self, most: usize) -> Result<PgWireFrontendMessage, Failure> {
         let (_, bytes) = self.peek(MESSAGE_TIME).await?;
         if bytes > most {
-            return Err(Failure::fatal(
-                SqlState::LIMIT,
-                format!("a message has at most {most} bytes here; send many rows with COPY"),
-            ));
+            let message =
+                format!("a message has at most {most} bytes here; send many rows with COPY");
+            return Err(Failure::fatal(SqlState::LIMIT, message));
         }
         decode(self.take(bytes).await?)
     }

@@ -32,21 +32,16 @@ impl Received<'_> {
         loop {
             let number = self.count + 1;
             let malformed = |why: &dyn std::fmt::Display| {
-                Failure::new(
-                    SqlState::INVALID_COPY,
-                    format!("row {number}: {why}; nothing was stored"),
-                )
+                let message = format!("row {number}: {why}; nothing was stored");
+                Failure::new(SqlState::INVALID_COPY, message)
             };
             let Some(row) = self.reader.next(bytes.is_empty()).map_err(|why| malformed(&why))?
             else {
                 return Ok(());
             };
-            if row.values().len() != self.columns.len() {
-                return Err(malformed(&format!(
-                    "expected {} values, found {}",
-                    self.columns.len(),
-                    row.values().len()
-                )));
+            let (expected, found) = (self.columns.len(), row.values().len());
+            if found != expected {
+                return Err(malformed(&format!("expected {expected} values, found {found}")));
             }
             self.count = number;
             let is_plain = |at: usize, value: &[u8]| matches!(self.columns[at].1.read(value), Ok(Cow::Borrowed(text)) if text.len() == value.len());
@@ -59,14 +54,11 @@ impl Received<'_> {
                     let time = if self.is_binary { None } else { self.rows.time_of(at, value) };
                     time.map_or_else(|| codec.read(value), |time| Ok(time.into()))
                 };
-                let read = value.map(read).transpose();
-                values.push(
-                    read.map_err(|why| why.at(format_args!("row {number}, column '{name}'")))?,
-                );
+                let at_place = |why: Failure| why.at(format_args!("row {number}, column '{name}'"));
+                values.push(value.map(read).transpose().map_err(at_place)?);
             }
-            self.rows
-                .push(&values)
-                .map_err(|why| Failure::from(why).at(format_args!("row {number}")))?;
+            let pushed = self.rows.push(&values);
+            pushed.map_err(|why| Failure::from(why).at(format_args!("row {number}")))?;
         }
     }
 }
@@ -86,18 +78,10 @@ impl Connection {
         self.host.make_room(PIECE_BYTES).await?;
         let (columns, rows) = Box::pin(self.session.new_input(script, at)).await?;
         let (width, is_binary) = (columns.len(), options.format == CopyFormat::Binary);
-        let mut received = Received {
-            reader: Reader::new(options),
-            columns: with_codecs(columns, is_binary),
-            rows,
-            count: 0,
-            is_binary,
-        };
-        self.wire.send(&CopyInResponse::new(
-            is_binary.into(),
-            width as i16,
-            vec![is_binary.into(); width],
-        ))?;
+        let (reader, columns) = (Reader::new(options), with_codecs(columns, is_binary));
+        let mut received = Received { reader, columns, rows, count: 0, is_binary };
+        let formats = vec![is_binary.into(); width];
+        self.wire.send(&CopyInResponse::new(is_binary.into(), width as i16, formats))?;
         self.wire.flush().await?;
         loop {
             let next = tokio::select! {
@@ -119,10 +103,8 @@ impl Connection {
             match self.wire.next(PIECE_BYTES).await? {
                 Frontend::CopyDone(_) => break received.take(&[])?,
                 Frontend::CopyFail(why) => {
-                    return Err(Failure::new(
-                        SqlState::CANCELLED,
-                        format!("the client has ended the COPY: {}", why.message),
-                    ));
+                    let message = format!("the client has ended the COPY: {}", why.message);
+                    return Err(Failure::new(SqlState::CANCELLED, message));
                 }
                 Frontend::Sync(_) | Frontend::Flush(_) => {}
                 _ => return Err(Failure::violation("expected the rows of COPY")),
@@ -138,15 +120,11 @@ impl Connection {
         rows: Rows,
         options: &CopyOptions,
     ) -> Result<(), Failure> {
-        let (width, is_binary, zone) = (
-            rows.columns.len(),
-            options.format == CopyFormat::Binary,
-            self.session.variables().zone(),
-        );
-        let (columns, mut rows) =
-            (with_codecs(rows.columns.clone(), is_binary), rows.into_reader()?);
-        let (mut bytes, mut text) =
-            (if is_binary { BINARY_HEAD.to_vec() } else { Vec::new() }, Vec::new());
+        let (width, is_binary) = (rows.columns.len(), options.format == CopyFormat::Binary);
+        let zone = self.session.variables().zone();
+        let columns = with_codecs(rows.columns.clone(), is_binary);
+        let (mut rows, mut text) = (rows.into_reader()?, Vec::new());
+        let mut bytes = if is_binary { BINARY_HEAD.to_vec() } else { Vec::new() };
         let is_usual = b",;|\t".contains(&options.delimiter)
             && options.quote == b'"'
             && matches!(&*options.null, "" | "\\N");
@@ -156,16 +134,12 @@ impl Connection {
             write_value(options, value, out);
             out.push(end(at));
         };
-        self.wire.send(&CopyOutResponse::new(
-            is_binary.into(),
-            width as i16,
-            vec![is_binary.into(); width],
-        ))?;
+        let formats = vec![is_binary.into(); width];
+        self.wire.send(&CopyOutResponse::new(is_binary.into(), width as i16, formats))?;
         if options.has_header {
-            columns
-                .iter()
-                .enumerate()
-                .for_each(|(at, (name, _))| write(at, Some(name.as_bytes()), &mut bytes));
+            for (at, (name, _)) in columns.iter().enumerate() {
+                write(at, Some(name.as_bytes()), &mut bytes);
+            }
             self.send_data(&mut bytes)?;
         }
         while let Some(row) = rows.read()? {

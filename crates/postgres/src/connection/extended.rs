@@ -38,10 +38,8 @@ fn check_room(
 }
 
 fn no_portal(name: &str) -> Failure {
-    Failure::new(
-        SqlState::NO_SUCH_PORTAL,
-        format!("there is no cursor or portal '{name}'; each ends with its transaction"),
-    )
+    let message = format!("there is no cursor or portal '{name}'; each ends with its transaction");
+    Failure::new(SqlState::NO_SUCH_PORTAL, message)
 }
 
 /// A client names no format, one for all values, or one for each.
@@ -52,15 +50,17 @@ fn codecs(
     if formats.len() > 1 && formats.len() != types.len()
         || formats.iter().any(|format| !(0..=1).contains(format))
     {
-        return Err(Failure::new(
-            SqlState::PROTOCOL,
-            format!("these are no formats for {} values", types.len()),
-        ));
+        let message = format!("these are no formats for {} values", types.len());
+        return Err(Failure::new(SqlState::PROTOCOL, message));
     }
-    Ok(types
-        .enumerate()
-        .map(|(at, ty)| Codec::new(ty, formats.get(at).or(formats.first()) == Some(&1)))
-        .collect())
+    let is_binary = |at: usize| formats.get(at).or(formats.first()) == Some(&1);
+    Ok(types.enumerate().map(|(at, ty)| Codec::new(ty, is_binary(at))).collect())
+}
+
+impl Prepared {
+    fn bytes(&self) -> usize {
+        self.script.text().len() + size_of_val(&*self.parameters)
+    }
 }
 
 impl Portal {
@@ -70,12 +70,8 @@ impl Portal {
             carrier(told.1) == carrier(own.1) || own.1 == Type::Int && told.1.is_number()
         };
         let is_same = self.columns.len() == found.len() && self.columns.iter().zip(found).all(fits);
-        is_same.then_some(()).ok_or_else(|| {
-            Failure::new(
-                SqlState::UNSUPPORTED,
-                "cached plan must not change result type; prepare the statement again",
-            )
-        })
+        let message = "cached plan must not change result type; prepare the statement again";
+        if is_same { Ok(()) } else { Err(Failure::new(SqlState::UNSUPPORTED, message)) }
     }
 }
 
@@ -86,25 +82,17 @@ impl Connection {
 
     pub(super) fn check_new_portal(&self, name: &str) -> Result<(), Failure> {
         if !name.is_empty() && self.portals.contains_key(name) {
-            return Err(Failure::new(
-                SqlState::DUPLICATE_PORTAL,
-                format!("the cursor or portal '{name}' exists"),
-            ));
+            let message = format!("the cursor or portal '{name}' exists");
+            return Err(Failure::new(SqlState::DUPLICATE_PORTAL, message));
         }
-        check_room(
-            name,
-            self.portals.values().map(|portal| portal.bytes),
-            PORTALS,
-            "cursors and portals",
-        )
+        let sizes = self.portals.values().map(|portal| portal.bytes);
+        check_room(name, sizes, PORTALS, "cursors and portals")
     }
 
     pub(super) fn statement(&self, name: &str) -> Result<Arc<Prepared>, Failure> {
         self.prepared.get(name).cloned().ok_or_else(|| {
-            Failure::new(
-                SqlState::NO_SUCH_STATEMENT,
-                format!("there is no prepared statement '{name}'"),
-            )
+            let message = format!("there is no prepared statement '{name}'");
+            Failure::new(SqlState::NO_SUCH_STATEMENT, message)
         })
     }
 
@@ -125,34 +113,22 @@ impl Connection {
         Box::pin(self.session.description(script, 0)).await
     }
 
-    pub(super) async fn parse(
-        &mut self,
-        Parse { name, query, type_oids: mut ids, .. }: Parse,
-    ) -> Result<(), Failure> {
+    pub(super) async fn parse(&mut self, parse: Parse) -> Result<(), Failure> {
+        let Parse { name, query, type_oids: mut ids, .. } = parse;
         let name = name.unwrap_or_default();
         if name.is_empty() {
             self.prepared.remove(&name);
         }
         if self.prepared.contains_key(&name) {
-            return Err(Failure::new(
-                SqlState::DUPLICATE_STATEMENT,
-                format!("the prepared statement '{name}' exists"),
-            ));
+            let message = format!("the prepared statement '{name}' exists");
+            return Err(Failure::new(SqlState::DUPLICATE_STATEMENT, message));
         }
-        check_room(
-            &name,
-            self.prepared
-                .values()
-                .map(|prepared| prepared.script.text().len() + size_of_val(&*prepared.parameters)),
-            STATEMENTS,
-            "prepared statements",
-        )?;
+        let sizes = self.prepared.values().map(|prepared| prepared.bytes());
+        check_room(&name, sizes, STATEMENTS, "prepared statements")?;
         let (script, count) = (self.script(&query)?, parameters_in(&query).max(ids.len()));
         if script.statements().len() > 1 || count > u16::MAX.into() {
-            return Err(Failure::new(
-                SqlState::SYNTAX,
-                "a prepared statement is one statement, with at most 65,535 parameters",
-            ));
+            let message = "a prepared statement is one statement, with at most 65,535 parameters";
+            return Err(Failure::new(SqlState::SYNTAX, message));
         }
         ids.resize(count, 0);
         let types = ids.iter().copied().map(declared).collect::<Result<Vec<_>, _>>()?;
@@ -165,58 +141,39 @@ impl Connection {
             other => Ok(other.map_err(|error| Failure::of(error, &query))?),
         };
         let parameter = |at: usize| {
-            let inferred = described
-                .as_ref()
-                .ok()
-                .and_then(|described| described.parameters.get(&at).copied())
-                .unwrap_or(Type::Text);
+            let inferred = described.as_ref().ok().and_then(|found| found.parameters.get(&at));
+            let inferred = inferred.copied().unwrap_or(Type::Text);
             types[at].map_or((inferred, carrier(inferred).2), |ty| (ty, ids[at]))
         };
         let parameters = (0..count).map(parameter).collect();
-        self.prepared.insert(
-            name,
-            Arc::new(Prepared {
-                script,
-                parameters,
-                columns: described.map(|described| described.columns),
-            }),
-        );
+        let columns = described.map(|described| described.columns);
+        self.prepared.insert(name, Arc::new(Prepared { script, parameters, columns }));
         self.wire.send(&ParseComplete::new())
     }
 
     pub(super) async fn bind(&mut self, bind: Bind) -> Result<(), Failure> {
-        let (name, prepared) = (
-            bind.portal_name.unwrap_or_default(),
-            self.statement(&bind.statement_name.unwrap_or_default())?,
-        );
+        let name = bind.portal_name.unwrap_or_default();
+        let prepared = self.statement(&bind.statement_name.unwrap_or_default())?;
         self.check_new_portal(&name)?;
         let (script, given, wanted) =
             (prepared.script.clone(), bind.parameters.len(), prepared.parameters.len());
         if given != wanted {
-            return Err(Failure::new(
-                SqlState::PROTOCOL,
-                format!("the statement has {wanted} parameters, but {given} are given"),
-            ));
+            let message = format!("the statement has {wanted} parameters, but {given} are given");
+            return Err(Failure::new(SqlState::PROTOCOL, message));
         }
+        let types = prepared.parameters.iter().map(|(ty, _)| *ty);
         let mut parameters = Vec::new();
         for (codec, value) in
-            codecs(prepared.parameters.iter().map(|(ty, _)| *ty), &bind.parameter_format_codes)?
-                .into_iter()
-                .zip(&bind.parameters)
+            codecs(types, &bind.parameter_format_codes)?.iter().zip(&bind.parameters)
         {
-            parameters.push(
-                codec
-                    .parameter(value.as_deref())
-                    .map_err(|why| why.at(format_args!("${}", parameters.len() + 1)))?,
-            );
+            let at_place = |why: Failure| why.at(format_args!("${}", parameters.len() + 1));
+            parameters.push(codec.parameter(value.as_deref()).map_err(at_place)?);
         }
         let columns = match prepared.columns.clone() {
             Ok(columns) => columns,
             Err(_) => {
-                self.description(&script, parameters.clone())
-                    .await
-                    .map_err(|error| Failure::of(error, script.text()))?
-                    .columns
+                let described = self.description(&script, parameters.clone()).await;
+                described.map_err(|error| Failure::of(error, script.text()))?.columns
             }
         };
         let codecs = codecs(columns.iter().map(|(_, ty)| *ty), &bind.result_column_format_codes)?;
@@ -227,29 +184,22 @@ impl Connection {
         self.wire.send(&BindComplete::new())
     }
 
-    pub(super) fn describe(
-        &mut self,
-        Describe { target_type, name, .. }: Describe,
-    ) -> Result<(), Failure> {
-        let name = name.unwrap_or_default();
-        if target_type != TARGET_TYPE_BYTE_STATEMENT {
-            let Portal { columns, codecs, .. } =
-                self.portals.get(&name).ok_or_else(|| no_portal(&name))?;
-            return self.describe_rows(&columns.clone(), &codecs.clone());
+    pub(super) fn describe(&mut self, describe: Describe) -> Result<(), Failure> {
+        let name = describe.name.unwrap_or_default();
+        if describe.target_type != TARGET_TYPE_BYTE_STATEMENT {
+            let portal = self.portal(&name)?;
+            let (columns, codecs) = (portal.columns.clone(), portal.codecs.clone());
+            return self.describe_rows(&columns, &codecs);
         }
         let prepared = self.statement(&name)?;
         let columns = prepared.columns.clone()?;
-        self.wire.send(&ParameterDescription::new(
-            prepared.parameters.iter().map(|(_, id)| *id).collect(),
-        ))?;
+        let ids = prepared.parameters.iter().map(|(_, id)| *id).collect();
+        self.wire.send(&ParameterDescription::new(ids))?;
         self.describe_rows(&columns, &[])
     }
 
-    pub(super) async fn execute(
-        &mut self,
-        Execute { name, max_rows, .. }: Execute,
-    ) -> Result<(), Failure> {
-        let name = name.unwrap_or_default();
+    pub(super) async fn execute(&mut self, execute: Execute) -> Result<(), Failure> {
+        let name = execute.name.unwrap_or_default();
         let mut portal = self.portals.remove(&name).ok_or_else(|| no_portal(&name))?;
         let [statement] = portal.script.statements() else {
             return self.wire.send(&EmptyQueryResponse::new());
@@ -273,13 +223,8 @@ impl Connection {
                 rows.into_reader()?
             }
         };
-        self.send_rows(
-            statement,
-            &mut rows,
-            &portal.codecs,
-            if max_rows > 0 { max_rows as u64 } else { u64::MAX },
-        )
-        .await?;
+        let most = if execute.max_rows > 0 { execute.max_rows as u64 } else { u64::MAX };
+        self.send_rows(statement, &mut rows, &portal.codecs, most).await?;
         self.portals.insert(name, Portal { rows: Some(rows), ..portal });
         Ok(())
     }

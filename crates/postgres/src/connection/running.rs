@@ -80,11 +80,8 @@ impl Connection {
 
     pub(super) async fn end_implicit(&mut self) -> Result<(), Failure> {
         if std::mem::take(&mut self.is_implicit) {
-            self.perform(
-                &self.script(if self.session.has_failed() { "ROLLBACK" } else { "COMMIT" })?,
-                0,
-            )
-            .await?;
+            let end = if self.session.has_failed() { "ROLLBACK" } else { "COMMIT" };
+            self.perform(&self.script(end)?, 0).await?;
         }
         Ok(())
     }
@@ -101,22 +98,16 @@ impl Connection {
         }
         let answer = match statement {
             Statement::Copy { .. } => {
-                return Err(Failure::new(
-                    SqlState::FORBIDDEN,
-                    "COPY writes no file of a node; write TO STDOUT, or psql's \\copy",
-                ));
+                let message = "COPY writes no file of a node; write TO STDOUT, or psql's \\copy";
+                return Err(Failure::new(SqlState::FORBIDDEN, message));
             }
             Statement::Declare(..) if !self.session.is_in_transaction() => {
-                return Err(Failure::new(
-                    SqlState::NO_TRANSACTION,
-                    "a cursor needs a transaction; send BEGIN first",
-                ));
+                let message = "a cursor needs a transaction; send BEGIN first";
+                return Err(Failure::new(SqlState::NO_TRANSACTION, message));
             }
             Statement::Begin { is_read_only: true } if self.is_implicit => {
-                return Err(Failure::new(
-                    SqlState::IN_TRANSACTION,
-                    "BEGIN READ ONLY must come before SET and any change",
-                ));
+                let message = "BEGIN READ ONLY must come before SET and any change";
+                return Err(Failure::new(SqlState::IN_TRANSACTION, message));
             }
             Statement::Begin { .. } if std::mem::take(&mut self.is_implicit) => Answer::Began,
             Statement::Commit if self.session.has_failed() => {

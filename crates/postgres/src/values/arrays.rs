@@ -9,21 +9,14 @@ use super::Codec;
 impl Codec {
     pub(super) fn write_array(self, text: &[u8], out: &mut Vec<u8>) -> Option<()> {
         let items = array::split(text)?;
-        let head = [
-            u32::from(!items.is_empty()),
-            items.contains(&None).into(),
-            postgres::oid_of(self.ty),
-            items.len() as u32,
-            1,
-        ];
-        out.extend(
-            head.iter()
-                .take(if items.is_empty() { 3 } else { 5 })
-                .flat_map(|word| word.to_be_bytes()),
-        );
-        items
-            .iter()
-            .try_for_each(|item| self.write_field(item.as_deref(), &TimeZone::UTC, out).ok())
+        let (oid, has_nulls) = (postgres::oid_of(self.ty), items.contains(&None).into());
+        let head = [u32::from(!items.is_empty()), has_nulls, oid, items.len() as u32, 1];
+        let head = if items.is_empty() { &head[..3] } else { &head[..] };
+        out.extend(head.iter().flat_map(|word| word.to_be_bytes()));
+        for item in &items {
+            self.write_field(item.as_deref(), &TimeZone::UTC, out).ok()?;
+        }
+        Some(())
     }
 
     pub(super) fn read_array(self, mut bytes: &[u8]) -> Option<String> {
