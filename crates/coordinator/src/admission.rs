@@ -44,7 +44,7 @@ impl Streams {
                     && is_durable(JobEntry::numbers_of(*edge)[0])
         };
         let publishers = needs.publishers.iter().copied().filter(is_opened).collect();
-        let held = self.all.get(&job).and_then(|stream| stream.gate.held());
+        let held = self.all.get(&job).and_then(|stream| stream.gate.held.as_ref());
         let admission = Admission::Stream(StreamAdmission {
             rules: plan.plan.rules(),
             sets: sets.iter().map(|(number, set)| (**number, set.rules)).collect(),
@@ -52,11 +52,8 @@ impl Streams {
             held: held.map(|held| format!("{}: {}", BatchOutcome::HELD, held.why)),
         });
         let files: Vec<_> = sets.iter().map(|(number, set)| (number, &set.files)).collect();
-        out.send_with(
-            to,
-            PeerMessage::JobIs { job, admission },
-            frame::to_postcard(&(&plan.spec, files)),
-        );
+        let tail = frame::to_postcard(&(&plan.spec, files));
+        out.send_with(to, PeerMessage::JobIs { job, admission }, tail);
         true
     }
 

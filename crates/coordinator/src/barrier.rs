@@ -81,25 +81,12 @@ impl Queries {
         if self.all.len() >= QUERIES {
             return false;
         }
-        let earlier = self
-            .passed
-            .iter()
-            .position(|query| query.id == id)
-            .and_then(|at| self.passed.remove(at));
+        let earlier = self.passed.iter().position(|query| query.id == id);
+        let earlier = earlier.and_then(|at| self.passed.remove(at));
         let has_passed = earlier.is_some() || facts.config.planted == Some(PlantedBug::SkipBarrier);
-        let (rounds, held) = (
-            if has_passed { ROUNDS } else { 0 },
-            earlier.map(|query| query.held).unwrap_or_default(),
-        );
-        self.all.push(Query {
-            origin,
-            id,
-            scope,
-            since: facts.now,
-            rounds,
-            is_in_round: false,
-            held,
-        });
+        let rounds = if has_passed { ROUNDS } else { 0 };
+        let (since, held) = (facts.now, earlier.map(|query| query.held).unwrap_or_default());
+        self.all.push(Query { origin, id, scope, since, rounds, is_in_round: false, held });
         true
     }
 
@@ -119,10 +106,8 @@ impl Queries {
         {
             self.all.iter_mut().for_each(|query| query.is_in_round = query.needs().is_none());
             (self.round, self.answered) = (out.fresh_id(), BTreeSet::new());
-            out.send_to_all(
-                facts.members.reachable.iter().copied(),
-                &PeerMessage::AskHeld { job, round: self.round },
-            );
+            let question = PeerMessage::AskHeld { job, round: self.round };
+            out.send_to_all(facts.members.reachable.iter().copied(), &question);
         }
         self.gaps.retain(|edge, (number, _)| read.of(*edge) == *number);
         for Held { ends, .. } in self.all.iter_mut().map(|query| &mut query.held) {

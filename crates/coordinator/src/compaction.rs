@@ -51,11 +51,9 @@ impl Stream {
         }
         if self.state.compacting.is_none() && facts.now >= self.compact_at {
             let planned = self.plan_compaction(facts, job);
-            self.state
-                .views
-                .live
-                .iter_mut()
-                .for_each(|live| live.is_awaited = matches!(planned, Planned::Waits));
+            if let Some(live) = &mut self.state.views.live {
+                live.is_awaited = matches!(planned, Planned::Waits);
+            }
             match planned {
                 Planned::Nothing => self.compact_at = facts.now + LOOK_EVERY,
                 Planned::Waits => {}
@@ -124,32 +122,22 @@ impl Stream {
     fn begin_step(&mut self, facts: &Facts, job: JobId, input: BatchSet) {
         let batches = input.iter().filter(|(edge, _)| edge.is_publisher());
         let hashes = batches.flat_map(|(edge, numbers)| {
-            let hash = |number| {
-                Some((
-                    *edge,
-                    number,
-                    facts.ledger.edge(job, *edge)?.sources(number).next()?.1.content,
-                ))
-            };
+            let hash =
+                |number| Some((*edge, number, reading::source(facts, job, *edge, number)?.content));
             numbers.iter().filter_map(hash)
         });
         if let Some(compacting) = &mut self.state.compacting {
-            compacting.step = Some(compacting::Step {
-                hashes: hashes.collect(),
-                input,
-                ..compacting::Step::default()
-            });
+            let hashes = hashes.collect();
+            compacting.step = Some(compacting::Step { hashes, input, ..Default::default() });
         }
     }
 
     /// Begins to pack the next events or dead letters, unless this node lacks some.
     fn pack(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Option<()> {
         let compacting = self.state.compacting()?;
-        let (letters, events): (BatchSet, BatchSet) = compacting
-            .todo
-            .clone()
-            .into_iter()
-            .partition(|(edge, _)| edge.holds() == Some(PartOf::Letters));
+        let is_letters = |(edge, _): &(Edge, Coverage)| edge.holds() == Some(PartOf::Letters);
+        let (letters, events): (BatchSet, BatchSet) =
+            compacting.todo.clone().into_iter().partition(is_letters);
         let next = if events.is_empty() { &letters } else { &events };
         let (batches, _) = self.first_of(facts, job, next, facts.config.memory.stream_part());
         sources(facts, job, &batches)?;
@@ -158,13 +146,8 @@ impl Stream {
         if events.is_empty() {
             return self.assemble(facts, out, job, Vec::new());
         }
-        let request = self.fold_request(
-            facts.jobs[job].stream(),
-            cut,
-            batches,
-            &self.state.index.all_panes(),
-            scope,
-        );
+        let panes = self.state.index.all_panes();
+        let request = self.fold_request(facts.jobs[job].stream(), cut, batches, &panes, scope);
         self.ask_slots(facts, out, job, &request);
         Some(())
     }
@@ -197,10 +180,8 @@ impl Stream {
         let (&source, left) = compacting.outputs.first_key_value()?;
         let first = left.iter().next()?;
         let next = first..left.end().min(first + facts.config.memory.stream_tail());
-        let read = batch_set::minus(
-            &[(source, Coverage::range(next.start, next.end))].into(),
-            &state.rowless,
-        );
+        let entries = [(source, Coverage::range(next.start, next.end))].into();
+        let read = batch_set::minus(&entries, &state.rowless);
         let (edge, numbers, until_ms) = match state.compacted().parts.get(&source) {
             Some(PartInfo { holds: Holds::Rows { edge, numbers, .. }, until_ms, .. }) => {
                 (*edge, numbers.clone(), *until_ms)
@@ -224,19 +205,13 @@ impl Stream {
     /// The task of a step has ended: gives its parts their edges, and stores them.
     pub(super) fn store_parts(&mut self, facts: &Facts, job: JobId, mut outcome: Assembled) {
         let generation = facts.retention.generation(job).max(self.state.promised_generation());
-        let Some(step) =
-            self.state.compacting.as_mut().and_then(|compacting| compacting.step.as_mut())
-        else {
-            return;
-        };
+        let compacting = self.state.compacting.as_deref_mut();
+        let Some(Compacting { step: Some(step), .. }) = compacting else { return };
         let entries = Vec::from_iter(outcome.parts.drain(..).map(|NewPart { info, deltas }| {
             self.parts_written += 1;
             let edge = Edge::part(info.kind(), generation, (self.edge, self.parts_written));
-            let slots = if info.kind() == PartOf::Events {
-                self.slots.or(SlotSet::META)
-            } else {
-                SlotSet::META
-            };
+            let events = if info.kind() == PartOf::Events { self.slots } else { SlotSet::EMPTY };
+            let slots = events.or(SlotSet::META);
             step.parts.push((edge, info));
             Entry::new(EntryKey { job, edge, number: 0 }, Source::default(), slots, &deltas)
         }));
@@ -270,11 +245,8 @@ impl Stream {
 
     /// The entries that the compaction needs, and that are missing here.
     pub(super) fn missing_of_compaction(&self, facts: &Facts, job: JobId) -> Vec<(Edge, Coverage)> {
-        let left = self
-            .state
-            .compacting()
-            .into_iter()
-            .flat_map(|compacting| compacting.todo.iter().chain(&compacting.outputs));
+        let Some(compacting) = self.state.compacting() else { return Vec::new() };
+        let left = compacting.todo.iter().chain(&compacting.outputs);
         left.filter_map(|(edge, numbers)| reading::lacks(facts, job, (*edge, numbers.clone())))
             .collect()
     }

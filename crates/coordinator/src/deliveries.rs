@@ -108,25 +108,20 @@ impl Delivery {
 
     /// Queues a row.
     pub(super) fn push(&mut self, row: Row, is_repeat: bool) {
-        let key = if self.view.is_some() {
-            key_of_view(&row.json)
-        } else {
-            key_of(&self.webhook.output, &row.json)
+        let key = match self.view {
+            Some(_) => key_of_view(&row.json),
+            None => key_of(&self.webhook.output, &row.json),
         };
-        let (is_over, key) = (key.is_none(), key.unwrap_or_default());
+        let (is_over, key, due) = (key.is_none(), key.unwrap_or_default(), Duration::ZERO);
         self.rows.push_back(Sending {
             row,
             key,
             failed: 0,
-            due: Duration::ZERO,
+            due,
             attempt: None,
             is_over,
             is_repeat,
         });
-    }
-
-    fn open(&self) -> impl Iterator<Item = &Sending> {
-        self.rows.iter().filter(|sending| !sending.is_over)
     }
 
     /// Whether more rows may be read.
@@ -152,12 +147,8 @@ impl Delivery {
         let sending = &mut self.rows[at];
         sending.is_over = true;
         self.failed += 1;
-        failed_row(
-            &self.webhook,
-            &sending.row,
-            sending.failed,
-            &self.error.as_ref().map(Hindrance::to_string).unwrap_or_default(),
-        )
+        let error = self.error.as_ref().map(Hindrance::to_string).unwrap_or_default();
+        failed_row(&self.webhook, &sending.row, sending.failed, &error)
     }
 
     /// Removes finished rows from the front, and moves the position behind them.
@@ -189,10 +180,8 @@ impl Deliveries {
 
     /// The positions, by output.
     pub(super) fn done(&self) -> Vec<(String, Cursor)> {
-        self.all
-            .iter()
-            .map(|delivery| (delivery.webhook.output.clone(), delivery.done.clone()))
-            .collect()
+        let done = |delivery: &Delivery| (delivery.webhook.output.clone(), delivery.done.clone());
+        self.all.iter().map(done).collect()
     }
 
     pub(super) fn status(&self) -> Vec<WebhookStatus> {
@@ -201,7 +190,7 @@ impl Deliveries {
             webhook: delivery.webhook.shown(),
             delivered: delivery.delivered,
             failed: delivery.failed,
-            waiting: delivery.open().count() as u64,
+            waiting: delivery.rows.iter().filter(|sending| !sending.is_over).count() as u64,
             error: delivery.error.as_ref().map(Hindrance::to_string),
         };
         self.all.iter().map(status).collect()

@@ -62,12 +62,8 @@ impl Stream {
                 && self.is_settled_here(facts, job)
             {
                 let done = self.state.delivered(&webhook.output);
-                self.deliveries.all.push(Delivery::new(
-                    out.fresh_id(),
-                    Arc::new(webhook.clone()),
-                    view,
-                    done,
-                ));
+                let delivery = Delivery::new(out.fresh_id(), Arc::new(webhook.clone()), view, done);
+                self.deliveries.all.push(delivery);
                 self.deliveries.saved_at = facts.now;
             }
         }
@@ -180,11 +176,8 @@ impl Streams {
         output: TaskOutput,
     ) {
         let Some(stream) = self.all.get_mut(&job) else { return };
-        let Some(delivery) =
-            stream.deliveries.all.iter_mut().find(|delivery| delivery.number == number)
-        else {
-            return;
-        };
+        let mut all = stream.deliveries.all.iter_mut();
+        let Some(delivery) = all.find(|delivery| delivery.number == number) else { return };
         delivery.is_reading = false;
         // If the rows can't be read, their records count as missing, and are fetched.
         if let TaskOutput::Stream(StreamOutput::Rows { rows, cursor, gone, .. }) = output {
@@ -214,32 +207,18 @@ impl Streams {
         let TaskOutput::Stream(StreamOutput::Row(place, Some(row))) = read else {
             return ClientResponse::error(ErrorKind::NotFound, "there is no such row");
         };
-        if self.deliver_again(facts, out, job, (place, &row.output, row.json)) {
+        if let Some(stream) = self.all.get_mut(&job)
+            && let Some(delivery) =
+                stream.deliveries.all.iter_mut().find(|known| known.webhook.output == row.output)
+        {
+            let Place { edge, batch, position } = place;
+            delivery.is_gone = false;
+            delivery.push(Row { edge, batch, row: position, json: row.json }, true);
+            stream.deliver(facts, out, job);
             return ClientResponse::Stream(StreamResponse::Sending);
         }
         let message = format!("no webhook of the stream gets rows of '{}'", row.output);
         ClientResponse::error(ErrorKind::NotFound, message)
-    }
-
-    /// Queues a row for its webhook; returns whether there is one.
-    pub(super) fn deliver_again(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        job: JobId,
-        (place, output, json): (Place, &str, String),
-    ) -> bool {
-        let Some(stream) = self.all.get_mut(&job) else { return false };
-        let Some(delivery) =
-            stream.deliveries.all.iter_mut().find(|delivery| delivery.webhook.output == output)
-        else {
-            return false;
-        };
-        let Place { edge, batch, position: row } = place;
-        delivery.is_gone = false;
-        delivery.push(Row { edge, batch, row, json }, true);
-        stream.deliver(facts, out, job);
-        true
     }
 
     /// An attempt to deliver a row has ended.

@@ -49,8 +49,8 @@ impl Stream {
         let may_write =
             !is_suspended && self.is_settled_here(facts, job) && !self.may_miss_retirement(facts);
         for _ in Duty::ALL {
-            let duty = self.duty;
-            self.duty = duty.next();
+            let duty = Duty::ALL[self.turn];
+            self.turn = (self.turn + 1) % Duty::ALL.len();
             if (may_write || matches!(duty, Duty::Read | Duty::Gather))
                 && let Some(next) = self.attend(duty, facts, out, (job, log), reads)
             {

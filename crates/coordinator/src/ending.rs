@@ -10,17 +10,13 @@ use cortado_protocol::NodeId;
 #[derive(Default)]
 pub(super) struct Ending {
     /// Whether enough members have answered since the last change of members.
-    has_asked: bool,
+    pub(super) has_asked: bool,
     answered: BTreeSet<NodeId>,
     /// Whether the batch that ends the stream is durable.
     pub(super) is_marked: bool,
 }
 
 impl Ending {
-    pub(super) fn has_asked(&self) -> bool {
-        self.has_asked
-    }
-
     /// The members are asked by this node.
     pub(super) fn ask(&mut self, node: NodeId) {
         self.answered = [node].into();

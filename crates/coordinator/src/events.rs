@@ -63,12 +63,10 @@ impl Reads {
         (origin, job): (Origin, JobId),
         (edge, from, batches): (Edge, u64, u16),
     ) -> Option<ClientResponse> {
-        let has_parts = facts
-            .retention
-            .floors(job)
-            .is_some_and(|floors| floors.parts(PartOf::Events).next().is_some());
-        let is_over = facts.retention.floors(job).is_some_and(|floors| floors.is_over(edge));
-        if has_parts && (is_over || from < facts.ledger.floor(job, edge)) {
+        if let Some(floors) = facts.retention.floors(job)
+            && floors.parts(PartOf::Events).next().is_some()
+            && (floors.is_over(edge) || from < facts.ledger.floor(job, edge))
+        {
             return Some(compacted());
         }
         if facts.ledger.is_over(job, edge) {
@@ -87,7 +85,7 @@ impl Reads {
         let batches = facts.not_void(job, edge, Coverage::range(from, next));
         let slots = SlotRound::events(slots, edge, &batches);
         let wanted = RequestKind::Events { from, next, prefix, gone, left_out: SlotSet::EMPTY };
-        self.ask(facts, out, origin, Read::new(facts, (job, edge), slots, wanted))
+        self.ask(facts, out, origin, Read::new(facts, job, edge, slots, wanted))
     }
 
     /// A client requests a slot of a part. Returns the answer if there is one now.
@@ -99,16 +97,14 @@ impl Reads {
         (edge, slot): (Edge, Slot),
     ) -> Option<ClientResponse> {
         if edge.holds() != Some(PartOf::Events) || !slots_of(facts, job).contains(slot) {
-            return Some(ClientResponse::error(
-                ErrorKind::BadInput,
-                "no part of the stream has such a slot",
-            ));
+            let message = "no part of the stream has such a slot";
+            return Some(ClientResponse::error(ErrorKind::BadInput, message));
         }
         if facts.ledger.floor(job, edge) > 0 {
             return Some(compacted());
         }
         let slots = SlotRound::events(SlotSet::one(slot), edge, &Coverage::range(0, 1));
-        self.ask(facts, out, origin, Read::new(facts, (job, edge), slots, RequestKind::Part))
+        self.ask(facts, out, origin, Read::new(facts, job, edge, slots, RequestKind::Part))
     }
 
     /// A client asks which batches are complete in all slots, so that it sends the others. Returns the
@@ -244,13 +240,10 @@ impl Reads {
                 // Incomplete batches are dropped from the question, and it is asked again for the
                 // others.
                 RequestKind::Whole { there, holders, turns } => {
-                    let lacks = lacks.iter().filter(|part| part.edge == read.edge);
-                    let missing = lacks.fold(Coverage::default(), |mut all, part| {
-                        all.union(&part.coverage);
-                        all
-                    });
                     let before = there.batches.len();
-                    there.batches.retain(|(number, _)| !missing.contains(*number));
+                    for part in lacks.iter().filter(|part| part.edge == read.edge) {
+                        there.batches.retain(|(number, _)| !part.coverage.contains(*number));
+                    }
                     if there.batches.len() < before {
                         let all = match there.batches.is_empty() {
                             true => SlotSet::EMPTY,
@@ -309,20 +302,14 @@ impl Reads {
     /// The job was dropped.
     pub(super) fn forget(&mut self, out: &mut Outbox, job: JobId) {
         for (origin, _) in self.all.extract_if(.., |_, read| read.job == job && !read.for_stream) {
-            let message = "the stream was dropped";
-            refuse(out, origin, ErrorKind::NotFound, message);
+            refuse(out, origin, ErrorKind::NotFound, "the stream was dropped");
         }
     }
 }
 
 impl Read {
     /// A request of a client that begins now.
-    fn new(
-        facts: &Facts,
-        (job, edge): (JobId, Edge),
-        slots: SlotRound,
-        wanted: RequestKind,
-    ) -> Self {
+    fn new(facts: &Facts, job: JobId, edge: Edge, slots: SlotRound, wanted: RequestKind) -> Self {
         Self { job, edge, slots, wanted, since: facts.now, for_stream: false }
     }
 
@@ -330,7 +317,7 @@ impl Read {
     fn whole_of(facts: &Facts, (job, edge): (JobId, Edge), there: TableCoverage) -> Self {
         let slots = SlotRound::complete(slots_of(facts, job), 0, edge, &there.coverage());
         let wanted = RequestKind::Whole { there, holders: BTreeMap::new(), turns: 1 };
-        Self::new(facts, (job, edge), slots, wanted)
+        Self::new(facts, job, edge, slots, wanted)
     }
 
     /// The batches that are complete in all slots, on W nodes each.
@@ -403,11 +390,8 @@ fn compacted() -> ClientResponse {
 
 /// The slots that too few nodes have confirmed to be complete.
 fn held_by_few(facts: &Facts, holders: &BTreeMap<Slot, BTreeSet<NodeId>>) -> SlotSet {
-    holders
-        .iter()
-        .filter(|(_, nodes)| !facts.suffice(nodes.iter().copied()))
-        .map(|(slot, _)| *slot)
-        .collect()
+    let few = holders.iter().filter(|(_, nodes)| !facts.suffice(nodes.iter().copied()));
+    few.map(|(slot, _)| *slot).collect()
 }
 
 /// Whether parts of this size fit an answer to a client, with their headers.

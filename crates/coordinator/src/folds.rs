@@ -8,6 +8,7 @@ use cortado_protocol::{Edge, JobId, frame};
 use cortado_stream::Cut;
 use cortado_views::{FoldRequest, Scope};
 
+use super::reading;
 use super::stream::{Folded, Step, Stream};
 use crate::slot_round::SlotRound;
 
@@ -25,11 +26,8 @@ impl Stream {
     ) -> (BatchSet, u64) {
         let parts = &self.state.compacted().parts;
         let bytes_of = |edge: Edge, number| {
-            let source = facts.ledger.edge(job, edge).and_then(|held| held.sources(number).next());
-            let bytes = parts
-                .get(&edge)
-                .map(|part| part.bytes)
-                .or(source.map(|(_, source)| source.bytes.into()));
+            let of_batch = || Some(reading::source(facts, job, edge, number)?.bytes.into());
+            let bytes = parts.get(&edge).map(|part| part.bytes).or_else(of_batch);
             bytes.unwrap_or(0).max(limit / BATCHES_PER_FOLD)
         };
         let mut edges: VecDeque<_> =
@@ -59,14 +57,8 @@ impl Stream {
         let near = self.state.near_batches(&self.plan, panes, &batches, &cut);
         let near =
             self.state.mark_mixed_keys(log, &self.plan, near, matches!(scope, Scope::Compact(_)));
-        FoldRequest {
-            cut,
-            batches,
-            near,
-            scope,
-            schema_set: log.newest_set().unwrap_or(0),
-            views: Vec::new(),
-        }
+        let schema_set = log.newest_set().unwrap_or(0);
+        FoldRequest { cut, batches, near, scope, schema_set, views: Vec::new() }
     }
 
     pub(super) fn ask_slots(

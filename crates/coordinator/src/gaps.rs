@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use cortado_core::coordinator::{Facts, StreamLog};
-use cortado_protocol::client::{ClientError, ErrorKind};
+use cortado_protocol::client::ClientError;
 use cortado_protocol::gaps::{LateGaps, ViewGaps};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::view::{Acknowledgement, Snapshot, ViewId};
 
 use super::stream::Stream;
+use crate::errors::{bad_input, conflict, just_begun};
 
 impl Stream {
     /// The gaps of the stream, and those of its views.
@@ -18,8 +19,7 @@ impl Stream {
     ) -> Result<(LateGaps, BTreeMap<ViewId, ViewGaps>), ClientError> {
         let manifest = self.state.manifest();
         if !self.state.has_caught_up() || self.plan.has_columns() && manifest.is_none() {
-            let why = "the stream's coordinator has just begun";
-            return Err(ClientError::new(ErrorKind::Unavailable, why));
+            return Err(just_begun());
         }
         let late = LateGaps {
             all: self.state.late_times(&self.plan),
@@ -46,8 +46,7 @@ impl Stream {
         gaps: Acknowledgement,
     ) -> Result<JobEntry, ClientError> {
         if !facts.has_protocol_25() {
-            let why = "warnings can be acknowledged once all nodes are upgraded";
-            return Err(ClientError::new(ErrorKind::BadInput, why));
+            return Err(bad_input("warnings can be acknowledged once all nodes are upgraded"));
         }
         let (late, views) = self.gaps(log)?;
         let exist = match &gaps {
@@ -56,10 +55,8 @@ impl Stream {
                 views.get(&log.views.last_heir(*view)).is_some_and(|all| all.include(some))
             }
         };
-        exist.then_some(JobEntry::Acknowledged(gaps)).ok_or_else(|| {
-            let why = "the warnings have changed, so none was acknowledged: try again";
-            ClientError::new(ErrorKind::Conflict, why)
-        })
+        let changed = "the warnings have changed, so none was acknowledged: try again";
+        if exist { Ok(JobEntry::Acknowledged(gaps)) } else { Err(conflict(changed)) }
     }
 }
 

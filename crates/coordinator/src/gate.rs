@@ -14,7 +14,8 @@ pub(super) struct Gate {
     /// Bytes of memory that the stream took at the last count, and how many it may take.
     pub(super) bytes: usize,
     pub(super) share: usize,
-    held: Option<Held>,
+    /// Why the stream takes no events, if it takes none.
+    pub(super) held: Option<Held>,
 }
 
 /// Why a stream takes no events.
@@ -32,11 +33,6 @@ impl Default for Gate {
 }
 
 impl Gate {
-    /// Why the stream takes no events, if it takes none.
-    pub(super) fn held(&self) -> Option<&Held> {
-        self.held.as_ref()
-    }
-
     /// Finds out whether the stream takes events. `suspension` says why it is suspended, if it is.
     pub(super) fn update(
         &mut self,

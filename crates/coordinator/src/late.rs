@@ -40,16 +40,9 @@ impl Stream {
         late: LateEvents,
         parts: Vec<(Slot, Bytes)>,
     ) {
-        let (plan, cut, until_ms) =
-            (Arc::clone(&self.plan), self.state.cut(), self.state.until_ms());
-        let telling = Box::new(Telling {
-            plan,
-            cut,
-            until_ms,
-            late,
-            parts,
-            part_bytes: facts.config.memory.round_part,
-        });
+        let (plan, part_bytes) = (Arc::clone(&self.plan), facts.config.memory.round_part);
+        let (cut, until_ms) = (self.state.cut(), self.state.until_ms());
+        let telling = Box::new(Telling { plan, cut, until_ms, late, parts, part_bytes });
         self.run_step(out, job, StreamTask::Late(telling));
     }
 }

@@ -50,6 +50,7 @@ mod delivering;
 mod disputes;
 mod duties;
 mod ending;
+mod errors;
 mod events;
 mod folds;
 mod gaps;
@@ -99,19 +100,6 @@ pub struct Streams {
 }
 
 impl Streams {
-    /// The job was dropped.
-    pub(crate) fn forget(&mut self, out: &mut Outbox, job: JobId) {
-        self.all.remove(&job);
-        self.reads.forget(out, job);
-    }
-
-    /// Continues the reads of clients, and counts memory.
-    pub(crate) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
-        self.count_memory(facts);
-        self.reads.tick(facts, out);
-        self.take_checked(facts);
-    }
-
     /// Performs the steps of a stream that are possible now.
     pub(crate) fn drive(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Next {
         let Some((log, plan, slots)) = open_stream(facts, job) else {
@@ -170,22 +158,6 @@ impl Streams {
         }
     }
 
-    /// A mapper has committed batches of publishers.
-    pub(crate) fn on_committed(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        job: JobId,
-        batches: Vec<(Edge, Coverage)>,
-    ) -> Next {
-        let Some(stream) = self.all.get_mut(&job) else { return Next::Nothing };
-        for (edge, numbers) in batches {
-            stream.committed.add(edge, &numbers);
-            stream.comparison.acknowledged(edge, &numbers);
-        }
-        self.drive(facts, out, job)
-    }
-
     /// A node has refused an entry. If it lacks room for a publisher's batch, the publisher is slowed down. If it has
     /// another content under that number, the members' copies are compared.
     fn on_not_stored(&mut self, now: Duration, from: NodeId, key: EntryKey, reason: NotStored) {
@@ -203,13 +175,11 @@ impl Streams {
         if let Some(stream) = self.all.get_mut(&key.job) {
             stream.gathering.progressed(facts.now);
             // Nothing of a statement is read before its end, but it is alive.
-            stream
-                .state
-                .sources
-                .get_mut(&key.edge)
-                .into_iter()
-                .filter(|_| key.edge.is_statement())
-                .for_each(|source| source.heard_at = facts.now);
+            if let Some(source) = stream.state.sources.get_mut(&key.edge)
+                && key.edge.is_statement()
+            {
+                source.heard_at = facts.now;
+            }
             let is_read = || {
                 stream.committed.has(&stream.state, key.edge, key.number)
                     || facts.seal(key.job, key.edge).is_some()
@@ -245,15 +215,6 @@ impl Streams {
             stream.ending.count_again();
             stream.sealing = None;
             stream.retiring.take_if(|retiring| !retiring.asked.is_enough(facts));
-        }
-    }
-
-    /// A member has sent all that it has for a gather of this node.
-    pub(crate) fn on_gathered(&mut self, from: NodeId, job: JobId, attempt: u64) {
-        if let Some(stream) = self.all.get_mut(&job)
-            && matches!(stream.step, Step::Ask(asked) if asked == attempt)
-        {
-            stream.ending.heard(from);
         }
     }
 
@@ -367,7 +328,7 @@ impl Streams {
         match output {
             TaskOutput::Stream(StreamOutput::Summaries(briefs)) => {
                 let drop_late = facts.config.planted == Some(PlantedBug::DropLate);
-                let log = facts.jobs.get(job).map(|log| log.stream());
+                let log = facts.jobs.get(job).map(JobLog::stream);
                 let seals = log.map(|log| &log.seals);
                 stream.state.read((facts.now, drop_late), &stream.plan, briefs, seals);
                 if let Some(log) = log {
@@ -507,7 +468,7 @@ impl Stream {
         if !is_over || facts.misses_too_many() {
             return Next::Nothing;
         }
-        if !self.ending.has_asked() {
+        if !self.ending.has_asked {
             let attempt = out.fresh_id();
             self.step = Step::Ask(attempt);
             self.ending.ask(facts.config.node);

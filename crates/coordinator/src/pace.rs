@@ -9,6 +9,8 @@ use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::{Edge, JobId};
 use cortado_stream::Cut;
 
+use super::reading;
+
 /// The batches by which a publisher may be ahead. A query waits until they are folded, but small folds cost throughput.
 const AHEAD: u64 = 32;
 const AHEAD_OF_QUERIES: u64 = 2;
@@ -43,26 +45,19 @@ impl Pace {
             return;
         }
         let is_large = |edge, number| {
-            let source = facts.ledger.edge(job, edge).and_then(|held| held.sources(number).next());
-            source.is_some_and(|(_, source)| {
-                facts.config.memory.is_large_batch(source.bytes as usize)
-            })
+            reading::source(facts, job, edge, number)
+                .is_some_and(|source| facts.config.memory.is_large_batch(source.bytes as usize))
         };
-        let paced = folded
-            .edges()
-            .filter(|(edge, end)| *end > self.folded.of(*edge) && is_large(*edge, end - 1));
-        let (paced, ahead) = (
-            Vec::from_iter(paced),
-            if facts.now < self.close_until { AHEAD_OF_QUERIES } else { AHEAD },
-        );
+        let is_paced =
+            |&(edge, end): &(Edge, u64)| end > self.folded.of(edge) && is_large(edge, end - 1);
+        let paced = Vec::from_iter(folded.edges().filter(is_paced));
+        let ahead = if facts.now < self.close_until { AHEAD_OF_QUERIES } else { AHEAD };
         self.folded.clone_from(folded);
         if !paced.is_empty() {
             self.marks = paced.iter().map(|(edge, end)| (*edge, end + ahead / 2)).collect();
             let limits = paced.into_iter().map(|(edge, end)| (edge, end + ahead)).collect();
-            out.send_to_all(
-                facts.members.reachable.iter().copied(),
-                &PeerMessage::Pace { job, limits },
-            );
+            let members = facts.members.reachable.iter().copied();
+            out.send_to_all(members, &PeerMessage::Pace { job, limits });
         }
     }
 }

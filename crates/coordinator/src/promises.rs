@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cortado_core::coordinator::{Ballot, Facts, Promised, Vote};
 use cortado_protocol::limits::NUMBERS;
+use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::stream::Seal;
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, Slot, SlotSet};
 
@@ -80,6 +81,7 @@ impl Asked {
 }
 
 /// The retirement of windows.
+#[derive(Default)]
 pub(super) struct Retiring {
     /// The time that the members promise. It is a ballot: only new promises count.
     pub(super) before_ms: i64,
@@ -102,20 +104,6 @@ pub(super) struct Retiring {
 }
 
 impl Retiring {
-    pub(super) fn new(before_ms: i64, generation: u32) -> Self {
-        Self {
-            before_ms,
-            retired_ms: before_ms,
-            generation,
-            beaten_ms: None,
-            waits_for_rows: false,
-            waits_for_views: false,
-            asked: Asked::default(),
-            outputs: BTreeMap::new(),
-            publishers: Coverage::default(),
-        }
-    }
-
     /// A member says what it has promised.
     pub(super) fn heard(&mut self, from: NodeId, promised: &Promised) {
         if promised.before_ms < self.before_ms || self.asked.answered.contains(&from) {
@@ -133,6 +121,11 @@ impl Retiring {
         }
     }
 
+    /// Whether members hold entries that this coordinator has not read.
+    pub(super) fn lacks_entries(&self, facts: &Facts, job: JobId, state: &State) -> bool {
+        self.unknown(facts, job).is_some() || self.unread(state).next().is_some()
+    }
+
     /// Entries that open publishers, and that this node lacks.
     pub(super) fn unknown(&self, facts: &Facts, job: JobId) -> Option<(Edge, Coverage)> {
         reading::lacks(facts, job, (Edge::JOB, self.publishers.clone()))
@@ -140,10 +133,7 @@ impl Retiring {
 
     /// Output batches that members hold and this coordinator has not read. A round whose last part no member
     /// holds is not among them: it can't be finished any more, or has no window that is to be retired.
-    pub(super) fn unread<'r>(
-        &'r self,
-        state: &'r State,
-    ) -> impl Iterator<Item = (Edge, Coverage)> + 'r {
+    pub(super) fn unread(&self, state: &State) -> impl Iterator<Item = (Edge, Coverage)> {
         let outputs = self.outputs.iter().map(|(edge, end)| (*edge, state.read_of(*edge), *end));
         let unread = outputs.filter(|(edge, read, end)| state.round_end(*edge, *read) < *end);
         unread.map(|(edge, read, end)| (edge, Coverage::range(read, end)))
@@ -200,17 +190,29 @@ impl Sealing {
         Self { accepted: self.accepted.clone(), ..Self::new(self.edge, round, self.ballot) }
     }
 
-    /// A member answers in this round; returns whether it follows this attempt.
-    pub(super) fn heard(&mut self, from: NodeId, vote: Option<Vote>) -> bool {
-        let Some(Vote { promised, accepted }) = vote else { return false };
+    /// A member has promised to take no new batch of the publisher, and says what it has.
+    pub(super) fn heard(
+        &mut self,
+        from: NodeId,
+        round: u64,
+        held: Vec<EdgeCoverage>,
+        vote: Option<Vote>,
+    ) {
+        let Some(Vote { promised, accepted }) = vote.filter(|_| round == self.round) else {
+            return;
+        };
         if promised != self.ballot {
             self.beaten = self.beaten.max(Some(promised));
-            return false;
+            return;
         }
         self.accepted =
             self.accepted.take().into_iter().chain(accepted).max_by_key(|accepted| accepted.0);
         self.asked.heard(from);
-        true
+        for part in held.into_iter().filter(|part| part.edge == self.edge) {
+            for slot in part.slots.iter() {
+                self.held.entry(slot).or_default().union(&part.coverage);
+            }
+        }
     }
 
     /// The batches that are complete in all slots.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use cortado_core::coordinator::{
     Archived, Facts, OutputRun, Parts, Segments, StoredView, StreamTask,
 };
+use cortado_protocol::entry::Source;
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, PartOf, SlotSet};
 use cortado_stream::Cut;
 use cortado_views::Run;
@@ -54,18 +55,18 @@ pub(super) fn run_end(facts: &Facts, job: JobId, edge: Edge, from: u64) -> u64 {
     runs.iter().find(|(start, end)| (*start..*end).contains(&from)).map_or(from, |(_, end)| *end)
 }
 
+/// What the first durable batch of a publisher from this number on was made from.
+pub(super) fn source(facts: &Facts, job: JobId, edge: Edge, number: u64) -> Option<Source> {
+    Some(facts.ledger.edge(job, edge)?.sources(number).next()?.1)
+}
+
 /// The entries of an edge of outputs from a number on, for a reader. Those from `hidden` on are left out.
 pub(super) fn run(facts: &Facts, job: JobId, edge: Edge, from: u64, hidden: u64) -> OutputRun {
     let end = run_end(facts, job, edge, from).min(hidden).max(from);
     let wanted = (edge, Coverage::range(from, end.min(from.saturating_add(AT_ONCE as u64))));
     let held = facts.ledger.edge(job, edge).map_or(0, |index| index.meta().end());
-    OutputRun {
-        edge,
-        floor: facts.ledger.floor(job, edge),
-        entries: facts.located(job, [&wanted].into_iter(), SlotSet::META),
-        end,
-        held,
-    }
+    let entries = facts.located(job, [wanted].iter(), SlotSet::META);
+    OutputRun { edge, floor: facts.ledger.floor(job, edge), entries, end, held }
 }
 
 /// The task that reads the summaries of the next batches that may be read, if there are any. Publishers take turns,
@@ -173,13 +174,8 @@ pub(super) fn segments(
         located.into_iter().map(|entry| ((entry.0.edge, entry.0.number), entry)).collect();
     let jumps =
         facts.jobs.get(job).map(|log| log.stream().heritage.jumps.clone()).unwrap_or_default();
-    Segments {
-        job,
-        jumps,
-        view: Arc::clone(view),
-        located,
-        step_bytes: facts.config.memory.view_step(),
-    }
+    let step_bytes = facts.config.memory.view_step();
+    Segments { job, jumps, view: Arc::clone(view), located, step_bytes }
 }
 
 /// Where this node has the parts with letters or rows, if the stream has any.
@@ -193,11 +189,8 @@ pub(super) fn parts(facts: &Facts, job: JobId, state: Option<&State>) -> Option<
         .filter(|checkpoint| checkpoint.before_ms == floors.before_ms);
     let entries = || {
         let (edge, first) = floors.checkpoint;
-        facts.located(
-            job,
-            [(edge, Coverage::range(first, run_end(facts, job, edge, first)))].iter(),
-            SlotSet::META,
-        )
+        let numbers = Coverage::range(first, run_end(facts, job, edge, first));
+        facts.located(job, [(edge, numbers)].iter(), SlotSet::META)
     };
     (!all.is_empty()).then(|| Parts { checkpoint: known.cloned().ok_or_else(entries), located })
 }

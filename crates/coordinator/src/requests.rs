@@ -9,7 +9,7 @@ use cortado_core::coordinator::{
 };
 use cortado_core::task::Task;
 use cortado_engine::{Budget, mebi};
-use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientError, ClientResponse};
 use cortado_protocol::crash::Crash;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::NAME_BYTES;
@@ -18,6 +18,8 @@ use cortado_protocol::stream::{
 };
 use cortado_protocol::{Coverage, Edge, JobId, Rules, SlotSet};
 
+use super::errors::{bad_input, conflict, is_to_end, just_begun, not_found, unavailable};
+use super::state::State;
 use super::status::{live_status, summaries};
 use super::stream::Stream;
 use super::{Streams, reading};
@@ -29,7 +31,8 @@ mod followers;
 mod image;
 mod views;
 
-use answer::{just_begun, not_ended, now, once_planned};
+pub(crate) use answer::refused;
+use answer::{not_ended, now, once_planned};
 pub(crate) use followers::on_baseline;
 
 /// Most entries that are searched for the pieces of one row.
@@ -43,54 +46,59 @@ impl Streams {
         out: &mut Outbox,
         (origin, job): (Origin, JobId),
         request: StreamRequest,
-    ) -> Answer {
+    ) -> Result<Answer, ClientError> {
         let log = &facts.jobs[job];
         let reads_batches = matches!(
             request,
             StreamRequest::Events { .. } | StreamRequest::Dead(_) | StreamRequest::Image
         );
         if reads_batches && let Some(why) = self.doubt(facts, job) {
-            return now(ClientResponse::error(ErrorKind::Unavailable, why));
+            return Err(unavailable(why));
         }
-        let state = self.all.get(&job).map(|stream| &stream.state);
-        let checked = match request {
+        let stream = self.all.get(&job);
+        let state = stream.map(|stream| &stream.state);
+        let record = |entry| Answer::Record(Box::new(entry));
+        Ok(match request {
             StreamRequest::Status if log.is_done() => {
                 let summaries = summaries(facts, job);
                 if summaries.is_empty() {
-                    let message = "this node lacks the stream's summary";
-                    return now(ClientResponse::error(ErrorKind::Unavailable, message));
+                    return Err(unavailable("this node lacks the stream's summary"));
                 }
                 out.run(Task::Read(summaries), Purpose::StreamSummary(origin));
-                return Answer::Later;
+                Answer::Later
             }
-            StreamRequest::Status => return self.status(facts, job),
-            StreamRequest::Schemas => return schemas(log.stream().schemas.last_key_value()),
-            StreamRequest::SchemaSet(set) => {
-                return schemas(log.stream().schemas.get_key_value(&set));
-            }
+            StreamRequest::Status => self.status(facts, job)?,
+            StreamRequest::Schemas => schemas(log.stream().schemas.last_key_value())?,
+            StreamRequest::SchemaSet(set) => schemas(log.stream().schemas.get_key_value(&set))?,
             StreamRequest::View(request) => {
-                let answer = self.on_view_request(facts, out, (origin, job), request);
-                return answer.unwrap_or_else(|refused| now(ClientResponse::Error(refused)));
+                self.on_view_request(facts, out, (origin, job), request)?
             }
             StreamRequest::Resume
                 if log.stream().is_paused()
                     && log.blame().and_then(Blame::suspension).is_none() =>
             {
-                Ok(JobEntry::Resumed)
+                record(JobEntry::Resumed)
             }
-            StreamRequest::Image => return image::answer(facts, job, self.all.get(&job)),
-            StreamRequest::Resume => self.forced_verdicts(job).map_or_else(|| pardon(log), Ok),
-            StreamRequest::Rename(name) => changes::rename(facts, log, name),
-            StreamRequest::Parts => return now(self.parts(facts, job)),
+            StreamRequest::Image => image::answer(facts, job, stream)?,
+            StreamRequest::Resume => {
+                record(self.forced_verdicts(job).map_or_else(|| pardon(log), Ok)?)
+            }
+            StreamRequest::Rename(name) => record(changes::rename(facts, log, name)?),
+            // The floors have to be those of the checkpoint by which this coordinator lists publishers.
+            StreamRequest::Parts => {
+                let floors = facts.retention.floors(job).cloned();
+                let before_ms = floors.as_ref().map(|floors| floors.before_ms);
+                if state.is_some_and(|state| state.gone_before() != before_ms) {
+                    return Err(unavailable("the stream's newest checkpoint is on its way"));
+                }
+                let slots = log.slots(&facts.config);
+                now(ClientResponse::Stream(StreamResponse::Parts { floors, slots }))
+            }
             StreamRequest::Part(part, slot) => {
-                return self
-                    .reads
-                    .begin_part(facts, out, (origin, job), (part, slot))
-                    .map_or(Answer::Later, now);
+                let answer = self.reads.begin_part(facts, out, (origin, job), (part, slot));
+                answer.map_or(Answer::Later, now)
             }
-            StreamRequest::Vacuum(request) => {
-                return now(self.vacuum(facts, job, request).unwrap_or_else(ClientResponse::Error));
-            }
+            StreamRequest::Vacuum(request) => now(self.vacuum(facts, job, request)?),
             StreamRequest::Rows { output, after } => {
                 let known = log.plan.as_ref().and_then(|plan| plan.stream.as_ref());
                 let views = log.stream().views.current().map(|view| view.spec.name.as_str());
@@ -98,143 +106,74 @@ impl Streams {
                 if let Some(names) = names.filter(|names| !names.contains(&output.as_str())) {
                     let names = names.join(", ");
                     let message = format!("there is no output '{output}': expected {names}");
-                    return now(ClientResponse::error(ErrorKind::NotFound, message));
+                    return Err(not_found(message));
                 }
-                if !self.all.get(&job).is_some_and(|stream| stream.state.has_all_rows())
+                if !state.is_some_and(|state| state.has_all_rows())
                     && let Some(answer) =
                         followers::begin(facts, out, (origin, job), &output, &after)
                 {
-                    return answer;
+                    return Ok(answer);
                 }
-                let wanted = rows(facts, (job, output), after, self.all.get(&job));
-                out.run(
-                    Task::Stream(job, StreamTask::Rows(Box::new(wanted))),
-                    Purpose::Rows(origin),
-                );
-                return Answer::Later;
+                let wanted = rows(facts, (job, output), after, stream);
+                later(out, job, StreamTask::Rows(Box::new(wanted)), Purpose::Rows(origin))
             }
             StreamRequest::Latest { windows } => {
                 let cursor = self.latest(facts, job, windows.into());
-                let ended = false;
-                let rows = StreamResponse::Rows { ended, cursor, gone: 0 };
-                return now(ClientResponse::Stream(rows));
+                now(ClientResponse::Stream(StreamResponse::Rows { ended: false, cursor, gone: 0 }))
             }
-            StreamRequest::Dead(place) | StreamRequest::Deliver(place) => {
-                let Place { edge, batch, position } = place;
-                let purpose = match request {
-                    StreamRequest::Deliver(_) => Purpose::DeliverAgain(origin, job),
-                    _ => Purpose::Rows(origin),
-                };
-                let Some(located) = facts.located_at(job, edge, batch) else {
-                    let is_gone = facts
-                        .retention
-                        .floors(job)
-                        .is_some_and(|floors| floors.is_gone(edge, batch));
-                    if let Some(parts) = reading::parts(facts, job, state).filter(|_| is_gone) {
-                        out.run(Task::Stream(job, StreamTask::Compacted(parts, place)), purpose);
-                        return Answer::Later;
-                    }
-                    let message = match is_gone {
-                        true => {
-                            "it is deleted, or older than the stream's retention: only its row may be left"
-                        }
-                        false => "there is no such dead letter",
-                    };
-                    return now(ClientResponse::error(ErrorKind::NotFound, message));
-                };
-                // An output batch contains rows that were not delivered, and others contain dead
-                // letters.
-                let task = match edge.is_output() {
-                    true => {
-                        let before =
-                            (edge, Coverage::range(batch.saturating_sub(PIECES), batch + 1));
-                        let entries = facts.located(job, [&before].into_iter(), SlotSet::META);
-                        StreamTask::Row { entries, row: position }
-                    }
-                    false => {
-                        StreamTask::Dead { located, position, sets: log.stream().schemas.clone() }
-                    }
-                };
-                out.run(Task::Stream(job, task), purpose);
-                return Answer::Later;
+            StreamRequest::Dead(place) => {
+                later(out, job, dead_letter(facts, job, state, place)?, Purpose::Rows(origin))
+            }
+            StreamRequest::Deliver(place) => {
+                let task = dead_letter(facts, job, state, place)?;
+                later(out, job, task, Purpose::DeliverAgain(origin, job))
             }
             StreamRequest::Events { edge, from, batches } => {
-                let wanted = (edge, from, batches);
-                let answer = self.reads.begin(facts, out, (origin, job), wanted);
-                return answer.map_or(Answer::Later, now);
+                let answer = self.reads.begin(facts, out, (origin, job), (edge, from, batches));
+                answer.map_or(Answer::Later, now)
             }
             StreamRequest::Cut { edge, batch } => {
                 let (edge, batch) = followers::batch_with_cut(facts, job, edge, batch);
-                let found = facts.located_at(job, edge, batch).filter(|_| edge.is_output());
-                let compacted = || {
-                    reading::parts(facts, job, state)
+                let task = match facts.located_at(job, edge, batch).filter(|_| edge.is_output()) {
+                    Some(found) => StreamTask::Cut(found),
+                    None => reading::parts(facts, job, state)
                         .map(|parts| StreamTask::CompactedCut(parts, edge, batch))
+                        .ok_or_else(|| not_found("nothing was published under this number"))?,
                 };
-                let Some(task) = found.map(StreamTask::Cut).or_else(compacted) else {
-                    let message = "nothing was published under this number";
-                    return now(ClientResponse::error(ErrorKind::NotFound, message));
-                };
-                out.run(Task::Stream(job, task), Purpose::Rows(origin));
-                return Answer::Later;
+                later(out, job, task, Purpose::Rows(origin))
             }
             StreamRequest::Coverage { edge, from, whole: true } => {
-                let answer = self.reads.check(facts, out, (origin, job), (edge, from));
-                return answer.map_or(Answer::Later, now);
+                self.reads.check(facts, out, (origin, job), (edge, from)).map_or(Answer::Later, now)
             }
             StreamRequest::Coverage { edge, from, whole: false } => {
-                let coverage = facts.coverage((job, edge), from, None);
-                return now(ClientResponse::Coverage(coverage));
+                now(ClientResponse::Coverage(facts.coverage((job, edge), from, None)))
             }
             StreamRequest::PutSchemas { set, files } => {
-                return once_planned(put(facts, out, job, (set, files), Rules::V1));
+                once_planned(put(facts, out, job, (set, files), Rules::V1))
             }
             StreamRequest::PutSchemasUnder { rules, set, files } => {
-                return once_planned(put(facts, out, job, (set, files), rules));
+                once_planned(put(facts, out, job, (set, files), rules))
             }
             StreamRequest::Open(publisher) => {
-                let has_ended =
-                    |before: &Publisher| state.is_some_and(|state| state.has_ended(before));
-                let may = may_open(facts, job, &publisher, has_ended)
-                    .and_then(|()| changes::may_write(log, &publisher));
-                may.map(|()| JobEntry::Publisher(publisher))
+                may_open(facts, job, &publisher, state)?;
+                changes::may_write(log, &publisher)?;
+                record(JobEntry::Publisher(publisher))
             }
             // It may have ended before the answer to the first request arrived.
             StreamRequest::Stop => match log.manifest() {
-                Some(manifest) => Ok(JobEntry::Manifest(manifest.clone())),
-                None => not_ended(log).map(|()| JobEntry::Stop),
+                Some(manifest) => record(JobEntry::Manifest(manifest.clone())),
+                None => not_ended(log).map(|()| record(JobEntry::Stop))?,
             },
-        };
-        match checked {
-            Ok(entry) => Answer::Record(Box::new(entry)),
-            Err(refused) => now(ClientResponse::Error(refused)),
-        }
-    }
-
-    /// The floors, once they are those of the checkpoint by which this coordinator lists publishers.
-    fn parts(&self, facts: &Facts, job: JobId) -> ClientResponse {
-        let floors = facts.retention.floors(job).cloned();
-        if self.all.get(&job).is_some_and(|stream| {
-            stream.state.gone_before() != floors.as_ref().map(|floors| floors.before_ms)
-        }) {
-            return ClientResponse::error(
-                ErrorKind::Unavailable,
-                "the stream's newest checkpoint is on its way",
-            );
-        }
-        ClientResponse::Stream(StreamResponse::Parts {
-            floors,
-            slots: facts.jobs[job].slots(&facts.config),
         })
     }
 
     /// The position before the rows of the newest windows. For a stream that has columns or has ended, or that this node has
     /// just begun to coordinate, it is a position before the newest batches of each coordinator.
     fn latest(&self, facts: &Facts, job: JobId, windows: usize) -> Cursor {
-        let stream = self
-            .all
-            .get(&job)
-            .filter(|stream| stream.is_settled_here(facts, job) && !stream.plan.has_columns());
-        if let Some(stream) = stream {
+        if let Some(stream) = self.all.get(&job)
+            && stream.is_settled_here(facts, job)
+            && !stream.plan.has_columns()
+        {
             return stream.state.windows.latest(&stream.state.outputs, windows);
         }
         let mut cursor = Cursor::default();
@@ -244,25 +183,49 @@ impl Streams {
         cursor
     }
 
-    fn status(&self, facts: &Facts, job: JobId) -> Answer {
+    fn status(&self, facts: &Facts, job: JobId) -> Result<Answer, ClientError> {
         let log = &facts.jobs[job];
-        if let Some(ended) = log.ended() {
-            return now(ClientResponse::Error(ended));
-        }
-        let Some(stream) = self.all.get(&job) else {
-            return now(ClientResponse::Error(just_begun()));
-        };
+        not_ended(log)?;
+        let stream = self.all.get(&job).ok_or_else(just_begun)?;
         if !stream.has_status() {
             let message = "the stream's coordinator still reads batches that were published before";
-            return now(ClientResponse::error(ErrorKind::Unavailable, message));
+            return Err(unavailable(message));
         }
-        let status = live_status(facts, job, (log, stream));
+        let status = Box::new(live_status(facts, job, (log, stream)));
         let tail = status.tail();
-        Answer::Now(
-            Box::new(ClientResponse::Stream(StreamResponse::Status(Box::new(status)))),
-            tail,
-        )
+        Ok(Answer::Now(ClientResponse::Stream(StreamResponse::Status(status)).into(), tail))
     }
+}
+
+/// Lets a task answer.
+fn later(out: &mut Outbox, job: JobId, task: StreamTask, purpose: Purpose) -> Answer {
+    out.run(Task::Stream(job, task), purpose);
+    Answer::Later
+}
+
+/// The task that reads a dead letter, or a row of an output batch that was not delivered.
+fn dead_letter(
+    facts: &Facts,
+    job: JobId,
+    state: Option<&State>,
+    place: Place,
+) -> Result<StreamTask, ClientError> {
+    let Place { edge, batch, position } = place;
+    let Some(located) = facts.located_at(job, edge, batch) else {
+        if !facts.retention.floors(job).is_some_and(|floors| floors.is_gone(edge, batch)) {
+            return Err(not_found("there is no such dead letter"));
+        }
+        let gone = "it is deleted, or older than the stream's retention: only its row may be left";
+        let parts = reading::parts(facts, job, state).ok_or_else(|| not_found(gone))?;
+        return Ok(StreamTask::Compacted(parts, place));
+    };
+    if !edge.is_output() {
+        let sets = facts.jobs[job].stream().schemas.clone();
+        return Ok(StreamTask::Dead { located, position, sets });
+    }
+    let before = (edge, Coverage::range(batch.saturating_sub(PIECES), batch + 1));
+    let entries = facts.located(job, [before].iter(), SlotSet::META);
+    Ok(StreamTask::Row { entries, row: position })
 }
 
 /// The rows behind a reader's position. `stream` is what this node knows as coordinator. Rounds that are not on
@@ -298,23 +261,17 @@ pub(super) fn rows(
     let last = |run: &OutputRun| facts.located_at(job, run.edge, run.held.saturating_sub(1));
     let ends = has_ended.then(|| runs.iter().filter_map(last).collect());
     let fence = stream.and_then(|stream| stream.state.fence());
-    let view = facts
-        .jobs
-        .get(job)
-        .and_then(|log| log.stream().views.named(&output))
-        .map(|view| view.rows_of);
+    let view = facts.jobs.get(job).and_then(|log| log.stream().views.named(&output));
+    let view = view.map(|view| view.rows_of);
     RowsWanted { output, view, after, gone, runs, ends, fence, parts, is_delivery: false }
 }
 
 /// The answer with a schema set.
-fn schemas(found: Option<(&u32, &Arc<StoredSet>)>) -> Answer {
-    let Some((set, stored)) = found else {
-        let none =
-            "the stream has no such schema set yet: `cortado events reload` puts one in force";
-        return now(ClientResponse::error(ErrorKind::NotFound, none));
-    };
+fn schemas(found: Option<(&u32, &Arc<StoredSet>)>) -> Result<Answer, ClientError> {
+    let none = "the stream has no such schema set yet: `cortado events reload` puts one in force";
+    let (set, stored) = found.ok_or_else(|| not_found(none))?;
     let response = StreamResponse::Schemas { set: *set, files: stored.files.clone() };
-    Answer::Now(Box::new(ClientResponse::Stream(response)), stored.rules.tail())
+    Ok(Answer::Now(Box::new(ClientResponse::Stream(response)), stored.rules.tail()))
 }
 
 /// The entry that pardons the crashes of a stream.
@@ -330,27 +287,24 @@ fn may_open(
     facts: &Facts,
     job: JobId,
     publisher: &Publisher,
-    has_ended: impl Fn(&Publisher) -> bool,
+    state: Option<&State>,
 ) -> Result<(), ClientError> {
     let (log, lowest) = (&facts.jobs[job], facts.retention.generation(job));
     not_ended(log)?;
-    let refuse = |kind, message: String| Err(ClientError::new(kind, message));
     let Publisher { name, generation, .. } = publisher;
     if name.is_empty() || name.len() > NAME_BYTES || name.chars().any(char::is_control) {
-        let message = format!(
+        return Err(bad_input(format!(
             "the name of a publisher has 1 to {NAME_BYTES} bytes, and no control characters"
-        );
-        return refuse(ErrorKind::BadInput, message);
+        )));
     }
     if let Some(known) = log.stream().publishers.get(&publisher.edge()) {
         if known == publisher {
             return Ok(());
         }
-        let message = format!("publisher '{name}' was opened before, with other options");
-        return refuse(ErrorKind::Conflict, message);
+        return Err(conflict(format!("publisher '{name}' was opened before, with other options")));
     }
     if log.stream().stopping {
-        return refuse(ErrorKind::Ended, "the stream is to end".to_owned());
+        return Err(is_to_end());
     }
     let newest = log.stream().newest_of(name);
     // A publisher that goes on under newer schemas opens the next generation first, so that no window is closed
@@ -358,23 +312,22 @@ fn may_open(
     let follows = |before: &Publisher| {
         before.opened_ms == publisher.opened_ms && before.schema_set < publisher.schema_set
     };
-    if let Some(newest) = newest.filter(|newest| !has_ended(newest) && !follows(newest)) {
+    let has_ended = |before| state.is_some_and(|state| state.has_ended(before));
+    if let Some(newest) = newest.filter(|&newest| !has_ended(newest) && !follows(newest)) {
         let message = format!("publisher '{name}' is open: generation {}", newest.generation);
-        return refuse(ErrorKind::Unavailable, message);
+        return Err(unavailable(message));
     }
     let next = newest.map_or(0, |newest| newest.generation + 1).max(lowest);
     if next >= Edge::GENERATIONS {
         let message = "the stream has had too many generations of publishers: start another one";
-        return refuse(ErrorKind::BadInput, message.to_owned());
+        return Err(bad_input(message));
     }
     if *generation != next {
-        let message = format!("the next generation of publisher '{name}' is {next}");
-        return refuse(ErrorKind::Conflict, message);
+        return Err(conflict(format!("the next generation of publisher '{name}' is {next}")));
     }
     let most = facts.config.memory.publishers;
     if log.stream().publishers.len() >= most {
-        let message = format!("a stream has at most {most} publishers");
-        return refuse(ErrorKind::BadInput, message);
+        return Err(bad_input(format!("a stream has at most {most} publishers")));
     }
     Ok(())
 }
@@ -390,11 +343,8 @@ fn put(
 ) -> Result<Answer, NotReady> {
     let log = &facts.jobs[job];
     not_ended(log)?;
-    let refuse = |kind, message: String| Err(ClientError::new(kind, message).into());
     let plan = log.plan.as_ref().and_then(|plan| plan.stream.as_ref());
-    let Some(stream) = plan else {
-        return refuse(ErrorKind::Unavailable, "this node can't read the plan".to_owned());
-    };
+    let stream = plan.ok_or_else(|| unavailable("this node can't read the plan"))?;
     if stream.has_columns() {
         views::keep_columns(log.stream(), set, &mut files);
     }
@@ -403,11 +353,11 @@ fn put(
             return Ok(Answer::Record(JobEntry::schemas(known.rules, set, files).into()));
         }
         let message = format!("schema set {set} is there already, with other content");
-        return refuse(ErrorKind::Conflict, message);
+        return Err(conflict(message).into());
     }
     let next = log.stream().newest_set().map_or(0, |newest| newest + 1);
     if set != next {
-        return refuse(ErrorKind::Conflict, format!("the next schema set is {next}"));
+        return Err(conflict(format!("the next schema set is {next}")).into());
     }
     facts.admits(rules)?;
     // The plan may have keys that earlier rules do not know.
@@ -421,12 +371,10 @@ fn put(
             mebi(taken),
             mebi(limit)
         );
-        return refuse(ErrorKind::BadInput, message);
+        return Err(bad_input(message).into());
     }
     let planned = facts.plans.schemas(out, job, stream, files.clone(), rules, Budget::NEW)?;
     views::check_columns(facts, out, job, stream, planned.columns(stream))?;
-    stream
-        .with_options(planned.columns(stream))
-        .map_err(|why| ClientError::new(ErrorKind::BadInput, why))?;
+    stream.with_options(planned.columns(stream)).map_err(bad_input)?;
     Ok(Answer::Record(JobEntry::schemas(rules, set, files).into()))
 }

@@ -1,34 +1,16 @@
 //! The coordinator's part of retention; the members' part is in `crates/core/src/streams/retention.rs`.
 
-use cortado_core::coordinator::{Facts, JobLog, Outbox, Promised, StreamLog};
+use cortado_core::coordinator::{Facts, JobLog, Outbox, StreamLog};
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::{Floors, Publisher};
-use cortado_protocol::{Coverage, Edge, JobId, NodeId};
+use cortado_protocol::{Coverage, Edge, JobId};
 use cortado_stream::batch_set::whole;
 use cortado_stream::{Fence, OutputBatch};
 use cortado_views::{Manifest, Stage};
 
 use super::promises::Retiring;
+use super::reading;
 use super::stream::{Step, Stream, new_edge};
-use super::{Streams, reading};
-
-impl Streams {
-    /// This node has promised a ballot to another coordinator. That includes to leave its own edge, so that a later
-    /// checkpoint can drop it.
-    pub(crate) fn on_outvoted(&mut self, job: JobId) {
-        if let Some(stream) = self.all.get_mut(&job) {
-            stream.must_leave_edge = true;
-        }
-    }
-
-    /// A member has promised that it stores no revision of windows that end by a time.
-    pub(crate) fn on_retiring(&mut self, from: NodeId, job: JobId, promised: &Promised) {
-        let retiring = self.all.get_mut(&job).and_then(|stream| stream.retiring.as_mut());
-        if let Some(retiring) = retiring {
-            retiring.heard(from, promised);
-        }
-    }
-}
 
 impl Stream {
     /// Continues the retirement of windows, if any are due; returns whether a step was taken.
@@ -55,8 +37,7 @@ impl Stream {
             out.send_to_all(due, &PeerMessage::Retire { job, before_ms, generation });
             return false;
         }
-        let lacks =
-            retiring.unknown(facts, job).is_some() || retiring.unread(&self.state).next().is_some();
+        let lacks = retiring.lacks_entries(facts, job, &self.state);
         let is_ready = !lacks && facts.retention.promised(job) <= Some(before_ms);
         retiring.waits_for_views = is_ready && self.state.manifest().is_some();
         let is_ready = is_ready && has_views;
@@ -113,13 +94,12 @@ impl Stream {
             (None, None) => None,
         };
         let generation = facts.retention.generation(job).max(self.state.next_generation());
-        self.retiring = ballot.map(|before_ms| Retiring {
-            retired_ms: if self.has_free_ballots() {
-                due.unwrap_or(Floors::NOTHING_RETIRED.start)
-            } else {
-                before_ms
-            },
-            ..Retiring::new(before_ms, generation)
+        self.retiring = ballot.map(|before_ms| {
+            let retired_ms = match self.has_free_ballots() {
+                true => due.unwrap_or(Floors::NOTHING_RETIRED.start),
+                false => before_ms,
+            };
+            Retiring { before_ms, retired_ms, generation, ..Retiring::default() }
         });
         if ballot.is_none() {
             self.retired_at = facts.now;
@@ -178,28 +158,23 @@ impl Stream {
         if log.stopping || manifest.map_or(self.plan.has_columns(), Manifest::is_filling) {
             return false;
         }
-        let has_successor = manifest
-            .iter()
-            .flat_map(|manifest| manifest.trees.values())
-            .any(|tree| matches!(tree.succession(), Some((_, Stage::Complete))));
+        let mut trees = manifest.iter().flat_map(|manifest| manifest.trees.values());
+        let has_successor =
+            trees.any(|tree| matches!(tree.succession(), Some((_, Stage::Complete))));
         // Until then, each new coordinator folds all batches behind the last checkpoint again.
         let is_repaired =
             manifest.is_some_and(|manifest| self.state.views.has_overruled(&manifest.cut));
-        self.state
-            .compacting()
-            .map_or(has_successor || is_repaired || self.vacuums.wants_checkpoint(), |compacting| {
-                compacting.is_complete
-            })
+        match self.state.compacting() {
+            Some(compacting) => compacting.is_complete,
+            None => has_successor || is_repaired || self.vacuums.wants_checkpoint(),
+        }
     }
 
     /// The time of a checkpoint that retires nothing more. There is none without a quorum, since a promise holds up the
     /// rows of views, or if the ballots have reached the end of a window that they must not pass.
     pub(super) fn next_ballot(&self, facts: &Facts, job: JobId) -> Option<i64> {
-        let last = self
-            .state
-            .gone_before()
-            .max(facts.retention.promised(job))
-            .unwrap_or(Floors::NOTHING_RETIRED.start);
+        let last = self.state.gone_before().max(facts.retention.promised(job));
+        let last = last.unwrap_or(Floors::NOTHING_RETIRED.start);
         let next = last.saturating_add(1);
         let retires_nothing = self.has_free_ballots() || self.retires_alike(last, next);
         (retires_nothing && !facts.misses_too_many()).then_some(next)
@@ -215,13 +190,9 @@ impl Stream {
 
     /// Members hold outputs that can't be read here: asks them again whether they still do.
     pub(super) fn ask_again(&mut self, facts: &Facts, job: JobId) {
-        if self.retiring.as_ref().is_some_and(|retiring| retiring.asked.is_enough(facts))
-            && self.retiring.iter().any(|retiring| {
-                retiring.unknown(facts, job).is_some() || retiring.unread(&self.state).count() > 0
-            })
-        {
-            self.retiring = None;
-        }
+        self.retiring.take_if(|retiring| {
+            retiring.asked.is_enough(facts) && retiring.lacks_entries(facts, job, &self.state)
+        });
     }
 
     /// Output batches, and entries about publishers, that members hold and that are missing here.
@@ -233,11 +204,8 @@ impl Stream {
         });
         let unknown = self.retiring.iter().filter_map(|retiring| retiring.unknown(facts, job));
         let archives = self.state.unread_archives().flat_map(|(.., parts)| parts).map(whole);
-        let lacking = unread
-            .chain(checkpoint)
-            .chain(archives)
-            .filter_map(|wanted| reading::lacks(facts, job, wanted));
-        lacking.chain(unknown).collect()
+        let wanted = unread.chain(checkpoint).chain(archives);
+        wanted.filter_map(|wanted| reading::lacks(facts, job, wanted)).chain(unknown).collect()
     }
 
     /// The batch that is to be sent has revisions of windows that get none any more, or none on its edge, by a promise made

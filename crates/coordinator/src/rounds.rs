@@ -107,12 +107,8 @@ impl Stream {
         let Round { cut, wanted, known, .. } = round;
         let (plan, part_bytes) = (Arc::clone(&self.plan), facts.config.memory.round_part);
         let sets = facts.jobs.get(job).map(|log| log.stream().schemas.clone()).unwrap_or_default();
-        self.make(
-            facts,
-            out,
-            job,
-            Box::new(Making { plan, cut, wanted, parts, fresh, sets, known, part_bytes }),
-        );
+        let making = Making { plan, cut, wanted, parts, fresh, sets, known, part_bytes };
+        self.make(facts, out, job, Box::new(making));
     }
 
     /// Some windows of the round affect others that were published without the new events. They wait
@@ -201,10 +197,7 @@ impl Stream {
             out.send_to_all(facts.roster.known(), &retired);
             (self.retired_at, self.own_checkpoint_ms) = (now, Some(left.before_ms));
         }
-        self.state.published(
-            now,
-            &self.plan,
-            PublishedBatch::new(key.edge, first..=key.number, *batch),
-        );
+        let round = PublishedBatch::new(key.edge, first..=key.number, *batch);
+        self.state.published(now, &self.plan, round);
     }
 }

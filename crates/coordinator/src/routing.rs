@@ -8,7 +8,7 @@ use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{JobId, NodeId};
 
 use super::status::live_status;
-use super::stream::Stream;
+use super::stream::{Step, Stream};
 use super::{Streams, requests};
 
 impl StreamCoordinator for Streams {
@@ -19,7 +19,12 @@ impl StreamCoordinator for Streams {
             Event::MembersChanged(job) => return self.after_change(facts, out, job),
             Event::Appended(key) => return self.appended(facts, out, key),
             Event::Committed { job, batches } => {
-                return self.on_committed(facts, out, job, batches);
+                let Some(stream) = self.all.get_mut(&job) else { return Next::Nothing };
+                for (edge, numbers) in batches {
+                    stream.committed.add(edge, &numbers);
+                    stream.comparison.acknowledged(edge, &numbers);
+                }
+                return self.drive(facts, out, job);
             }
             Event::EntryDurable(key) => return self.entry_durable(facts, out, key),
             Event::TaskDone(job, output) => return self.on_task(facts, out, job, output),
@@ -39,11 +44,15 @@ impl StreamCoordinator for Streams {
                 return self.drive(facts, out, job);
             }
             Event::Frozen { from, job, round, held, vote } => {
-                self.on_frozen(from, job, (round, held), vote);
+                if let Some(Stream { sealing: Some(sealing), .. }) = self.all.get_mut(&job) {
+                    sealing.heard(from, round, held, vote);
+                }
                 return self.drive(facts, out, job);
             }
             Event::Retiring { from, job, promised } => {
-                self.on_retiring(from, job, &promised);
+                if let Some(Stream { retiring: Some(retiring), .. }) = self.all.get_mut(&job) {
+                    retiring.heard(from, &promised);
+                }
                 return self.drive(facts, out, job);
             }
             Event::Delivered { job, ticket, result } => {
@@ -52,21 +61,39 @@ impl StreamCoordinator for Streams {
             }
 
             // After these, it waits for another event.
-            Event::Tick => self.tick(facts, out),
-            Event::Forgotten(job) => self.forget(out, job),
+            Event::Tick => {
+                self.count_memory(facts);
+                self.reads.tick(facts, out);
+                self.take_checked(facts);
+            }
+            Event::Forgotten(job) => {
+                self.all.remove(&job);
+                self.reads.forget(out, job);
+            }
             Event::Restarted(peer) => self.after_restart(peer),
             Event::CountAgain => self.count_again(facts),
             Event::NotStored { from, key, reason } => {
                 self.on_not_stored(facts.now, from, key, reason)
             }
             Event::EntryFailed(key, error) => self.entry_failed(facts, key, error),
-            Event::Outvoted(job) => self.on_outvoted(job),
+            // This node has promised another coordinator to leave its edge, so that a later checkpoint can drop it.
+            Event::Outvoted(job) => {
+                if let Some(stream) = self.all.get_mut(&job) {
+                    stream.must_leave_edge = true;
+                }
+            }
             Event::Purged { from, job, before_ms } => {
                 if let Some(stream) = self.all.get_mut(&job) {
                     stream.vacuums.purged(from, before_ms);
                 }
             }
-            Event::Gathered { from, job, attempt } => self.on_gathered(from, job, attempt),
+            Event::Gathered { from, job, attempt } => {
+                if let Some(stream) = self.all.get_mut(&job)
+                    && matches!(stream.step, Step::Ask(asked) if asked == attempt)
+                {
+                    stream.ending.heard(from);
+                }
+            }
             Event::Incomplete { job, attempt, missing } => {
                 self.on_incomplete(facts, out, (job, attempt), missing)
             }
@@ -98,7 +125,7 @@ impl StreamCoordinator for Streams {
         job: JobId,
         request: StreamRequest,
     ) -> Answer {
-        self.on_request(facts, out, (origin, job), request)
+        self.on_request(facts, out, (origin, job), request).unwrap_or_else(requests::refused)
     }
 
     fn admit(

@@ -11,46 +11,24 @@
 //! Sealing also decides about batches that lost all copies of some slot, because more disks failed than the
 //! cluster can bear: their windows can't be folded.
 
-use cortado_core::coordinator::{Ballot, Facts, JobLog, Next, Outbox, Proposal, Vote};
+use cortado_core::coordinator::{Ballot, Facts, JobLog, Next, Outbox, Proposal};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::NUMBERS;
-use cortado_protocol::peer::{EdgeCoverage, PeerMessage};
+use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::Seal;
-use cortado_protocol::{Coverage, Edge, JobId, NodeId, frame};
+use cortado_protocol::{Coverage, Edge, JobId, frame};
 use cortado_stream::statement::WITHDRAWAL;
 
 use super::events::Reads;
 use super::promises::Sealing;
+use super::reading;
 use super::state::State;
 use super::stream::{Step, Stream};
-use super::{Streams, reading};
 
 /// A statement that has been silent for so long is taken back. Other corrections wait for it meanwhile.
 const STATEMENT_SILENCE_MS: u64 = 15_000;
 /// With more publishers, those are sealed that have vanished and whose batches are in parts.
 const CROWD: usize = 2_048;
-
-impl Streams {
-    /// A member has promised to take no new batch of a publisher, and sends what it has.
-    pub(crate) fn on_frozen(
-        &mut self,
-        from: NodeId,
-        job: JobId,
-        (round, held): (u64, Vec<EdgeCoverage>),
-        vote: Option<Vote>,
-    ) {
-        let sealing = self.all.get_mut(&job).and_then(|stream| stream.sealing.as_mut());
-        let Some(sealing) = sealing.filter(|sealing| sealing.round == round) else { return };
-        if !sealing.heard(from, vote) {
-            return;
-        }
-        for part in held.into_iter().filter(|part| part.edge == sealing.edge) {
-            for slot in part.slots.iter() {
-                sealing.held.entry(slot).or_default().union(&part.coverage);
-            }
-        }
-    }
-}
 
 impl Stream {
     /// Continues the sealing of a publisher, if one has to be sealed; returns what the router has to do
@@ -74,8 +52,7 @@ impl Stream {
             let number = promised.map_or(0, |ballot| ballot.number.saturating_add(1));
             Sealing::new(edge, out.fresh_id(), Ballot { number, by: self.edge })
         });
-        let has_whole = sealing.proposed.is_none() && sealing.whole.is_some();
-        if has_whole {
+        if sealing.proposed.is_none() && sealing.whole.is_some() {
             self.sealing = Some(sealing);
             return self.decide(facts, out, job, reads);
         }

@@ -182,9 +182,7 @@ impl SlotRound {
         self.bytes -=
             dropped.flat_map(|(_, parts)| parts).flatten().map(|part| part.len()).sum::<usize>();
     }
-}
 
-impl SlotRound {
     /// Sends each open slot that no worker has to one of its owners, beginning with the first, and
     /// repeats the requests that are due.
     pub(crate) fn ask(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
@@ -194,7 +192,13 @@ impl SlotRound {
             let (attempt, at) = (out.fresh_id(), Duration::ZERO);
             self.asked.insert(attempt, Asked { node, slots: share, at, backed_up });
         }
-        send_due(out, self, job, facts.now);
+        let is_due = |asked: &Asked| asked.at.is_zero() || facts.now >= asked.at + ASK_AGAIN_AFTER;
+        for (&attempt, asked) in self.asked.iter_mut().filter(|(_, asked)| is_due(asked)) {
+            asked.at = facts.now;
+            let (slots, work) = (asked.slots, self.work.clone());
+            let message = PeerMessage::Work { job, attempt, slots, ends: Vec::new(), work };
+            out.send_with(asked.node, message, self.wanted.clone());
+        }
     }
 }
 
@@ -224,21 +228,6 @@ fn next_requests(
         }
     }
     wanted
-}
-
-/// Sends the requests that are due.
-fn send_due(out: &mut Outbox, slots: &mut SlotRound, job: JobId, now: Duration) {
-    let due = |asked: &Asked| asked.at.is_zero() || now >= asked.at + ASK_AGAIN_AFTER;
-    let mut requests = Vec::new();
-    for (attempt, asked) in slots.asked.iter_mut().filter(|(_, asked)| due(asked)) {
-        asked.at = now;
-        requests.push((*attempt, asked.node, asked.slots));
-    }
-    for (attempt, node, share) in requests {
-        let (ends, work) = (Vec::new(), slots.work.clone());
-        let message = PeerMessage::Work { job, attempt, slots: share, ends, work };
-        out.send_with(node, message, slots.wanted.clone());
-    }
 }
 
 #[cfg(test)]

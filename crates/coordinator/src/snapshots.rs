@@ -163,18 +163,10 @@ impl Stream {
             }
         }
         for query in self.queries.take(|query| query.is_overdue(facts.now)) {
-            let message = format!(
-                "there is no exact answer yet: {}",
-                for_all
-                    .as_deref()
-                    .or(obstacle(&self.state, &self.plan, log, &query))
-                    .unwrap_or_default()
-            );
-            out.answer(
-                query.origin,
-                ClientResponse::error(ErrorKind::Unavailable, message),
-                Bytes::new(),
-            );
+            let why = for_all.as_deref().or(obstacle(&self.state, &self.plan, log, &query));
+            let message = format!("there is no exact answer yet: {}", why.unwrap_or_default());
+            let refusal = ClientResponse::error(ErrorKind::Unavailable, message);
+            out.answer(query.origin, refusal, Bytes::new());
             self.queries.keep(query, &read);
         }
         self.queries.go_on(facts, out, job, &read);
@@ -237,24 +229,17 @@ impl Stream {
             .retired_ms()
             .or_else(|| (self.state.counts().retired > 0).then_some(manifest.progress.final_ms));
         let events = self.events_snapshot(log, cut, times, from_ms);
+        let counted =
+            panes.range(events.times.clone()).map(|(_, pane)| pane.counted.unsigned_abs());
+        let unknown = trees.iter().filter(|(_, tree)| !tree.unknown().is_empty());
         let snapshot = Snapshot {
-            counted: panes
-                .range(events.times.clone())
-                .map(|(_, pane)| pane.counted.unsigned_abs())
-                .sum(),
+            counted: counted.sum(),
             views: statuses(log, manifest),
-            unknown: trees
-                .iter()
-                .filter(|(_, tree)| !tree.unknown().is_empty())
-                .map(|(view, tree)| (*view, tree.unknown().to_vec()))
-                .collect(),
+            unknown: unknown.map(|(view, tree)| (*view, tree.unknown().to_vec())).collect(),
             ..events
         };
         let views = trees.iter().filter(|(view, _)| is_wanted(**view) && manifest.is_exact(**view));
-        Some(Pinned {
-            snapshot,
-            cut: cut.clone(),
-            views: views.map(|(view, tree)| (*view, tree.readable())).collect(),
-        })
+        let views = views.map(|(view, tree)| (*view, tree.readable())).collect();
+        Some(Pinned { snapshot, cut: cut.clone(), views })
     }
 }

@@ -166,13 +166,11 @@ impl State {
     pub(super) fn read_of(&self, edge: Edge) -> u64 {
         let of_output = self.outputs.get(&edge).copied();
         let read = of_output.or_else(|| Some(self.sources.get(&edge)?.read));
-        read.unwrap_or_else(|| {
-            if self.is_over(edge) {
-                NUMBERS
-            } else {
-                self.gone.as_ref().map_or(0, |gone| gone.cut.of(edge))
-            }
-        })
+        match read {
+            Some(read) => read,
+            None if self.is_over(edge) => NUMBERS,
+            None => self.gone.as_ref().map_or(0, |gone| gone.cut.of(edge)),
+        }
     }
 
     /// Whether a publisher or a coordinator has ended and nothing of it is kept. The job log may still contain it for a
@@ -259,16 +257,13 @@ impl State {
     /// Begins to wait for publishers of which nothing was read yet. A sealed publisher has ended once all
     /// its batches that count were read.
     pub(super) fn expect(&mut self, now: Duration, log: &StreamLog) {
-        let fresh = log
-            .seals
-            .iter()
-            .filter(|(edge, _)| !self.sealed.contains(edge) && !self.is_over(**edge));
+        let is_fresh = |edge: &Edge| !self.sealed.contains(edge) && !self.is_over(*edge);
         let unread = |(edge, seal): (&Edge, &Seal)| {
             let read = Coverage::range(0, self.read_of(*edge));
             !read.and(&seal.void).is_empty()
         };
         // A batch was read that does not count: everything is read again, without it.
-        if fresh.into_iter().any(unread) {
+        if log.seals.iter().filter(|(edge, _)| is_fresh(edge)).any(unread) {
             let (fence, late_times) =
                 (self.fence.take(), std::mem::take(&mut self.gone_late_times));
             *self =

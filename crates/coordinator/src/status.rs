@@ -33,10 +33,8 @@ pub(super) fn live_status(
     let stall = dispute.or_else(|| stall(facts, stream, &status, waits_for.as_deref()));
     let hold = stream.state.retirement_hold(log.stream(), &stream.plan, facts.now);
     let unlettered = status.publishers.iter().filter_map(|source| {
-        let (edge, end) = (
-            source.publisher.edge(),
-            source.sealed.as_ref().map_or(source.prefix, |seal| seal.end),
-        );
+        let edge = source.publisher.edge();
+        let end = source.sealed.as_ref().map_or(source.prefix, |seal| seal.end);
         Some((edge, stream.state.lettered_of(edge))).filter(|(_, first)| *first < end)
     });
     let lateness = Some(Lateness {
@@ -61,15 +59,12 @@ fn stall(
         let for_ms = facts.now.saturating_sub(since).as_millis() as u64;
         Some(Stall { cause, for_ms, why: why.to_owned() })
     };
-    if let Some(Held { cause, why, since }) = stream.gate.held() {
+    if let Some(Held { cause, why, since }) = stream.gate.held.as_ref() {
         return stall(*cause, *since, why);
     }
     if facts.now >= stream.advanced_at + STALLED_AFTER {
-        return stall(
-            StallCause::Publishing,
-            stream.advanced_at,
-            waits_for.unwrap_or("makes a large round"),
-        );
+        let why = waits_for.unwrap_or("makes a large round");
+        return stall(StallCause::Publishing, stream.advanced_at, why);
     }
     let sealing = stream.sealing.iter().filter(|sealing| !sealing.asked.is_enough(facts));
     if let Some(age) =
@@ -151,11 +146,8 @@ pub(super) fn summary(facts: &Facts, job: JobId, (log, stream): (&JobLog, &Strea
         (publisher.waiting, publisher.still_ms, publisher.late_ms) = (0, 0, 0);
     }
     (status.lag_ms, status.webhooks) = (None, Vec::new());
-    let bytes = serde_json::to_vec_pretty(&EndedStatus {
-        status,
-        deleted: stream.state.statements().deleted,
-    })
-    .unwrap_or_default();
+    let ended = EndedStatus { status, deleted: stream.state.statements().deleted };
+    let bytes = serde_json::to_vec_pretty(&ended).unwrap_or_default();
     let number = content_hash(&bytes) % RESULT_NUMBERS;
     Entry::meta(EntryKey { job, edge: Edge::RESULT, number }, bytes.into())
 }
@@ -196,7 +188,7 @@ fn waits_for(
     if let Err(reason) = facts.replicas_suffice() {
         return Some(reason.to_string());
     }
-    if let Some(held) = stream.gate.held() {
+    if let Some(held) = stream.gate.held.as_ref() {
         return Some(held.why.clone());
     }
     if log.stream().schemas.is_empty() {
@@ -205,12 +197,8 @@ fn waits_for(
     if let Some(trouble) = &stream.trouble {
         return Some(format!("a round could not be published: {trouble}"));
     }
-    if let Some(nodes) = stream
-        .sealing
-        .as_ref()
-        .filter(|sealing| !sealing.asked.is_enough(facts))
-        .and_then(|_| names(facts.unreached()))
-    {
+    let is_sealing = stream.sealing.as_ref().is_some_and(|own| !own.asked.is_enough(facts));
+    if is_sealing && let Some(nodes) = names(facts.unreached()) {
         return Some(format!(
             "a publisher is gone, and what counts of it is known once {nodes} are there: start them, or \
              cortado forget"
@@ -257,14 +245,9 @@ fn waits_for(
     if log.stream().stopping && facts.misses_too_many() {
         return Some("is to end, and waits: too many members are away".to_owned());
     }
-    let missed =
-        stream.retiring.as_ref().filter(|retiring| !retiring.asked.is_enough(facts)).and_then(
-            |retiring| {
-                let open = retiring.asked.open(facts);
-                names(facts.unreached().filter(|node| open.contains(node)))
-            },
-        );
-    if let Some(nodes) = missed {
+    let retiring = stream.retiring.as_ref().filter(|retiring| !retiring.asked.is_enough(facts));
+    let open = retiring.map(|retiring| retiring.asked.open(facts)).unwrap_or_default();
+    if let Some(nodes) = names(facts.unreached().filter(|node| open.contains(node))) {
         return Some(format!(
             "keeps what is older than its time of retention until {nodes} agree: start them, or cortado forget"
         ));

@@ -43,8 +43,8 @@ pub(super) struct Stream {
     /// Whether the members have the same contents.
     pub(super) comparison: Comparison,
     pub(super) step: Step,
-    /// The duty whose turn is next.
-    pub(super) duty: Duty,
+    /// The place in [`Duty::ALL`] of the duty whose turn is next.
+    pub(super) turn: usize,
     /// The edge that this node publishes on, and whether its next step has to take a new one.
     pub(super) edge: Edge,
     pub(super) must_leave_edge: bool,
@@ -127,10 +127,6 @@ impl Duty {
         Self::Retire,
         Self::Pardon,
     ];
-
-    pub(super) fn next(self) -> Self {
-        Self::ALL[(self as usize + 1) % Self::ALL.len()]
-    }
 }
 
 /// The current step.
@@ -208,7 +204,7 @@ impl Stream {
             committed: Committed::default(),
             comparison: Comparison::default(),
             step: Step::Idle,
-            duty: Duty::Read,
+            turn: 0,
             edge,
             must_leave_edge: false,
             compact_at: now,
@@ -255,7 +251,7 @@ impl Stream {
 
     /// Whether it folds and publishes nothing, because it has crashed nodes.
     pub(super) fn is_suspended(&self) -> bool {
-        self.gate.held().is_some_and(|held| held.cause == StallCause::Suspended)
+        self.gate.held.as_ref().is_some_and(|held| held.cause == StallCause::Suspended)
     }
 
     /// Whether it has read what was published before, or stands still and has to say why.

@@ -5,7 +5,7 @@ mod views;
 use std::collections::BTreeSet;
 
 use cortado_core::coordinator::{
-    Answer, Brief, Promised, Proposal, PublishedBatch, Purpose, Reasons, StreamCoordinator,
+    Answer, Brief, Event, Promised, Proposal, PublishedBatch, Purpose, Reasons, StreamCoordinator,
     StreamTask, Vote, job_entry,
 };
 use cortado_core::task::{Task, execute};
@@ -141,7 +141,11 @@ fn only_batches_that_are_committed_are_read() {
     }
     assert_eq!(read(&mut bench), None);
     let committed = vec![(edge, Coverage::range(1, 2))];
-    let next = bench.streams.on_committed(&bench.facts, &mut bench.out, job, committed);
+    let next = bench.streams.handle(
+        &bench.facts,
+        &mut bench.out,
+        Event::Committed { job, batches: committed },
+    );
     assert!(matches!(next, Next::Nothing));
     assert_eq!(read(&mut bench), Some(1));
     let next = bench.done(StreamOutput::Summaries(vec![brief(1, 0)]));
@@ -180,7 +184,9 @@ fn windows_are_retired_once_all_members_have_promised_it_and_what_they_hold_was_
         let (generation, outputs, publishers) = (0, outputs.to_vec(), Coverage::default());
         let promised =
             Promised { before_ms, generation, outputs, publishers, granted_ms: Some(before_ms) };
-        bench.streams.on_retiring(name.parse().unwrap(), job, &promised);
+        if let Some(Stream { retiring: Some(retiring), .. }) = bench.streams.all.get_mut(&job) {
+            retiring.heard(name.parse().unwrap(), &promised);
+        }
         bench.drive()
     };
     for name in ["a", "b"] {
@@ -249,7 +255,9 @@ fn seal_while_a_window_is_retired(step: usize) -> Option<JobEntry> {
             let vote = Vote { promised: ballot, accepted: seal.map(|seal| (ballot, seal)) };
             let coverage = Coverage::range(from, 1);
             let held = vec![EdgeCoverage { edge, slots: SlotSet::ALL, coverage }];
-            bench.streams.on_frozen(member, job, (round, held), Some(vote));
+            if let Some(Stream { sealing: Some(sealing), .. }) = bench.streams.all.get_mut(&job) {
+                sealing.heard(member, round, held, Some(vote));
+            }
         }
         if at == step {
             let stream = &bench.streams.all[&job];
@@ -405,14 +413,20 @@ fn a_stream_ends_only_after_all_members_were_asked_for_other_publishers() {
     // A member that comes after the question was not asked.
     let next = bench.streams.after_change(&bench.facts, &mut bench.out, bench.job);
     assert!(matches!(next, Next::Nothing));
-    assert!(!bench.streams.all[&bench.job].ending.has_asked());
+    assert!(!bench.streams.all[&bench.job].ending.has_asked);
 }
 
 /// The members are asked for entries of the job log, and answer that they have no others.
 fn have_no_more(bench: &mut Bench) {
     let Next::Gather { job, attempt, .. } = bench.drive() else { panic!("members are asked") };
     enrol(&mut bench.facts);
-    bench.facts.others().for_each(|member| bench.streams.on_gathered(member, job, attempt));
+    for from in bench.facts.others() {
+        let _ = bench.streams.handle(
+            &bench.facts,
+            &mut bench.out,
+            Event::Gathered { from, job, attempt },
+        );
+    }
     bench.streams.on_incomplete(&bench.facts, &mut bench.out, (job, attempt), &[]);
 }
 
@@ -470,7 +484,7 @@ fn read_events(bench: &mut Bench, batches: u16) -> Vec<(NodeId, u64, SlotSet)> {
     let (edge, origin) = (Edge::publisher("p", 0), ("b".parse().unwrap(), 7));
     let request = StreamRequest::Events { edge, from: 0, batches };
     let client = (origin, bench.job);
-    let answer = bench.streams.on_request(&bench.facts, &mut bench.out, client, request);
+    let answer = bench.streams.request(&bench.facts, &mut bench.out, client.0, client.1, request);
     assert!(matches!(answer, Answer::Later));
     asked(&mut bench.out)
 }
@@ -519,7 +533,7 @@ fn events_are_read_from_the_owners_of_all_slots_and_from_the_next_ones_if_some_c
     let (first, attempt, slots) = works[0];
     bench.streams.on_incomplete(&bench.facts, &mut bench.out, (job, attempt), &[]);
     assert!(asked(&mut bench.out).is_empty(), "the same node could be asked without end");
-    bench.streams.tick(&bench.facts, &mut bench.out);
+    let _ = bench.streams.handle(&bench.facts, &mut bench.out, Event::Tick);
     let others = asked(&mut bench.out);
     assert!(others.iter().all(|(other, ..)| *other != first));
     assert_eq!(others.iter().map(|(.., slots)| slots.len()).sum::<usize>(), slots.len());
@@ -584,7 +598,7 @@ fn a_batch_that_is_there_in_part_is_not_there_for_its_publisher() {
     while bench.out.next().is_some() {}
     let request = StreamRequest::Coverage { edge, from: 0, whole: true };
     let client = (("b".parse().unwrap(), 7), job);
-    let answer = bench.streams.on_request(&bench.facts, &mut bench.out, client, request);
+    let answer = bench.streams.request(&bench.facts, &mut bench.out, client.0, client.1, request);
     assert!(matches!(answer, Answer::Later));
     let works = asked_whole(&mut bench.out);
     assert_eq!(works.len(), 3);
@@ -596,7 +610,7 @@ fn a_batch_that_is_there_in_part_is_not_there_for_its_publisher() {
 
     // One that is everywhere is there once two owners of each slot have said so.
     let request = StreamRequest::Coverage { edge, from: 0, whole: true };
-    let answer = bench.streams.on_request(&bench.facts, &mut bench.out, client, request);
+    let answer = bench.streams.request(&bench.facts, &mut bench.out, client.0, client.1, request);
     assert!(matches!(answer, Answer::Later));
     let works = asked_whole(&mut bench.out);
     assert_eq!(answer_whole(&mut bench, works), 6);
@@ -685,7 +699,7 @@ fn events_that_no_owner_has_are_left_out_and_count_as_lost_only_if_no_member_is_
                 bench.answer = Some(answer);
                 break;
             }
-            bench.streams.tick(&bench.facts, &mut bench.out);
+            let _ = bench.streams.handle(&bench.facts, &mut bench.out, Event::Tick);
             works = asked(&mut bench.out);
         }
         assert_eq!(refusals, 3);
@@ -723,18 +737,23 @@ fn a_client_that_waits_for_events_gets_an_error_when_they_do_not_come() {
     assert_eq!(refused(&mut bench.out), ErrorKind::Ended);
     read_events(&mut bench, 1);
     bench.facts.now += Duration::from_secs(60);
-    bench.streams.tick(&bench.facts, &mut bench.out);
+    let _ = bench.streams.handle(&bench.facts, &mut bench.out, Event::Tick);
     assert_eq!(refused(&mut bench.out), ErrorKind::Unavailable);
     read_events(&mut bench, 1);
-    bench.streams.forget(&mut bench.out, bench.job);
+    let _ = bench.streams.handle(&bench.facts, &mut bench.out, Event::Forgotten(bench.job));
     assert_eq!(refused(&mut bench.out), ErrorKind::NotFound);
 }
 
 /// The status of the bench's stream.
 fn status(bench: &mut Bench) -> StreamStatus {
     let client = (("a".parse().unwrap(), 1), bench.job);
-    let answer =
-        bench.streams.on_request(&bench.facts, &mut bench.out, client, StreamRequest::Status);
+    let answer = bench.streams.request(
+        &bench.facts,
+        &mut bench.out,
+        client.0,
+        client.1,
+        StreamRequest::Status,
+    );
     let Answer::Now(response, _) = answer else { panic!("it is known") };
     match *response {
         ClientResponse::Stream(StreamResponse::Status(status)) => *status,
@@ -781,7 +800,8 @@ fn the_next_generation_waits_for_the_end_of_the_last_one_unless_it_follows_it_wi
     let client = (("a".parse().unwrap(), 1), bench.job);
     for (publisher, may) in [(next(0, 0), false), (next(9, 1), false), (next(0, 1), true)] {
         let request = StreamRequest::Open(publisher);
-        let answer = bench.streams.on_request(&bench.facts, &mut bench.out, client, request);
+        let answer =
+            bench.streams.request(&bench.facts, &mut bench.out, client.0, client.1, request);
         assert_eq!(matches!(answer, Answer::Record(_)), may);
     }
 }

@@ -13,7 +13,6 @@ use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::{Vacuum, Vacuumed};
 use cortado_protocol::{JobId, NodeId};
 use cortado_stream::Cut;
-use cortado_stream::compaction::Holds;
 
 use super::promises::Asked;
 use super::state::State;
@@ -68,20 +67,16 @@ impl Vacuums {
 
     /// The outcome of a vacuum. Without one, it begins unless another vacuum runs.
     pub(super) fn ask(&mut self, state: &State, request: Vacuum) -> Option<Vacuumed> {
-        let known = self
-            .outcomes
-            .iter()
-            .find(|(id, _)| *id == request.id)
-            .map(|(_, outcome)| outcome.clone());
-        if known.is_none() {
-            self.running.get_or_insert_with(|| Running {
-                request,
-                cut: state.cut(),
-                phase: Phase::Compacting,
-                outcome: Vacuumed::default(),
-            });
+        if let Some((_, outcome)) = self.outcomes.iter().find(|(id, _)| *id == request.id) {
+            return Some(outcome.clone());
         }
-        known
+        self.running.get_or_insert_with(|| Running {
+            request,
+            cut: state.cut(),
+            phase: Phase::Compacting,
+            outcome: Vacuumed::default(),
+        });
+        None
     }
 
     /// This coordinator's checkpoint of a time is durable, and is about to be taken in.
@@ -92,21 +87,15 @@ impl Vacuums {
         });
         match (&vacuum.phase, done) {
             (Phase::Compacting, Some(done)) => {
-                let has_rows = done
-                    .made
-                    .iter()
-                    .any(|(_, part)| matches!(part.holds, Holds::Rows { has_views: true, .. }));
+                let has_rows = done.has_rows_of_views();
                 let is_behind = |view| {
                     done.rows.views.as_ref().and_then(|hooks| hooks.get(view)).is_some_and(|at| {
                         done.output_floors.iter().any(|(edge, end)| at.of(*edge).0 < *end)
                     })
                 };
-                vacuum.outcome.undelivered = log
-                    .views
-                    .current()
-                    .filter(|view| has_rows && is_behind(&view.rows_of))
-                    .map(|view| view.spec.name.clone())
-                    .collect();
+                let behind =
+                    log.views.current().filter(|view| has_rows && is_behind(&view.rows_of));
+                vacuum.outcome.undelivered = behind.map(|view| view.spec.name.clone()).collect();
                 (vacuum.outcome.deleted_letters, vacuum.phase) =
                     (done.deleted_letters.len() as u64, Phase::Settling);
             }
@@ -122,27 +111,16 @@ impl Vacuums {
         else {
             return;
         };
-        let Some(floors) =
-            facts.retention.floors(job).filter(|floors| floors.before_ms >= *before_ms)
-        else {
-            return;
-        };
+        let floors = facts.retention.floors(job).filter(|floors| floors.before_ms >= *before_ms);
+        let Some(floors) = floors else { return };
         if asked.open(facts).iter().any(|node| facts.members.is_reachable(*node))
             && asked.age(facts) < PURGE_PATIENCE
         {
-            return asked
-                .due(facts)
-                .into_iter()
-                .for_each(|to| out.send(to, PeerMessage::Purge { job, floors: floors.clone() }));
+            let purge = PeerMessage::Purge { job, floors: floors.clone() };
+            return out.send_to_all(asked.due(facts).into_iter(), &purge);
         }
-        self.outcomes.push_front((
-            request.id,
-            Vacuumed {
-                absent: asked.unheard(facts),
-                letters: state.compacted().letters(),
-                ..outcome.clone()
-            },
-        ));
+        let (absent, letters) = (asked.unheard(facts), state.compacted().letters());
+        self.outcomes.push_front((request.id, Vacuumed { absent, letters, ..outcome.clone() }));
         self.outcomes.truncate(OUTCOMES);
         self.running = None;
     }

@@ -83,16 +83,12 @@ impl Stream {
         let Some(views) = fold.views.iter().map(|view| log.get(*view).cloned()).collect() else {
             return;
         };
-        *growth = Some(
-            answers.iter().map(|(_, answer)| answer.len() as u64).sum::<u64>() / fold.bytes.max(1),
-        );
+        let answered: u64 = answers.iter().map(|(_, answer)| answer.len() as u64).sum();
+        *growth = Some(answered / fold.bytes.max(1));
         let (stamp, pattern) =
             (manifest.next_stamp(), OutputBatch::new(fold.cut.clone(), until_ms));
-        self.run_on_views(
-            out,
-            job,
-            ViewTask::Absorb(Absorbing { answers, views, stamp, told, pattern }),
-        );
+        let task = ViewTask::Absorb(Absorbing { answers, views, stamp, told, pattern });
+        self.run_on_views(out, job, task);
     }
 
     fn run_on_views(&mut self, out: &mut Outbox, job: JobId, task: ViewTask) {
@@ -140,19 +136,10 @@ impl Stream {
         let unknown = views.filter(|view| log.get(**view).is_none() && !log.is_gone(**view));
         let set = Some(self.state.newest_set())
             .filter(|set| Some(*set) > facts.jobs[job].stream().newest_set().or(Some(0)));
-        let definitions = (
-            Edge::JOB,
-            unknown
-                .map(|view| JobEntry::number_of_view(*view))
-                .chain(set.map(JobEntry::number_of_set))
-                .collect(),
-        );
-        self.state
-            .segments()
-            .cloned()
-            .chain([definitions])
-            .filter_map(|wanted| reading::lacks(facts, job, wanted))
-            .collect()
+        let numbers = unknown.map(|view| JobEntry::number_of_view(*view));
+        let definitions = (Edge::JOB, numbers.chain(set.map(JobEntry::number_of_set)).collect());
+        let wanted = self.state.segments().cloned().chain([definitions]);
+        wanted.filter_map(|wanted| reading::lacks(facts, job, wanted)).collect()
     }
 }
 

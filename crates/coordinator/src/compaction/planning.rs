@@ -100,13 +100,7 @@ impl Planner<'_> {
     fn has_many_outputs(&self) -> bool {
         let all =
             self.above_floors(self.stream.state.outputs.iter().map(|(edge, end)| (*edge, *end)));
-        let runs = self
-            .manifest
-            .iter()
-            .flat_map(|manifest| manifest.trees.values())
-            .flat_map(|tree| tree.live_runs());
-        let of_runs: u64 =
-            runs.flat_map(|run| &run.logged).map(|(_, numbers)| numbers.count()).sum();
+        let of_runs: u64 = self.stream.state.segments().map(|(_, numbers)| numbers.count()).sum();
         let rowless: u64 = self.stream.state.rowless.values().map(Coverage::count).sum();
         all.saturating_sub(of_runs)
             >= (self.facts.config.memory.stream_tail() / 4).max(FEW_OUTPUTS).max(of_runs)
@@ -144,13 +138,9 @@ impl Planner<'_> {
     fn ends(&self, all: bool) -> BTreeMap<Edge, u64> {
         let end = |(edge, end): (Edge, u64)| {
             let source = self.stream.state.sources.get(&edge)?;
-            let resumes = !all
-                && !source.ended
-                && self
-                    .log
-                    .publishers
-                    .get(&edge)
-                    .is_some_and(|publisher| source.is_of_file(publisher));
+            let publisher = self.log.publishers.get(&edge);
+            let resumes =
+                !all && !source.ended && publisher.is_some_and(|own| source.is_of_file(own));
             Some((edge, end.saturating_sub(resumes.into())))
         };
         self.cut.edges().filter_map(end).collect()
@@ -172,32 +162,18 @@ impl Planner<'_> {
             (state.compacted(), vacuum.map(|vacuum| vacuum.letters.clone()).unwrap_or_default());
         let mut floors = self.ends(vacuum.is_some());
         let tail = floors.iter().map(|(edge, end)| {
-            (
-                *edge,
-                self.facts.not_void(
-                    self.job,
-                    *edge,
-                    Coverage::range(state.floor(*edge).min(*end), *end),
-                ),
-            )
+            let numbers = Coverage::range(state.floor(*edge).min(*end), *end);
+            (*edge, self.facts.not_void(self.job, *edge, numbers))
         });
-        let (tail, mut parts) = (
-            BatchSet::from_iter(tail.filter(|(_, numbers)| !numbers.is_empty())),
-            self.outdated_parts(vacuum.is_some()),
-        );
-        let mut todo = tail.clone();
+        let tail = BatchSet::from_iter(tail.filter(|(_, numbers)| !numbers.is_empty()));
+        let (mut todo, mut parts) = (tail.clone(), self.outdated_parts(vacuum.is_some()));
         if vacuum.is_none() {
             (todo, parts) = (self.first_steps(tail.clone()), self.first_steps(parts));
         }
-        floors.extend(
-            batch_set::minus(&tail, &todo)
-                .iter()
-                .filter_map(|(edge, left)| Some((*edge, left.iter().next()?))),
-        );
-        let deletions = self
-            .manifest
-            .map(Manifest::deletions)
-            .filter(|all| vacuum.is_some() && *all != compacted.vacuumed);
+        let left = batch_set::minus(&tail, &todo);
+        floors.extend(left.iter().filter_map(|(edge, left)| Some((*edge, left.iter().next()?))));
+        let deletions = self.manifest.map(Manifest::deletions);
+        let deletions = deletions.filter(|all| vacuum.is_some() && *all != compacted.vacuumed);
         let is_filtered = |holds: &Holds| match *holds {
             Holds::Events { conflicts, ref panes, retired_ms, .. } => {
                 let may_have_late = Some(retired_ms.max(*panes.start())) < state.retired_ms();
@@ -208,39 +184,22 @@ impl Planner<'_> {
                 has_views && deletions.is_some() || has_others && !letters.is_empty()
             }
         };
-        parts.extend(
-            compacted
-                .parts
-                .iter()
-                .filter(|(_, part)| is_filtered(&part.holds))
-                .map(|(part, _)| whole(*part)),
-        );
-        parts.extend(
-            compacted
-                .full_tiers(part_bytes / 4, self.stream.plan.retention_step_ms())
-                .into_iter()
-                .map(whole),
-        );
+        let filtered = compacted.parts.iter().filter(|(_, part)| is_filtered(&part.holds));
+        let small = compacted.full_tiers(part_bytes / 4, self.stream.plan.retention_step_ms());
+        parts.extend(filtered.map(|(part, _)| *part).chain(small).map(whole));
         let replaced = parts.keys().copied().collect();
         let mut outputs =
             BatchSet::from_iter(parts.extract_if(.., |part, _| part.holds() == Some(PartOf::Rows)));
         todo.append(&mut parts);
         let archives = vacuum.is_some() || self.has_many_outputs();
-        let output_floors = BTreeMap::from_iter(
-            state.outputs.iter().map(|(edge, end)| (*edge, *end)).filter(|_| archives),
-        );
-        outputs.extend(
-            output_floors
-                .iter()
-                .filter(|(edge, end)| state.floor(**edge) < **end)
-                .map(|(edge, end)| (*edge, Coverage::range(state.floor(*edge), *end))),
-        );
-        let hooks = self
-            .log
-            .views
-            .current()
-            .filter(|view| view.webhook.is_some())
-            .map(|view| (view.rows_of, state.delivered(&view.spec.name)));
+        let output_floors = if archives { state.outputs.clone() } else { BTreeMap::new() };
+        for (&edge, &end) in output_floors.iter().filter(|(edge, end)| state.floor(**edge) < **end)
+        {
+            outputs.insert(edge, Coverage::range(state.floor(edge), end));
+        }
+        let views = self.manifest.iter().filter(|_| archives).flat_map(|all| all.trees.keys());
+        let hooks = self.log.views.current().filter(|view| view.webhook.is_some());
+        let hooks = hooks.map(|view| (view.rows_of, state.delivered(&view.spec.name)));
         let rows = RowFilter {
             views: deletions.map(|_| hooks.collect()),
             letters: letters.ids.iter().copied().collect(),
@@ -250,13 +209,7 @@ impl Planner<'_> {
             checkpoint_ms: state.gone_before(),
             digests: compacted.digests.clone(),
             cut: self.cut.clone(),
-            views: self
-                .manifest
-                .iter()
-                .flat_map(|manifest| manifest.trees.keys())
-                .copied()
-                .filter(|_| archives)
-                .collect(),
+            views: views.copied().collect(),
             vacuum: vacuum.map(|vacuum| vacuum.id),
             rows: Arc::new(rows),
             floors,
@@ -272,14 +225,9 @@ impl Planner<'_> {
 
     /// What the steps of one compaction take of some batches.
     fn first_steps(&self, all: BatchSet) -> BatchSet {
+        let limit = self.facts.config.memory.stream_part();
         let rest = (0..STEPS).fold(all.clone(), |rest, _| {
-            batch_set::minus(
-                &rest,
-                &self
-                    .stream
-                    .first_of(self.facts, self.job, &rest, self.facts.config.memory.stream_part())
-                    .0,
-            )
+            batch_set::minus(&rest, &self.stream.first_of(self.facts, self.job, &rest, limit).0)
         });
         batch_set::minus(&all, &rest)
     }

@@ -2,15 +2,19 @@
 
 use bytes::Bytes;
 use cortado_core::coordinator::{Answer, JobLog, NotReady};
-use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientError, ClientResponse};
 
 /// The answer to a request whose text has to be planned first.
 pub(super) fn once_planned(answer: Result<Answer, NotReady>) -> Answer {
     match answer {
         Ok(answer) => answer,
         Err(NotReady::Planning) => Answer::Planning,
-        Err(NotReady::Refused(refused)) => now(ClientResponse::Error(refused)),
+        Err(NotReady::Refused(error)) => refused(error),
     }
+}
+
+pub(crate) fn refused(error: ClientError) -> Answer {
+    now(ClientResponse::Error(error))
 }
 
 pub(super) fn now(response: ClientResponse) -> Answer {
@@ -20,9 +24,4 @@ pub(super) fn now(response: ClientResponse) -> Answer {
 /// Refuses requests after the stream's end.
 pub(super) fn not_ended(log: &JobLog) -> Result<(), ClientError> {
     log.ended().map_or(Ok(()), Err)
-}
-
-/// The refusal of a coordinator that does not know its stream yet.
-pub(super) fn just_begun() -> ClientError {
-    ClientError::new(ErrorKind::Unavailable, "the stream's coordinator has just begun")
 }

@@ -8,15 +8,16 @@ use bytes::Bytes;
 use cortado_core::coordinator::{Answer, Facts, JobLog, NotReady, Outbox, StoredView};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::Name;
-use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientError, ClientResponse};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::stream::{Publisher, StreamResponse};
 use cortado_protocol::view::{Succession, ViewOptions, ViewResponse, ViewSpec};
 use cortado_stream::Webhook;
 
-use super::answer::{just_begun, not_ended, now};
-use super::checks::{bad_input, check_definition, check_webhook};
+use super::answer::{not_ended, now};
+use super::checks::{check_definition, check_webhook};
+use crate::errors::{bad_input, conflict, is_to_end, just_begun, not_found, unavailable};
 use crate::stream::Stream;
 
 /// The entry that gives a stream another name, behind the prefix of its client.
@@ -33,10 +34,8 @@ pub(super) fn rename(facts: &Facts, log: &JobLog, name: String) -> Result<JobEnt
         )));
     }
     let known = log.stream().name.as_ref().filter(|(_, known)| *known == name);
-    Ok(JobEntry::Rename(
-        known.map_or_else(|| next_version(facts, log), |(version, _)| *version),
-        name,
-    ))
+    let version = known.map_or_else(|| next_version(facts, log), |(version, _)| *version);
+    Ok(JobEntry::Rename(version, name))
 }
 
 fn next_version(facts: &Facts, log: &JobLog) -> u32 {
@@ -45,15 +44,11 @@ fn next_version(facts: &Facts, log: &JobLog) -> u32 {
 
 /// Checks that the stream takes the batches of a publisher, if they are those of a statement.
 pub(super) fn may_write(log: &JobLog, publisher: &Publisher) -> Result<(), ClientError> {
-    let has_columns = log
-        .plan
-        .as_ref()
-        .and_then(|plan| plan.stream.as_ref())
-        .is_some_and(|plan| plan.has_columns());
-    match !publisher.edge().is_statement() || has_columns {
-        true => Ok(()),
-        false => Err(bad_input("only a stream with columns takes SQL statements".to_owned())),
+    let plan = log.plan.as_ref().and_then(|plan| plan.stream.as_ref());
+    if publisher.edge().is_statement() && !plan.is_some_and(|plan| plan.has_columns()) {
+        return Err(bad_input("only a stream with columns takes SQL statements"));
     }
+    Ok(())
 }
 
 /// Checks that work can end which needs a checkpoint.
@@ -63,7 +58,7 @@ pub(super) fn may_checkpoint(
     stream: &Stream,
 ) -> Result<(), ClientError> {
     if facts.jobs[job].stream().stopping {
-        return Err(ClientError::new(ErrorKind::Ended, "the stream is to end"));
+        return Err(is_to_end());
     }
     let why = match stream.next_ballot(facts, job) {
         Some(_) if !stream.is_suspended() => return Ok(()),
@@ -73,21 +68,18 @@ pub(super) fn may_checkpoint(
         }
         None => "the stream's watermark has to advance first: send it a newer event",
     };
-    Err(ClientError::new(ErrorKind::Unavailable, why))
+    Err(unavailable(why))
 }
 
 fn with_options(spec: &ViewSpec, options: ViewOptions) -> Result<ViewSpec, ClientError> {
     let ViewOptions { name, retention_ms, refresh_ms, webhook } = options;
-    let webhook = webhook
-        .map_or_else(
-            || Ok(spec.webhook.clone()),
-            |keys| Webhook::changed(spec.webhook.as_deref(), &keys),
-        )
-        .map_err(bad_input)?;
-    let (name, definition) = (name.unwrap_or_else(|| spec.name.clone()), spec.definition.clone());
+    let webhook = match webhook {
+        Some(keys) => Webhook::changed(spec.webhook.as_deref(), &keys).map_err(bad_input)?,
+        None => spec.webhook.clone(),
+    };
     Ok(ViewSpec {
-        name,
-        definition,
+        name: name.unwrap_or_else(|| spec.name.clone()),
+        definition: spec.definition.clone(),
         retention_ms: retention_ms.or(spec.retention_ms),
         refresh_ms: refresh_ms.unwrap_or(spec.refresh_ms),
         webhook,
@@ -109,21 +101,12 @@ pub(super) fn alter(
     check_webhook(facts, log, &spec)?;
     let version =
         if spec == view.spec && view.version > 0 { view.version } else { next_version(facts, log) };
-    Ok(Answer::Record(
-        JobEntry::ViewOptions {
-            view: view.id,
-            version,
-            spec: ViewSpec { definition: Bytes::new(), ..spec },
-        }
-        .into(),
-    ))
+    let spec = ViewSpec { definition: Bytes::new(), ..spec };
+    Ok(Answer::Record(JobEntry::ViewOptions { view: view.id, version, spec }.into()))
 }
 
 fn being_replaced() -> ClientError {
-    ClientError::new(
-        ErrorKind::Unavailable,
-        "another statement is replacing the view: try again when it has ended",
-    )
+    unavailable("another statement is replacing the view: try again when it has ended")
 }
 
 /// Records the successor of a view, and then tells how far it is.
@@ -135,9 +118,6 @@ pub(super) fn replace(
     (mut succession, options, definition): (Succession, ViewOptions, Bytes),
 ) -> Result<Answer, NotReady> {
     let views = &facts.jobs[job].stream().views;
-    let filling = |batches| {
-        Ok(now(ClientResponse::Stream(StreamResponse::View(ViewResponse::Filling(batches)))))
-    };
     let unrecorded = stream.new_views.unrecorded_successor(views, succession.statement);
     if let Some(new) = views.all().find(|view| {
         view.succession.as_ref().is_some_and(|known| known.statement == succession.statement)
@@ -146,17 +126,13 @@ pub(super) fn replace(
             return Ok(Answer::Record(JobEntry::Succeeded(new.id, succession.of).into()));
         }
         may_checkpoint(facts, job, stream)?;
-        return filling(
-            stream
-                .state
-                .manifest()
-                .and_then(|manifest| manifest.status(new.id, "").filling)
-                .unwrap_or(0),
-        );
+        let batches =
+            stream.state.manifest().and_then(|manifest| manifest.status(new.id, "").filling);
+        let filling = StreamResponse::View(ViewResponse::Filling(batches.unwrap_or(0)));
+        return Ok(now(ClientResponse::Stream(filling)));
     }
-    let old = views
-        .get(succession.of)
-        .ok_or_else(|| ClientError::new(ErrorKind::NotFound, "the view was dropped or replaced"))?;
+    let old =
+        views.get(succession.of).ok_or_else(|| not_found("the view was dropped or replaced"))?;
     if let Some(entry) = unrecorded {
         return Ok(Answer::Record(entry.into()));
     }
@@ -173,11 +149,7 @@ pub(super) fn replace(
         spec.definition = definition;
     }
     if spec.name != old.spec.name && views.all().any(|other| other.spec.name == spec.name) {
-        return Err(ClientError::new(
-            ErrorKind::Conflict,
-            format!("the view '{}' exists", spec.name),
-        )
-        .into());
+        return Err(conflict(format!("the view '{}' exists", spec.name)).into());
     }
     check_definition(facts, out, job, stream, &spec)?;
     succession.forgotten.sort_unstable();

@@ -3,13 +3,14 @@
 use cortado_core::coordinator::{Facts, JobLog, NotReady, Outbox};
 use cortado_engine::view::{EventColumn, View};
 use cortado_engine::{Budget, mebi};
-use cortado_protocol::client::{ClientError, ErrorKind};
+use cortado_protocol::client::ClientError;
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::view::{DEFINITION_BYTES, ViewSpec};
 use cortado_protocol::{JobId, Rules};
-use cortado_stream::{Columns, Webhook};
+use cortado_stream::Webhook;
 
+use crate::errors::bad_input;
 use crate::stream::Stream;
 
 /// Routes of a stream have these names beside those of its outputs.
@@ -34,15 +35,12 @@ pub(super) fn check_definition(
     let is_readable = |input: &EventColumn| {
         if facts.has_protocol_25() { columns.can_read(input) } else { typed.contains(input) }
     };
-    check_each(&inputs, &spec.name, is_readable)?;
+    check_inputs(&inputs, &spec.name, is_readable)?;
     Ok(check_webhook(facts, log, spec)?)
 }
 
-fn check(
-    facts: &Facts,
-    log: &JobLog,
-    ViewSpec { name, definition, .. }: &ViewSpec,
-) -> Result<(), ClientError> {
+fn check(facts: &Facts, log: &JobLog, spec: &ViewSpec) -> Result<(), ClientError> {
+    let ViewSpec { name, definition, .. } = spec;
     let is_plain = (1..=NAME_BYTES).contains(&name.len())
         && name.chars().all(|c| c.is_alphanumeric() || c == '_');
     if !is_plain || RESERVED.contains(&name.as_str()) {
@@ -64,19 +62,8 @@ fn check(
     Ok(())
 }
 
-pub(super) fn bad_input(why: String) -> ClientError {
-    ClientError::new(ErrorKind::BadInput, why)
-}
-
+/// Checks that the view with this name can read its inputs.
 pub(super) fn check_inputs(
-    inputs: &[EventColumn],
-    name: &str,
-    columns: &Columns,
-) -> Result<(), ClientError> {
-    check_each(inputs, name, |input| columns.can_read(input))
-}
-
-fn check_each(
     inputs: &[EventColumn],
     name: &str,
     is_readable: impl Fn(&EventColumn) -> bool,
@@ -98,11 +85,9 @@ pub(super) fn check_webhook(
             "the options of a webhook have at most {WEBHOOK_BYTES} bytes"
         )));
     }
-    let webhook = Webhook::of_view(&spec.name, keys)
-        .map_err(|why| ClientError::new(ErrorKind::BadInput, why))?;
-    let is_admins = log
-        .brief
-        .as_ref()
-        .is_some_and(|brief| Caller::is_admins_stream(brief.owner(), brief.plan_name()));
+    let webhook = Webhook::of_view(&spec.name, keys).map_err(bad_input)?;
+    let brief = log.brief.as_ref();
+    let is_admins =
+        brief.is_some_and(|brief| Caller::is_admins_stream(brief.owner(), brief.plan_name()));
     facts.config.streams.check_webhook(&webhook, is_admins)
 }

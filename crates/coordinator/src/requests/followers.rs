@@ -59,11 +59,8 @@ pub(crate) fn on_baseline(
         (Some(_), None) => {
             after.join(&kept_from);
             let response = StreamResponse::Rows { ended: false, cursor: after, gone: 0 };
-            out.answer(
-                origin,
-                ClientResponse::Stream(response),
-                frame::to_postcard(&Vec::<Row>::new()),
-            );
+            let no_rows = frame::to_postcard(&Vec::<Row>::new());
+            out.answer(origin, ClientResponse::Stream(response), no_rows);
         }
         (None, _) => {
             let dropped = ClientResponse::error(ErrorKind::NotFound, "the view was dropped");

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 
 use cortado_core::coordinator::{Answer, Facts};
 use cortado_protocol::backup::{Extent, Heritage, Image};
-use cortado_protocol::client::{ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientError, ClientResponse};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::stream::Floors;
 use cortado_protocol::{Coverage, Edge, JobId, PartOf, SlotSet, frame};
 use cortado_stream::Cut;
 
-use super::answer::{not_ended, now};
+use super::answer::not_ended;
+use crate::errors::unavailable;
 use crate::reading;
 use crate::stream::Stream;
 
@@ -21,21 +22,21 @@ const COMPRESSION: u32 = 3;
 /// The number behind the last entry of each publisher, and of each edge of outputs.
 type Ends = (Cut, BTreeMap<Edge, u64>);
 
-pub(super) fn answer(facts: &Facts, job: JobId, stream: Option<&Stream>) -> Answer {
-    let (log, listing) =
-        (&facts.jobs[job], Listing { facts, job, floors: facts.retention.floors(job) });
-    let ends = match not_ended(log) {
+pub(super) fn answer(
+    facts: &Facts,
+    job: JobId,
+    stream: Option<&Stream>,
+) -> Result<Answer, ClientError> {
+    let listing = Listing { facts, job, floors: facts.retention.floors(job) };
+    let ends = match not_ended(&facts.jobs[job]) {
         Ok(()) => stream.and_then(|stream| listing.read_by(stream)),
-        Err(_) if log.is_done() => Some(listing.held()),
-        Err(ended) => return now(ClientResponse::Error(ended)),
+        Err(_) if facts.jobs[job].is_done() => Some(listing.held()),
+        Err(ended) => return Err(ended),
     };
-    match ends.and_then(|ends| listing.image(ends, stream)) {
-        Some(image) => Answer::Now(ClientResponse::Chunk.into(), frame::to_postcard(&image)),
-        None => now(ClientResponse::error(
-            ErrorKind::Unavailable,
-            "the stream's coordinator has not read all of it yet: see `cortado events status`",
-        )),
-    }
+    let unread = "the stream's coordinator has not read all of it yet: see `cortado events status`";
+    let image =
+        ends.and_then(|ends| listing.image(ends, stream)).ok_or_else(|| unavailable(unread))?;
+    Ok(Answer::Now(ClientResponse::Chunk.into(), frame::to_postcard(&image)))
 }
 
 #[derive(Clone, Copy)]
@@ -73,17 +74,12 @@ impl Listing<'_> {
     fn held(&self) -> Ends {
         let Self { facts, job, .. } = *self;
         let publishers = facts.ledger.edges(job, Edge::is_publisher).map(|(edge, held)| {
-            (
-                edge,
-                facts
-                    .seal(job, edge)
-                    .map_or(held.meta().end().max(self.floor(edge)), |seal| seal.end),
-            )
+            let end = held.meta().end().max(self.floor(edge));
+            (edge, facts.seal(job, edge).map_or(end, |seal| seal.end))
         });
-        let outputs = facts
-            .ledger
-            .edges(job, Edge::is_output)
-            .map(|(edge, _)| (edge, reading::run_end(facts, job, edge, self.floor(edge))));
+        let outputs = facts.ledger.edges(job, Edge::is_output);
+        let outputs =
+            outputs.map(|(edge, _)| (edge, reading::run_end(facts, job, edge, self.floor(edge))));
         (publishers.collect(), outputs.collect())
     }
 
@@ -93,22 +89,15 @@ impl Listing<'_> {
         let summaries = facts.ledger.edge(job, Edge::RESULT).filter(|_| facts.jobs[job].is_done());
         all.extend(summaries.map(|held| (Edge::RESULT, held.meta().clone())));
         for (edge, end) in cut.edges().chain(outputs).filter(|(edge, _)| !self.is_over(*edge)) {
-            all.push((
-                edge,
-                facts.not_void(job, edge, Coverage::range(self.floor(edge).min(end), end)),
-            ));
+            let kept = Coverage::range(self.floor(edge).min(end), end);
+            all.push((edge, facts.not_void(job, edge, kept)));
         }
-        let parts = floors
-            .iter()
-            .flat_map(|floors| &floors.floors)
-            .filter(|(edge, floor)| edge.is_part() && *floor == 0);
+        let listed = floors.iter().flat_map(|floors| &floors.floors);
+        let parts = listed.filter(|(edge, floor)| edge.is_part() && *floor == 0);
         all.extend(parts.map(|(edge, _)| (*edge, Coverage::range(0, 1))));
-
         let log = facts.jobs[job].stream();
-        let generation = facts
-            .retention
-            .generation(job)
-            .max(stream.map_or(0, |stream| stream.state.promised_generation()));
+        let promised = stream.map_or(0, |stream| stream.state.promised_generation());
+        let generation = facts.retention.generation(job).max(promised);
         let heritage = Heritage {
             floors: floors.cloned(),
             promise: facts.retention.promised(job).map(|before_ms| (before_ms, generation)),
@@ -124,11 +113,8 @@ impl Listing<'_> {
 
     /// `None` while an entry is being written, since it may be in effect already.
     fn of_job_log(&self) -> Option<Coverage> {
-        let held = self
-            .facts
-            .ledger
-            .edge(self.job, Edge::JOB)
-            .filter(|held| !held.has_pending(SlotSet::META))?;
+        let held = self.facts.ledger.edge(self.job, Edge::JOB);
+        let held = held.filter(|held| !held.has_pending(SlotSet::META))?;
         let log = self.facts.jobs[self.job].stream();
         let over =
             log.publishers.keys().chain(log.seals.keys()).filter(|edge| self.is_over(**edge));
@@ -143,12 +129,8 @@ impl Listing<'_> {
         let has_events = edge.is_publisher() || edge.holds() == Some(PartOf::Events);
         let slots =
             if has_events { self.facts.jobs[self.job].slots(&self.facts.config) } else { 0 };
-        let empty = Extent {
-            edge,
-            numbers: Coverage::default(),
-            slots: SlotSet::first(slots.into()).or(SlotSet::META),
-            check: 0,
-        };
+        let slots = SlotSet::first(slots.into()).or(SlotSet::META);
+        let empty = Extent { edge, numbers: Coverage::default(), slots, check: 0 };
         let (mut all, mut open, mut filled) = (Vec::new(), empty.clone(), 0);
         for number in numbers.iter() {
             // No later backup takes a file for its own if the content is unknown here.

@@ -7,7 +7,6 @@ use cortado_core::coordinator::{
     Answer, Facts, JobLog, NotReady, Origin, Outbox, Purpose, StreamLog, StreamTask, ViewTask,
     names,
 };
-use cortado_core::task::Task;
 use cortado_engine::Budget;
 use cortado_engine::sql::SqlState;
 use cortado_engine::view::Having;
@@ -20,10 +19,11 @@ use cortado_protocol::{Coverage, Edge, JobId};
 use cortado_stream::{Columns, SchemaSet, StreamPlan, Webhook};
 use cortado_views::{Manifest, Pinned};
 
-use super::answer::{just_begun, not_ended, now, once_planned};
+use super::answer::{not_ended, now, once_planned};
 use super::changes;
-use super::checks::{bad_input, check_definition, check_inputs};
+use super::checks::{check_definition, check_inputs};
 use crate::barrier::Scope;
+use crate::errors::{bad_input, conflict, is_to_end, just_begun, not_found, unavailable};
 use crate::stream::Stream;
 use crate::{Streams, reading, snapshots};
 
@@ -32,14 +32,11 @@ fn response(response: ViewResponse) -> ClientResponse {
 }
 
 fn no_view() -> ClientError {
-    ClientError::new(ErrorKind::NotFound, "the stream has no such view: see SHOW VIEWS")
+    not_found("the stream has no such view: see SHOW VIEWS")
 }
 
 fn no_columns() -> ClientError {
-    ClientError::new(
-        ErrorKind::BadInput,
-        "the stream has no columns: only one made by CREATE STREAM has views",
-    )
+    bad_input("the stream has no columns: only one made by CREATE STREAM has views")
 }
 
 impl Streams {
@@ -57,7 +54,7 @@ impl Streams {
             ViewRequest::Definition(view) | ViewRequest::Options(view)
                 if views.heir(view).is_some() && !names::unreported(facts, job).is_empty() =>
             {
-                return Err(ClientError::new(ErrorKind::Unavailable, "the view is being replaced"));
+                return Err(unavailable("the view is being replaced"));
             }
             ViewRequest::Current(view) => {
                 now(response(ViewResponse::Current(current(facts, job, view)?)))
@@ -74,13 +71,9 @@ impl Streams {
                 changes::alter(facts, log, views.get(view).ok_or_else(no_view)?, options)?
             }
             ViewRequest::Replace(succession, options, definition) => {
-                once_planned(changes::replace(
-                    facts,
-                    out,
-                    job,
-                    self.with_columns(log, job)?,
-                    (succession, options, definition),
-                ))
+                let (stream, change) =
+                    (self.with_columns(log, job)?, (succession, options, definition));
+                once_planned(changes::replace(facts, out, job, stream, change))
             }
             ViewRequest::Definition(view) => {
                 let definition = views.get(view).ok_or_else(no_view)?.spec.definition.clone();
@@ -89,11 +82,8 @@ impl Streams {
             ViewRequest::Options(view) => {
                 let spec = views.get(view).ok_or_else(no_view)?.spec.clone();
                 let webhook = spec.webhook.as_deref().map(Webhook::without_secrets);
-                now(response(ViewResponse::Options(ViewSpec {
-                    definition: Bytes::new(),
-                    webhook,
-                    ..spec
-                })))
+                let shown = ViewSpec { definition: Bytes::new(), webhook, ..spec };
+                now(response(ViewResponse::Options(shown)))
             }
             ViewRequest::Page(page) => {
                 self.page(facts, out, (origin, job), page, Having::Applies, None)
@@ -113,12 +103,8 @@ impl Streams {
                     facts.located_at(job, edge, held.meta().end().checked_sub(1)?)
                 });
                 let is_list = request == ViewRequest::List;
-                run(
-                    out,
-                    job,
-                    ViewTask::End(ends.collect()),
-                    Purpose::EndedViews { origin, job, is_list },
-                )
+                let purpose = Purpose::EndedViews { origin, job, is_list };
+                run(out, job, ViewTask::End(ends.collect()), purpose)
             }
             ViewRequest::List => {
                 let (manifest, new) =
@@ -130,10 +116,7 @@ impl Streams {
                 views.truncate(VIEWS);
                 let stream = self.running(log, job)?;
                 if !stream.queries.add(facts, origin, query, Scope { views, times }) {
-                    return Err(ClientError::new(
-                        ErrorKind::Unavailable,
-                        "many queries wait: try again",
-                    ));
+                    return Err(unavailable("many queries wait: try again"));
                 }
                 stream.pace.queried(facts.now);
                 stream.queries.go_on(facts, out, job, &stream.state.cut());
@@ -165,11 +148,10 @@ impl Streams {
         let stream = self.running(&facts.jobs[job], job)?;
         changes::may_checkpoint(facts, job, stream)?;
         if request.letters.text.as_ref().is_some_and(String::is_empty) {
-            return Err(bad_input("the text of the dead letters is empty".to_owned()));
+            return Err(bad_input("the text of the dead letters is empty"));
         }
-        Ok(ClientResponse::Stream(StreamResponse::Vacuumed(
-            stream.vacuums.ask(&stream.state, request),
-        )))
+        let outcome = stream.vacuums.ask(&stream.state, request);
+        Ok(ClientResponse::Stream(StreamResponse::Vacuumed(outcome)))
     }
 
     fn running(&mut self, log: &JobLog, job: JobId) -> Result<&mut Stream, ClientError> {
@@ -234,8 +216,7 @@ impl Streams {
 }
 
 pub(super) fn run(out: &mut Outbox, job: JobId, task: ViewTask, purpose: Purpose) -> Answer {
-    out.run(Task::Stream(job, StreamTask::Views(Box::new(task))), purpose);
-    Answer::Later
+    super::later(out, job, StreamTask::Views(Box::new(task)), purpose)
 }
 
 /// The id that a view has now, once the catalog lists that id.
@@ -245,9 +226,7 @@ fn current(facts: &Facts, job: JobId, first: ViewId) -> Result<Option<ViewId>, C
     match (views.get(last), names::listed(facts, NameId { stream: job, view: Some(last) })) {
         (None, _) => Ok(None),
         (Some(_), Some(_)) => Ok(Some(last)),
-        (Some(_), None) => {
-            Err(ClientError::new(ErrorKind::Unavailable, "the view is being replaced"))
-        }
+        (Some(_), None) => Err(unavailable("the view is being replaced")),
     }
 }
 
@@ -270,21 +249,12 @@ fn create(
             return Ok(Answer::Record(JobEntry::View(*view, spec).into()));
         }
         Some(_) => {
-            return Err(ClientError::new(
-                ErrorKind::Conflict,
-                SqlState::DUPLICATE_TABLE.with(format!("the view '{}' exists", spec.name)),
-            )
-            .into());
+            let message = format!("the view '{}' exists", spec.name);
+            return Err(conflict(SqlState::DUPLICATE_TABLE.with(message)).into());
         }
-        None if log.stream().stopping => {
-            return Err(ClientError::new(ErrorKind::Ended, "the stream is to end").into());
-        }
+        None if log.stream().stopping => return Err(is_to_end().into()),
         None if all().count() >= VIEWS => {
-            return Err(ClientError::new(
-                ErrorKind::BadInput,
-                format!("a stream has at most {VIEWS} views: drop one"),
-            )
-            .into());
+            return Err(bad_input(format!("a stream has at most {VIEWS} views: drop one")).into());
         }
         None => {}
     }
@@ -323,7 +293,7 @@ pub(super) fn check_columns(
     before.check_change(columns).map_err(bad_input)?;
     let checks = log.views.all().map(|view| {
         let inputs = facts.plans.view_inputs(out, job, &view.spec.definition, Budget::ACCEPTED)?;
-        Ok(check_inputs(&inputs, &view.spec.name, columns)?)
+        Ok(check_inputs(&inputs, &view.spec.name, |input| columns.can_read(input))?)
     });
     // All views are asked for, so that their tasks begin together.
     Vec::from_iter(checks).into_iter().collect()

@@ -61,6 +61,11 @@ pub(crate) struct Step {
 }
 
 impl Compacting {
+    /// Whether some new part has rows of views.
+    pub(crate) fn has_rows_of_views(&self) -> bool {
+        self.made.iter().any(|(_, part)| matches!(part.holds, Holds::Rows { has_views: true, .. }))
+    }
+
     /// The parts of the step are durable.
     pub(crate) fn commit_step(&mut self) {
         let Some(Step { input: mut done, hashes, mut parts, outcome }) = self.step.take() else {
@@ -79,14 +84,12 @@ impl Compacting {
         self.todo.extend(
             outcome.outdated.into_iter().filter(|part| self.replaced.insert(*part)).map(whole),
         );
-        outcome
-            .sent
-            .into_iter()
-            .for_each(|(edge, sent)| *self.sent.entry(edge).or_default() += sent);
-        outcome
-            .valid
-            .into_iter()
-            .for_each(|(window, events)| *self.valid.entry(window).or_default() += events);
+        for (edge, sent) in outcome.sent {
+            *self.sent.entry(edge).or_default() += sent;
+        }
+        for (window, events) in outcome.valid {
+            *self.valid.entry(window).or_default() += events;
+        }
         Arc::make_mut(&mut self.rows).letters.extend(&outcome.deleted);
         self.deleted_letters.extend(outcome.deleted);
         self.made.append(&mut parts);

@@ -38,35 +38,24 @@ impl State {
 
     /// The newest schema set that a batch has named. It may have the longest horizon.
     pub(crate) fn newest_set(&self) -> u32 {
-        self.sources
-            .values()
-            .filter_map(|source| source.sets.keys().next_back().copied())
-            .fold(self.compacted().schema_set, u32::max)
+        let sets = self.sources.values().filter_map(|source| source.sets.keys().next_back());
+        sets.copied().fold(self.compacted().schema_set, u32::max)
     }
 
     /// The first batch of a publisher, or the first entry of an edge of outputs, that is neither retired nor in a part.
     pub(crate) fn floor(&self, edge: Edge) -> u64 {
-        let kept = self
-            .sources
-            .get(&edge)
-            .map(|source| &source.age)
-            .or(self.ages.get(&edge))
-            .map_or(0, |age| age.floor);
-        kept.max(self.compacted().archived_end(edge))
+        let age = self.sources.get(&edge).map(|source| &source.age).or(self.ages.get(&edge));
+        age.map_or(0, |age| age.floor).max(self.compacted().archived_end(edge))
     }
 
     /// The entries of outputs that have to be read from parts, with these parts.
     pub(crate) fn unread_archives(&self) -> impl Iterator<Item = (Edge, Range<u64>, Vec<Edge>)> {
         self.compacted().archived.iter().filter_map(|(edge, end)| {
             let read = self.read_of(*edge);
-            let parts = || {
-                self.compacted()
-                    .rows_from(*edge, read)
-                    .into_iter()
-                    .map(|(_, part, _)| part)
-                    .collect()
-            };
-            (read < *end).then(|| (*edge, read..*end, parts()))
+            (read < *end).then(|| {
+                let parts = self.compacted().rows_from(*edge, read).into_iter();
+                (*edge, read..*end, parts.map(|(_, part, _)| part).collect())
+            })
         })
     }
 
@@ -109,11 +98,8 @@ impl State {
             next.archived.extend(&done.output_floors);
             next.erased.extend(done.output_floors.iter().filter(|_| done.deletions.is_some()));
             // Rows that wait for a webhook are left to the next vacuum.
-            let has_rows = done
-                .made
-                .iter()
-                .any(|(_, part)| matches!(part.holds, Holds::Rows { has_views: true, .. }));
-            next.vacuumed = done.deletions.filter(|_| !has_rows).unwrap_or(next.vacuumed);
+            next.vacuumed =
+                done.deletions.filter(|_| !done.has_rows_of_views()).unwrap_or(next.vacuumed);
             (next.has_corrections, next.schema_set) = (self.has_corrections(), self.newest_set());
         }
         next.digests.retain(|edge, _| self.sources.get(edge).is_some_and(|source| !source.ended));
@@ -144,10 +130,8 @@ impl State {
             .is_some_and(|done| done.committed_ms == Some(left.before_ms));
         let kept_ms = left.retired_ms().saturating_sub(plan.reach_ms());
         let ages = self.sources.iter().map(|(edge, source)| {
-            (
-                *edge,
-                if is_own { self.compacted_age(*edge, &source.age).0 } else { source.age.clone() },
-            )
+            let age = &source.age;
+            (*edge, if is_own { self.compacted_age(*edge, age).0 } else { age.clone() })
         });
         let ages = BTreeMap::from_iter(ages);
         // A publisher that leaves has nothing left.
@@ -166,11 +150,9 @@ impl State {
         let cut = Arc::new(left.cut.clone());
         for (key, window) in &mut self.index.all {
             window.batches.retain(trim);
-            window
-                .published
-                .iter_mut()
-                .filter(|_| plan.has_columns() && !self.index.dirty.contains(key))
-                .for_each(|last| last.cut = Arc::clone(&cut));
+            if plan.has_columns() && !self.index.dirty.contains(key) {
+                window.published.iter_mut().for_each(|last| last.cut = Arc::clone(&cut));
+            }
         }
         self.index.behind.values_mut().for_each(|batches| batches.retain(trim));
         for (edge, source) in &mut self.sources {

@@ -98,19 +98,13 @@ impl WindowIndex {
 
     /// The panes with events of batches or parts, retired or not.
     pub(crate) fn all_panes(&self) -> BTreeSet<i64> {
-        self.all
-            .range(..(1, i64::MIN))
-            .map(|((_, start), _)| start)
-            .chain(self.behind.keys())
-            .copied()
-            .collect()
+        let kept = self.all.range(..(1, i64::MIN)).map(|((_, start), _)| start);
+        kept.chain(self.behind.keys()).copied().collect()
     }
 
     /// The batches of each pane that starts in these times.
-    pub(super) fn panes_in(
-        &self,
-        Range { start, end }: Range<i64>,
-    ) -> impl Iterator<Item = &BatchSet> {
+    pub(super) fn panes_in(&self, times: Range<i64>) -> impl Iterator<Item = &BatchSet> {
+        let Range { start, end } = times;
         let kept = self.all.range((0, start)..(0, end)).map(|(_, window)| &window.batches);
         self.behind.range(start..end).map(|(_, batches)| batches).chain(kept)
     }
@@ -146,10 +140,8 @@ impl WindowIndex {
         let is_frozen = move |key: &WindowKey| frozen_ms.is_some_and(|at| plan.end_of(*key) <= at);
         let is_closed = move |key: &WindowKey| watermark_ms.is_some_and(|at| plan.closes(*key, at));
         let never = |key: &WindowKey| self.all.get(key).is_some_and(|w| w.published.is_none());
-        self.dirty
-            .iter()
-            .copied()
-            .filter(move |key| is_closed(key) && !is_frozen(key) && never(key))
+        let dirty = self.dirty.iter().copied();
+        dirty.filter(move |key| is_closed(key) && !is_frozen(key) && never(key))
     }
 }
 

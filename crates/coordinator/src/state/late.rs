@@ -17,10 +17,8 @@ impl State {
         let mut all = self.gone_late_times.clone();
         // A checkpoint of protocol 23 has only their number.
         if let Some(gone) = self.gone.as_ref().filter(|gone| gone.late > all.events()) {
-            all.add(LateSpan {
-                times: i64::MIN..plan.last_end_by(gone.retired_ms()),
-                events: gone.late - all.events(),
-            });
+            let times = i64::MIN..plan.last_end_by(gone.retired_ms());
+            all.add(LateSpan { times, events: gone.late - all.events() });
         }
         self.late_times.spans().iter().for_each(|span| all.add(span.clone()));
         all
@@ -86,13 +84,8 @@ impl State {
         }
         let cut_of = |start: &i64| Some((*start, self.index.cut_of((0, *start))?.clone()));
         let of_part = batches.iter().filter(|_| edge.is_part()).flat_map(|batch| &batch.windows);
-        Some(LateEvents {
-            included: of_part.filter_map(cut_of).collect(),
-            edge,
-            publisher,
-            batches,
-            events,
-        })
+        let included = of_part.filter_map(cut_of).collect();
+        Some(LateEvents { included, edge, publisher, batches, events })
     }
 
     /// Rows of late events were published.

@@ -35,13 +35,9 @@ impl State {
         let gone = gone.map(|(path, _)| path.len() + SUM_BYTES).sum::<usize>();
         let late = (self.late_batches.len() + self.told_late.len()) * EDGE_BYTES;
         let views = self.manifest().map_or(0, |manifest| manifest.resident_bytes() as usize);
-        windows
-            + gone
-            + late
-            + views
-            + self.windows.bytes()
-            + self.sources.len() * SOURCE_BYTES
-            + self.compacted().parts.len() * EDGE_BYTES
+        let sources = self.sources.len() * SOURCE_BYTES;
+        let parts = self.compacted().parts.len() * EDGE_BYTES;
+        windows + gone + late + views + self.windows.bytes() + sources + parts
     }
 
     /// Dead letters by class of their reasons, with all classes. Conflicts are a class of their own. A

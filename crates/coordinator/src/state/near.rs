@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use cortado_protocol::{Coverage, Edge};
 use cortado_stream::batch_set::whole;
-use cortado_stream::{StreamPlan, WindowKey};
+use cortado_stream::{StreamPlan, WindowKey, batch_set};
 use cortado_windows::IdSpan;
 
 use super::State;
@@ -27,15 +27,11 @@ impl State {
     /// The parts that may have events of some windows, or within their horizon.
     pub(super) fn parts_near(&self, plan: &StreamPlan, keys: &[WindowKey]) -> NearParts {
         let (starts, reach) = (BTreeSet::from_iter(keys.iter().map(|key| key.1)), plan.reach_ms());
-        let all = self
-            .compacted()
-            .events()
-            .map(|(part, panes)| (part, plan.span_of(*panes.start(), *panes.end())));
+        let parts = self.compacted().events();
+        let all = parts.map(|(part, panes)| (part, plan.span_of(*panes.start(), *panes.end())));
         let is_near = |times: &Range<i64>| {
-            starts
-                .range(times.start.saturating_sub(reach)..=times.end.saturating_add(reach))
-                .next()
-                .is_some()
+            let near = times.start.saturating_sub(reach)..=times.end.saturating_add(reach);
+            starts.range(near).next().is_some()
         };
         NearParts(all.filter(|(_, times)| is_near(times)).collect())
     }
@@ -62,11 +58,8 @@ impl State {
                 windows.filter(|((_, start), window)| *start < last || window.published.is_some());
             let behind = self.index.behind.range(times.clone()).map(|(_, batches)| batches);
             let mut all = BTreeMap::from_iter(parts.within(times.clone()));
-            for (edge, numbers) in
-                windows.map(|(_, window)| &window.batches).chain(behind).flatten()
-            {
-                all.entry(*edge).or_default().union(numbers);
-            }
+            let batches = windows.map(|(_, window)| &window.batches).chain(behind);
+            batch_set::extend(&mut all, batches.flatten());
             IdSpan { start_ms, batches: all.into_iter().collect() }
         };
         let spans = starts.into_iter().map(span);

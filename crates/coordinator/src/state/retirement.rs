@@ -58,11 +58,8 @@ impl State {
         let next = ended.filter_map(|(edge, _)| Some(edge.generation()? + 1)).max();
         // Past coordinators, and parts that were written in vain, go with their generation.
         let has_parts = self.compacting().is_some() || *self.compacted() != Compacted::default();
-        self.gone
-            .as_ref()
-            .map_or(0, |gone| gone.generation)
-            .saturating_add((has_parts || self.outputs.len() > 2).into())
-            .max(next.unwrap_or(0))
+        let step = has_parts || self.outputs.len() > 2;
+        self.promised_generation().saturating_add(step.into()).max(next.unwrap_or(0))
     }
 
     /// The lowest generation that the last checkpoint allows.
@@ -109,14 +106,10 @@ impl State {
         let reached = self.reached_ms(log, false).or_else(|| self.reached_ms(log, true))?;
         let at = watermark.min(reached);
         // The ballots of a stream with windows must not pass the end of a kept one, so that is retired ahead of its step.
-        let lacks_ballots = !plan.has_columns()
-            && self
-                .retired_ms()
-                .is_some_and(|last| plan.last_end_by(last.saturating_add(1)) > last);
-        let aged = plan
-            .retention_ms()
-            .filter(|_| lacks_ballots)
-            .map(|ms| plan.last_end_by(at.saturating_sub(ms)));
+        let is_at_end = |last: i64| plan.last_end_by(last.saturating_add(1)) > last;
+        let lacks_ballots = !plan.has_columns() && self.retired_ms().is_some_and(is_at_end);
+        let retention_ms = plan.retention_ms().filter(|_| lacks_ballots);
+        let aged = retention_ms.map(|ms| plan.last_end_by(at.saturating_sub(ms)));
         // A publisher that promises nothing has the least watermark.
         plan.retires_before(at)
             .max(aged)
@@ -139,11 +132,8 @@ impl State {
         log: &'s StreamLog,
         plan: &'s StreamPlan,
     ) -> impl Iterator<Item = Cursor> {
-        let hooks = plan
-            .webhooks()
-            .iter()
-            .chain(log.views.current().filter_map(|view| view.webhook.as_ref()));
-        hooks.map(|hook| self.delivered(&hook.output))
+        let of_views = log.views.current().filter_map(|view| view.webhook.as_ref());
+        plan.webhooks().iter().chain(of_views).map(|hook| self.delivered(&hook.output))
     }
 
     /// Windows that end by this time have to be retired, so that the kept events do not exceed the plan's limit of bytes.
@@ -188,15 +178,8 @@ impl State {
         };
         self.due.take_if(|(before_ms, _)| *before_ms > latest_ms || Some(*before_ms) <= gone);
         let (before_ms, awaited) = self.due.get_or_insert_with(|| {
-            (
-                latest_ms,
-                self.index
-                    .dirty
-                    .iter()
-                    .copied()
-                    .filter(|key| plan.end_of(*key) <= latest_ms)
-                    .collect(),
-            )
+            let dirty = self.index.dirty.iter().copied();
+            (latest_ms, dirty.filter(|key| plan.end_of(*key) <= latest_ms).collect())
         });
         awaited.retain(|key| self.index.dirty.contains(key));
         // Views catch up during the retirement.
@@ -211,10 +194,8 @@ impl State {
         before_ms: i64,
         delivered: &[Cursor],
     ) -> (u64, Sent) {
-        let segments = self
-            .segments()
-            .filter(|(logged, _)| *logged == edge)
-            .filter_map(|(_, numbers)| numbers.iter().next());
+        let segments = self.segments().filter(|(logged, _)| *logged == edge);
+        let segments = segments.filter_map(|(_, numbers)| numbers.iter().next());
         let needed =
             delivered.iter().map(|done| done.of(edge).0).chain(segments).min().unwrap_or(u64::MAX);
         self.ages
@@ -313,13 +294,9 @@ impl State {
         let output = |edge: &Edge| {
             let (floor, held) = self.retired_outputs(*edge, before_ms, &delivered);
             // The manifest has all that the coordinator of views needs of archived entries.
-            let floor = if plan.has_columns() {
-                floor.max(left.compacted.archived_end(*edge))
-            } else {
-                floor
-            };
+            let archived = if plan.has_columns() { left.compacted.archived_end(*edge) } else { 0 };
             let rows = held.rows + before.get(edge).copied().unwrap_or_default();
-            GoneOutput { edge: *edge, floor, rows }
+            GoneOutput { edge: *edge, floor: floor.max(archived), rows }
         };
         let outputs = self.outputs.keys().map(output).collect();
         (left.sources, left.outputs) = (sources, outputs);
@@ -422,17 +399,11 @@ impl State {
             state.rows += rows;
         }
         state.windows = Windows::resumed(&left.spans);
-        state.index.all.extend(
-            left.compacted
-                .valid
-                .iter()
-                .map(|(key, valid)| (*key, Window { valid: *valid, ..Window::default() })),
-        );
-        state.until_ms = left
-            .compacted
-            .events()
-            .map(|(part, _)| left.compacted.parts[&part].until_ms)
-            .fold(until_ms, i64::max);
+        for (&key, &valid) in &left.compacted.valid {
+            state.index.all.insert(key, Window { valid, ..Window::default() });
+        }
+        let ages = left.compacted.events().map(|(part, _)| left.compacted.parts[&part].until_ms);
+        state.until_ms = ages.fold(until_ms, i64::max);
         state.compacted_bytes = left.compacted.sent().map(|part| part.bytes).sum();
         state.index.dirty = state.index.all.keys().copied().collect();
         state.gone = Some(left);

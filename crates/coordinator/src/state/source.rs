@@ -12,7 +12,7 @@ use cortado_stream::compaction::Sent;
 use crate::age::Age;
 
 /// The state of one edge.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Source {
     /// The name of its publisher, once a batch was read.
     pub(super) name: String,
@@ -49,22 +49,13 @@ pub(crate) struct Source {
 impl Source {
     pub(super) fn new(now: Duration) -> Self {
         Self {
-            name: String::new(),
-            read: 0,
-            watermark_ms: None,
-            ended: false,
-            reached_ms: None,
-            newest_ms: None,
-            received: 0,
-            dead: 0,
             too_late: Some(0),
             heard_at: now,
             active_at: now,
             grown_at: now,
             sent_at_ms: i64::MAX,
             until_ms: i64::MIN,
-            sets: BTreeMap::new(),
-            age: Age::default(),
+            ..Self::default()
         }
     }
 

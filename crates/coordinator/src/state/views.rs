@@ -239,13 +239,12 @@ impl Views {
         let mut manifest = Manifest::unpack(&saved.manifest)?;
         for (edge, Swept { cuts, views, .. }) in &self.swept {
             let read = saved.outputs.get(edge).copied().unwrap_or(0);
-            cuts.iter()
-                .filter(|(number, _)| *number >= read)
-                .for_each(|(_, cut)| manifest.rewind(cut));
-            views
-                .iter()
-                .filter(|(_, number)| **number >= read)
-                .for_each(|(view, _)| manifest.doubt(*view));
+            for (_, cut) in cuts.iter().filter(|(number, _)| *number >= read) {
+                manifest.rewind(cut);
+            }
+            for (view, _) in views.iter().filter(|(_, number)| **number >= read) {
+                manifest.doubt(*view);
+            }
         }
         Ok(Some(manifest))
     }

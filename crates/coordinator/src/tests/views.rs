@@ -46,7 +46,7 @@ fn a_view_that_could_not_be_written_leaves_its_name_to_a_greater_id() {
             ..ViewSpec::default()
         };
         let request = StreamRequest::View(ViewRequest::Create(spec));
-        match streams.on_request(&facts, &mut outbox(), ((facts.config.node, 1), job), request) {
+        match streams.request(&facts, &mut outbox(), (facts.config.node, 1), job, request) {
             Answer::Record(entry) => {
                 if let JobEntry::View(view, _) = *entry {
                     Some(view)

@@ -14,7 +14,7 @@ use cortado_stream::{Cut, batch_set};
 use cortado_views::{Absorbed, FoldRequest, Refold, Scope, Tree};
 
 use super::Maintenance;
-use crate::state::views::{Doing, Fold, ViewsError};
+use crate::state::views::{Doing, Fold, Live, ViewsError};
 
 /// Pause between two folds that nobody waits for.
 const FOLD_EVERY: Duration = Duration::from_millis(250);
@@ -49,19 +49,17 @@ impl Maintenance<'_> {
 
     /// At the target, closes the windows that were complete there, and begins the repair of displaced events.
     fn complete_target(&mut self) {
-        if self.has_reached_target() {
-            let closed_ms = self
-                .live
-                .closing_ms
-                .map_or(i64::MIN, |at| at.saturating_sub(self.stream.plan.lateness_ms()));
-            let progress = &mut self.live.manifest.progress;
-            progress.closed_ms =
-                if self.live.is_ending { i64::MAX } else { progress.closed_ms.max(closed_ms) };
-            let (stream, cut) = (&self.stream, self.live.manifest.cut.clone());
-            self.live
-                .manifest
-                .begin_repair(&stream.plan, &|panes| stream.state.batches_of(panes, &cut));
+        if !self.has_reached_target() {
+            return;
         }
+        let (stream, Live { manifest, closing_ms, is_ending, .. }) =
+            (&self.stream, &mut *self.live);
+        let closed_ms =
+            closing_ms.map_or(i64::MIN, |at| at.saturating_sub(stream.plan.lateness_ms()));
+        manifest.progress.closed_ms =
+            if *is_ending { i64::MAX } else { manifest.progress.closed_ms.max(closed_ms) };
+        let cut = manifest.cut.clone();
+        manifest.begin_repair(&stream.plan, &|panes| stream.state.batches_of(panes, &cut));
     }
 
     fn has_reached_target(&self) -> bool {
@@ -129,12 +127,8 @@ impl Maintenance<'_> {
         scope: Scope,
     ) {
         let request = self.stream.fold_request(self.log, fold.cut.clone(), batches, panes, scope);
-        self.stream.ask_slots(
-            self.facts,
-            out,
-            self.job,
-            &FoldRequest { views: fold.views.clone(), ..request },
-        );
+        let request = FoldRequest { views: fold.views.clone(), ..request };
+        self.stream.ask_slots(self.facts, out, self.job, &request);
         self.live.doing = Some(Doing::Fold(fold));
     }
 

@@ -20,11 +20,8 @@ impl Maintenance<'_> {
     pub(super) fn change_views(&mut self) -> bool {
         let (log, trees) = (&self.log.views, &self.live.manifest.trees);
         let dropped = trees.keys().copied().find(|view| log.is_gone(*view)).map(|view| {
-            (
-                Doing::Drop(view),
-                log.heir(view)
-                    .map_or(JobEntry::DropView(view), |heir| JobEntry::Succeeded(heir, view)),
-            )
+            let succeeded = log.heir(view).map(|heir| JobEntry::Succeeded(heir, view));
+            (Doing::Drop(view), succeeded.unwrap_or(JobEntry::DropView(view)))
         });
         let succession =
             || log.all().find_map(|view| self.end_of_succession(view, log.awaited(view)?));
@@ -89,19 +86,13 @@ impl Maintenance<'_> {
             return;
         }
         for view in self.log.views.all() {
-            let is_due = self
-                .live
-                .manifest
-                .trees
-                .get(&view.id)
-                .is_some_and(|tree| matches!(tree.succession(), Some((_, Stage::Inheriting))));
-            if is_due && let Some(heritage) = self.heritage_of(view) {
-                self.live.manifest.begin_heritage(
-                    view.id,
-                    heritage,
-                    &self.stream.plan,
-                    self.stream.state.until_ms(),
-                );
+            let succession =
+                self.live.manifest.trees.get(&view.id).and_then(|tree| tree.succession());
+            if matches!(succession, Some((_, Stage::Inheriting)))
+                && let Some(heritage) = self.heritage_of(view)
+            {
+                let until_ms = self.stream.state.until_ms();
+                self.live.manifest.begin_heritage(view.id, heritage, &self.stream.plan, until_ms);
             }
         }
     }
@@ -123,12 +114,9 @@ impl Maintenance<'_> {
             manifest.doubt(view.id);
         }
         self.live.growth = None;
+        let named = self.log.views.named(&view.spec.name);
         if view.webhook.is_some()
-            && self
-                .log
-                .views
-                .named(&view.spec.name)
-                .is_none_or(|named| named.id == view.id || named.webhook.is_none())
+            && named.is_none_or(|named| named.id == view.id || named.webhook.is_none())
         {
             let mut start = Cursor::default();
             for (edge, held) in self.facts.ledger.edges(self.job, Edge::is_output) {

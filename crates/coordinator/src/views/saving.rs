@@ -68,11 +68,8 @@ impl Maintenance<'_> {
     /// Takes a step that a new view, a successor or the stream's compaction waits for. Under load, smaller merges would
     /// always come first.
     pub(super) fn catch_up(&mut self, out: &mut Outbox) -> bool {
-        let moves_runs = self
-            .stream
-            .state
-            .compacting()
-            .is_some_and(|compacting| !compacting.output_floors.is_empty());
+        let compacting = self.stream.state.compacting();
+        let moves_runs = compacting.is_some_and(|compacting| !compacting.output_floors.is_empty());
         let is_awaited = |merge: &Compaction| {
             merge.heritage.is_some() || moves_runs && !merge.inputs.iter().all(Run::is_resident)
         };
@@ -149,11 +146,8 @@ impl Stream {
             let retention_ms = self.plan.retention_ms().unwrap_or(FOREVER_MS);
             let aged_ms = batch.until_ms.saturating_sub(retention_ms);
             let outlives_ms = |view| {
-                let retentions = log
-                    .views
-                    .get(view)
-                    .and_then(|view| view.spec.retention_ms)
-                    .zip(self.plan.retention_ms());
+                let own = log.views.get(view).and_then(|view| view.spec.retention_ms);
+                let retentions = own.zip(self.plan.retention_ms());
                 retentions.map_or(0, |(own, events)| own.saturating_sub(events).max(0))
             };
             let retired_ms = self.plan.last_end_by(left.retired_ms());
@@ -190,11 +184,9 @@ impl Stream {
     pub(super) fn row_ballot(&self, facts: &Facts, job: JobId) -> Option<i64> {
         let gone = self.state.gone_before();
         // Rows that its own promise bars would cost a new edge.
-        let promised = facts
-            .retention
-            .promised(job)
-            .max(self.retiring.as_ref().map(|retiring| retiring.before_ms));
-        let is_settled = promised <= gone && !self.doubts_checkpoint(facts, job);
+        let own = self.retiring.as_ref().map(|retiring| retiring.before_ms);
+        let is_settled =
+            facts.retention.promised(job).max(own) <= gone && !self.doubts_checkpoint(facts, job);
         is_settled.then(|| gone.unwrap_or(i64::MIN).saturating_add(1))
     }
 }
