@@ -53,10 +53,9 @@ pub fn plan_of(new: &NewStream) -> Result<String, CompileError> {
             key if SIZES.contains(&key) => (&mut stream, key, size(key, value)?.into()),
             _ => {
                 let known = [&TEXTS[..], &SIZES].concat().join(", ");
-                return Err(format!(
-                    "a stream has no option '{key}': expected time, arrival, {known}"
-                )
-                .into());
+                let why =
+                    format!("a stream has no option '{key}': expected time, arrival, {known}");
+                return Err(why.into());
             }
         };
         if table.insert(name.to_owned(), value).is_some() {
@@ -91,12 +90,9 @@ pub fn statement_of(name: &str, plan: &str, columns: &Columns) -> Option<String>
     if plan.keys().any(|key| key != "name" && key != "columns") || !options.keys().all(is_option) {
         return None;
     }
-    let mut items = Vec::from_iter(
-        columns
-            .iter()
-            .zip(&file.columns)
-            .map(|(column, table)| column_text(table, column.spelling())),
-    );
+    let items = columns.iter().zip(&file.columns);
+    let mut items =
+        Vec::from_iter(items.map(|(column, table)| column_text(table, column.spelling())));
     if id == Value::Boolean(false) {
         options.insert("id".to_owned(), id);
     } else {
@@ -111,10 +107,8 @@ pub fn statement_of(name: &str, plan: &str, columns: &Columns) -> Option<String>
     Some(format!("CREATE STREAM {} ({}){}", quoted(name), items.join(", "), with_options(&options)))
 }
 
-fn column_text(
-    ColumnTable { name, path, required, format, zone, .. }: &ColumnTable,
-    ty: &str,
-) -> String {
+fn column_text(table: &ColumnTable, ty: &str) -> String {
+    let ColumnTable { name, path, required, format, zone, .. } = table;
     let details = [
         path.as_ref().map(|path| format!(" AS ({})", literal(path))),
         format.as_ref().map(|format| format!(" FORMAT {}", literal(format))),
@@ -193,11 +187,8 @@ pub fn alter(
                 };
                 let changed = file.options.get_or_insert_default();
                 if let Some(span) = value.as_str().filter(|_| key == "horizon") {
-                    let from_ms = changed
-                        .horizons
-                        .iter()
-                        .map(|(from_ms, _)| *from_ms)
-                        .fold(horizon_from_ms, i64::max);
+                    let earlier = changed.horizons.iter().map(|(from_ms, _)| *from_ms);
+                    let from_ms = earlier.fold(horizon_from_ms, i64::max);
                     changed.horizons.push((from_ms, crate::parse_span(span)?));
                 }
                 changed.changed.insert(key.clone(), value);

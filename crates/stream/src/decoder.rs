@@ -41,11 +41,8 @@ pub(crate) fn stored_columns(plan: &StreamPlan, columns: &Columns) -> Vec<EventC
     let is_added = |column: &&Column| {
         plan.columns().get(column.name()).is_none_or(|first| first.path() != column.path())
     };
-    columns
-        .typed()
-        .into_iter()
-        .chain(columns.iter().filter(is_added).map(|column| misfit_marker(column.name())))
-        .collect()
+    let markers = columns.iter().filter(is_added).map(|column| misfit_marker(column.name()));
+    columns.typed().into_iter().chain(markers).collect()
 }
 
 /// A hash of all that decides the values of a column or a marker.
@@ -119,11 +116,8 @@ impl<'c> Decoder<'c> {
         };
         let mut wanted = wanted.to_vec();
         wanted.sort_by_key(place);
-        let inputs = wanted
-            .iter()
-            .filter(|column| place(column).is_none())
-            .map(input)
-            .collect::<Result<_, CompileError>>()?;
+        let declared = wanted.iter().filter(|column| place(column).is_none());
+        let inputs = declared.map(input).collect::<Result<_, CompileError>>()?;
         let (hidden, rows) = (wanted.iter().filter_map(place).collect(), EventRows::new(&wanted));
         Ok(Self { inputs, hidden, rows, misfits: Vec::new(), spare: Document::exact() })
     }

@@ -46,11 +46,8 @@ pub(crate) fn encode<'l>(
     let (packed, identity) = Packed::new(facts, lines);
     let terms = Terms::of(facts).encode();
     let bytes = [frame::to_postcard(&(MARK, &packed)), terms.clone()].concat().into();
-    Encoded {
-        bytes,
-        plain_bytes: packed.plain_bytes() + terms.len(),
-        identity: Some(with_terms(identity, &terms)),
-    }
+    let plain_bytes = packed.plain_bytes() + terms.len();
+    Encoded { bytes, plain_bytes, identity: Some(with_terms(identity, &terms)) }
 }
 
 /// The delta of [rekeyed](crate::rekey) events, with their spellings. No log stores this form.
@@ -199,19 +196,9 @@ pub fn events_of_part(block: &[u8]) -> Result<BTreeMap<Edge, Vec<StoredEvent>>, 
     Ok(all)
 }
 
-fn stored(
-    batch: u64,
-    &Fact { id, at_ms, content, position, horizon_ms, .. }: &Fact<'_>,
-    line: &[u8],
-) -> StoredEvent {
+fn stored(batch: u64, fact: &Fact<'_>, line: &[u8]) -> StoredEvent {
+    let &Fact { id, at_ms, content, position, horizon_ms, .. } = fact;
     let terms = EventTerms { horizon_ms, ..EventTerms::default() };
-    StoredEvent {
-        batch,
-        position,
-        at_ms,
-        id: id.to_owned(),
-        content,
-        raw: Bytes::copy_from_slice(line),
-        terms,
-    }
+    let (id, raw) = (id.to_owned(), Bytes::copy_from_slice(line));
+    StoredEvent { batch, position, at_ms, id, content, raw, terms }
 }

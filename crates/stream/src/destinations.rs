@@ -156,12 +156,8 @@ impl Destinations {
     }
 
     fn places(&self, port: u16) -> impl Iterator<Item = &Place> {
-        let of_port = self
-            .0
-            .iter()
-            .flatten()
-            .filter(move |allowed| allowed.port.is_none_or(|only| only == port));
-        of_port.map(|allowed| &allowed.place)
+        let has_port = move |allowed: &&Destination| allowed.port.is_none_or(|only| only == port);
+        self.0.iter().flatten().filter(has_port).map(|allowed| &allowed.place)
     }
 }
 

@@ -56,11 +56,9 @@ pub fn late_rows(
                 continue;
             }
         };
-        events.extend(
-            by_edge
-                .into_iter()
-                .flat_map(|(edge, all)| all.into_iter().map(move |event| (edge, event))),
-        );
+        for (edge, all) in by_edge {
+            events.extend(all.into_iter().map(|event| (edge, event)));
+        }
     }
     events.retain(|(edge, event)| {
         let window = plan.window_start(event.at_ms);

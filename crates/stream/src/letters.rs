@@ -148,10 +148,8 @@ pub(crate) fn explain(defect: &Defect, line: &[u8], schemas: &SchemaSet) -> Inva
         }
         Defect::Schema { file, field } => {
             let found = schemas.first_error(file, field.as_deref(), line);
-            below(
-                field,
-                found.unwrap_or_else(|| at("", format!("it does not fit the schema {file}"))),
-            )
+            let unfit = || at("", format!("it does not fit the schema {file}"));
+            below(field, found.unwrap_or_else(unfit))
         }
         Defect::Id { field, limit } => at(field, format!("{ID} 1 to {limit} bytes")),
         Defect::Time { field } => at(field, format!("{TIME}, such as 2024-01-31T10:06:50Z")),

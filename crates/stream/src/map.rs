@@ -45,12 +45,8 @@ pub fn map_events(
     let mut valid = 0;
     // Only a stream with columns takes statements.
     let edge = header.edge();
-    let sent = Sent {
-        edge,
-        batch: number,
-        at_ms: header.sent_at_ms,
-        is_statement: edge.is_statement() && plan.has_columns(),
-    };
+    let is_statement = edge.is_statement() && plan.has_columns();
+    let sent = Sent { edge, batch: number, at_ms: header.sent_at_ms, is_statement };
     let mut reader = Reader::new(plan, schemas, sent);
     let commits = sent.is_statement && number == 0;
     for (position, line) in lines_of(payload).filter(|_| !commits) {
@@ -235,20 +231,12 @@ impl<'b> Reader<'b> {
                 all.numbers.len() - numbers.len()..all.numbers.len()
             };
             for &(position, Event { ref id, at_ms, content, counted, horizon_ms, .. }) in events {
-                let (id, (keys, paths)) = (
-                    &self.ids[id.clone()],
-                    if counted == NONE {
-                        (&[][..], &[][..])
-                    } else {
-                        self.counting.numbers(counted)
-                    },
-                );
-                all.facts.push(Fact {
-                    keys: list(keys),
-                    paths: list(paths),
-                    horizon_ms,
-                    ..Fact::new(id, at_ms, content, position)
-                });
+                let (keys, paths) = match counted {
+                    NONE => Default::default(),
+                    _ => self.counting.numbers(counted),
+                };
+                let fact = Fact::new(&self.ids[id.clone()], at_ms, content, position);
+                all.facts.push(Fact { keys: list(keys), paths: list(paths), horizon_ms, ..fact });
             }
             let lines = events.iter().map(|(_, event)| event.line);
             deltas.push((Slot(slot), delta::encode(self.schemas.rules(), &all, lines)));
@@ -267,10 +255,8 @@ impl<'b> Reader<'b> {
             None => (None, line),
         };
         if self.sent.is_statement && self.sent.edge.is_correction() {
-            return target
-                .ok_or(Defect::NotJson)
-                .and_then(|target| self.read_correction(&target, line))
-                .map_err(|defect| (line, defect));
+            let target = target.ok_or((line, Defect::NotJson))?;
+            return self.read_correction(&target, line).map_err(|defect| (line, defect));
         }
         let ((tag, event), rules) = (untagged(self.plan, line), self.schemas.rules());
         self.read_untagged(position, tag, target.map(|target| target.at_ms), event).map_err(
@@ -298,14 +284,8 @@ impl<'b> Reader<'b> {
             Ok(event) => id.content(event, self.schemas.rules(), &mut self.text),
             Err(_) => TOMBSTONE,
         };
-        Ok(Event {
-            line,
-            id: first..self.ids.len(),
-            at_ms: target.at_ms,
-            content,
-            counted: NONE,
-            horizon_ms: target.horizon_ms,
-        })
+        let Target { at_ms, horizon_ms, .. } = *target;
+        Ok(Event { line, id: first..self.ids.len(), at_ms, content, counted: NONE, horizon_ms })
     }
 
     /// An `INSERT` may say when an event has `arrived`.
@@ -344,14 +324,8 @@ impl<'b> Reader<'b> {
         columns.check(event, text)?;
         let counted = counting.of(event)?;
         let content = plan.event_id().content(event, rules, text);
-        Ok(Event {
-            line,
-            id: first..ids.len(),
-            at_ms,
-            content,
-            counted,
-            horizon_ms: columns.horizon_ms(at_ms),
-        })
+        let horizon_ms = columns.horizon_ms(at_ms);
+        Ok(Event { line, id: first..ids.len(), at_ms, content, counted, horizon_ms })
     }
 }
 

@@ -123,20 +123,17 @@ impl OutputBatch {
     /// A batch without rows.
     #[must_use]
     pub fn new(cut: Cut, until_ms: i64) -> Self {
-        let (windows, rows, outputs) = (Vec::new(), Vec::new(), Vec::new());
-        let (end, retired, late, delivered) = (None, None, Vec::new(), Vec::new());
-        let oldest_ms = i64::MAX;
         Self {
-            oldest_ms,
+            oldest_ms: i64::MAX,
             until_ms,
             cut,
-            windows,
-            rows,
-            end,
-            retired,
-            late,
-            outputs,
-            delivered,
+            windows: Vec::new(),
+            rows: Vec::new(),
+            end: None,
+            retired: None,
+            late: Vec::new(),
+            outputs: Vec::new(),
+            delivered: Vec::new(),
             attachment: None,
             late_times: LateTimes::default(),
         }

@@ -75,11 +75,8 @@ impl OutputEntry {
     /// The view whose rows it has, if any.
     #[must_use]
     pub fn view(&self) -> Option<ViewId> {
-        if let Some(Attachment::Rows { view, .. }) = self.batch.attachment {
-            Some(view)
-        } else {
-            None
-        }
+        let Some(Attachment::Rows { view, .. }) = self.batch.attachment else { return None };
+        Some(view)
     }
 
     /// Its rows.
@@ -90,11 +87,8 @@ impl OutputEntry {
         let Some(Attachment::Rows { output, rows, .. }) = self.batch.attachment else {
             return Ok(self.batch.rows);
         };
-        Ok(rows
-            .unpack()?
-            .into_iter()
-            .map(|json| OutputRow { output: output.clone(), json })
-            .collect())
+        let row = |json| OutputRow { output: output.clone(), json };
+        Ok(rows.unpack()?.into_iter().map(row).collect())
     }
 
     /// Number of entries of its round that follow it.
@@ -133,10 +127,8 @@ impl EncodedRound {
             if batch.late_times.events() > 0 || directory.is_some() {
                 entry.extend(frame::to_postcard_with_tail(&batch.late_times, &directory));
             }
-            return Self {
-                batch: OutputBatch { rows: Vec::new(), ..batch },
-                entries: vec![entry.into()],
-            };
+            batch.rows = Vec::new();
+            return Self { batch, entries: vec![entry.into()] };
         }
         let rows = std::mem::take(&mut batch.rows);
         let state = frame::to_postcard_with_tail(&batch, &directory);

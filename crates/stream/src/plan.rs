@@ -191,10 +191,9 @@ impl StreamPlan {
             return Err(at(0, message.to_owned()));
         }
         if !has_columns && !(1..=WINDOWS).contains(&windows.len()) {
-            return Err(at(
-                0,
-                format!("a plan of a stream has 1 to {WINDOWS} [[windows]], or [[columns]]"),
-            ));
+            let message =
+                format!("a plan of a stream has 1 to {WINDOWS} [[windows]], or [[columns]]");
+            return Err(at(0, message));
         }
         let mut outputs = Outputs::new();
         let mut checked: Vec<Window> = Vec::with_capacity(windows.len());
@@ -592,11 +591,9 @@ impl StreamPlan {
 
     /// The names of all outputs.
     pub fn outputs(&self) -> impl Iterator<Item = &str> {
-        let windows = self.window_outputs();
-        let rollups = self.0.rollups.iter().map(|rollup| rollup.output.as_str());
         let alerts = self.0.alerts.iter().map(|rule| rule.output.as_str());
-        windows
-            .chain(rollups)
+        self.window_outputs()
+            .chain(self.rollup_outputs())
             .chain(alerts)
             .chain([DEAD_VALIDATION, DEAD_PROCESSING])
             .chain(self.has_columns().then_some(STATEMENTS))

@@ -92,11 +92,8 @@ impl<'p> Recount<'p> {
     pub fn add(&mut self, edge: Edge, event: &StoredEvent) -> Result<(), NotValid> {
         let place = Place { edge, batch: event.batch, position: event.position };
         let wrong = |why: String| NotValid { place: place.to_text(), why };
-        let (at_ms, id, content, (keys, paths)) = match event
-            .terms
-            .id_hash
-            .filter(|_| event.raw.is_empty())
-        {
+        let erased = event.terms.id_hash.filter(|_| event.raw.is_empty());
+        let (at_ms, id, content, (keys, paths)) = match erased {
             // An event whose dead letter was deleted.
             Some(id) => (event.at_ms, id, event.content, Default::default()),
             None => {
@@ -108,12 +105,8 @@ impl<'p> Recount<'p> {
                 let at_ms =
                     self.plan.event_time().of(&json, Rules::NEWEST, event.at_ms).map_err(why)?;
                 let texts = counted_by(self.plan, &json, Rules::NEWEST).map_err(why)?;
-                (
-                    at_ms,
-                    wide_hash(event.id.as_bytes()),
-                    content_hash(json.to_string().as_bytes()),
-                    texts,
-                )
+                let content = content_hash(json.to_string().as_bytes());
+                (at_ms, wide_hash(event.id.as_bytes()), content, texts)
             }
         };
         if let Some(metric) = &self.traced
@@ -249,11 +242,8 @@ impl Window {
         row.insert("total".into(), self.total().into());
         row.insert("duplicates".into(), self.duplicates.into());
         row.insert("conflicts".into(), self.conflicts.into());
-        let stats = &plan.windows()[usize::from(kind)].stats;
-        row.insert(
-            stats.clone(),
-            stats_of(self.counts.iter().map(|(texts, count)| (&texts[..], *count))),
-        );
+        let counts = self.counts.iter().map(|(texts, count)| (&texts[..], *count));
+        row.insert(plan.windows()[usize::from(kind)].stats.clone(), stats_of(counts));
         row
     }
 }
@@ -332,10 +322,9 @@ impl Recounted<'_> {
             }
             for span in plan.spans_of(*key) {
                 let sum = sums.entry(span).or_default();
-                window
-                    .paths
-                    .iter()
-                    .for_each(|(path, n)| *sum.entry(path.clone()).or_default() += n);
+                for (path, count) in &window.paths {
+                    *sum.entry(path.clone()).or_default() += count;
+                }
             }
         }
         let first = seen.iter().take_while(|seen| seen.window.0 == 0);

@@ -125,10 +125,8 @@ impl Checkpoint {
     /// The [`Edge::past`] and its floor, if edges of outputs are over.
     #[must_use]
     pub fn past(&self) -> Option<(Edge, u64)> {
-        self.outputs
-            .first()
-            .filter(|output| output.edge.is_past())
-            .map(|output| (output.edge, output.floor))
+        let first = self.outputs.first()?;
+        first.edge.is_past().then_some((first.edge, first.floor))
     }
 
     /// Replaces the first edges of outputs by one, as far as nothing of them is kept. `end_of` gives the number of an
@@ -138,16 +136,10 @@ impl Checkpoint {
             output.floor < end_of(output.edge)
                 || !self.compacted.rows_from(output.edge, 0).is_empty()
         };
-        let past = self
-            .outputs
-            .iter()
-            .find(is_kept)
-            .map_or(limit, |output| output.edge.past_before().min(limit));
-        if !self
-            .outputs
-            .iter()
-            .any(|output| past.replaces(output.edge) && !output.edge.is_past() && output.floor > 0)
-        {
+        let kept = self.outputs.iter().find(is_kept);
+        let past = kept.map_or(limit, |output| output.edge.past_before().min(limit));
+        let mut replaced = self.outputs.iter().filter(|output| past.replaces(output.edge));
+        if !replaced.any(|output| !output.edge.is_past() && output.floor > 0) {
             return;
         }
         let mut all = GoneOutput { edge: past, floor: 0, rows: 0 };

@@ -203,11 +203,8 @@ fn repeats(
     let (mut events, mut runs) = (Vec::new(), Vec::new());
     let mut add = |event: Sighting| {
         events.push(event);
-        if size_of_val(&events[..]) > scan.memory / 2 {
-            spill(&mut events, &mut runs, scan.scratch)
-        } else {
-            Ok(())
-        }
+        let is_full = size_of_val(&events[..]) > scan.memory / 2;
+        if is_full { spill(&mut events, &mut runs, scan.scratch) } else { Ok(()) }
     };
     let mut tail = Tail {
         keys: Some(HashSet::new()),
@@ -216,12 +213,8 @@ fn repeats(
     };
     deltas(&mut |batch, delta| {
         scan.scratch.between()?;
-        for event in Delta::open(delta)?
-            .facts()?
-            .facts
-            .iter()
-            .map(|fact| Sighting::new(batch, fact, scan.horizon_ms))
-        {
+        for fact in &Delta::open(delta)?.facts()?.facts {
+            let event = Sighting::new(batch, fact, scan.horizon_ms);
             tail.add(&event, scan.memory);
             add(event)?;
         }
@@ -234,14 +227,12 @@ fn repeats(
         scan.scratch.between()?;
         let block = Block::open(read)?;
         if tail.may_meet(&block)? {
-            let events = block.events()?;
-            let all = events
-                .facts()?
-                .facts
-                .into_iter()
-                .map(|fact| Sighting::new(part, &fact, scan.horizon_ms));
-            all.filter(|sighting| tail.may_have(short_key(sighting.id.high)))
-                .try_for_each(&mut add)?;
+            for fact in &block.events()?.facts()?.facts {
+                let event = Sighting::new(part, fact, scan.horizon_ms);
+                if tail.may_have(short_key(event.id.high)) {
+                    add(event)?;
+                }
+            }
         }
         Ok(())
     })?;
@@ -255,11 +246,8 @@ fn repeats(
         corrections.retain(|correction| correction.id == event.id);
         last.retain(|earlier| earlier.id == event.id);
         if !event.is_sent {
-            corrections
-                .pop_if(|correction| event.overrules(correction))
-                .iter()
-                .chain(event.is_tombstone().then_some(&event))
-                .for_each(mark);
+            let overruled = corrections.pop_if(|correction| event.overrules(correction));
+            overruled.iter().chain(event.is_tombstone().then_some(&event)).for_each(mark);
             return corrections.push(event);
         }
         if last.iter().any(|earlier| earlier.has_key_of(&event) && earlier.reaches(&event))

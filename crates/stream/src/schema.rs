@@ -77,14 +77,11 @@ impl SchemaSet {
         budget: Budget,
     ) -> Result<Self, SchemaError> {
         let set = Self::within(files, rules, budget)?;
-        set.columns
-            .iter()
-            .try_for_each(|columns| columns.check_rules(rules))
-            .map_err(|why| error(Self::COLUMNS_FILE, why))?;
-        let fits =
-            |columns: &Columns| plan.has_columns() && columns.time() == plan.columns().time();
-        if !set.columns.as_ref().is_none_or(fits) {
-            return Err(error(Self::COLUMNS_FILE, "these are the columns of another stream"));
+        if let Some(columns) = &set.columns {
+            columns.check_rules(rules).map_err(|why| error(Self::COLUMNS_FILE, why))?;
+            if !plan.has_columns() || columns.time() != plan.columns().time() {
+                return Err(error(Self::COLUMNS_FILE, "these are the columns of another stream"));
+            }
         }
         match plan.envelope().filter(|name| !set.schemas.contains_key(*name)) {
             Some(name) => Err(error(name, "the plan names it as the envelope: it is missing")),

@@ -106,12 +106,9 @@ impl Baseline {
             bytes += json.len();
             taken += 1;
             // `HAVING` may hide the row.
-            page.extend((!digest_of(&json).is_empty()).then_some(Row {
-                edge: Self::EDGE,
-                batch,
-                row,
-                json,
-            }));
+            if !digest_of(&json).is_empty() {
+                page.push(Row { edge: Self::EDGE, batch, row, json });
+            }
         }
         let next = match numbers.get(taken) {
             Some(row) => (batch, *row),

@@ -73,12 +73,8 @@ impl BlockWriter {
         for number in self.of_record.drain(..) {
             postcard::to_io(&ranks[number], &mut numbers)?;
         }
-        let block = Compressed::of(&(
-            differences,
-            AtOnce(&self.keys),
-            AtOnce(&numbers),
-            AtOnce(&self.states),
-        ));
+        let [keys, numbers, states] = [&self.keys, &numbers, &self.states].map(|all| AtOnce(all));
+        let block = Compressed::of(&(differences, keys, numbers, states));
         [&mut self.last_key, &mut self.keys, &mut self.states].into_iter().for_each(Vec::clear);
         Ok(block)
     }

@@ -39,7 +39,7 @@ pub struct Compaction {
 }
 
 /// What a merge may forget. Times are milliseconds since the Unix epoch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Aging {
     /// Earlier panes join to coarse ones of the length `coarse_ms`.
     pub(crate) coarse_before_ms: i64,
@@ -144,11 +144,8 @@ impl Compaction {
     }
 
     /// Takes in a step. If it is logged, its segments are the entries from this one on.
-    pub fn advance(
-        &mut self,
-        Merged { segments, bounds, next, legacy }: Merged,
-        first: (Edge, u64),
-    ) {
+    pub fn advance(&mut self, step: Merged, first: (Edge, u64)) {
+        let Merged { segments, bounds, next, legacy } = step;
         self.output.extend(segments, self.is_logged.then_some(first));
         (self.output.bounds, self.from, self.legacy) = (bounds, next, legacy);
     }

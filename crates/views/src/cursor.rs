@@ -23,11 +23,10 @@ pub(crate) struct Cursor<'c> {
 
 impl<'c> Cursor<'c> {
     pub(crate) fn new(run: &'c Run, reading: Reading<'c>) -> Self {
-        let entries = run
-            .logged
-            .iter()
-            .flat_map(|(edge, numbers)| numbers.iter().map(|number| (*edge, number)));
-        let entries: Vec<_> = entries.collect();
+        let logged = run.logged.iter();
+        let entries =
+            logged.flat_map(|(edge, numbers)| numbers.iter().map(|number| (*edge, number)));
+        let entries = entries.collect();
         let (next_segment, blocks, current) = Default::default();
         Self { run, reading, entries, next_segment, blocks, current, opened: 0 }
     }

@@ -57,20 +57,10 @@ pub fn fold_views(
     }
     let decoder = Decoder::new(columns, &read)?;
     let folders = views.iter().map(|view| folder_of(view, columns)).collect();
-    let reads_spelling = read
-        .iter()
-        .filter_map(|input| columns.get(&input.name))
-        .any(|column| column.spells_key(plan));
-    let sink = Views {
-        plan,
-        scope,
-        reads_spelling,
-        has_one_horizon,
-        views,
-        folders,
-        decoder,
-        scratch: worker.scratch,
-    };
+    let mut read = read.iter().filter_map(|input| columns.get(&input.name));
+    let (reads_spelling, scratch) = (read.any(|column| column.spells_key(plan)), worker.scratch);
+    let sink =
+        Views { plan, scope, reads_spelling, has_one_horizon, views, folders, decoder, scratch };
     worker.fold(&input, sink)
 }
 
@@ -136,13 +126,10 @@ impl Sink for Views<'_> {
         let mut changes =
             Changes { plan, scope, reads_spelling, has_one_horizon, folded: &mut state.folded };
         for history in dedup.histories() {
-            for (at, number) in history
-                .corrections
-                .iter()
-                .enumerate()
-                .filter_map(|(at, seen)| Some((at, seen.subject()?)))
-            {
-                effects[number] = changes.correct(history, at, dedup.id(number));
+            for (at, seen) in history.corrections.iter().enumerate() {
+                if let Some(number) = seen.subject() {
+                    effects[number] = changes.correct(history, at, dedup.id(number));
+                }
             }
             for (at, seen) in history.events.iter().enumerate() {
                 if let Some(number) = seen.subject() {
@@ -165,10 +152,8 @@ impl Sink for Views<'_> {
         Ok(())
     }
 
-    fn finish(
-        &self,
-        SlotState { mut folded, partials, .. }: SlotState,
-    ) -> Result<Bytes, FinalError> {
+    fn finish(&self, state: SlotState) -> Result<Bytes, FinalError> {
+        let SlotState { mut folded, partials, .. } = state;
         for ((of_view, partials), view) in folded.views.iter_mut().zip(partials).zip(self.views) {
             of_view.partials = partials.finish(view)?;
         }

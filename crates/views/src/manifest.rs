@@ -86,11 +86,8 @@ impl Manifest {
         let histories = histories.map(|(view, tree)| (*view, tree.history.clone())).collect();
         let lineages = self.trees.iter().filter(|(_, tree)| tree.lineage != Lineage::default());
         let lineages = lineages.map(|(view, tree)| (*view, tree.lineage.clone())).collect();
-        let v24 = FieldsV24 {
-            statements: self.statements.clone(),
-            forgettings: self.forgettings,
-            histories,
-        };
+        let statements = self.statements.clone();
+        let v24 = FieldsV24 { statements, forgettings: self.forgettings, histories };
         Compressed::of(&(self, Format::oldest_for(FieldsV25 { v24, lineages })))
     }
 
@@ -198,10 +195,9 @@ impl Manifest {
     /// Takes in a fold of the new batches up to this cut.
     pub fn folded(&mut self, cut: Cut, mut absorbed: Absorbed) {
         self.cut = cut;
-        absorbed
-            .counts
-            .iter()
-            .for_each(|(pane, change)| *self.panes.entry(*pane).or_default() += *change);
+        for (pane, change) in &absorbed.counts {
+            *self.panes.entry(*pane).or_default() += *change;
+        }
         self.displaced.append(&mut absorbed.displaced);
         self.statements.add(&absorbed.statements);
         self.add_runs(absorbed);
@@ -264,11 +260,8 @@ impl Manifest {
             |run: &Run| !run.is_resident() && run.until_ms <= next_ms && run.until_ms < until_ms;
         for tree in self.trees.values_mut() {
             tree.compactions.retain(|compaction| compaction.is_logged || !flush);
-            let mut due = Vec::from_iter(
-                tree.idle_runs()
-                    .filter(|run| if flush { run.is_resident() } else { is_old(run) })
-                    .cloned(),
-            );
+            let is_wanted = |run: &&Run| if flush { run.is_resident() } else { is_old(run) };
+            let mut due = Vec::from_iter(tree.idle_runs().filter(is_wanted).cloned());
             let (is_due, has_digests) =
                 (!due.is_empty(), due.first().is_some_and(Run::has_digests));
             due.retain(|run| run.has_digests() == has_digests);
@@ -307,31 +300,19 @@ impl Manifest {
     /// Whether such a compaction runs.
     #[must_use]
     pub fn has_major_compaction(&self) -> bool {
-        self.trees
-            .values()
-            .flat_map(|tree| &tree.compactions)
-            .any(|compaction| compaction.aging.is_major)
+        let mut compactions = self.trees.values().flat_map(|tree| &tree.compactions);
+        compactions.any(|compaction| compaction.aging.is_major)
     }
 
     /// What compactions may forget now, in any view.
     pub(crate) fn aging(&mut self, plan: &StreamPlan) -> Aging {
         let (coarse_ms, retired_ms) = (plan.coarse_pane_ms(), self.progress.final_ms);
         // Most displaced events are recent, and a short pane is repaired sooner.
-        let recent = self
-            .panes
-            .keys()
-            .next_back()
-            .map(|newest| start_of(newest.saturating_sub(plan.pane_ms()), coarse_ms));
+        let newest = self.panes.keys().next_back();
+        let recent = newest.map(|pane| start_of(pane.saturating_sub(plan.pane_ms()), coarse_ms));
         self.coarse_before_ms = self.coarse_before_ms.max(recent);
         let coarse_before_ms = self.coarse_before_ms.unwrap_or(i64::MIN);
-        Aging {
-            coarse_before_ms,
-            coarse_ms,
-            retired_ms,
-            expired_ms: None,
-            published: 0,
-            is_major: false,
-        }
+        Aging { coarse_before_ms, coarse_ms, retired_ms, ..Aging::default() }
     }
 
     /// A step of a sweep is published.
@@ -476,12 +457,10 @@ impl Manifest {
 
     /// Another coordinator has published rows under the id of this view, which its digests do not know.
     pub fn doubt(&mut self, rows_of: ViewId) {
-        for (_, tree) in self
-            .trees
-            .iter_mut()
-            .filter(|(view, tree)| tree.history.rows_of.unwrap_or(**view) == rows_of)
-        {
-            tree.history.digests.are_doubted = tree.history.digests.are_kept;
+        for (view, Tree { history, .. }) in &mut self.trees {
+            if history.rows_of.unwrap_or(*view) == rows_of {
+                history.digests.are_doubted = history.digests.are_kept;
+            }
         }
     }
 
@@ -508,15 +487,8 @@ impl Manifest {
         let published = frame::to_postcard(if is_told { &self.cut } else { published_cut });
         let failed = failed.values().sum();
         let error = error.clone().filter(|_| failed > 0);
-        ViewStatus {
-            id,
-            name: name.to_owned(),
-            filling,
-            from_ms: *from_ms,
-            expired_ms: expired_ms.filter(|at| self.oldest_ms.is_some_and(|oldest| oldest < *at)),
-            published,
-            failed,
-            error,
-        }
+        let expired_ms = expired_ms.filter(|at| self.oldest_ms.is_some_and(|oldest| oldest < *at));
+        let (name, from_ms) = (name.to_owned(), *from_ms);
+        ViewStatus { id, name, filling, from_ms, expired_ms, published, failed, error }
     }
 }

@@ -121,9 +121,8 @@ impl Readable {
                 }
                 Err(error) if rows.len() <= 1 => return Err(error.into()),
                 _ if rows.len() <= 1 => {
-                    return Err(TreeError::Query(format!(
-                        "a row has more than {BATCH_BYTES} bytes"
-                    )));
+                    let why = format!("a row has more than {BATCH_BYTES} bytes");
+                    return Err(TreeError::Query(why));
                 }
                 _ => next = Some(rows.split_off(rows.len() / 2)[0].0),
             }

@@ -68,10 +68,8 @@ impl Label<'_> {
             let rank = view_age_ms.min(age_ms) / 1_000 + view_age_ms.saturating_sub(age_ms);
             1_000 * (stream.unix_ms() + age_ms) + states * (rank + since)
         };
-        self.jumps
-            .passed(batches)
-            .map(restored)
-            .fold(revision_base(stream, view) + states * batches, u64::max)
+        let unrestored = revision_base(stream, view) + states * batches;
+        self.jumps.passed(batches).map(restored).fold(unrestored, u64::max)
     }
 
     /// The JSON objects of rows as of a cut. `frontiers` are the first window that is not closed, and the first that

@@ -28,11 +28,8 @@ pub(crate) fn blocks_of(segment: &Bytes) -> Result<Vec<Block>, TreeError> {
         first: segment.slice_ref(first),
         records: Compressed(segment.slice_ref(records)),
     };
-    if blocks.is_empty() {
-        Err(TreeError::Malformed)
-    } else {
-        Ok(blocks.into_iter().map(block).collect())
-    }
+    let blocks = Vec::from_iter(blocks.into_iter().map(block));
+    if blocks.is_empty() { Err(TreeError::Malformed) } else { Ok(blocks) }
 }
 
 /// Cuts sorted records into segments.

@@ -125,11 +125,8 @@ impl Sweep {
                 rows.push(&group)?;
                 let is_doubted = are_doubted
                     || shown.is_some_and(|at| group.parts.iter().any(|part| part.stamp > at));
-                known.push((
-                    is_changed || is_passed,
-                    is_doubted,
-                    group.digest.take().unwrap_or_default().1,
-                ));
+                let (_, digest) = group.digest.take().unwrap_or_default();
+                known.push((is_changed || is_passed, is_doubted, digest));
             }
             read += group.bytes();
         }
@@ -148,12 +145,9 @@ impl Sweep {
             published.extend((may_differ && (differs || is_doubted || !are_kept)).then_some(json));
             digests.extend((differs && are_kept).then_some((*key, digest)));
         }
-        let records = digests.iter().map(|(key, state)| Record {
-            key,
-            pane: DIGESTS,
-            stamp: self.until.stamp,
-            state,
-        });
+        let stamp = self.until.stamp;
+        let records =
+            digests.iter().map(|(key, state)| Record { key, pane: DIGESTS, stamp, state });
         Ok(Swept { rows: published, next, digests: Run::of_records(records)? })
     }
 }

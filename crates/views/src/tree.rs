@@ -140,10 +140,8 @@ impl Tree {
 
     /// All runs that are still needed.
     pub fn live_runs(&self) -> impl Iterator<Item = &Run> {
-        let outputs = self
-            .compactions
-            .iter()
-            .flat_map(|compaction| compaction.inputs.iter().chain([&compaction.output]));
+        let compactions = self.compactions.iter();
+        let outputs = compactions.flat_map(|merge| merge.inputs.iter().chain([&merge.output]));
         self.runs.iter().chain(outputs).chain(self.sweep.iter().flat_map(|sweep| &sweep.runs))
     }
 
@@ -189,10 +187,8 @@ impl Tree {
     /// The runs that no compaction reads.
     pub(crate) fn idle_runs(&self) -> impl Iterator<Item = &Run> {
         let inputs = || {
-            self.compactions
-                .iter()
-                .filter(|compaction| compaction.heritage.is_none())
-                .flat_map(|compaction| &compaction.inputs)
+            let own = self.compactions.iter().filter(|compaction| compaction.heritage.is_none());
+            own.flat_map(|compaction| &compaction.inputs)
         };
         self.runs.iter().filter(move |run| inputs().all(|input| input.id != run.id))
     }
@@ -246,9 +242,9 @@ impl Tree {
 
     /// Replaces the inputs of finished compactions by their outputs, once these can be read.
     pub fn install(&mut self, is_readable: impl Fn(&Run) -> bool) {
-        for Compaction { inputs, output, heritage, legacy, .. } in self
-            .compactions
-            .extract_if(.., |compaction| compaction.is_done() && is_readable(&compaction.output))
+        let is_ready = |merge: &mut Compaction| merge.is_done() && is_readable(&merge.output);
+        for Compaction { inputs, output, heritage, legacy, .. } in
+            self.compactions.extract_if(.., is_ready)
         {
             match heritage {
                 None => self.runs.retain(|run| inputs.iter().all(|input| input.id != run.id)),

@@ -118,18 +118,14 @@ pub fn publish(
     let batches = revision + known.outputs.iter().map(|(_, read)| read).sum::<u64>();
     for span in &known.spans {
         let Some(rollup) = plan.rollups().get(usize::from(span.key.0)) else { continue };
-        let of_span = windows
+        let own = windows
             .clone()
             .filter(|(window, _)| plan.spans_of(window.key).any(|key| key == span.key));
-        batch
-            .rows
-            .extend(Sum::new(rollup, span, of_span.map(|(_, total)| total)).rows(cut, batches));
+        batch.rows.extend(Sum::new(rollup, span, own.map(|(_, total)| total)).rows(cut, batches));
     }
-    for included in fresh {
-        batch.rows.extend(included.dead.iter().map(|letter| letter_row(cut, included, letter)));
-        batch
-            .rows
-            .extend(included.record.iter().map(|record| statement_row(cut, included.edge, record)));
+    for included @ Fresh { edge, dead, record, .. } in fresh {
+        batch.rows.extend(dead.iter().map(|letter| letter_row(cut, included, letter)));
+        batch.rows.extend(record.iter().map(|record| statement_row(cut, *edge, record)));
     }
     Ok(Made::Batch(batch))
 }
@@ -152,13 +148,11 @@ fn published(plan: &StreamPlan, key: WindowKey, total: &Total<'_>) -> PublishedW
 /// Adds the alerts of a batch's windows. These are also compared with each other, as of the batch's cut.
 fn add_alerts(plan: &StreamPlan, known: &Known, batch: &mut OutputBatch) {
     let OutputBatch { cut, windows, rows, .. } = batch;
-    let mut all: BTreeMap<_, _> = known
-        .recent
-        .iter()
-        .map(|recent| {
-            (recent.key, Recent { revision: known.jumps.count(recent.revision), ..recent.clone() })
-        })
-        .collect();
+    let mut all = BTreeMap::new();
+    for recent in &known.recent {
+        let revision = known.jumps.count(recent.revision);
+        all.insert(recent.key, Recent { revision, ..recent.clone() });
+    }
     for window in windows.iter().filter(|window| plan.lookback(window.key.0) > 0) {
         let (key, revision) = (window.key, known.jumps.count(cut.batches()));
         let counts =
@@ -183,11 +177,8 @@ fn statement_row(cut: &Cut, edge: Edge, record: &Record) -> OutputRow {
     OutputRow::new(STATEMENTS, row)
 }
 
-fn letter_row(
-    cut: &Cut,
-    Fresh { edge, number, header, .. }: &Fresh,
-    letter: &DeadLetter,
-) -> OutputRow {
+fn letter_row(cut: &Cut, batch: &Fresh, letter: &DeadLetter) -> OutputRow {
+    let Fresh { edge, number, header, .. } = batch;
     let origin = Place { edge: *edge, batch: *number, position: letter.position };
     let mut row = dead_row(cut, origin, &letter.reason);
     row.insert("path".into(), letter.path.as_str().into());

@@ -20,11 +20,8 @@ pub(crate) struct Request<'r> {
 
 impl<'r> Request<'r> {
     pub(crate) fn new(plan: &'r StreamPlan, wanted: &'r Wanted) -> Self {
-        let windows = wanted
-            .windows
-            .iter()
-            .enumerate()
-            .map(|(at, window)| (window.key, (at, union(&window.batches))));
+        let windows = wanted.windows.iter().enumerate();
+        let windows = windows.map(|(at, window)| (window.key, (at, union(&window.batches))));
         let near = wanted.near.iter().map(|span| (span.start_ms, union(&span.batches)));
         Self { plan, wanted, windows: windows.collect(), near: near.collect() }
     }

@@ -54,16 +54,13 @@ pub(crate) struct Parts<'p> {
 impl<'p> Parts<'p> {
     pub(crate) fn new(request: &'p Request<'p>, texts: &'p EventTexts) -> Self {
         let (plan, windows) = (request.plan, &request.wanted.windows);
+        let by_keys = plan.windows().iter().map(|kind| Counter::new(1 + kind.group_by.len()));
         Self {
             request,
             texts,
             is_part: texts.dictionary.all().map(|text| part_of(plan, text).is_some()).collect(),
             parts: windows.iter().map(|_| WindowPart::default()).collect(),
-            by_keys: plan
-                .windows()
-                .iter()
-                .map(|kind| Counter::new(1 + kind.group_by.len()))
-                .collect(),
+            by_keys: by_keys.collect(),
             by_path: Counter::new(2),
             added: vec![BTreeMap::new(); windows.len()],
             touches: BTreeMap::new(),
@@ -136,12 +133,8 @@ impl<'p> Parts<'p> {
                         event.kept.is_some_and(|(.., standing)| standing == Standing::Erased);
                     let (origin, is_news) =
                         (event.place, !is_deleted && (has_news || !(had(event) && had(original))));
-                    part.conflicts.push(Conflict {
-                        origin,
-                        id: id.to_owned(),
-                        counts: original.place,
-                        is_news,
-                    });
+                    let (id, counts) = (id.to_owned(), original.place);
+                    part.conflicts.push(Conflict { origin, id, counts, is_news });
                 }
             }
         }

@@ -74,11 +74,8 @@ pub(crate) fn totals<'p>(
             total.touches.extend(part.touches);
         }
         total.conflicts.sort_unstable();
-        totals.push(Total {
-            counts: take_sorted(&mut counts),
-            paths: take_sorted(&mut paths),
-            ..total
-        });
+        (total.counts, total.paths) = (take_sorted(&mut counts), take_sorted(&mut paths));
+        totals.push(total);
     }
     outputs.iter().all(|rest| rest.is_empty()).then_some(totals)
 }

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use bytes::Bytes;
+use cortado_protocol::Edge;
 use cortado_protocol::frame::{self, FrameError};
 use cortado_protocol::stream::{Cursor, Place};
 use cortado_protocol::view::ViewId;
-use cortado_protocol::{Edge, META_SLOT};
 use serde_json::{Map, Value};
 
 use super::directory::{Holds, NewPart, PartInfo};
@@ -65,23 +65,16 @@ impl Archive {
             }
         }
         let is_kept = |view| {
-            filter
-                .views
-                .as_ref()
-                .is_none_or(|hooks| hooks.get(&view).is_some_and(|done| done.of(edge).0 <= number))
+            let Some(hooks) = &filter.views else { return true };
+            hooks.get(&view).is_some_and(|done| done.of(edge).0 <= number)
         };
         let attachment = attachment.filter(|_| view.is_some_and(is_kept));
         let has_others = rows.iter().any(|row| !row.output.is_empty());
         if attachment.is_some() || has_others || part.is_some() {
             (self.has_views, self.has_others) =
                 (self.has_views || attachment.is_some(), self.has_others || has_others);
-            let batch = OutputBatch {
-                rows,
-                attachment,
-                windows,
-                outputs,
-                ..OutputBatch::new(cut, until_ms)
-            };
+            let empty = OutputBatch::new(cut, until_ms);
+            let batch = OutputBatch { rows, attachment, windows, outputs, ..empty };
             let entry = OutputEntry { batch, part }.encode();
             self.bytes += entry.len();
             self.entries.push((number, entry));
@@ -93,15 +86,8 @@ impl Archive {
     pub fn finish(&self, edge: Edge, numbers: Range<u64>, until_ms: i64) -> NewPart {
         let holds =
             Holds::Rows { edge, numbers, has_views: self.has_views, has_others: self.has_others };
-        let info = PartInfo {
-            until_ms: self.until_ms.unwrap_or(until_ms),
-            bytes: self.bytes as u64,
-            holds,
-        };
-        NewPart {
-            info,
-            deltas: vec![(META_SLOT, frame::to_postcard(&Compressed::of(&self.entries)))],
-        }
+        let until_ms = self.until_ms.unwrap_or(until_ms);
+        NewPart::of_meta(PartInfo { until_ms, bytes: self.bytes as u64, holds }, &self.entries)
     }
 }
 

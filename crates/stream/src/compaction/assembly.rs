@@ -193,16 +193,9 @@ impl Assembly {
         }
         deltas.push((META_SLOT, frame::to_postcard(&Compressed::of(&contents))));
         let panes = plan.window_start(times.0)..=plan.window_start(times.1);
-        let holds = Holds::Events {
-            panes,
-            events: contents.events,
-            conflicts,
-            retired_ms: terms.erased_ms,
-            layout,
-        };
-        NewPart {
-            info: PartInfo { until_ms: plan.span_of(times.0, times.1).end, bytes, holds },
-            deltas,
-        }
+        let (events, retired_ms) = (contents.events, terms.erased_ms);
+        let holds = Holds::Events { panes, events, conflicts, retired_ms, layout };
+        let until_ms = plan.span_of(times.0, times.1).end;
+        NewPart { info: PartInfo { until_ms, bytes, holds }, deltas }
     }
 }

@@ -5,9 +5,10 @@ use std::ops::{Range, RangeInclusive};
 
 use bytes::Bytes;
 use cortado_protocol::stream::{Digest, Place};
-use cortado_protocol::{Edge, PartOf, Slot};
+use cortado_protocol::{Edge, META_SLOT, PartOf, Slot, frame};
 use serde::{Deserialize, Serialize};
 
+use crate::Compressed;
 use crate::plan::WindowKey;
 
 /// So many small parts of about one size are merged.
@@ -144,15 +145,11 @@ impl Compacted {
     /// The number of dead letters in parts.
     #[must_use]
     pub fn letters(&self) -> u64 {
-        self.parts
-            .values()
-            .map(|part| match part.holds {
-                Holds::Letters { letters, .. } | Holds::Events { conflicts: letters, .. } => {
-                    letters
-                }
-                Holds::Rows { .. } => 0,
-            })
-            .sum()
+        let letters = |part: &PartInfo| match part.holds {
+            Holds::Letters { letters, .. } | Holds::Events { conflicts: letters, .. } => letters,
+            Holds::Rows { .. } => 0,
+        };
+        self.parts.values().map(letters).sum()
     }
 
     /// The small parts that are enough for a merge (size-tiered compaction). A part is small below `small` bytes. Parts
@@ -164,10 +161,8 @@ impl Compacted {
             self.parts.iter().filter(|(_, part)| part.bytes < small && part.kind() != PartOf::Rows)
         {
             let step = step_ms.map(|step| part.until_ms.saturating_sub(1).div_euclid(step));
-            tiers
-                .entry((part.kind(), step, (small / part.bytes.max(1)).ilog(FAN_IN as u64).min(3)))
-                .or_default()
-                .push(*edge);
+            let tier = (small / part.bytes.max(1)).ilog(FAN_IN as u64).min(3);
+            tiers.entry((part.kind(), step, tier)).or_default().push(*edge);
         }
         tiers.into_values().filter(|parts| parts.len() >= FAN_IN).flatten().collect()
     }
@@ -187,4 +182,11 @@ pub struct NewPart {
     pub info: PartInfo,
     /// Its deltas, in the order of their slots.
     pub deltas: Vec<(Slot, Bytes)>,
+}
+
+impl NewPart {
+    /// A part that has only its meta slot.
+    pub(super) fn of_meta(info: PartInfo, content: &impl Serialize) -> Self {
+        Self { info, deltas: vec![(META_SLOT, frame::to_postcard(&Compressed::of(content)))] }
+    }
 }

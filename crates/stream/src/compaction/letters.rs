@@ -1,7 +1,6 @@
 //! Parts with dead letters, byte for byte as they were sent.
 
 use bytes::Bytes;
-use cortado_protocol::META_SLOT;
 use cortado_protocol::frame::{self, FrameError};
 use cortado_protocol::stream::{LetterFilter, Place};
 use serde::{Deserialize, Serialize};
@@ -82,8 +81,5 @@ fn part_of(letters: &[KeptLetter]) -> NewPart {
     };
     let until_ms = letters.iter().map(|letter| letter.until_ms).fold(i64::MIN, i64::max);
     let bytes = letters.iter().map(|letter| letter.raw.len() as u64 + 1).sum();
-    NewPart {
-        info: PartInfo { until_ms, bytes, holds },
-        deltas: vec![(META_SLOT, frame::to_postcard(&Compressed::of(&letters)))],
-    }
+    NewPart::of_meta(PartInfo { until_ms, bytes, holds }, &letters)
 }

@@ -123,11 +123,8 @@ impl Sink for Packing<'_> {
                 };
                 match (seen.subject(), seen.event.kept) {
                     (Some(number), kept) => {
-                        judged[number] = Some((
-                            seen.event,
-                            kept.map_or(now, |(.., before)| now.max(before)),
-                            outcome == Outcome::Conflict,
-                        ))
+                        let standing = kept.map_or(now, |(.., before)| now.max(before));
+                        judged[number] = Some((seen.event, standing, outcome == Outcome::Conflict))
                     }
                     (None, Some((part, _, before))) if now > before => {
                         _ = state.packed.outdated.insert(part)
@@ -162,12 +159,8 @@ impl Sink for Packing<'_> {
                         // It may have come too late, and so be a dead letter.
                         standing = Standing::Erased;
                     }
-                    state.rows.push(block::Row::new(
-                        fact,
-                        Kept { id: event.id.into(), place: event.place, standing },
-                        line,
-                        text,
-                    ));
+                    let kept = Kept { id: event.id.into(), place: event.place, standing };
+                    state.rows.push(block::Row::new(fact, kept, line, text));
                 }
                 Ok::<_, FinalError>(())
             })?;
@@ -175,10 +168,8 @@ impl Sink for Packing<'_> {
         Ok(())
     }
 
-    fn finish(
-        &self,
-        SlotState { mut rows, mut packed, conflicts, .. }: SlotState,
-    ) -> Result<Bytes, FinalError> {
+    fn finish(&self, state: SlotState) -> Result<Bytes, FinalError> {
+        let SlotState { mut rows, mut packed, conflicts, .. } = state;
         rows.sort_by_key(|row| (row.fact.at_ms, row.kept.place));
         let typed = stored_columns(self.plan, self.columns);
         for of_step in rows

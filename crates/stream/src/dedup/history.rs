@@ -120,12 +120,8 @@ impl<'h> History<'h> {
         let mut rest = later;
         context(reached).filter(move |old| self.original(old) == at).map(move |old| {
             rest = &rest[rest.iter().take_while(|seen| seen.role != Role::Context).count()..];
-            (
-                old,
-                context(rest)
-                    .find(|former| former.has_key_of(old) && former.reaches(old))
-                    .unwrap_or(old),
-            )
+            let former = context(rest).find(|former| former.has_key_of(old) && former.reaches(old));
+            (old, former.unwrap_or(old))
         })
     }
 

@@ -171,10 +171,8 @@ impl IdIndex {
         scratch: &dyn Scratch,
     ) -> Result<Segment, ScratchError> {
         let mut filter = Filter::for_ids(len);
-        let run = Run::write(
-            scratch,
-            sightings.map(|read| read.inspect(|sighting| filter.insert(sighting.id))),
-        )?;
+        let sightings = sightings.map(|read| read.inspect(|sighting| filter.insert(sighting.id)));
+        let run = Run::write(scratch, sightings)?;
         Ok(Segment { run, filter, batches, used: self.used })
     }
 

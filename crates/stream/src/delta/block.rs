@@ -140,16 +140,11 @@ pub(crate) fn encode(
     rows.sort_by_key(|row| (row.kept.standing != Standing::Counts, row.fact.at_ms));
     let counted = &rows[..rows.partition_point(|row| row.kept.standing == Standing::Counts)];
     let key = counted.first().and_then(|row| Segment::longest(&row.id, plan, columns));
-    let (of_key, mut stored): (Vec<_>, Vec<_>) = typed
-        .iter()
-        .cloned()
-        .partition(|column| key.is_some_and(|(_, key)| key.name() == column.name));
+    let is_key = |column: &EventColumn| key.is_some_and(|(_, key)| key.name() == column.name);
+    let (of_key, mut stored): (Vec<_>, Vec<_>) = typed.iter().cloned().partition(is_key);
     let mut chunks = typed_chunks(counted, columns, &stored, key)?;
-    let key = of_key
-        .first()
-        .zip(key)
-        .filter(|_| chunks.is_some())
-        .map(|(column, (segment, _))| (signature(columns, column), segment));
+    let key = of_key.first().zip(key).filter(|_| chunks.is_some());
+    let key = key.map(|(column, (segment, _))| (signature(columns, column), segment));
     if key.is_none() && !of_key.is_empty() {
         (chunks, stored) = (typed_chunks(counted, columns, typed, None)?, typed.to_vec());
     }
@@ -163,30 +158,22 @@ pub(crate) fn encode(
             (first.min(row.fact.at_ms), last.max(row.fact.at_ms))
         })
     };
+    let stored = stored.iter().filter(|_| !chunks.is_empty());
     let head = frame::to_postcard(&Head {
         counted: counted.len() as u32,
         counted_times: times(counted),
         times: times(&rows),
         horizon_ms: rows.iter().filter_map(|row| row.fact.horizon_ms).max(),
         key,
-        columns: stored
-            .iter()
-            .filter(|_| !chunks.is_empty())
-            .map(|column| signature(columns, column))
-            .collect(),
+        columns: stored.map(|column| signature(columns, column)).collect(),
         chunks: chunks.iter().map(|(rows, bytes)| (*rows, bytes.len() as u32)).collect(),
         keys: (keys.len() as u32, content_hash(&keys)),
         events: (events.len() as u32, content_hash(&events)),
     });
-    let mut block =
-        [&MARK[..], &(head.len() as u32).to_le_bytes(), &content_hash(&head).to_le_bytes(), &head]
-            .concat();
-    chunks
-        .iter()
-        .map(|(_, bytes)| &bytes[..])
-        .chain([&keys[..], &events])
-        .for_each(|bytes| block.extend_from_slice(bytes));
-    Ok(block.into())
+    let (len, hash) = ((head.len() as u32).to_le_bytes(), content_hash(&head).to_le_bytes());
+    let mut sections = vec![&MARK[..], &len, &hash, &head];
+    sections.extend(chunks.iter().map(|(_, bytes)| &bytes[..]).chain([&keys[..], &events]));
+    Ok(sections.concat().into())
 }
 
 /// The number of rows and the bytes of each chunk; `None` without columns, if one is too large, or if an id does not
@@ -286,15 +273,10 @@ impl<'r> Block<'r> {
         wanted: &[(usize, EventColumn)],
     ) -> Result<EventChunk, FinalError> {
         let start = self.start_of(number);
-        let chunk = EventChunk::unpack(
-            &|range| (self.read)(start + range.start..start + range.end),
-            wanted,
-        )?;
-        if chunk.len() == self.head.chunks[number].0 as usize {
-            Ok(chunk)
-        } else {
-            Err(FinalError::Damaged)
-        }
+        let read = |range: Range<usize>| (self.read)(start + range.start..start + range.end);
+        let chunk = EventChunk::unpack(&read, wanted)?;
+        let is_whole = chunk.len() == self.head.chunks[number].0 as usize;
+        if is_whole { Ok(chunk) } else { Err(FinalError::Damaged) }
     }
 
     /// Whether the [`short_key`] of some id passes a test.

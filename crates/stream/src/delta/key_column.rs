@@ -26,10 +26,8 @@ impl Segment {
             .map(|number| Self { number, count })
             .max_by_key(|segment| segment.text(id).len())?;
         let path = plan.id_fields()[usize::from(segment.number)].name();
-        Some((
-            segment,
-            columns.iter().find(|column| column.path() == path && column.ty() == Type::Text)?,
-        ))
+        let is_key = |column: &&Column| column.path() == path && column.ty() == Type::Text;
+        Some((segment, columns.iter().find(is_key)?))
     }
 
     pub(super) fn text(self, id: &str) -> &[u8] {

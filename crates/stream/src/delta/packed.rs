@@ -115,11 +115,8 @@ impl Packed {
     }
 
     pub(super) fn unpack(&self) -> Option<Unpacked> {
-        Some(Unpacked {
-            ids: self.ids.plain()?,
-            facts: self.facts.plain()?,
-            contents: self.contents.clone(),
-        })
+        let (ids, facts) = (self.ids.plain()?, self.facts.plain()?);
+        Some(Unpacked { ids, facts, contents: self.contents.clone() })
     }
 
     /// The lines, for [`next_line`].
@@ -139,11 +136,8 @@ impl Unpacked {
         let mut list = || {
             let list = next + 1..next + 1 + *numbers.get(next)? as usize;
             next = list.end;
-            numbers
-                .get(list.clone())?
-                .iter()
-                .all(|text| (*text as usize) < texts.len())
-                .then_some(list)
+            let is_text = |text: &u32| (*text as usize) < texts.len();
+            numbers.get(list.clone())?.iter().all(is_text).then_some(list)
         };
         for (at, len) in id_lens.iter().enumerate() {
             let id;
@@ -151,11 +145,8 @@ impl Unpacked {
             at_ms = at_ms.wrapping_add(*times.get(at)?);
             position = position.checked_add(*positions.get(at)?)?;
             let content = u64::from_le_bytes(*contents.get(at)?);
-            facts.push(Fact {
-                keys: list()?,
-                paths: list()?,
-                ..Fact::new(id, at_ms, content, position)
-            });
+            let (keys, paths) = (list()?, list()?);
+            facts.push(Fact { keys, paths, ..Fact::new(id, at_ms, content, position) });
         }
         Some(Facts { texts, facts, numbers })
     }

@@ -48,11 +48,8 @@ pub(super) fn split(mut rest: &[u8]) -> Option<(Facts<'_>, &[u8])> {
             }
             Some(first..numbers.len())
         };
-        facts.push(Fact {
-            keys: list()?,
-            paths: list()?,
-            ..Fact::new(id, at_ms, content, position)
-        });
+        let (keys, paths) = (list()?, list()?);
+        facts.push(Fact { keys, paths, ..Fact::new(id, at_ms, content, position) });
     }
     Some((Facts { texts, facts, numbers }, rest))
 }

@@ -34,13 +34,11 @@ impl Terms {
     }
 
     pub(super) fn apply(&self, facts: &mut [Fact<'_>]) {
-        facts
-            .iter_mut()
-            .zip(self.spellings.iter().cycle())
-            .for_each(|(fact, spelling)| fact.spelling = *spelling);
-        facts
-            .iter_mut()
-            .zip(self.horizons.iter().cycle())
-            .for_each(|(fact, horizon_ms)| fact.horizon_ms = *horizon_ms);
+        for (fact, spelling) in facts.iter_mut().zip(self.spellings.iter().cycle()) {
+            fact.spelling = *spelling;
+        }
+        for (fact, horizon_ms) in facts.iter_mut().zip(self.horizons.iter().cycle()) {
+            fact.horizon_ms = *horizon_ms;
+        }
     }
 }

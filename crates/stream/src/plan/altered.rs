@@ -24,9 +24,8 @@ impl StreamPlan {
             Self::parse_under(&plan.to_string(), *rules).map_err(|error| error.message)?;
         if let Some(checked) = Arc::get_mut(&mut changed.0) {
             checked.coarse_ms = Some(self.coarse_pane_ms());
-            checked.longest_horizon_ms = self
-                .horizon_ms()
-                .max(options.horizons.iter().map(|(_, ms)| *ms).max().unwrap_or(0));
+            let horizons = options.horizons.iter().map(|(_, ms)| *ms);
+            checked.longest_horizon_ms = self.horizon_ms().max(horizons.max().unwrap_or(0));
         }
         Ok(changed)
     }

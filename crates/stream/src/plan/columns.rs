@@ -122,12 +122,8 @@ impl Column {
         let Some(value) = self.field.find(event, Rules::V2).filter(|value| !value.is_null()) else {
             return Some(Value::Null);
         };
-        if let Some(text) = value
-            .text()
-            .map(str::as_bytes)
-            .or_else(|| value.spelling())
-            .filter(|_| self.ty() != Type::Json)
-        {
+        let text = value.text().map(str::as_bytes).or_else(|| value.spelling());
+        if let Some(text) = text.filter(|_| self.ty() != Type::Json) {
             return reader.read(text);
         }
         buffer.clear();
@@ -197,10 +193,9 @@ impl Columns {
                 return Err(format!("the column '{name}' is there already").into());
             }
             if time == Some(at) && column.ty() != Type::Timestamp {
-                return Err(format!(
-                    "the column '{name}' has the time of events: make it a timestamp"
-                )
-                .into());
+                let why =
+                    format!("the column '{name}' has the time of events: make it a timestamp");
+                return Err(why.into());
             }
         }
         Ok(Self { all: all.into(), time, quota_bytes: None, options: None })
@@ -220,9 +215,8 @@ impl Columns {
         toml::to_string(&self.to_file()).expect("TOML has all types of a column")
     }
 
-    pub(crate) fn of_file(
-        ColumnsFile { time, quota_bytes, columns, options }: ColumnsFile,
-    ) -> Result<Self, CompileError> {
+    pub(crate) fn of_file(file: ColumnsFile) -> Result<Self, CompileError> {
+        let ColumnsFile { time, quota_bytes, columns, options } = file;
         if columns.is_empty() {
             return Err("a stream needs at least one column".into());
         }
@@ -232,11 +226,8 @@ impl Columns {
                 .ok_or_else(|| format!("the column '{name}' has the time of events, and must stay"))
         });
         let all = columns.into_iter().map(Column::new).collect::<Result<_, _>>()?;
-        Ok(Self {
-            quota_bytes,
-            options: options.map(Options::checked).transpose()?.map(Arc::new),
-            ..Self::new(all, time.transpose()?)?
-        })
+        let options = options.map(Options::checked).transpose()?.map(Arc::new);
+        Ok(Self { quota_bytes, options, ..Self::new(all, time.transpose()?)? })
     }
 
     pub(crate) fn to_file(&self) -> ColumnsFile {
@@ -251,14 +242,16 @@ impl Columns {
 
     /// Checks that all nodes with these rules know the types.
     pub(crate) fn check_rules(&self, rules: Rules) -> Result<(), CompileError> {
-        if rules < Rules::V3 && self.options.is_some() {
-            return Err(Rules::V3.needed_by("a change of this option").into());
-        }
-        if rules < Rules::V3 && self.iter().any(|column| column.ty() == Type::Json) {
-            return Err(Rules::V3.needed_by("jsonb").into());
-        }
-        let is_known = rules >= Rules::V3 || !self.iter().any(|column| column.ty().is_numeric());
-        if is_known { Ok(()) } else { Err(Rules::V3.needed_by("numeric without digits").into()) }
+        let unknown = if self.options.is_some() {
+            "a change of this option"
+        } else if self.iter().any(|column| column.ty() == Type::Json) {
+            "jsonb"
+        } else if self.iter().any(|column| column.ty().is_numeric()) {
+            "numeric without digits"
+        } else {
+            return Ok(());
+        };
+        if rules < Rules::V3 { Err(Rules::V3.needed_by(unknown).into()) } else { Ok(()) }
     }
 
     /// The columns, in order.

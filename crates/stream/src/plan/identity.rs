@@ -45,28 +45,18 @@ impl EventId {
         };
         let field = |name: &Value| {
             let name = name.as_str().filter(|name| !name.is_empty()).ok_or_else(expected)?;
-            match named(columns, name).map(|at| &columns[at]) {
-                Some(column)
-                    if matches!(
-                        column.ty(),
-                        Type::Float
-                            | Type::Bool
-                            | Type::Decimal(1..)
-                            | Type::Numeric(_)
-                            | Type::Json
-                    ) =>
-                {
-                    Err(format!(
-                        "the column '{name}' can't be part of an id: ids are texts or integers"
-                    )
-                    .into())
+            let Some(column) = named(columns, name).map(|at| &columns[at]) else {
+                return Ok((Field::under(name, rules, Reading::Key)?, None));
+            };
+            let reader = match column.ty() {
+                Type::Float | Type::Bool | Type::Decimal(1..) | Type::Numeric(_) | Type::Json => {
+                    let why = "can't be part of an id: ids are texts or integers";
+                    return Err(format!("the column '{name}' {why}").into());
                 }
-                Some(column) => Ok((
-                    column.field.clone(),
-                    (column.ty() != Type::Text).then(|| column.reader.clone()),
-                )),
-                None => Ok((Field::under(name, rules, Reading::Key)?, None)),
-            }
+                Type::Text => None,
+                _ => Some(column.reader.clone()),
+            };
+            Ok((column.field.clone(), reader))
         };
         let names = match id {
             Value::String(_) => std::slice::from_ref(id),
@@ -84,10 +74,8 @@ impl EventId {
     }
 
     fn typed_fields(&self) -> impl Iterator<Item = &Field> {
-        self.fields
-            .iter()
-            .zip(&self.readers)
-            .filter_map(|(field, reader)| reader.as_ref().and(Some(field)))
+        let all = self.fields.iter().zip(&self.readers);
+        all.filter(|(_, reader)| reader.is_some()).map(|(field, _)| field)
     }
 
     /// Whether stored ids may have the spelling of a typed column.
@@ -146,11 +134,8 @@ impl EventId {
                 true => Cow::Owned(part.replace("%2F", "/").replace("%25", "%")),
                 false => Cow::Borrowed(part),
             };
-            push_segment(
-                &mut id,
-                self.value_of(at, text.as_bytes(), &mut buffer).unwrap_or(&text),
-                is_last,
-            );
+            let value = self.value_of(at, text.as_bytes(), &mut buffer);
+            push_segment(&mut id, value.unwrap_or(&text), is_last);
         }
         id
     }

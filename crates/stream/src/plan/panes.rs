@@ -36,9 +36,7 @@ pub(super) fn horizon_ms(
     let longest_ms = retention_ms.unwrap_or(i64::MAX);
     match asked_ms {
         Some(asked_ms) if asked_ms > longest_ms => {
-            Err("'horizon' is longer than 'retention': shorten it, or keep events longer"
-                .to_owned()
-                .into())
+            Err("'horizon' is longer than 'retention': shorten it, or keep events longer".into())
         }
         _ => Ok(asked_ms.unwrap_or(DAY_MS.min(longest_ms))),
     }

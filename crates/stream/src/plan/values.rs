@@ -104,21 +104,17 @@ impl<'c> Assigner<'c> {
         let members = assigned.iter().filter(|(column, value, ..)| {
             *value != Value::Null || column.field.find(old, Rules::V2).is_some()
         });
-        write_object(
-            Some(old),
-            &Vec::from_iter(members.map(|(_, _, path, json)| (&path[..], &**json))),
-            &mut event,
-        );
+        let members = Vec::from_iter(members.map(|(_, _, path, json)| (&path[..], &**json)));
+        write_object(Some(old), &members, &mut event);
         let (mut document, mut buffer) = (Document::exact(), Vec::new());
         let new = document.read(&event)?;
-        match assigned.iter().find(|(column, value, ..)| {
-            column
-                .read(new, &mut buffer)
-                .is_none_or(|read| read.cell(&mut Vec::new()) != value.cell(&mut Vec::new()))
-        }) {
-            None => Ok(event.clone()),
-            Some((column, ..)) => Err(ValueError::NotReadBack { column: column.name().to_owned() }),
+        for (column, value, ..) in &assigned {
+            let read = column.read(new, &mut buffer);
+            if read.is_none_or(|read| read.cell(&mut Vec::new()) != value.cell(&mut Vec::new())) {
+                return Err(ValueError::NotReadBack { column: column.name().to_owned() });
+            }
         }
+        Ok(event.clone())
     }
 }
 
@@ -168,10 +164,8 @@ impl Columns {
     /// A sentence that lists the columns.
     pub fn find(&self, name: &str) -> Result<&Column, String> {
         self.iter().find(|column| column.name().eq_ignore_ascii_case(name)).ok_or_else(|| {
-            format!(
-                "the stream has no column '{name}': it has {}",
-                Vec::from_iter(self.iter().map(Column::name)).join(", ")
-            )
+            let names = Vec::from_iter(self.iter().map(Column::name)).join(", ");
+            format!("the stream has no column '{name}': it has {names}")
         })
     }
 }
@@ -225,19 +219,9 @@ impl Column {
                     Some("unix") => seconds(9)?,
                     Some("unix_ms") => seconds(6)?,
                     Some(pattern) => {
-                        let zone = self
-                            .table
-                            .zone
-                            .as_deref()
-                            .map_or(Ok(TimeZone::UTC), TimeZone::get)
-                            .ok()?;
-                        quoted(
-                            &jiff::fmt::strtime::format(
-                                pattern,
-                                &iso.parse::<Timestamp>().ok()?.to_zoned(zone),
-                            )
-                            .ok()?,
-                        )
+                        let zone = self.zone().map_or(Ok(TimeZone::UTC), TimeZone::get).ok()?;
+                        let time = iso.parse::<Timestamp>().ok()?.to_zoned(zone);
+                        quoted(&jiff::fmt::strtime::format(pattern, &time).ok()?)
                     }
                 }
             }
@@ -279,12 +263,8 @@ fn write_object(old: Option<Node<'_>>, members: &[Member<'_>], out: &mut Vec<u8>
     }
     for key in keys {
         begin(key, out);
-        let below = Vec::from_iter(
-            members
-                .iter()
-                .filter(|(path, _)| path.first() == Some(key))
-                .map(|(path, json)| (&path[1..], *json)),
-        );
+        let below = members.iter().filter(|(path, _)| path.first() == Some(key));
+        let below = Vec::from_iter(below.map(|(path, json)| (&path[1..], *json)));
         let Some((_, json)) = below.iter().find(|(path, _)| path.is_empty()) else {
             write_object(old.and_then(|old| old.get(key)), &below, out);
             continue;

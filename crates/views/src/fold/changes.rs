@@ -108,13 +108,8 @@ impl Changes<'_> {
         self.folded.statements.deleted += u64::from(outcome == Outcome::Deleted);
         *self.count(event, outcome) += 1;
         if outcome == Outcome::Conflict {
-            let (origin, counts) = (event.place, original.place);
-            self.folded.conflicts.push(Conflict {
-                origin,
-                id: id.to_owned(),
-                counts,
-                is_news: true,
-            });
+            let (origin, counts, id) = (event.place, original.place, id.to_owned());
+            self.folded.conflicts.push(Conflict { origin, id, counts, is_news: true });
         }
     }
 

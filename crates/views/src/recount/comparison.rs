@@ -252,11 +252,8 @@ impl<'r> RecountedView<'r, '_> {
                     merger.take(state);
                 }
             }
-            let rows: Vec<_> = chunk
-                .iter()
-                .zip(&merged)
-                .map(|((group, _), state)| (group.key, &state[..]))
-                .collect();
+            let keys = chunk.iter().map(|(group, _)| group.key);
+            let rows: Vec<_> = keys.zip(merged.iter().map(Vec::as_slice)).collect();
             view.json_rows(&rows, &mut |at, _, columns| emit(chunk[at].0, columns))?;
         }
         Ok(())

@@ -57,10 +57,8 @@ impl KeptEvents {
                 }
                 (None, None) => (wide_hash(event.id.as_bytes()), Compared::ByValue),
             };
-            let (place, horizon_ms) = (
-                Place { edge, batch, position },
-                event.terms.horizon_ms.unwrap_or(plan.horizon_ms()),
-            );
+            let place = Place { edge, batch, position };
+            let horizon_ms = event.terms.horizon_ms.unwrap_or(plan.horizon_ms());
             let is_tombstone = edge.is_correction() && event.content == TOMBSTONE;
             if edge.is_correction() && event.terms.id_hash.is_some() {
                 self.1.include(edge, batch + 1);
@@ -82,10 +80,8 @@ impl KeptEvents {
         for pair in order.windows(2).filter(|pair| events[pair[0]].id == events[pair[1]].id) {
             previous[pair[1]] = pair[0];
         }
-        let whole = events
-            .iter()
-            .map(|event| (event.place.edge, event.place.batch.saturating_add(1)))
-            .collect();
+        let places = events.iter().map(|event| event.place);
+        let whole = places.map(|place| (place.edge, place.batch.saturating_add(1))).collect();
         Deduplicated { events, previous, corrections, from_ms, whole, erased }
     }
 }

@@ -46,16 +46,8 @@ impl LastRows {
         let ViewRow { columns, key, revision, cut, state } = parsed;
         if is_newer {
             self.batches.insert(cut.clone(), (row.edge, row.batch));
-            self.by_key.insert(
-                key.into(),
-                Last {
-                    columns: columns.into(),
-                    revision,
-                    cut: cut.into(),
-                    is_final: state == "final",
-                    is_baseline,
-                },
-            );
+            let (columns, cut, is_final) = (columns.into(), cut.into(), state == "final");
+            self.by_key.insert(key.into(), Last { columns, revision, cut, is_final, is_baseline });
         }
         Ok(())
     }
