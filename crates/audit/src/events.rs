@@ -100,7 +100,6 @@ struct Adding<'t> {
     earliest: Statement<'t>,
     before: Statement<'t>,
     demote: Statement<'t>,
-    contradict: Statement<'t>,
     contradict_later: Statement<'t>,
     insert: Statement<'t>,
     name: Statement<'t>,
@@ -138,10 +137,6 @@ impl<'t> Adding<'t> {
                  ORDER BY at_ms LIMIT 1",
             )?,
             demote: db.prepare(DEMOTE)?,
-            contradict: db.prepare(
-                "UPDATE events_in SET contribution_type = iif(content = ?3, 'duplicate', 'conflict')
-                 WHERE repeated AND event_id = ?1 AND window_ms = ?2 AND contribution_type != 'too_late'",
-            )?,
             contradict_later: db.prepare(
                 "UPDATE events_in SET contribution_type = iif(content = ?4, 'duplicate', 'conflict')
                  WHERE repeated AND event_id = ?1 AND contribution_type != 'too_late'
@@ -181,7 +176,7 @@ impl<'t> Adding<'t> {
             self.before.query_row(params![id, from, window.start], |row| row.get::<_, i64>(0));
         if let Some(first) = before.optional()? {
             if counts.is_some() {
-                self.contradict.execute(params![id, window.start, first])?;
+                self.demote.execute(params![id, window.start, first])?;
             }
             // Equal events are in different windows only if their time is that of their arrival.
             return Ok(if first == content { DUPLICATE } else { CONFLICT });

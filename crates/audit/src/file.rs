@@ -50,31 +50,26 @@ impl AuditFile {
             db.execute_batch(&Self::schema(stream, plan)).map_err(failed)?;
         }
         let get = "SELECT value FROM audit WHERE key = 'stream'";
-        let owner = db.query_row(get, [], |row| row.get::<_, String>(0)).optional();
-        match owner {
-            Ok(Some(owner)) if owner == format!("{stream} {FORMAT}") => {}
-            Ok(Some(owner)) if owner.starts_with(&format!("{stream} ")) => {
-                let (path, found) = (path.display(), &owner[stream.len() + 1..]);
-                let cure = match found.parse().is_ok_and(|found: u32| found > FORMAT) {
-                    true => "continue it with the newer program that wrote it",
-                    false => "keep it, and go on in a new file",
-                };
-                let message = format!(
-                    "{path} has tables of version {found}, and this program writes version {FORMAT}; \
-                     nothing was changed: {cure}"
-                );
-                return Err(AuditError::Other(message));
-            }
-            Ok(owner) => {
-                let owner = owner.unwrap_or_default();
-                let message =
-                    format!("{} is the audit file of another stream: {owner}", path.display());
-                return Err(AuditError::Other(message));
-            }
-            Err(_) => {
-                let message = format!("{} is no audit file", path.display());
-                return Err(AuditError::Other(message));
-            }
+        let Ok(owner) = db.query_row(get, [], |row| row.get::<_, String>(0)).optional() else {
+            return Err(AuditError::Other(format!("{} is no audit file", path.display())));
+        };
+        let owner = owner.unwrap_or_default();
+        let Some(found) = owner.strip_prefix(&format!("{stream} ")) else {
+            let message =
+                format!("{} is the audit file of another stream: {owner}", path.display());
+            return Err(AuditError::Other(message));
+        };
+        if found != FORMAT.to_string() {
+            let path = path.display();
+            let cure = match found.parse().is_ok_and(|found: u32| found > FORMAT) {
+                true => "continue it with the newer program that wrote it",
+                false => "keep it, and go on in a new file",
+            };
+            let message = format!(
+                "{path} has tables of version {found}, and this program writes version {FORMAT}; \
+                 nothing was changed: {cure}"
+            );
+            return Err(AuditError::Other(message));
         }
         db.execute_batch(WRITING).map_err(failed)?;
         Ok(Self {

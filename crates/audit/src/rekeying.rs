@@ -107,19 +107,9 @@ impl<'t> Rekeying<'t> {
             let (number, batch, position, at_ms, id, content, raw): (_, _, _, _, _, i64, String) =
                 row.try_into()?;
             let (content, raw) = (content.cast_unsigned(), raw.into());
-            rekeying.add(
-                number,
-                &StoredEvent {
-                    batch,
-                    position,
-                    at_ms,
-                    id,
-                    content,
-                    raw,
-                    terms: Default::default(),
-                },
-                ids,
-            )?;
+            let terms = Default::default();
+            let event = StoredEvent { batch, position, at_ms, id, content, raw, terms };
+            rekeying.add(number, &event, ids)?;
         }
         Ok(Some(rekeying))
     }

@@ -47,6 +47,7 @@ const ATTEMPT: Duration = Duration::from_secs(5);
 /// Pause before members are asked again.
 const REPEAT: Duration = Duration::from_millis(100);
 
+#[derive(Default)]
 struct Attempt {
     id: u64,
     /// The ballot, after the probe.
@@ -88,19 +89,10 @@ impl Founder {
 
     /// Begins an attempt among the members that answer.
     pub(crate) fn begin(&mut self, view: &View, is_forced: bool) {
-        let (reports, released) = Default::default();
         let (id, members) = (view.entropy ^ view.now.as_nanos() as u64, view.reachable.clone());
-        self.attempt = Some(Attempt {
-            id,
-            ballot: None,
-            is_forced,
-            members,
-            probed: Vec::new(),
-            reports,
-            released,
-            until: view.now + ATTEMPT,
-            ask_at: view.now,
-        });
+        let (until, ask_at) = (view.now + ATTEMPT, view.now);
+        self.attempt =
+            Some(Attempt { id, is_forced, members, until, ask_at, ..Attempt::default() });
     }
 
     /// Begins, continues or ends an attempt, if that is due.

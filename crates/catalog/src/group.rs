@@ -240,12 +240,8 @@ impl Group {
         match action {
             Action::BroadcastMessage(message) => {
                 let message = Message::Raft(self.log.encode(VoterId::default(), &message));
-                out.extend(
-                    view.reachable
-                        .iter()
-                        .filter(|node| **node != self.me)
-                        .map(|node| (*node, message.clone())),
-                );
+                let others = view.reachable.iter().filter(|node| **node != self.me);
+                out.extend(others.map(|node| (*node, message.clone())));
             }
             Action::SendMessage(to, message) => {
                 out.extend(node_of(to).map(|node| {

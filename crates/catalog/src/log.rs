@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use noraft::Message::{AppendEntriesCall, AppendEntriesReply, RequestVoteCall, RequestVoteReply};
 use noraft::{ClusterConfig, LogEntries, LogEntry, LogIndex, LogPosition, Node, Term};
 use serde::{Deserialize, Serialize};
 
@@ -170,16 +171,12 @@ impl Log {
     }
 
     pub(crate) fn receive(&mut self, from: VoterId, message: Raft) {
-        use noraft::Message::{
-            AppendEntriesCall, AppendEntriesReply, RequestVoteCall, RequestVoteReply,
-        };
         let from = from.id();
         match message {
-            Raft::RequestVote { term, last } => self.handle(&RequestVoteCall {
-                from,
-                term: Term::new(term),
-                last_position: last.into(),
-            }),
+            Raft::RequestVote { term, last } => {
+                let (term, last_position) = (Term::new(term), last.into());
+                self.handle(&RequestVoteCall { from, term, last_position });
+            }
             Raft::Vote { term, candidate, is_granted } => {
                 let vote_granted = is_granted && candidate == self.voter_id();
                 self.handle(&RequestVoteReply { from, term: Term::new(term), vote_granted });
@@ -205,9 +202,6 @@ impl Log {
 
     /// A message of `raft` for a voter. Followers hear only of the commits that have taken effect here.
     pub(crate) fn encode(&self, to: VoterId, message: &noraft::Message) -> Raft {
-        use noraft::Message::{
-            AppendEntriesCall, AppendEntriesReply, RequestVoteCall, RequestVoteReply,
-        };
         let term = message.term().get();
         match message {
             RequestVoteCall { last_position, .. } => {

@@ -156,7 +156,7 @@ impl Replica {
             if self.storage.hold(self.version(), log, letters.into_iter()) {
                 outputs.push(Output::Save);
             }
-            for (to, envelope) in self.storage.take_free() {
+            for (to, envelope) in std::mem::take(&mut self.storage.free) {
                 match to == self.me {
                     true => self.incoming.push_back((to, envelope)),
                     false => outputs.push(Output::Send(to, frame::to_postcard(&envelope))),
@@ -194,11 +194,8 @@ impl Replica {
         let voter_id = *self.identity.voter_id.insert(VoterId::new(self.me, view.entropy));
         self.has_new_voter_id = true;
         if let Some(group) = &mut self.group {
-            *group = Group::new(
-                self.me,
-                group.epoch,
-                Log::open(voter_id, StoredLog { vote: None, ..group.log.stored() }),
-            );
+            let log = Log::open(voter_id, StoredLog { vote: None, ..group.log.stored() });
+            *group = Group::new(self.me, group.epoch, log);
         }
     }
 

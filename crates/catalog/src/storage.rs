@@ -55,7 +55,8 @@ pub(crate) struct Storage {
     writing: Option<(Version, Letters)>,
     /// The messages that wait for a later one.
     later: Letters,
-    free: Letters,
+    /// The messages that may leave.
+    pub(crate) free: Letters,
 }
 
 impl Storage {
@@ -96,11 +97,6 @@ impl Storage {
             self.durable = version;
             self.free.extend(letters);
         }
-    }
-
-    /// Removes and returns the messages that may leave.
-    pub(crate) fn take_free(&mut self) -> Letters {
-        std::mem::take(&mut self.free)
     }
 }
 

@@ -46,7 +46,7 @@ impl State {
     /// Adds a load of a released cluster, unless it is there.
     pub(crate) fn adopt(&mut self, load: JobId, phase: Phase, (head, table): (JobId, &Table)) {
         if !self.loads.contains_key(&load) {
-            self.add_load(load, table, Load { table: head, phase: Phase::Pending, spec: None });
+            self.add_load(load, (head, table), None);
             if phase == Phase::Committed {
                 self.commit_load(load);
             }
@@ -69,18 +69,14 @@ impl State {
 
     pub(super) fn begin(&mut self, load: JobId, table: &Table, spec: u64) {
         if let Ok(head) = self.target(load, table) {
-            self.add_load(
-                load,
-                table,
-                Load { table: head, phase: Phase::Pending, spec: Some(spec) },
-            );
+            self.add_load(load, (head, table), Some(spec));
         }
     }
 
-    fn add_load(&mut self, id: JobId, table: &Table, load: Load) {
-        let entry = self.objects.entry(load.table).or_insert_with(|| Entry::new(table.clone()));
+    fn add_load(&mut self, id: JobId, (head, table): (JobId, &Table), spec: Option<u64>) {
+        let entry = self.objects.entry(head).or_insert_with(|| Entry::new(table.clone()));
         entry.content.other_loads.push(id);
-        self.loads.insert(id, load);
+        self.loads.insert(id, Load { table: head, phase: Phase::Pending, spec });
     }
 
     /// What has become of a load, or of a resumable statement.

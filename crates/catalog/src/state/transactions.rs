@@ -107,16 +107,9 @@ impl State {
     fn fits(&self, edit: &Edit) -> bool {
         let entry = self.objects.get(&edit.object);
         let mut shared = BTreeSet::new();
-        if edit.creates
-            && edit.heading.as_ref().is_some_and(|heading| heading.kind == ObjectKind::Snapshot)
-        {
-            shared.extend(
-                self.objects
-                    .values()
-                    .flat_map(|entry| &entry.content.loads)
-                    .copied()
-                    .chain(self.parts()),
-            );
+        if edit.creates && is_of_snapshot(edit) {
+            let loads = self.objects.values().flat_map(|entry| &entry.content.loads);
+            shared.extend(loads.copied().chain(self.parts()));
         }
         let is_kept = |Part { id, .. }: &Part| match id.is_written() {
             true => self.is_open(*id),
@@ -166,7 +159,7 @@ impl State {
             let after = edit.applied_to(old).bytes();
             (bytes, objects) =
                 (bytes + after.saturating_sub(before), objects + usize::from(edit.creates));
-            if edit.heading.as_ref().is_some_and(|heading| heading.kind == ObjectKind::Snapshot) {
+            if is_of_snapshot(edit) {
                 of_snapshots += after;
             }
             !(edit.creates && (objects > OBJECTS || of_snapshots > SNAPSHOT_BYTES))
@@ -197,6 +190,10 @@ impl State {
             self.remove_loads_of(edit.object, |phase| phase == Phase::Pending);
         }
     }
+}
+
+fn is_of_snapshot(edit: &Edit) -> bool {
+    edit.heading.as_ref().is_some_and(|heading| heading.kind == ObjectKind::Snapshot)
 }
 
 fn is_well_formed(Edit { object, creates, heading, .. }: &Edit) -> bool {
