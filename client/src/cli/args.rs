@@ -19,7 +19,7 @@ use crate::Error;
 use crate::generate::coffee::Month;
 
 pub(super) use backup::{BackupCommand, NameArguments, OfflineCommand};
-pub(super) use chaos::{ChaosCommand, Group, Lasts};
+pub(super) use chaos::{ChaosCommand, Group};
 pub(super) use events::{DeadArguments, DeadCommand, EventsCommand, PublishArguments};
 pub(super) use init::{InitArguments, InitCommand, NewNodeArguments};
 pub(super) use local::LocalCommand;

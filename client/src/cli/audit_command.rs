@@ -13,12 +13,12 @@ use cortado_protocol::JobId;
 use cortado_protocol::stream::{Cursor, Publisher, StoredEvent, StreamStatus};
 use cortado_stream::{Cut, StreamPlan};
 use serde_json::{Map, Value, json};
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::signal::unix::SignalKind;
 
 use super::lag_file::LagFile;
 use super::output::{self, Output, grouped, table};
 use super::publish_command::new_name;
-use super::signals::interrupted;
+use super::signals::{handler, interrupted};
 use crate::history::Stood;
 use crate::stream::{self, POLL_EVERY};
 use crate::{Cluster, Error, history};
@@ -125,8 +125,6 @@ pub(super) async fn run(
 
 /// Fails at SIGINT or SIGTERM, so that the command closes its file before it ends.
 async fn until_signal() -> Result<Infallible, Error> {
-    let handler =
-        |kind| signal(kind).map_err(|source| Error::io("handle", "signals".as_ref(), source));
     let mut interrupt = handler(SignalKind::interrupt())?;
     let mut terminate = handler(SignalKind::terminate())?;
     tokio::select! {
@@ -310,7 +308,7 @@ fn show(found: &Table, output: Output) -> Result<(), Error> {
         let row = |row: &Vec<Value>| -> Map<String, Value> {
             columns.iter().cloned().zip(row.iter().cloned()).collect()
         };
-        return output.show(&rows.iter().map(row).collect::<Vec<_>>(), |_| String::new());
+        return output.pretty(&rows.iter().map(row).collect::<Vec<_>>());
     }
     let text = |value: &Value| match value {
         Value::Null => String::new(),

@@ -91,11 +91,8 @@ pub(super) async fn recover(
 async fn listed_loads(cluster: &Cluster) -> Result<BTreeSet<JobId>, Error> {
     let (mut listed, mut wanted) = (BTreeSet::new(), Vec::new());
     loop {
-        let objects = match cluster
-            .request(&ClientRequest::Catalog(CatalogRequest::List { wanted, known: None }))
-            .await?
-            .0
-        {
+        let request = ClientRequest::Catalog(CatalogRequest::List { wanted, known: None });
+        let objects = match cluster.request(&request).await?.0 {
             ClientResponse::Objects(Some(all)) => all.objects,
             other => return Err(unexpected(&other)),
         };

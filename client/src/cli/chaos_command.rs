@@ -8,7 +8,7 @@ use std::time::Duration;
 use cortado_protocol::NodeId;
 use serde_json::{Value, json};
 
-use super::args::{ChaosCommand, Group, Lasts};
+use super::args::{ChaosCommand, Group};
 use super::output::{self, Output};
 use crate::chaos::{Act, Chaos, Fault, Kind, Weather};
 use crate::{Cluster, Error};
@@ -21,62 +21,53 @@ pub(super) async fn run(
 ) -> Result<(), Error> {
     // A cluster was opened, so there is a profile.
     let chaos = Chaos::new(cluster, profile.unwrap_or(Path::new("."))).await?;
-    match command {
-        ChaosCommand::Kill { node } => {
-            inflict(&chaos, Fault::Kill(node), Duration::ZERO, output).await
-        }
+    let (fault, lasts) = match command {
+        ChaosCommand::Kill { node } => (Fault::Kill(node), Duration::ZERO),
         ChaosCommand::Pause { node, lasts } => {
             inflict(&chaos, Fault::Pause(node), lasts.time, output).await?;
-            if interrupted_within(lasts).await {
+            if tokio::time::timeout(lasts.time, interrupt()).await.is_ok() {
                 output::note("interrupted");
             }
             chaos.resume(node)?;
-            output.show(&json!({ "node": node, "state": "resumed" }), |_| format!("{node} goes on"))
+            let value = json!({ "node": node, "state": "resumed" });
+            return output.show(&value, |_| format!("{node} goes on"));
         }
         ChaosCommand::Partition { groups, lasts } => {
-            let fault = Fault::Partition(parts(&chaos.nodes(), groups)?);
-            inflict(&chaos, fault, lasts.time, output).await
+            (Fault::Partition(parts(&chaos.nodes(), groups)?), lasts.time)
         }
         ChaosCommand::Oneway { from, to, lasts } => {
             if from == to {
                 return Err(Error::BadInput(format!("{from} always hears itself: name two nodes")));
             }
-            inflict(&chaos, Fault::Oneway { from, to }, lasts.time, output).await
+            (Fault::Oneway { from, to }, lasts.time)
         }
-        ChaosCommand::Delay { nodes, ms, lasts } => {
-            inflict(&chaos, Fault::Delay { nodes, ms }, lasts.time, output).await
-        }
+        ChaosCommand::Delay { nodes, ms, lasts } => (Fault::Delay { nodes, ms }, lasts.time),
         ChaosCommand::Loss { nodes, percent, lasts } => {
-            inflict(&chaos, Fault::Loss { nodes, percent }, lasts.time, output).await
+            (Fault::Loss { nodes, percent }, lasts.time)
         }
-        ChaosCommand::DiskFull { nodes, lasts } => {
-            inflict(&chaos, Fault::DiskFull(nodes), lasts.time, output).await
-        }
-        ChaosCommand::DiskHang { nodes, lasts } => {
-            inflict(&chaos, Fault::DiskHang(nodes), lasts.time, output).await
-        }
-        ChaosCommand::LoopStall { nodes, lasts } => {
-            inflict(&chaos, Fault::LoopStall(nodes), lasts.time, output).await
-        }
+        ChaosCommand::DiskFull { nodes, lasts } => (Fault::DiskFull(nodes), lasts.time),
+        ChaosCommand::DiskHang { nodes, lasts } => (Fault::DiskHang(nodes), lasts.time),
+        ChaosCommand::LoopStall { nodes, lasts } => (Fault::LoopStall(nodes), lasts.time),
         ChaosCommand::DataCut { node, oneway: way, lasts } => {
             let others = chaos.nodes().into_iter().filter(|other| *other != node).collect();
-            inflict(&chaos, Fault::DataCut { node, others, way }, lasts.time, output).await
+            (Fault::DataCut { node, others, way }, lasts.time)
         }
         ChaosCommand::Heal { nodes } => {
             let nodes = if nodes.is_empty() { chaos.nodes() } else { nodes };
             let silent = chaos.heal(&nodes).await?;
-            output.show(&json!({ "healed": nodes, "unanswered": silent }), |_| {
+            return output.show(&json!({ "healed": nodes, "unanswered": silent }), |_| {
                 format!("{} healed{}", NodeId::join(&nodes, ", "), unanswered(&silent))
-            })
+            });
         }
         ChaosCommand::Run { minutes, seed, only } => {
             let duration = Duration::try_from_secs_f64(minutes * 60.0).map_err(|_| {
                 Error::BadInput(format!("--minutes {minutes}: expected a positive number"))
             })?;
             let kinds = if only.is_empty() { Kind::ALL.to_vec() } else { only };
-            run_schedule(&chaos, &Weather { duration, seed, kinds }, output).await
+            return run_schedule(&chaos, &Weather { duration, seed, kinds }, output).await;
         }
-    }
+    };
+    inflict(&chaos, fault, lasts, output).await
 }
 
 async fn inflict(
@@ -129,11 +120,6 @@ fn parts(nodes: &[NodeId], groups: Vec<Group>) -> Result<Vec<Vec<NodeId>>, Error
         ));
     }
     Ok(parts)
-}
-
-/// Whether Ctrl-C was pressed before the time was over.
-async fn interrupted_within(lasts: Lasts) -> bool {
-    tokio::time::timeout(lasts.time, interrupt()).await.is_ok()
 }
 
 async fn interrupt() {

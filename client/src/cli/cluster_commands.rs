@@ -60,13 +60,17 @@ pub(super) async fn ring(cluster: &Cluster, output: Output) -> Result<(), Error>
 }
 
 pub(super) async fn drain(cluster: &Cluster, node: NodeId, output: Output) -> Result<(), Error> {
-    match cluster.request(&ClientRequest::Drain(node)).await? {
-        (ClientResponse::Accepted, _) => {
-            output.show(&json!({ "node": node, "state": "draining" }), |_| {
-                format!("{node} drains: it moves its records away and leaves; watch `cortado ring`")
-            })
-        }
-        (other, _) => Err(unexpected(&other)),
+    demand(cluster, &ClientRequest::Drain(node)).await?;
+    output.show(&json!({ "node": node, "state": "draining" }), |_| {
+        format!("{node} drains: it moves its records away and leaves; watch `cortado ring`")
+    })
+}
+
+/// Sends a request whose only answer is that it is accepted.
+async fn demand(cluster: &Cluster, request: &ClientRequest) -> Result<(), Error> {
+    match cluster.request(request).await?.0 {
+        ClientResponse::Accepted => Ok(()),
+        other => Err(unexpected(&other)),
     }
 }
 
@@ -90,20 +94,16 @@ pub(super) async fn risk_of_forgetting(
 
 pub(super) async fn forget(cluster: &Cluster, node: NodeId, output: Output) -> Result<(), Error> {
     let risk = risk_of_forgetting(cluster, node).await?;
-    match cluster.request(&ClientRequest::Forget(node)).await? {
-        (ClientResponse::Accepted, _) => {
-            // A view tells the profile of the barred certificate. Without one, the next command does.
-            let _ = cluster.view().await;
-            risk.iter().for_each(|risk| warn(risk));
-            output.show(&json!({ "node": node, "state": "forgotten" }), |_| {
-                format!(
-                    "{node} is forgotten: it counts no more, and its certificate opens nothing. A node of \
-                     that name may join again with a new certificate and an empty data folder"
-                )
-            })
-        }
-        (other, _) => Err(unexpected(&other)),
-    }
+    demand(cluster, &ClientRequest::Forget(node)).await?;
+    // A view tells the profile of the barred certificate. Without one, the next command does.
+    let _ = cluster.view().await;
+    risk.iter().for_each(|risk| warn(risk));
+    output.show(&json!({ "node": node, "state": "forgotten" }), |_| {
+        format!(
+            "{node} is forgotten: it counts no more, and its certificate opens nothing. A node of \
+             that name may join again with a new certificate and an empty data folder"
+        )
+    })
 }
 
 /// A line for each zone.

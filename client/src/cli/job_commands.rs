@@ -23,7 +23,7 @@ pub(super) async fn jobs(cluster: &Cluster, output: Output) -> Result<(), Error>
     if output.json {
         let jobs: Vec<JobStatus> = list(cluster).await?;
         let jobs: Vec<_> = jobs.iter().map(cortado_report::Job::from).collect();
-        return output.show(&jobs, |_| String::new());
+        return output.pretty(&jobs);
     }
     let jobs: Vec<ListedJob> = list(cluster).await?;
     if jobs.is_empty() {
@@ -129,10 +129,8 @@ pub(super) async fn rejects(
     output: Output,
 ) -> Result<(), Error> {
     let spec = job::spec(cluster, id).await?;
-    if let Some(only) = only
-        && !spec.tables.iter().any(|table| table.name == only)
-    {
-        let names: Vec<_> = spec.tables.iter().map(|table| table.name.as_str()).collect();
+    let names: Vec<_> = spec.tables.iter().map(|table| table.name.as_str()).collect();
+    if let Some(only) = only.filter(|only| !names.contains(only)) {
         return Err(Error::NotFound(format!(
             "job {id} has no table {only}; there are {}",
             names.join(", ")

@@ -85,12 +85,12 @@ impl Output {
         value: &T,
         text: impl FnOnce(&T) -> String,
     ) -> Result<(), Error> {
-        if self.json {
-            let json = serde_json::to_string_pretty(value).expect("reports serialize to memory");
-            self.line(&json)
-        } else {
-            self.line(text(value).trim_end())
-        }
+        if self.json { self.pretty(value) } else { self.line(text(value).trim_end()) }
+    }
+
+    /// Prints a value as JSON, on several lines.
+    pub(super) fn pretty<T: Serialize>(self, value: &T) -> Result<(), Error> {
+        self.line(&serde_json::to_string_pretty(value).expect("reports serialize to memory"))
     }
 }
 
@@ -139,6 +139,19 @@ pub(super) fn note(text: &str) {
 /// Prints a warning to standard error.
 pub(super) fn warn(text: &str) {
     note(&format!("warning: {text}"));
+}
+
+/// Says how many texts a spreadsheet would run as formulas, or that these `were_defused`.
+pub(super) fn formulas(counts: &str, were_defused: bool) {
+    if were_defused {
+        note(&format!(
+            "texts got an apostrophe ({counts}); the receipt names the bytes without them"
+        ));
+    } else {
+        warn(&format!(
+            "a spreadsheet would run some texts as formulas ({counts}); --spreadsheet writes them with an apostrophe"
+        ));
+    }
 }
 
 /// Prints the reason for the end of the command to standard error.

@@ -116,17 +116,13 @@ impl ProgressBar {
 }
 
 impl State {
-    fn rows_per_second(&self) -> u64 {
-        (self.sent_rows as f64 / self.began.elapsed().as_secs_f64().max(0.001)) as u64
-    }
-
     /// The progress of the upload as a line; a bar shows the bytes itself.
     fn upload_text(&self, has_bar: bool) -> String {
-        let rows = format!("{} rows/s", grouped(self.rows_per_second()));
+        let seconds = self.began.elapsed().as_secs_f64().max(0.001);
+        let rows = format!("{} rows/s", grouped((self.sent_rows as f64 / seconds) as u64));
         if has_bar {
             return rows;
         }
-        let seconds = self.began.elapsed().as_secs_f64().max(0.001);
         let rate = self.sent_bytes as f64 / seconds;
         if self.done_bytes > self.total_bytes {
             // The sizes of compressed files say nothing about what is left.

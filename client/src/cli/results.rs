@@ -100,19 +100,11 @@ fn tell_formulas(formulas: &[(String, u64)], files: &mut [ResultFile], was_defus
     }
     let counts: Vec<_> =
         formulas.iter().map(|(name, cells)| format!("{} in {name}", grouped(*cells))).collect();
-    let counts = counts.join(", ");
-    if !was_defused {
-        return output::warn(&format!(
-            "a spreadsheet would run some texts as formulas ({counts}); --spreadsheet writes them with an apostrophe"
-        ));
-    }
-    for file in files {
+    output::formulas(&counts.join(", "), was_defused);
+    for file in files.iter_mut().filter(|_| was_defused) {
         file.bytes +=
             formulas.iter().find(|(name, _)| *name == file.name).map_or(0, |(_, cells)| *cells);
     }
-    output::note(&format!(
-        "texts got an apostrophe ({counts}); the receipt names the bytes without them"
-    ));
 }
 
 /// The first rows of a report under its name, with a blank line behind.
@@ -127,7 +119,6 @@ fn shown(file: &ResultFile, rows: &[Vec<String>]) -> String {
     let right: Vec<_> = right.collect();
     let names: Vec<_> = header.iter().map(String::as_str).collect();
     let count = match rows.len() as u64 {
-        1 if file.rows == 1 => "1 row".to_owned(),
         all if all == file.rows => output::row_count(all),
         some => format!("{} of {}", grouped(some), output::row_count(file.rows)),
     };

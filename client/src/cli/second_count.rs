@@ -12,7 +12,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::stream::StreamStatus;
 use cortado_protocol::stream::{Publisher, StallCause, StoredEvent};
 use cortado_stream::Cut;
-use cortado_stream::{Comparison, Difference, Recount, Recounted, StreamPlan, time_text};
+use cortado_stream::{Comparison, Difference, Recount, Recounted, time_text};
 use serde_json::{Map, Value, json};
 
 use self::views::{Source, Totals};
@@ -34,10 +34,9 @@ struct SecondCount<'p> {
 
 /// Counts the windows of a stream that start in a range a second time, without those that are retired.
 async fn count_again<'p>(
-    cluster: &Arc<Cluster>,
-    job: JobId,
-    plan: &'p StreamPlan,
-    (range, traced): (Range<i64>, Option<&str>),
+    Source { cluster, job, plan }: Source<'p>,
+    range: Range<i64>,
+    traced: Option<&str>,
 ) -> Result<SecondCount<'p>, Error> {
     let attempt = async |status: &StreamStatus| {
         let from = status.retired_ms().map_or(range.start, |retired| retired.max(range.start));
@@ -79,14 +78,14 @@ pub(super) async fn check(
     let mut text = counts_text(&status);
     if !only_counts && dispute.is_none() {
         let plan = history::plan(cluster, job).await?;
+        let source = Source { cluster, job, plan: &plan };
         let (Totals { counted, cut, stood }, differences, summary) = if plan.has_columns() {
-            let compared = Source { cluster, job, plan: &plan }.compare(None, false).await?;
+            let compared = source.compare(None, false).await?;
             value["views"] = compared.json();
             let (differences, summary) = (compared.differences(), compared.text());
             (compared.totals, differences, summary)
         } else {
-            let SecondCount { count, published, stood } =
-                count_again(cluster, job, &plan, (ALL, None)).await?;
+            let SecondCount { count, published, stood } = count_again(source, ALL, None).await?;
             let compared = count.compare(&published.rows);
             if status.ended && compared.open > 0 {
                 let open = grouped(compared.open);
@@ -199,11 +198,11 @@ pub(super) async fn trace(
     output: Output,
 ) -> Result<(), Error> {
     let plan = history::plan(cluster, job).await?;
+    let source = Source { cluster, job, plan: &plan };
     if plan.has_columns() {
-        return Source { cluster, job, plan: &plan }.trace(metric, output).await;
+        return source.trace(metric, output).await;
     }
-    let counted = count_again(cluster, job, &plan, (ALL, Some(metric))).await?;
-    let SecondCount { count, published, stood } = counted;
+    let SecondCount { count, published, stood } = count_again(source, ALL, Some(metric)).await?;
     let is_traced = |row: &&cortado_stream::RowAt| row.row.get("metric_id") == Some(&metric.into());
     let Some(row) = published.rows.iter().find(is_traced) else {
         let message = format!("there is no metric '{metric}': cortado events metrics lists them");
@@ -214,9 +213,7 @@ pub(super) async fn trace(
     if output.json {
         let metrics = row.row.get("metrics");
         return output
-            .show(&json!({ "metric_id": metric, "metrics": metrics, "event_ids": ids }), |_| {
-                String::new()
-            });
+            .pretty(&json!({ "metric_id": metric, "metrics": metrics, "event_ids": ids }));
     }
     let text: String = ids.iter().map(|id| format!("{id}\n")).collect();
     output.bytes(text.as_bytes())
@@ -239,6 +236,7 @@ pub(super) async fn replay(
     output: Output,
 ) -> Result<(), Error> {
     let plan = history::plan(cluster, job).await?;
+    let source = Source { cluster, job, plan: &plan };
     let range = match wanted {
         Selection::Times(range) => range,
         Selection::Publisher(name, from) => {
@@ -256,14 +254,8 @@ pub(super) async fn replay(
                 }
                 Ok(())
             };
-            let stood = history::events_of(
-                cluster,
-                job,
-                (Cut::default(), &Cut::default()),
-                |other| other == name,
-                add,
-            )
-            .await?;
+            let cuts = (Cut::default(), &Cut::default());
+            let stood = history::events_of(cluster, job, cuts, |other| other == name, add).await?;
             if newest.is_none()
                 && stood.status.publishers.iter().all(|listed| listed.publisher.name != name)
             {
@@ -281,15 +273,13 @@ pub(super) async fn replay(
     let end =
         |ms| if ms == i64::MIN || ms == i64::MAX { Value::Null } else { time_text(ms).into() };
     let (mut value, text, differences) = if plan.has_columns() {
-        let compared = Source { cluster, job, plan: &plan }
-            .compare(Some(range.clone()), out.is_some())
-            .await?;
+        let compared = source.compare(Some(range.clone()), out.is_some()).await?;
         tell_gone(&compared.totals.stood);
         out.map_or(Ok(()), |path| write_rows(path, compared.rows.iter()))?;
         (json!({ "views": compared.json() }), compared.text(), compared.differences())
     } else {
         let SecondCount { count, published, stood } =
-            count_again(cluster, job, &plan, (range.clone(), None)).await?;
+            count_again(source, range.clone(), None).await?;
         tell_gone(&stood);
         let named = |(output, mut row): (String, Map<_, _>)| {
             row.insert("output".into(), output.into());

@@ -20,6 +20,10 @@ pub(super) enum Interruption {
     System,
 }
 
+pub(super) fn handler(kind: SignalKind) -> Result<Signal, Error> {
+    signal(kind).map_err(|source| Error::io("handle", "signals".as_ref(), source))
+}
+
 /// Catches the signals from its making on.
 pub(super) struct Signals {
     interrupt: Signal,
@@ -29,8 +33,6 @@ pub(super) struct Signals {
 
 impl Signals {
     pub(super) fn catch() -> Result<Self, Error> {
-        let handler =
-            |kind| signal(kind).map_err(|source| Error::io("handle", "signals".as_ref(), source));
         Ok(Self {
             interrupt: handler(SignalKind::interrupt())?,
             terminate: handler(SignalKind::terminate())?,

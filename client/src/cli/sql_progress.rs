@@ -1,6 +1,6 @@
 //! Prints the steps of SQL statements to standard error.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use cortado_engine::Receipt;
@@ -10,6 +10,7 @@ use cortado_session::{Event, Listener, check_accepted};
 
 use super::output::{self, bytes, grouped, quoted};
 use super::progress_bar::ProgressBar;
+use crate::lock::lock;
 use crate::{Error, Observer, Progress};
 
 /// Jobs that are shorter show no progress.
@@ -35,13 +36,12 @@ impl SqlProgress {
 
     /// Checks that each pattern that has rows has an accepted one.
     pub(super) fn check(self) -> Result<(), Error> {
-        let failure = self.failure.into_inner().unwrap_or_else(PoisonError::into_inner);
-        failure.map_or(Ok(()), Err)
+        lock(&self.failure).take().map_or(Ok(()), Err)
     }
 
     fn done(&self, job: Option<JobId>, receipt: &Receipt) {
         if let Err(error) = check_accepted(receipt) {
-            *self.failure.lock().unwrap_or_else(PoisonError::into_inner) = Some(error.into());
+            *lock(&self.failure) = Some(error.into());
         }
         // A receipt counts the input, and a query such as `VALUES (1)` has none.
         if receipt.tables.is_empty() && receipt.cuts.is_empty() {

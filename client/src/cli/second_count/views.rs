@@ -199,10 +199,8 @@ impl Source<'_> {
             output::note("the row may count more events: their time of retention is over");
         }
         if output.json {
-            return output
-                .show(&json!({ "key": key, "complete": is_whole, "event_ids": ids, "corrections": corrections }), |_| {
-                    String::new()
-                });
+            let value = json!({ "key": key, "complete": is_whole, "event_ids": ids, "corrections": corrections });
+            return output.pretty(&value);
         }
         output.bytes(ids.into_iter().map(|id| id + "\n").collect::<String>().as_bytes())
     }

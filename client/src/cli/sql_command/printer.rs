@@ -116,52 +116,42 @@ impl Printer {
     }
 
     pub(super) fn print(&self, answer: &Answer, is_local: bool) -> Result<(), Error> {
-        let out = self.out.as_deref();
-        match answer {
-            Answer::Rows(rows) => return self.rows(rows, out),
+        let note = match answer {
+            Answer::Rows(rows) => return self.rows(rows, self.out.as_deref()),
             Answer::Copy { rows, to } => return self.rows(rows, Some(to.as_ref())),
             Answer::Plan(stages) => return self.plan(stages),
             Answer::Created { table, rows } => {
                 let until =
                     if is_local { "; without a cluster, it ends with this command" } else { "" };
-                output::note(&format!(
-                    "created the table {table} with {}{until}",
-                    row_count(*rows)
-                ));
+                format!("created the table {table} with {}{until}", row_count(*rows))
             }
             Answer::Inserted { table, rows } => {
-                output::note(&format!("inserted {} into {table}", row_count(*rows)));
+                format!("inserted {} into {table}", row_count(*rows))
             }
-            Answer::Updated { table, rows } => {
-                output::note(&format!("updated {} of {table}", row_count(*rows)))
-            }
-            Answer::Deleted { table, rows } => {
-                output::note(&format!("deleted {} from {table}", row_count(*rows)))
-            }
-            Answer::AlteredTable(table) => output::note(&format!("altered the table {table}")),
+            Answer::Updated { table, rows } => format!("updated {} of {table}", row_count(*rows)),
+            Answer::Deleted { table, rows } => format!("deleted {} from {table}", row_count(*rows)),
+            Answer::AlteredTable(table) => format!("altered the table {table}"),
             Answer::Vacuumed => {
-                output::note("compacted; the old parts are deleted once nobody reads them")
+                "compacted; the old parts are deleted once nobody reads them".to_owned()
             }
-            Answer::Committed => output::note("committed"),
-            Answer::RolledBack => output::note("rolled back"),
-            Answer::Defined { kind, name } => output::note(&format!("created the {kind} {name}")),
-            Answer::AlteredView(view) => output::note(&format!("altered the view {view}")),
-            Answer::Altered(stream) => output::note(&format!("altered the stream {stream}")),
-            Answer::Dropped { kind, name } => output::note(&format!("dropped the {kind} {name}")),
+            Answer::Committed => "committed".to_owned(),
+            Answer::RolledBack => "rolled back".to_owned(),
+            Answer::Defined { kind, name } => format!("created the {kind} {name}"),
+            Answer::AlteredView(view) => format!("altered the view {view}"),
+            Answer::Altered(stream) => format!("altered the stream {stream}"),
+            Answer::Dropped { kind, name } => format!("dropped the {kind} {name}"),
             Answer::Detached(job) => {
-                output::note(&match job.writes_table() {
-                    true => format!(
-                        "everything is uploaded; follow the load with: cortado status {job}"
-                    ),
-                    false => format!(
-                        "everything is uploaded; fetch the rows with: cortado result {job} --format csv"
-                    ),
-                });
+                let advice = match job.writes_table() {
+                    true => format!("follow the load with: cortado status {job}"),
+                    false => format!("fetch the rows with: cortado result {job} --format csv"),
+                };
+                output::note(&format!("everything is uploaded; {advice}"));
                 return self.output.show(&json!({ "job": job }), |_| job.to_string());
             }
             // The session has said why nothing has changed.
-            _ => {}
-        }
+            _ => return Ok(()),
+        };
+        output::note(&note);
         Ok(())
     }
 
@@ -243,14 +233,7 @@ impl Printer {
         out.flush().map_err(failed)?;
         match out.formulas.map_or(0, |guard| guard.cells()) {
             0 => {}
-            cells if self.spreadsheet => output::note(&format!(
-                "texts got an apostrophe ({}); the receipt names the bytes without them",
-                grouped(cells)
-            )),
-            cells => output::warn(&format!(
-                "a spreadsheet would run some texts as formulas ({}); --spreadsheet writes them with an apostrophe",
-                grouped(cells)
-            )),
+            cells => output::formulas(&grouped(cells), self.spreadsheet),
         }
         Ok(())
     }
