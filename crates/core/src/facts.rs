@@ -48,8 +48,9 @@ pub struct Facts {
     pub(crate) reach: Reach,
     /// The members without those that can't be reached with data.
     pub members: Members,
-    /// Live members that some other live member does not reach with data, ordered by id.
-    half_reached: Vec<NodeId>,
+    /// Live members that some other live member does not reach with data, ordered by id. They change without a change of
+    /// this node's own view.
+    pub(crate) half_reached: Vec<NodeId>,
     /// All members of the cluster, whether they answer or not.
     pub roster: Roster,
     /// The latest map that the catalog or a peer has shown, and its zones.
@@ -171,13 +172,8 @@ impl Facts {
     /// The owners of a job's slots.
     pub fn placement(&self, job: JobId) -> Arc<Placement> {
         let (replicas, live) = (self.config.replicas as usize, &self.members.live);
-        self.placements.borrow_mut().of(
-            placed_like(job),
-            self.slots(job),
-            replicas,
-            live,
-            &self.zones,
-        )
+        let mut placements = self.placements.borrow_mut();
+        placements.of(placed_like(job), self.slots(job), replicas, live, &self.zones)
     }
 
     /// Number of the job's slots with entries, without the meta slot: 0 once its batches are dropped. Most holders of a
@@ -210,12 +206,8 @@ impl Facts {
     /// The owners of a job's slots once the members are back that are away for a short time; `None` if there
     /// are none.
     pub(crate) fn lasting_placement(&self, job: JobId) -> Option<Arc<Placement>> {
-        self.absence.placement(
-            placed_like(job),
-            self.slots(job),
-            self.config.replicas.into(),
-            &self.zones,
-        )
+        let replicas = self.config.replicas.into();
+        self.absence.placement(placed_like(job), self.slots(job), replicas, &self.zones)
     }
 
     /// The node that coordinates the job, by this node's view: the first owner of its log that all others
@@ -231,11 +223,6 @@ impl Facts {
         let owners = || placement.owners(META_SLOT);
         let reached = owners().find(|node| self.is_reached_by_all(*node));
         reached.or_else(|| owners().next()).unwrap_or(self.config.node)
-    }
-
-    /// Members that some live member does not reach. They change without a change of this node's own view.
-    pub(crate) fn half_reached(&self) -> &[NodeId] {
-        &self.half_reached
     }
 
     /// Whether this node has lost half of the members or more, so that clients do better to ask another one.
@@ -328,6 +315,11 @@ impl Facts {
     pub fn others(&self) -> impl Iterator<Item = NodeId> + '_ {
         let me = self.config.node;
         self.members.reachable.iter().copied().filter(move |node| *node != me)
+    }
+
+    /// The other members that take roles.
+    pub(crate) fn live_others(&self) -> impl Iterator<Item = NodeId> + '_ {
+        self.members.live.iter().copied().filter(|node| *node != self.config.node)
     }
 
     /// The durable entries of these batches that speak for any of the slots.
@@ -492,7 +484,7 @@ mod tests {
         let facts = &mut views[0];
         facts.told.live.retain(|node| *node != c);
         facts.set_members(facts.members.clone());
-        assert_eq!(facts.half_reached(), [c]);
+        assert_eq!(facts.half_reached, [c]);
     }
 
     #[test]

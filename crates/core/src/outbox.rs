@@ -5,12 +5,11 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use cortado_protocol::client::{BatchOutcome, BatchReply, ClientError, ClientResponse, ErrorKind};
-use cortado_protocol::job::BatchHeader;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::{EntryKey, NodeId};
 
 use crate::effect::Effect;
-use crate::jobs::purpose::{Origin, Purpose};
+use crate::jobs::purpose::{Batch, Origin, Purpose};
 use crate::jobs::task::Task;
 
 /// Shift of the boot in fresh numbers. Boots are at least a millisecond apart, and a node uses far
@@ -61,8 +60,13 @@ impl Outbox {
         nodes.for_each(|node| self.send(node, message.clone()));
     }
 
+    /// Answers a client of this node.
+    pub(crate) fn reply(&mut self, ticket: u64, response: ClientResponse) {
+        self.reply_with(ticket, response, Bytes::new());
+    }
+
     /// Answers a client of this node; the tail belongs to the answer.
-    pub(crate) fn reply(&mut self, ticket: u64, response: ClientResponse, tail: Bytes) {
+    pub(crate) fn reply_with(&mut self, ticket: u64, response: ClientResponse, tail: Bytes) {
         self.effect(Effect::Reply(ticket, Box::new(response), tail));
     }
 
@@ -72,14 +76,9 @@ impl Outbox {
     }
 
     /// Answers a batch.
-    pub(crate) fn answer_batch(
-        &mut self,
-        ticket: u64,
-        header: &BatchHeader,
-        outcome: BatchOutcome,
-    ) {
-        let reply = BatchReply { table: header.table, number: header.number, outcome };
-        self.effect(Effect::BatchReply(ticket, reply));
+    pub(crate) fn answer_batch(&mut self, batch: &Batch, outcome: BatchOutcome) {
+        let reply = BatchReply { table: batch.header.table, number: batch.header.number, outcome };
+        self.effect(Effect::BatchReply(batch.ticket, reply));
     }
 
     /// Sends clients the outcome of their batch.

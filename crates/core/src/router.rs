@@ -19,7 +19,7 @@ use crate::clients::answers::Answers;
 use crate::clients::bulk::Bulk;
 use crate::clients::forwarding::Forwarding;
 use crate::clients::mapper::Mapper;
-use crate::clients::pacing::{Batch, Pacing};
+use crate::clients::pacing::Pacing;
 use crate::cluster::disk_status::DiskStatuses;
 use crate::cluster::link::Links;
 use crate::cluster::metadata_quorum::Keeping;
@@ -38,7 +38,7 @@ use crate::jobs::crashes::Crashes;
 use crate::jobs::expiry::Expiry;
 use crate::jobs::kept::KeptResults;
 use crate::jobs::notices::Notices;
-use crate::jobs::purpose::{Asked, Purpose};
+use crate::jobs::purpose::{Asked, Batch, Purpose};
 use crate::jobs::slot_tasks::SlotTasks;
 use crate::outbox::Outbox;
 use crate::storage::handoff::Handoff;
@@ -254,9 +254,7 @@ impl Core {
             Input::Batch { ticket, job, caller, header, payload } => {
                 self.on_batch(Batch { ticket, job, caller, header, payload });
             }
-            Input::ClientLeft(ticket) => {
-                self.forwarding.client_left(ticket);
-            }
+            Input::ClientLeft(ticket) => self.forwarding.client_left(ticket),
             Input::Appended(records) => self.on_appended(&records),
             Input::Moved { segment, records } => self.on_moved(segment, &records),
             Input::Damaged(record, head) => {
@@ -288,7 +286,7 @@ impl Core {
     /// A client of this node sends a request.
     fn on_request(&mut self, ticket: u64, asked: Asked) {
         if let Err(refused) = asked.caller.may(asked.request.right()) {
-            return self.out.reply(ticket, ClientResponse::Error(refused), Bytes::new());
+            return self.out.reply(ticket, ClientResponse::Error(refused));
         }
         self.lead_request(ticket, asked);
     }
@@ -296,7 +294,7 @@ impl Core {
     fn lead_request(&mut self, ticket: u64, asked: Asked) {
         match asked.request {
             ClientRequest::Cluster => self.show_cluster(ticket),
-            ClientRequest::Ring => self.reply(ticket, ClientResponse::Ring(self.ring_view())),
+            ClientRequest::Ring => self.out.reply(ticket, ClientResponse::Ring(self.ring_view())),
             ClientRequest::Forget(node) => self.forget_member(ticket, node),
             ClientRequest::Access(request) => self.on_access_request(ticket, request),
             ClientRequest::Catalog(request) => {
@@ -307,7 +305,7 @@ impl Core {
             ClientRequest::Keep(result) => self.keep_result(ticket, &asked.caller, &result),
             // Such a client expects the rows to go, too.
             ClientRequest::Delete(job) if job.is_writer() => {
-                self.reply(ticket, ClientResponse::Error(outdated()))
+                self.out.reply(ticket, ClientResponse::Error(outdated()))
             }
             ClientRequest::Discard(job) => {
                 let asked = Asked { request: ClientRequest::Delete(job), ..asked };
@@ -316,18 +314,16 @@ impl Core {
             ClientRequest::Jobs { .. } | ClientRequest::JobStates { .. } => {
                 self.forwarding.list(&self.facts, &mut self.out, ticket, &asked)
             }
-            ClientRequest::Loads { .. } => self.reply(ticket, ClientResponse::Error(outdated())),
+            ClientRequest::Loads { .. } => {
+                self.out.reply(ticket, ClientResponse::Error(outdated()))
+            }
             // The shell answers these itself.
             ClientRequest::Upload(_) | ClientRequest::Log { .. } | ClientRequest::Chaos(_) => {
                 let message = "not a request for the core";
-                self.reply(ticket, ClientResponse::error(ErrorKind::BadInput, message));
+                self.out.reply(ticket, ClientResponse::error(ErrorKind::BadInput, message));
             }
             _ => self.forwarding.request(&self.facts, &mut self.out, ticket, asked),
         }
-    }
-
-    fn reply(&mut self, ticket: u64, response: ClientResponse) {
-        self.out.reply(ticket, response, Bytes::new());
     }
 
     /// Retries what waits, and gives up what took too long. The order does not matter.

@@ -76,6 +76,13 @@ pub(crate) struct JobRequest {
     pub(crate) searched: bool,
 }
 
+impl JobRequest {
+    /// Lets the request go on after a change of the catalog.
+    fn after(self, change: Change) -> Next {
+        Next::Catalog(change, self.origin, Box::new(self.asked))
+    }
+}
+
 /// What the router has to do next.
 #[must_use]
 pub(crate) enum Next {
@@ -288,9 +295,9 @@ impl Answers {
     }
 }
 
-/// Answers a request with an error, which leaves the router nothing to do.
-fn refuse(out: &mut Outbox, origin: Origin, error: ClientError) -> Next {
-    answer(out, origin, ClientResponse::Error(error));
+/// Answers a request, which leaves the router nothing to do.
+fn respond(out: &mut Outbox, origin: Origin, response: ClientResponse) -> Next {
+    answer(out, origin, response);
     Next::Nothing
 }
 

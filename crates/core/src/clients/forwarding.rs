@@ -74,12 +74,6 @@ pub(crate) struct Forwarding {
     listings: BTreeMap<u64, Listing>,
 }
 
-impl Forwarding {
-    pub(crate) fn is_busy(&self) -> bool {
-        !(self.questions.is_empty() && self.listings.is_empty())
-    }
-}
-
 fn wanted_wait(request: &ClientRequest) -> Duration {
     match request {
         ClientRequest::Status { wait_ms, .. } => Duration::from_millis(u64::from(*wait_ms)),
@@ -88,6 +82,10 @@ fn wanted_wait(request: &ClientRequest) -> Duration {
 }
 
 impl Forwarding {
+    pub(crate) fn is_busy(&self) -> bool {
+        !(self.questions.is_empty() && self.listings.is_empty())
+    }
+
     /// A client of this node sends a request that some node of the cluster has to answer.
     pub(crate) fn request(&mut self, facts: &Facts, out: &mut Outbox, ticket: u64, asked: Asked) {
         let id = out.fresh_id();
@@ -101,33 +99,26 @@ impl Forwarding {
 
     /// Sends a request to the node that can answer it now.
     fn ask(&mut self, facts: &Facts, out: &mut Outbox, id: u64) {
-        let Some(question) = self.questions.get(&id) else { return };
+        let Some(question) = self.questions.get_mut(&id) else { return };
         let Asked { caller, request } = question.asked.clone();
         let target = match (&request, request.job()) {
             (ClientRequest::Drain(node), _) if facts.members.is_reachable(*node) => *node,
             (ClientRequest::Drain(node), _) => {
                 let message = format!("there is no live node '{node}'; see `cortado nodes`");
-                return self.settle(
-                    out,
-                    id,
-                    ClientResponse::error(ErrorKind::NotFound, message),
-                    Bytes::new(),
-                );
+                let refusal = ClientResponse::error(ErrorKind::NotFound, message);
+                return self.settle(out, id, refusal, Bytes::new());
             }
             (_, Some(job)) => facts.coordinator(job),
             (_, None) => facts.config.node,
         };
-        let now = facts.now;
-        if let Some(question) = self.questions.get_mut(&id) {
-            question.target = Some(target);
-            question.lost_at = now + ANSWER_WITHIN + wanted_wait(&request);
-        }
+        question.target = Some(target);
+        question.lost_at = facts.now + ANSWER_WITHIN + wanted_wait(&request);
         out.send(target, PeerMessage::Ask { id, caller, request: Box::new(request) });
     }
 
     fn settle(&mut self, out: &mut Outbox, id: u64, response: ClientResponse, tail: Bytes) {
         if let Some(question) = self.questions.remove(&id) {
-            out.reply(question.ticket, response, tail);
+            out.reply_with(question.ticket, response, tail);
         }
     }
 
@@ -143,19 +134,18 @@ impl Forwarding {
             listing.open.remove(&from);
             listing.answered.insert(from);
             listing.page.add(from, response);
-            return self.finish_listing(facts, out, id, false);
+            return self.finish_listings(facts, out, |other, listing| {
+                other == id && listing.open.is_empty()
+            });
         }
-        let now = facts.now;
-        let Some(question) = self.questions.get_mut(&id) else { return };
-        if question.target != Some(from) {
-            return;
-        }
+        let question = self.questions.get_mut(&id).filter(|question| question.target == Some(from));
+        let Some(question) = question else { return };
         match response {
             ClientResponse::Error(error)
                 if error.kind == ErrorKind::Unavailable && !facts.sees_few() =>
             {
                 question.target = None;
-                question.ask_at = now + ASK_AGAIN_AFTER;
+                question.ask_at = facts.now + ASK_AGAIN_AFTER;
                 question.last_error = Some(error);
             }
             response => self.settle(out, id, response, tail),
@@ -182,13 +172,10 @@ impl Forwarding {
                 self.ask(facts, out, id);
             }
         }
-        let listings: Vec<_> = self.listings.keys().copied().collect();
-        for id in listings {
-            if let Some(listing) = self.listings.get_mut(&id) {
-                listing.open.retain(|node| facts.members.is_reachable(*node));
-            }
-            self.finish_listing(facts, out, id, false);
+        for listing in self.listings.values_mut() {
+            listing.open.retain(|node| facts.members.is_reachable(*node));
         }
+        self.finish_listings(facts, out, |_, listing| listing.open.is_empty());
     }
 
     pub(crate) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
@@ -209,21 +196,16 @@ impl Forwarding {
                 self.ask(facts, out, id);
             }
         }
-        let listings: Vec<_> = self.listings.keys().copied().collect();
-        for id in listings {
-            self.finish_listing(facts, out, id, true);
-        }
+        self.finish_listings(facts, out, |_, listing| {
+            listing.open.is_empty() || now >= listing.until
+        });
     }
 
     /// A client of this node wants the list of jobs.
     pub(crate) fn list(&mut self, facts: &Facts, out: &mut Outbox, ticket: u64, asked: &Asked) {
         if facts.is_joining() {
             let message = "this node has just started and does not see enough of the others yet";
-            return out.reply(
-                ticket,
-                ClientResponse::error(ErrorKind::Unavailable, message),
-                Bytes::new(),
-            );
+            return out.reply(ticket, ClientResponse::error(ErrorKind::Unavailable, message));
         }
         let id = out.fresh_id();
         // An ill member would delay the list, and other members have the same jobs.
@@ -234,17 +216,19 @@ impl Forwarding {
         let (answered, page) = (BTreeSet::new(), Page::of(&asked.request));
         let listing = Listing { ticket, open: open.clone(), answered, page, until };
         self.listings.insert(id, listing);
-        for node in open {
-            let (caller, request) = (asked.caller.clone(), Box::new(asked.request.clone()));
-            out.send(node, PeerMessage::Ask { id, caller, request });
-        }
+        let (caller, request) = (asked.caller.clone(), Box::new(asked.request.clone()));
+        out.send_to_all(open.into_iter(), &PeerMessage::Ask { id, caller, request });
     }
 
-    fn finish_listing(&mut self, facts: &Facts, out: &mut Outbox, id: u64, tick: bool) {
-        let Some(listing) = self.listings.get(&id) else { return };
-        let over = listing.open.is_empty() || (tick && facts.now >= listing.until);
-        if over && let Some(Listing { ticket, answered, page, .. }) = self.listings.remove(&id) {
-            out.reply(ticket, page.finish(), gap(facts, &answered).into());
+    fn finish_listings(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        is_over: impl Fn(u64, &Listing) -> bool,
+    ) {
+        for (_, listing) in self.listings.extract_if(.., |id, listing| is_over(*id, listing)) {
+            let Listing { ticket, answered, page, .. } = listing;
+            out.reply_with(ticket, page.finish(), gap(facts, &answered).into());
         }
     }
 }

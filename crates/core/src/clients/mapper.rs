@@ -17,7 +17,7 @@ use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{BatchHeader, JobSpec};
 use cortado_protocol::peer::{Admission, PeerMessage, StreamAdmission, StreamNeeds};
-use cortado_protocol::rights::{Caller, Right};
+use cortado_protocol::rights::Right;
 use cortado_protocol::stream::StreamHeader;
 use cortado_protocol::{
     Edge, EntryKey, JobId, META_SLOT, Rules, SlotSet, client_key, frame, limits,
@@ -27,7 +27,7 @@ use cortado_stream::SchemaSet;
 use crate::facts::Facts;
 use crate::jobs::log::{BoundPlan, SEALED, dropped};
 use crate::jobs::plan_cache::NotReady;
-use crate::jobs::purpose::{Mapping, Purpose};
+use crate::jobs::purpose::{Batch, Mapping, Purpose};
 use crate::jobs::task::Task;
 use crate::outbox::Outbox;
 use crate::storage::ledger::index::JobIndex;
@@ -41,14 +41,6 @@ const ASK_EVERY: Duration = Duration::from_millis(300);
 const TRUST_FOR: Duration = Duration::from_secs(2);
 /// Number of compiled schema sets of a stream beyond which they are dropped.
 const COMPILED_SETS: usize = 16;
-
-struct Waiting {
-    ticket: u64,
-    caller: Arc<Caller>,
-    header: BatchHeader,
-    payload: Bytes,
-    since: Duration,
-}
 
 /// What a job's batches are mapped with.
 struct Known {
@@ -75,7 +67,8 @@ struct MapperJob {
     /// The publishers that the last question was about, if it named any.
     asked: Option<Vec<Edge>>,
     told_at: Duration,
-    waiting: Vec<Waiting>,
+    /// With the time of their arrival.
+    waiting: Vec<(Batch, Duration)>,
     /// The last answer of the coordinator and its tail, while a task plans what it names.
     unplanned: Option<(Admission, Bytes)>,
 }
@@ -97,37 +90,29 @@ impl Mapper {
     }
 
     /// A client sends a batch.
-    pub(crate) fn on_batch(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        ticket: u64,
-        (job, caller): (JobId, Arc<Caller>),
-        (header, payload): (BatchHeader, Bytes),
-    ) {
+    pub(crate) fn on_batch(&mut self, facts: &Facts, out: &mut Outbox, batch: Batch) {
+        let job = batch.job;
         if let Some(proof) = facts.ledger.tombstone(job) {
-            let error = dropped(job, proof.reason);
-            return out.answer_batch(ticket, &header, BatchOutcome::Refused(error));
+            return out.answer_batch(&batch, BatchOutcome::Refused(dropped(job, proof.reason)));
         }
         if let Err(why) = facts.replicas_suffice() {
-            let reason = why.to_string();
-            return out.answer_batch(ticket, &header, BatchOutcome::Retry { reason });
+            return out.answer_batch(&batch, BatchOutcome::Retry { reason: why.to_string() });
         }
-        let since = facts.now;
         let state = self.jobs.entry(job).or_default();
-        (state.client, state.has_events) = (client_key(&caller.name), header.stream.is_some());
+        state.client = client_key(&batch.caller.name);
+        state.has_events = batch.header.stream.is_some();
         if let Some(error) = state.ended.clone() {
-            return out.answer_batch(ticket, &header, BatchOutcome::Refused(error));
+            return out.answer_batch(&batch, BatchOutcome::Refused(error));
         }
         let stale = facts.now >= state.told_at + TRUST_FOR;
         let is_outdated = match &state.known {
-            Some(known) if state.running && known.lacks(&header).is_none() => {
-                map(facts, out, ticket, known, (&caller, header, payload));
+            Some(known) if state.running && known.lacks(&batch.header).is_none() => {
+                map(facts, out, known, batch);
                 // The stream may take events again.
                 known.held.is_some()
             }
             known => {
-                state.waiting.push(Waiting { ticket, caller, header, payload, since });
+                state.waiting.push((batch, facts.now));
                 known.is_some()
             }
         };
@@ -214,19 +199,18 @@ impl Mapper {
         let asked = state.asked.take();
         let was_asked =
             |head: &StreamHeader| asked.as_ref().is_none_or(|asked| asked.contains(&head.edge()));
-        for waiting in std::mem::take(&mut state.waiting) {
+        for (batch, since) in std::mem::take(&mut state.waiting) {
             let known = state.known.as_ref().filter(|_| state.running);
             let outcome =
-                match (&state.ended, known.map(|known| (known, known.lacks(&waiting.header)))) {
+                match (&state.ended, known.map(|known| (known, known.lacks(&batch.header)))) {
                     (Some(error), _) => BatchOutcome::Refused(error.clone()),
                     (None, Some((known, None))) => {
-                        let Waiting { ticket, caller, header, payload, .. } = waiting;
-                        map(facts, out, ticket, known, (&caller, header, payload));
+                        map(facts, out, known, batch);
                         continue;
                     }
                     // The batch came after the question.
-                    (None, Some(_)) if !waiting.header.stream.as_ref().is_none_or(was_asked) => {
-                        state.waiting.push(waiting);
+                    (None, Some(_)) if !batch.header.stream.as_ref().is_none_or(was_asked) => {
+                        state.waiting.push((batch, since));
                         continue;
                     }
                     (None, Some((_, Some(lack)))) => {
@@ -238,7 +222,7 @@ impl Mapper {
                         BatchOutcome::Retry { reason }
                     }
                 };
-            out.answer_batch(waiting.ticket, &waiting.header, outcome);
+            out.answer_batch(&batch, outcome);
         }
         if !state.waiting.is_empty() {
             self.ask_for_job(facts, out, job);
@@ -247,18 +231,15 @@ impl Mapper {
 
     pub(crate) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
         let now = facts.now;
-        let mut late = Vec::new();
         let mut asking = Vec::new();
         for (job, state) in &mut self.jobs {
-            let over = |waiting: &Waiting| now >= waiting.since + PATIENCE;
-            late.extend(state.waiting.extract_if(.., |waiting| over(waiting)));
+            for (batch, _) in state.waiting.extract_if(.., |(_, since)| now >= *since + PATIENCE) {
+                let reason = "the job's coordinator does not answer".to_owned();
+                out.answer_batch(&batch, BatchOutcome::Retry { reason });
+            }
             if !state.waiting.is_empty() {
                 asking.push(*job);
             }
-        }
-        for Waiting { ticket, header, .. } in late {
-            let reason = "the job's coordinator does not answer".to_owned();
-            out.answer_batch(ticket, &header, BatchOutcome::Retry { reason });
         }
         for job in asking {
             self.ask_for_job(facts, out, job);
@@ -318,7 +299,7 @@ impl MapperJob {
 
     /// What the waiting batches of a stream need and this node lacks.
     fn needs(&self) -> StreamNeeds {
-        let heads = self.waiting.iter().filter_map(|waiting| waiting.header.stream.as_ref());
+        let heads = self.waiting.iter().filter_map(|(batch, _)| batch.header.stream.as_ref());
         let known = self.known.as_ref();
         let sets = heads.clone().map(|head| head.schema_set);
         let sets = sets.filter(|set| known.is_none_or(|known| !known.schemas.contains_key(set)));
@@ -380,53 +361,41 @@ impl Known {
     }
 }
 
-fn map(
-    facts: &Facts,
-    out: &mut Outbox,
-    ticket: u64,
-    known: &Known,
-    (caller, header, payload): (&Caller, BatchHeader, Bytes),
-) {
-    let plan = &known.plan;
-    if let Err(refused) = caller.may_with(Right::Change, &plan.spec.owner) {
-        return out.answer_batch(ticket, &header, BatchOutcome::Refused(refused));
+fn map(facts: &Facts, out: &mut Outbox, known: &Known, batch: Batch) {
+    let (plan, header) = (&known.plan, &batch.header);
+    if let Err(refused) = batch.caller.may_with(Right::Change, &plan.spec.owner) {
+        return out.answer_batch(&batch, BatchOutcome::Refused(refused));
     }
     if plan.stream.is_some() || header.stream.is_some() {
-        return map_events(facts, out, ticket, known, (header, payload));
+        return map_events(facts, out, known, batch);
     }
     let (table, file) = (usize::from(header.table), header.file as usize);
     if plan.layouts.get(table).is_none_or(|files| file >= files.len()) {
         let message = "the batch names a table or file that was not submitted".to_owned();
-        return refuse(out, ticket, &header, message);
+        return refuse(out, &batch, message);
     }
     if header.number >= limits::BATCHES {
         let message = format!("a table has at most {} batches", limits::BATCHES);
-        return refuse(out, ticket, &header, message);
+        return refuse(out, &batch, message);
     }
     let end = facts.jobs.get(plan.spec.job).and_then(|log| log.ends.of(table));
     if let Some(end) = end.filter(|end| header.number >= *end) {
         let number = header.number;
         let message = format!("batch {number} is beyond the table's declared end, {end} batches");
         tracing::warn!(job = %plan.spec.job, table, number, end, "refused a batch beyond the end");
-        return refuse(out, ticket, &header, message);
+        return refuse(out, &batch, message);
     }
-    let mapping = mapping(plan, Edge::table(table), ticket, (&header, &payload));
-    let task = Task::Map { plan: Arc::clone(plan), header, payload };
+    let mapping = mapping(plan, Edge::table(table), &batch);
+    let task = Task::Map { plan: Arc::clone(plan), header: batch.header, payload: batch.payload };
     out.run(task, Purpose::Map(mapping));
 }
 
 /// Maps a batch of events, if it is one that the stream takes.
-fn map_events(
-    facts: &Facts,
-    out: &mut Outbox,
-    ticket: u64,
-    known: &Known,
-    (header, payload): (BatchHeader, Bytes),
-) {
-    let plan = &known.plan;
+fn map_events(facts: &Facts, out: &mut Outbox, known: &Known, batch: Batch) {
+    let (plan, Batch { header, payload, .. }) = (&known.plan, &batch);
     let (Some(stream), Some(head)) = (&plan.stream, &header.stream) else {
         let message = "only a stream takes events, and it takes nothing else".to_owned();
-        return refuse(out, ticket, &header, message);
+        return refuse(out, &batch, message);
     };
     let Some(schemas) = known.schemas.get(&head.schema_set) else { return };
     let ahead_ms = head.sent_at_ms.saturating_sub_unsigned(facts.wall_ms);
@@ -446,46 +415,38 @@ fn map_events(
         None
     };
     if let Some(message) = wrong {
-        return refuse(out, ticket, &header, message);
+        return refuse(out, &batch, message);
     }
-    if facts.ledger.is_over(plan.spec.job, head.edge()) {
+    let (job, edge) = (plan.spec.job, head.edge());
+    let is_over = facts.ledger.is_over(job, edge);
+    if is_over || facts.is_closed(job, edge) {
+        if !is_over {
+            // The coordinator may not know of the promise, because another coordinator asked for it.
+            out.send(facts.coordinator(job), PeerMessage::Freeze { job, edge, from: 0, round: 0 });
+        }
         let error = ClientError::new(ErrorKind::Ended, SEALED);
-        return out.answer_batch(ticket, &header, BatchOutcome::Refused(error));
-    }
-    if facts.is_closed(plan.spec.job, head.edge()) {
-        // The coordinator may not know of the promise, because another coordinator asked for it.
-        let job = plan.spec.job;
-        let ask = PeerMessage::Freeze { job, edge: head.edge(), from: 0, round: 0 };
-        out.send(facts.coordinator(job), ask);
-        let error = ClientError::new(ErrorKind::Ended, SEALED);
-        return out.answer_batch(ticket, &header, BatchOutcome::Refused(error));
+        return out.answer_batch(&batch, BatchOutcome::Refused(error));
     }
     // The last batch of a publisher passes, so that the stream can end. So does a correction, since a DELETE makes room.
-    let passes = payload.is_empty() || head.edge().is_correction();
+    let passes = payload.is_empty() || edge.is_correction();
     if let Some(reason) = known.held.clone().filter(|_| !passes) {
-        return out.answer_batch(ticket, &header, BatchOutcome::Retry { reason });
+        return out.answer_batch(&batch, BatchOutcome::Retry { reason });
     }
-    let mapping = mapping(plan, head.edge(), ticket, (&header, &payload));
+    let mapping = mapping(plan, edge, &batch);
     let (slots, schemas) = (usize::from(plan.spec.slots), Arc::clone(schemas));
-    let plan = Arc::clone(stream);
-    let task =
-        Task::MapEvents { key: mapping.key, plan, slots, schemas, header: head.clone(), payload };
+    let (plan, header, payload) = (Arc::clone(stream), head.clone(), batch.payload);
+    let task = Task::MapEvents { key: mapping.key, plan, slots, schemas, header, payload };
     out.run(task, Purpose::Map(mapping));
 }
 
 /// Refuses a batch that a client must not send.
-fn refuse(out: &mut Outbox, ticket: u64, header: &BatchHeader, message: String) {
-    let error = ClientError::new(ErrorKind::BadInput, message);
-    out.answer_batch(ticket, header, BatchOutcome::Refused(error));
+fn refuse(out: &mut Outbox, batch: &Batch, message: String) {
+    out.answer_batch(batch, BatchOutcome::Refused(ClientError::new(ErrorKind::BadInput, message)));
 }
 
 /// What is kept of a batch while it is mapped.
-fn mapping(
-    plan: &BoundPlan,
-    edge: Edge,
-    ticket: u64,
-    (header, payload): (&BatchHeader, &Bytes),
-) -> Mapping {
+fn mapping(plan: &BoundPlan, edge: Edge, batch: &Batch) -> Mapping {
+    let Batch { ticket, ref header, ref payload, .. } = *batch;
     let key = EntryKey { job: plan.spec.job, edge, number: header.number };
     let source = Source { content: header.content, bytes: payload.len() as u32, rows: 0 };
     let home = edge.as_table().and_then(|table| plan.home(table, header.number));

@@ -4,31 +4,19 @@
 //! A limit comes from the stream's coordinator, and lasts only briefly. So publishers go on if the views stand still.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use cortado_protocol::client::BatchOutcome;
-use cortado_protocol::job::BatchHeader;
-use cortado_protocol::rights::Caller;
 use cortado_protocol::{Edge, JobId};
 
 use crate::facts::Facts;
+use crate::jobs::purpose::Batch;
 use crate::outbox::Outbox;
 
 /// How long a limit holds.
 const LASTS: Duration = Duration::from_secs(2);
 /// The client sends a batch again that has waited for so long.
 const PATIENCE: Duration = Duration::from_secs(3);
-
-/// A batch of a client.
-pub(crate) struct Batch {
-    pub(crate) ticket: u64,
-    pub(crate) job: JobId,
-    pub(crate) caller: Arc<Caller>,
-    pub(crate) header: BatchHeader,
-    pub(crate) payload: Bytes,
-}
 
 #[derive(Default)]
 pub(crate) struct Pacing {
@@ -70,7 +58,7 @@ impl Pacing {
                 self.held.push((batch, since));
             } else {
                 let reason = "the stream's views are catching up".to_owned();
-                out.answer_batch(batch.ticket, &batch.header, BatchOutcome::Retry { reason });
+                out.answer_batch(&batch, BatchOutcome::Retry { reason });
             }
         }
         free

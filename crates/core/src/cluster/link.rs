@@ -41,7 +41,7 @@ struct Outbound {
 struct Inbound {
     boot: u64,
     expected: u64,
-    conn: Option<u64>,
+    conn: u64,
 }
 
 /// All links of a node.
@@ -263,25 +263,17 @@ impl Links {
 
     /// Accepts an inbound hello; returns the next expected number.
     pub(crate) fn accept(&mut self, conn: u64, hello: &Hello) -> u64 {
-        let link = self.inbound.entry(hello.node).or_insert(Inbound {
-            boot: hello.boot,
-            expected: hello.seq,
-            conn: None,
-        });
-        if link.boot != hello.boot {
-            link.boot = hello.boot;
-            link.expected = hello.seq;
-        }
-        link.expected = link.expected.max(hello.seq);
-        link.conn = Some(conn);
-        link.expected
+        let known = self.inbound.get(&hello.node).filter(|link| link.boot == hello.boot);
+        let expected = known.map_or(hello.seq, |link| link.expected.max(hello.seq));
+        self.inbound.insert(hello.node, Inbound { boot: hello.boot, expected, conn });
+        expected
     }
 
     /// Whether to handle a message with this number; if so, advances the expected number. Numbers
     /// that were handled before, and messages of a replaced connection, are not handled.
     pub(crate) fn expects(&mut self, conn: u64, from: NodeId, seq: u64) -> bool {
         match self.inbound.get_mut(&from) {
-            Some(link) if link.conn == Some(conn) && seq >= link.expected => {
+            Some(link) if link.conn == conn && seq >= link.expected => {
                 link.expected = seq + 1;
                 true
             }
@@ -305,10 +297,7 @@ fn queued(frame: &Bytes) -> Option<(PeerMessage, Bytes)> {
 
 impl Outbound {
     fn acked(&mut self, next: u64) {
-        while let Some((seq, bytes)) = self.unacked.front() {
-            if *seq >= next {
-                break;
-            }
+        while let Some((_, bytes)) = self.unacked.front().filter(|(seq, _)| *seq < next) {
             self.bytes -= bytes.len();
             self.unacked.pop_front();
         }

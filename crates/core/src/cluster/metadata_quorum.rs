@@ -100,7 +100,7 @@ impl Keeping {
         let Some(kept) = self.facts.remove(&number) else { return };
         for client in kept.clients {
             match client {
-                Waiting::Here(ticket) => out.reply(ticket, response.clone(), Bytes::new()),
+                Waiting::Here(ticket) => out.reply(ticket, response.clone()),
                 Waiting::There(origin) => out.answer(origin, response.clone(), Bytes::new()),
             }
         }

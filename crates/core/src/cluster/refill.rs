@@ -37,6 +37,7 @@ use crate::outbox::Outbox;
 const ASK_EVERY: Duration = Duration::from_secs(1);
 
 /// One step of this node's own refill.
+#[derive(Default)]
 struct Round {
     number: u64,
     /// In the second step: the members that have ended the first.
@@ -49,14 +50,7 @@ struct Round {
 
 impl Round {
     fn new(out: &mut Outbox, voided: Option<BTreeSet<NodeId>>) -> Self {
-        let number = out.fresh_id();
-        Self {
-            number,
-            voided,
-            asked_at: BTreeMap::new(),
-            answered: BTreeSet::new(),
-            planted_end: None,
-        }
+        Self { number: out.fresh_id(), voided, ..Self::default() }
     }
 
     fn ask(&mut self, facts: &Facts, out: &mut Outbox) {

@@ -123,13 +123,10 @@ impl Roster {
 
     /// What this node sends others of its roster.
     pub(crate) fn news(&self) -> RosterNews {
-        let list = |map: &BTreeMap<NodeId, u64>| {
-            map.iter().map(|(node, generation)| (*node, *generation)).collect()
-        };
         RosterNews {
-            known: list(&self.on_disk),
-            departed: list(&self.departed),
-            settled: list(&self.settled),
+            known: Vec::from_iter(self.on_disk.clone()),
+            departed: self.departed(),
+            settled: Vec::from_iter(self.settled.clone()),
             barred: self.barred(),
         }
     }
@@ -146,9 +143,7 @@ impl Roster {
 
     /// A member lost its disk, and its roster with it.
     pub(crate) fn lost(&mut self, node: NodeId) {
-        self.known_by.values_mut().for_each(|by| {
-            by.remove(&node);
-        });
+        self.known_by.values_mut().for_each(|by| _ = by.remove(&node));
     }
 
     /// Settles the new members that enough others have on disk; returns whether there are any.

@@ -203,7 +203,12 @@ impl Coordination {
                 }
                 let quiet = now >= round.progress_at + QUIET_BEFORE_GATHER;
                 if !meta_complete(facts, job, &ends) {
-                    return if quiet { self.gather(now, out, job, ends) } else { Next::Nothing };
+                    if !quiet {
+                        return Next::Nothing;
+                    }
+                    let attempt = *gather.insert(out.fresh_id());
+                    round.missing.clear();
+                    return Next::Gather { job, attempt, ends };
                 }
                 round.phase = match job.is_load() {
                     true => Phase::Copies(Copies::new(TableBatches::uploaded(&plan, &ends, 0))),
@@ -224,14 +229,6 @@ impl Coordination {
             Phase::Compute | Phase::Write { .. } | Phase::Close | Phase::Ended => {}
         }
         Next::Nothing
-    }
-
-    fn gather(&mut self, now: Duration, out: &mut Outbox, job: JobId, ends: Vec<u64>) -> Next {
-        let attempt = out.fresh_id();
-        let round = self.open(now, job);
-        round.phase = Phase::Collect { gather: Some(attempt) };
-        round.missing.clear();
-        Next::Gather { job, attempt, ends }
     }
 
     /// A slot is complete: the meta slot here, or a slot of a load at one of its owners.
@@ -289,17 +286,13 @@ impl Coordination {
                 return self.close(facts, job, &JobEntry::Manifest(manifest));
             }
             TaskOutput::Results(manifest, chunks) => {
-                let waiting = VecDeque::from(chunks);
-                let in_flight = BTreeSet::new();
-                let phase = Phase::Write { manifest, waiting, in_flight };
-                self.open(facts.now, job).phase = phase;
+                let (waiting, in_flight) = (VecDeque::from(chunks), BTreeSet::new());
+                self.open(facts.now, job).phase = Phase::Write { manifest, waiting, in_flight };
                 return self.write_chunks(facts, out, job);
             }
             TaskOutput::Unreadable(_) => self.start_over(facts.now, job),
             TaskOutput::Mismatch(message) => return self.mismatch(facts, job, message),
-            TaskOutput::Failed(message) => {
-                return self.fail(facts, job, message);
-            }
+            TaskOutput::Failed(message) => return self.fail(facts, job, message),
             other => tracing::error!(?other, "a coordinator's task gave something else"),
         }
         Next::Nothing

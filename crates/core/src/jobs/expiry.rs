@@ -318,11 +318,9 @@ impl Expiry {
 
 /// Jobs of which this node has seen no sign of life for their time to live.
 fn over<'a>(facts: &'a Facts, works: Works<'a>) -> impl Iterator<Item = JobId> + 'a {
+    let is_old = move |job: &JobId| facts.idle(*job, works(*job)) >= Some(facts.config.job_ttl);
     let old = facts.jobs.iter().filter(move |(_, log)| facts.unseen(log) >= facts.config.job_ttl);
-    let old = old.map(|(job, _)| job);
-    old.filter(move |job| {
-        facts.idle(*job, works(*job)).is_some_and(|idle| idle >= facts.config.job_ttl)
-    })
+    old.map(|(job, _)| job).filter(is_old)
 }
 
 /// A coordinator proposes to drop the job. Refuses if this node saw a sign of life within its time

@@ -1,7 +1,11 @@
 //! The purpose of a task, kept until its output returns.
 
+use std::sync::Arc;
+
+use bytes::Bytes;
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::entry::Source;
+use cortado_protocol::job::BatchHeader;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stage::PieceAt;
 use cortado_protocol::stream::Cursor;
@@ -22,6 +26,15 @@ pub struct Asked {
 
 /// The node that requested work on slots, and the number of the request.
 pub(crate) type WorkKey = (NodeId, u64);
+
+/// A batch of a client.
+pub(crate) struct Batch {
+    pub(crate) ticket: u64,
+    pub(crate) job: JobId,
+    pub(crate) caller: Arc<Caller>,
+    pub(crate) header: BatchHeader,
+    pub(crate) payload: Bytes,
+}
 
 /// A batch that is being mapped.
 #[derive(Clone, Copy, Debug)]

@@ -420,7 +420,8 @@ impl SlotTasks {
         let job = self.all.remove(&key).map(|work| work.job).or_else(|| self.exchange.end(key))?;
         match output {
             TaskOutput::Computed(Computed::Output(output)) => {
-                self.exchange.keep(facts, out, (key, job), output)
+                exchange::say_computed(facts, out, key, job, &output);
+                self.exchange.hold(facts, out, (key, job), output);
             }
             TaskOutput::Computed(Computed::Merged(merged)) => {
                 return (key.0 == facts.config.node).then_some((job, merged));
@@ -469,11 +470,10 @@ impl SlotTasks {
         round: u64,
     ) -> Option<WorkKey> {
         let waits = |work: &SlotWork| work.asking.as_ref().is_some_and(|a| a.round == round);
-        let key = self.all.iter().find(|(_, w)| waits(w)).map(|(key, _)| *key)?;
-        let missing = self.all[&key].gaps_of(facts, self.all[&key].awaited);
+        let (&key, work) = self.all.iter_mut().find(|(_, work)| waits(work))?;
+        let missing = work.gaps_of(facts, work.awaited);
         let gaps = numbers(&missing);
         let pages = peer::pages(missing).len();
-        let work = self.all.get_mut(&key).expect("found above");
         let before = work.asking.take().map_or(0, |asking| asking.missing);
         // A source that had something may have more: a large fetch comes in several rounds. If it
         // had nothing of this page, it is asked for the next page.
@@ -534,19 +534,14 @@ impl SlotTasks {
     }
 
     fn retry(&mut self, facts: &Facts, out: &mut Outbox, stuck: impl Fn(&Asking) -> bool) {
-        let stuck_keys: Vec<_> = self
-            .all
-            .iter()
-            .filter(|(_, work)| work.asking.as_ref().is_some_and(&stuck))
-            .map(|(key, _)| *key)
-            .collect();
-        for key in stuck_keys {
-            if let Some(work) = self.all.get_mut(&key) {
-                work.asking = None;
+        let mut keys = Vec::new();
+        for (key, work) in &mut self.all {
+            if work.asking.take_if(|asking| stuck(asking)).is_some() {
                 work.page = 0;
+                keys.push(*key);
             }
-            self.advance(facts, out, key);
         }
+        keys.into_iter().for_each(|key| self.advance(facts, out, key));
     }
 
     /// A batch of a stream has another content now, so its ids are read again.
@@ -595,15 +590,10 @@ pub(crate) fn wanted_of(
 /// All nodes that may have the missing batches, the other owners first.
 fn sources(facts: &Facts, job: JobId, slots: SlotSet) -> VecDeque<NodeId> {
     let placement = facts.placement(job);
-    let me = facts.config.node;
-    let owners: Vec<_> = placement
-        .by_owner
-        .iter()
-        .filter(|(owner, owned)| *owner != me && !owned.and(slots).is_empty())
-        .map(|(owner, _)| *owner)
-        .collect();
-    let others = facts.members.reachable.iter().filter(|n| **n != me && !owners.contains(n));
-    owners.iter().chain(others).copied().collect()
+    let owns = |node: &NodeId| !placement.slots_of(*node).and(slots).is_empty();
+    let owners = placement.by_owner.iter().map(|(owner, _)| *owner);
+    let owners = owners.filter(|owner| *owner != facts.config.node && owns(owner));
+    owners.chain(facts.others().filter(|node| !owns(node))).collect()
 }
 
 /// Batches whose events are wanted although they are retired here. A fold of other windows does not need

@@ -184,23 +184,17 @@ impl Task {
     /// others grow with the uploaded data.
     #[must_use]
     pub fn is_short(&self) -> bool {
-        if let Self::Stream(_, StreamTask::Publish(making)) = self {
-            return making.parts.iter().map(|(_, part)| part.len()).sum::<usize>()
-                < LONG_ROUND_BYTES;
+        match self {
+            Self::Stream(_, StreamTask::Publish(making)) => {
+                making.parts.iter().map(|(_, part)| part.len()).sum::<usize>() < LONG_ROUND_BYTES
+            }
+            Self::Stage { .. }
+            | Self::End(..)
+            | Self::Fold(_)
+            | Self::ReadEvents { .. }
+            | Self::Rejects { .. } => false,
+            _ => true,
         }
-        let maps = matches!(self, Self::Map { .. } | Self::MapEvents { .. });
-        let spills = matches!(self, Self::Evict(..) | Self::Load(_));
-        maps || spills
-            || matches!(
-                self,
-                Self::Plan(_)
-                    | Self::Stream(..)
-                    | Self::Read(_)
-                    | Self::Blocks(_)
-                    | Self::Export(..)
-                    | Self::Excerpts(_)
-                    | Self::KeptRejects(_)
-            )
     }
 }
 

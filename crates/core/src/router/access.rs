@@ -18,7 +18,7 @@ impl Core {
     /// An admin sends a request.
     pub(super) fn on_access_request(&mut self, ticket: u64, request: AccessRequest) {
         match tokens::apply(&mut self.facts.access, request) {
-            Applied::Answer(response, tail) => self.out.reply(ticket, *response, tail),
+            Applied::Answer(response, tail) => self.out.reply_with(ticket, *response, tail),
             Applied::Keep { changed } => {
                 if changed {
                     self.access_changed();

@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 
 use cortado_protocol::JobId;
 use cortado_protocol::backup::EntryRequest;
-use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse};
+use cortado_protocol::entry::Entry;
 use cortado_protocol::part::BlockRequest;
 use cortado_protocol::rights::Caller;
 
 use super::Core;
+use crate::jobs::purpose::Asked;
 use crate::storage::replicate::Asker;
 use crate::tables::blocks;
 use crate::tables::collector::Collection;
@@ -16,32 +18,29 @@ use crate::tables::upkeep::Duty;
 
 impl Core {
     pub(super) fn on_block_request(&mut self, ticket: u64, caller: Caller, request: BlockRequest) {
-        match request {
-            BlockRequest::Read(_) => self.fetching.begin(
-                &self.facts,
-                &mut self.out,
-                ticket,
-                caller,
-                ClientRequest::Blocks(request),
-            ),
-            BlockRequest::Put { part, slots, number, bytes } => {
-                match blocks::entry(&self.facts, &caller, (part, slots), number, bytes) {
-                    Ok(entry) => self.replicate(entry, Asker::Block(vec![ticket])),
-                    Err(refused) => self.reply(ticket, ClientResponse::Error(refused)),
-                }
-            }
-        }
+        let BlockRequest::Put { part, slots, number, bytes } = request else {
+            let asked = Asked { caller, request: ClientRequest::Blocks(request) };
+            return self.fetching.begin(&self.facts, &mut self.out, ticket, asked);
+        };
+        self.store_for(ticket, blocks::entry(&self.facts, &caller, (part, slots), number, bytes));
     }
 
     pub(super) fn on_entry_request(&mut self, ticket: u64, caller: Caller, request: EntryRequest) {
         let EntryRequest::Write(fragment) = &request else {
-            let request = ClientRequest::Entries(request);
-            return self.fetching.begin(&self.facts, &mut self.out, ticket, caller, request);
+            let asked = Asked { caller, request: ClientRequest::Entries(request) };
+            return self.fetching.begin(&self.facts, &mut self.out, ticket, asked);
         };
-        match self.reassembly.take(&self.facts, fragment) {
-            Ok(Some(entry)) => self.replicate(entry, Asker::Block(vec![ticket])),
-            Ok(None) => self.reply(ticket, ClientResponse::Accepted),
-            Err(refused) => self.reply(ticket, ClientResponse::Error(refused)),
+        match self.reassembly.take(&self.facts, fragment).transpose() {
+            Some(entry) => self.store_for(ticket, entry),
+            None => self.out.reply(ticket, ClientResponse::Accepted),
+        }
+    }
+
+    /// Replicates an entry that a client has sent, or tells the client why not.
+    pub(super) fn store_for(&mut self, ticket: u64, entry: Result<Entry, ClientError>) {
+        match entry {
+            Ok(entry) => self.replicate(entry, Asker::Block(vec![ticket])),
+            Err(refused) => self.out.reply(ticket, ClientResponse::Error(refused)),
         }
     }
 

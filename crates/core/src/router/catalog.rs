@@ -19,13 +19,6 @@ use crate::tables::upkeep::Duty;
 use crate::tables::waiting::Waiter;
 use crate::tables::{names, requests, surroundings};
 
-fn not_begun() -> ClientResponse {
-    ClientResponse::error(
-        ErrorKind::BadInput,
-        "the catalog has not begun, so there is nothing to recover",
-    )
-}
-
 impl Core {
     /// The catalog as this node knows it; `None` unless it is in force.
     #[must_use]
@@ -84,7 +77,10 @@ impl Core {
             CatalogRequest::List { .. } if self.reads_stale() => {
                 return self.on_catalog_ready(Waiter::Client(ticket, caller, request));
             }
-            CatalogRequest::Recover if !is_wanted => return self.reply(ticket, not_begun()),
+            CatalogRequest::Recover if !is_wanted => {
+                let message = "the catalog has not begun, so there is nothing to recover";
+                return self.out.reply(ticket, ClientResponse::error(ErrorKind::BadInput, message));
+            }
             CatalogRequest::Recover => self.facts.catalog.recover(&surroundings::view(&self.facts)),
             _ => {}
         }
@@ -120,15 +116,12 @@ impl Core {
     }
 
     pub(super) fn keep_up(&mut self, job: JobId, duty: Duty) {
+        let is_replicating =
+            |number| self.replicator.has(EntryKey { job, edge: Edge::JOB, number });
         match duty {
             Duty::Change(_) if self.waiters.keeps_up(job) => {}
             Duty::Change(change) => self.ask_catalog(Some(change), Waiter::Upkeep(job)),
-            Duty::Record(entry)
-                if self.replicator.of_job(job).contains(&EntryKey {
-                    job,
-                    edge: Edge::JOB,
-                    number: entry.number(),
-                }) => {}
+            Duty::Record(entry) if is_replicating(entry.number()) => {}
             Duty::Record(entry) => self.lead_answers(answers::Next::Record { job, entry }),
             Duty::Delete => self.expiry.delete(&self.facts, &mut self.out, job),
         }
@@ -182,10 +175,9 @@ impl Core {
 
     /// Goes on with a request whose change the catalog has taken or refused.
     fn resume_request(&mut self, origin: Origin, asked: Asked, change: Change) {
-        match (
-            self.facts.catalog.state().and_then(|state| requests::refusal(state, &change)),
-            change,
-        ) {
+        let refusal =
+            self.facts.catalog.state().and_then(|state| requests::refusal(state, &change));
+        match (refusal, change) {
             (Some(refused), _) => answer(&mut self.out, origin, ClientResponse::Error(refused)),
             (None, Change::Remove(load)) => {
                 let next = self.answers.delete(&self.facts, origin, load);
@@ -200,7 +192,7 @@ impl Core {
         match waiter {
             Waiter::Client(ticket, ref caller, ref request) => {
                 match requests::answer(state, caller, request) {
-                    Ok(response) => self.out.reply(ticket, response, Bytes::new()),
+                    Ok(response) => self.out.reply(ticket, response),
                     Err(change) => self.ask_catalog(Some(change), waiter),
                 }
             }

@@ -11,6 +11,7 @@ use crate::cluster::metadata_quorum::Waiting;
 use crate::coordinator::Event;
 use crate::effect::{Effect, StateFile};
 use crate::jobs::expiry::{self, Heard};
+use crate::jobs::log::dropped;
 use crate::jobs::purpose::Origin;
 use crate::jobs::registry::Agreement;
 use crate::storage::state_files::Then;
@@ -223,9 +224,8 @@ impl Core {
     fn forget(&mut self, job: JobId, proof: Forgotten) {
         let reason = proof.reason;
         self.facts.ledger.forget(job, proof);
-        [&mut self.state_transfers, &mut self.map_transfers]
-            .into_iter()
-            .for_each(|transfers| transfers.add(job));
+        self.state_transfers.add(job);
+        self.map_transfers.add(job);
         let agreed = self.facts.jobs.forget(job);
         self.coordination.forget(job);
         self.tell_streams(Event::Forgotten(job));
@@ -236,7 +236,7 @@ impl Core {
         self.mapper.forget(&self.facts, &mut self.out, job, reason);
         self.handoff.forget(job);
         for key in self.replicator.of_job(job) {
-            let failed = self.replicator.fail_forgotten(&mut self.out, key, reason);
+            let failed = self.replicator.fail(&mut self.out, key, dropped(job, reason));
             self.entry_failed(failed);
         }
         self.expiry.forget(job);

@@ -80,7 +80,7 @@ impl Core {
             self.tolerance(),
             pg_addrs,
         ));
-        self.out.reply(ticket, ClientResponse::Cluster(view), tail);
+        self.out.reply_with(ticket, ClientResponse::Cluster(view), tail);
     }
 
     /// The failures that the cluster can take now.

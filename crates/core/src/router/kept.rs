@@ -1,6 +1,5 @@
 //! Kept results: sessions store them, coordinators answer from them, and each node drops its own.
 
-use cortado_protocol::client::ClientResponse;
 use cortado_protocol::entry::EntryHead;
 use cortado_protocol::kept::KeptResult;
 use cortado_protocol::rights::Caller;
@@ -9,14 +8,10 @@ use super::Core;
 use crate::jobs::kept;
 use crate::jobs::purpose::{Asked, Origin};
 use crate::jobs::task::TaskOutput;
-use crate::storage::replicate::Asker;
 
 impl Core {
     pub(super) fn keep_result(&mut self, ticket: u64, caller: &Caller, result: &KeptResult) {
-        match kept::entry(&self.facts, caller, result) {
-            Ok(entry) => self.replicate(entry, Asker::Block(vec![ticket])),
-            Err(refused) => self.reply(ticket, ClientResponse::Error(refused)),
-        }
+        self.store_for(ticket, kept::entry(&self.facts, caller, result));
     }
 
     /// The ledger has taken a kept result. Handoff offers it in bulk, like a job that is done.

@@ -74,7 +74,7 @@ impl Core {
         self.facts.agreement.judge(&self.facts.told.reachable);
         let (me, told) = (self.facts.config.node, self.facts.settled_of(&self.facts.told));
         let members = self.facts.reach.effective(&told, self.facts.config.min_copies.into());
-        let half_reached = self.facts.half_reached().to_vec();
+        let half_reached = self.facts.half_reached.clone();
         let before = self.facts.set_members(members);
         let members = self.facts.members.clone();
         for peer in before.reachable.iter().filter(|peer| !members.is_reachable(**peer)) {
@@ -84,7 +84,7 @@ impl Core {
         // This node has a new generation: the others had considered it down for a while.
         let renewed = before.generation(me) != members.generation(me);
         let same = before.live == members.live && before.reachable == members.reachable;
-        if same && !renewed && half_reached == self.facts.half_reached() {
+        if same && !renewed && half_reached == self.facts.half_reached {
             return false;
         }
         tracing::info!(live = ?members.live, "the ring changed");
@@ -243,10 +243,10 @@ impl Core {
     /// A client wants a dead member to be forgotten for good.
     pub(super) fn forget_member(&mut self, ticket: u64, node: NodeId) {
         if self.facts.roster.has_left(node) {
-            return self.out.reply(ticket, ClientResponse::Accepted, Bytes::new());
+            return self.out.reply(ticket, ClientResponse::Accepted);
         }
         if let Err(refused) = views::may_forget(&self.facts, node) {
-            return self.out.reply(ticket, ClientResponse::Error(refused), Bytes::new());
+            return self.out.reply(ticket, ClientResponse::Error(refused));
         }
         tracing::warn!(%node, "forgotten: it counts no more, and its certificate opens nothing");
         self.facts.roster.forget(node);

@@ -3,12 +3,12 @@
 use cortado_protocol::{Edge, JobId};
 
 use super::Core;
-use crate::clients::pacing::Batch;
+use crate::jobs::purpose::Batch;
 
 impl Core {
     pub(super) fn on_batch(&mut self, batch: Batch) {
         if let Some(batch) = self.pacing.admit(&self.facts, batch) {
-            self.map(batch);
+            self.mapper.on_batch(&self.facts, &mut self.out, batch);
         }
     }
 
@@ -18,13 +18,8 @@ impl Core {
     }
 
     pub(super) fn tick_pacing(&mut self) {
-        self.pacing
-            .release(&self.facts, &mut self.out)
-            .into_iter()
-            .for_each(|batch| self.map(batch));
-    }
-
-    fn map(&mut self, Batch { ticket, job, caller, header, payload }: Batch) {
-        self.mapper.on_batch(&self.facts, &mut self.out, ticket, (job, caller), (header, payload));
+        for batch in self.pacing.release(&self.facts, &mut self.out) {
+            self.mapper.on_batch(&self.facts, &mut self.out, batch);
+        }
     }
 }

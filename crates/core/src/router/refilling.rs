@@ -106,8 +106,7 @@ impl Core {
     /// Sends the state files of this draining node to the others. Returns whether enough of them have all.
     pub(super) fn hand_over_state(&mut self) -> bool {
         let Self { facts, out, state_transfers, .. } = self;
-        let others =
-            || facts.members.live.iter().copied().filter(|node| *node != facts.config.node);
+        let others = || facts.live_others();
         let have_all =
             Vec::from_iter(others().filter(|node| state_transfers.send(facts, out, *node)));
         have_all.len() >= others().count().min(facts.config.replicas.into())

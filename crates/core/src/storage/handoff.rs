@@ -154,6 +154,10 @@ impl Handoff {
         self.dirty.is_empty() && self.open.is_empty()
     }
 
+    fn has_confirmed(&self, job: JobId, peer: NodeId, parts: &[EdgeCoverage]) -> bool {
+        parts.iter().all(|part| covered(self.held_by(job, peer), part) == part.slots)
+    }
+
     pub(crate) fn held_by(&self, job: JobId, peer: NodeId) -> &[EdgeCoverage] {
         self.confirmed.get(&(job, peer)).map_or(&[], |confirmed| &confirmed.held)
     }
@@ -226,11 +230,8 @@ impl Handoff {
     }
 
     pub(crate) fn after_change(&mut self, facts: &Facts) {
-        let me = facts.config.node;
-        let live = facts.members.live.iter().copied();
-        self.dirty = live.filter(|node| *node != me).collect();
-        let reachable = &facts.members.reachable;
-        self.incoming.give_up(|node| reachable.binary_search(&node).is_err());
+        self.dirty = facts.live_others().collect();
+        self.incoming.give_up(|node| !facts.members.is_reachable(node));
         // Offers of the earlier view are repeated, and their confirmations do not count any more, or nodes
         // could drop their copies in a circle.
         self.confirmed.clear();
@@ -260,27 +261,19 @@ impl Handoff {
             let settled = self.changed_at + SETTLED_AFTER;
             self.sweep_at = if now < settled { settled } else { now + SWEEP_EVERY };
             self.unsettle_some();
-            self.done.compare_all();
+            self.done.other.clear();
         }
         if sweeps || self.draining {
-            let me = facts.config.node;
-            let live = facts.members.live.iter().copied();
-            self.dirty.extend(live.filter(|node| *node != me));
+            self.dirty.extend(facts.live_others());
         }
         let pause = if self.draining { Duration::ZERO } else { PAUSE_PER_OFFER * self.offers };
         if now >= self.offered_at + pause.clamp(OFFER_EVERY, LONGEST_PAUSE) {
             (self.offered_at, self.offers) = (now, 0);
             self.offer_unanswered_again(now);
-            let ready: Vec<_> = self
-                .dirty
-                .iter()
-                .copied()
-                .filter(|peer| facts.peers.is_linked(*peer) && facts.members.is_reachable(*peer))
-                .collect();
-            self.dirty.retain(|peer| !ready.contains(peer));
+            self.dirty.retain(|peer| facts.members.is_reachable(*peer));
+            let ready =
+                Vec::from_iter(self.dirty.extract_if(.., |peer| facts.peers.is_linked(*peer)));
             self.offer_all(facts, out, &ready);
-            let reachable = &facts.members.reachable;
-            self.dirty.retain(|peer| reachable.binary_search(peer).is_ok());
         }
         self.incoming.tick(facts, out);
         if self.is_settled()
@@ -299,7 +292,8 @@ impl Handoff {
     }
 
     fn offer_unanswered_again(&mut self, now: Duration) {
-        self.done.give_up(now.saturating_sub(ANSWER_PATIENCE * (1 << PATIENCE_DOUBLINGS)));
+        let oldest = now.saturating_sub(ANSWER_PATIENCE * (1 << PATIENCE_DOUBLINGS));
+        self.done.offered.retain(|_, (since, _)| *since >= oldest);
         let Handoff { confirmed, open, dirty, .. } = self;
         open.retain(|key, open| {
             let late = confirmed.get(key).map_or(0, |confirmed| confirmed.late);
@@ -331,7 +325,7 @@ impl Handoff {
             }
             let hash = done::hash_of(held, false);
             for peer in asked {
-                match hash.filter(|_| !self.done.is_other(job, peer)) {
+                match hash.filter(|_| !self.done.other.contains(&(job, peer))) {
                     None => self.offer(facts, out, (job, held), peer),
                     Some(hash) if !self.wanted_by(facts, job, peer).is_empty() => {
                         done.entry(peer).or_default().push((job, hash));
@@ -354,7 +348,7 @@ impl Handoff {
             let open = OpenOffer { round, pages: 1, since, ..OpenOffer::default() };
             self.open.insert((*job, peer), open);
         }
-        self.done.offered(since, round, jobs.clone());
+        self.done.offered.insert(round, (since, jobs.clone()));
         out.send(peer, PeerMessage::OfferDone { round, jobs });
     }
 
@@ -373,7 +367,8 @@ impl Handoff {
         }
         let others: BTreeSet<_> = others.into_iter().collect();
         let mut released = Vec::new();
-        for (job, hash) in self.done.answered(round) {
+        let (_, offered) = self.done.offered.remove(&round).unwrap_or_default();
+        for (job, hash) in offered {
             let key = (job, from);
             if self.open.get(&key).is_none_or(|open| open.round != round) {
                 continue;
@@ -381,7 +376,7 @@ impl Handoff {
             self.open.remove(&key);
             let Some(held) = facts.ledger.job(job) else { continue };
             if others.contains(&job) {
-                self.done.differs(job, from);
+                self.done.other.insert(key);
                 self.offer(facts, out, (job, held), from);
                 continue;
             }
@@ -493,9 +488,7 @@ impl Handoff {
         }
         if let Some(mine) = facts.ledger.job(job) {
             let mine = mine.coverage(self.wanted_by(facts, job, from), true);
-            let held = self.held_by(job, from);
-            let lacks = mine.iter().any(|part| covered(held, part) != part.slots);
-            if lacks {
+            if !self.has_confirmed(job, from, &mine) {
                 // The next offer confirms what is being sent now.
                 self.offer_to(facts, from);
             }
@@ -513,12 +506,7 @@ impl Handoff {
         let Some(held) = facts.ledger.job(job).filter(|held| held.is_complete()) else { return };
         let placement = facts.placement(job);
         let mut others = placement.by_owner.iter().filter(|(owner, _)| *owner != me);
-        let all = others.all(|(owner, slots)| {
-            let confirmed = self.held_by(job, *owner);
-            let mine = held.coverage(*slots, false);
-            mine.iter().all(|part| covered(confirmed, part) == part.slots)
-        });
-        if all {
+        if others.all(|(owner, own)| self.has_confirmed(job, *owner, &held.coverage(*own, false))) {
             self.settled.insert(job);
             for (owner, _) in &placement.by_owner {
                 self.confirmed.remove(&(job, *owner));
@@ -578,7 +566,7 @@ impl Handoff {
         self.open.retain(|(_, node), _| *node != peer);
         self.told.retain(|(_, node)| *node != peer);
         self.settled.clear();
-        self.done.compare_all();
+        self.done.other.clear();
         self.offer_to(facts, peer);
     }
 
@@ -587,7 +575,7 @@ impl Handoff {
         self.confirmed.retain(|(_, node), _| *node != peer);
         self.open.retain(|(_, node), _| *node != peer);
         self.settled.clear();
-        self.done.compare_all();
+        self.done.other.clear();
     }
 
     /// The job is gone.

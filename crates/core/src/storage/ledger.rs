@@ -512,15 +512,11 @@ impl Ledger {
         to: NodeId,
         (key, slots): (EntryKey, SlotSet),
     ) {
-        if key.number < self.floor(key.job, key.edge) {
-            let (log, entries) = (config.log, vec![(key, slots)]);
-            return out.send(to, PeerMessage::Stored { log, entries });
-        }
         let synced = config.planted != Some(PlantedBug::AcknowledgeBeforeFsync);
         let held = self.edge(key.job, key.edge).map(|edge| edge.slots(key.number, synced));
-        if held.is_some_and(|durable| durable.contains_all(slots)) {
-            let (log, entries) = (config.log, vec![(key, slots)]);
-            out.send(to, PeerMessage::Stored { log, entries });
+        let is_retired = key.number < self.floor(key.job, key.edge);
+        if is_retired || held.is_some_and(|durable| durable.contains_all(slots)) {
+            out.send(to, PeerMessage::Stored { log: config.log, entries: vec![(key, slots)] });
         } else {
             self.waiting.entry(key).or_default().push((to, slots));
         }

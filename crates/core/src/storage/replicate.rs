@@ -11,7 +11,6 @@ use bytes::Bytes;
 use cortado_engine::mebi;
 use cortado_protocol::client::{BatchOutcome, ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::entry::{Entry, EntryHead};
-use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::ENTRY_BYTES;
 use cortado_protocol::peer::{NotStored, PeerMessage};
@@ -57,17 +56,6 @@ struct Outstanding {
 #[derive(Default)]
 pub(crate) struct Replicator {
     outstanding: BTreeMap<EntryKey, Outstanding>,
-}
-
-impl Replicator {
-    pub(crate) fn is_busy(&self) -> bool {
-        !self.outstanding.is_empty()
-    }
-
-    /// Entries that are not on enough disks yet.
-    pub(crate) fn waiting(&self) -> u64 {
-        self.outstanding.len() as u64
-    }
 }
 
 impl Outstanding {
@@ -123,6 +111,19 @@ fn conflict(key: EntryKey) -> ClientError {
 }
 
 impl Replicator {
+    pub(crate) fn is_busy(&self) -> bool {
+        !self.outstanding.is_empty()
+    }
+
+    /// Entries that are not on enough disks yet.
+    pub(crate) fn waiting(&self) -> u64 {
+        self.outstanding.len() as u64
+    }
+
+    pub(crate) fn has(&self, key: EntryKey) -> bool {
+        self.outstanding.contains_key(&key)
+    }
+
     /// Sends an entry to the owners of its slots. A second call for the same entry joins the first.
     pub(crate) fn replicate(
         &mut self,
@@ -225,36 +226,37 @@ impl Replicator {
         reason: NotStored,
     ) -> Option<Failed> {
         let outstanding = self.outstanding.get_mut(&key)?;
-        match reason {
+        let error = match reason {
             NotStored::Full | NotStored::Behind(_) | NotStored::Crowded(_) => {
                 outstanding.lack = Some(reason);
                 // The node is asked again with the next resend.
                 outstanding.sent.remove(&from);
+                return None;
             }
             NotStored::Expiring => {
                 outstanding.expiring = true;
                 outstanding.sent.remove(&from);
+                return None;
             }
             NotStored::Forgotten => {
-                let message = format!("job {} is gone", key.job);
-                return self.fail(out, key, ClientError::new(ErrorKind::NotFound, message));
+                ClientError::new(ErrorKind::NotFound, format!("job {} is gone", key.job))
             }
-            NotStored::Ended => {
-                return self.fail(out, key, ClientError::new(ErrorKind::Ended, DONE));
-            }
+            NotStored::Ended => ClientError::new(ErrorKind::Ended, DONE),
             NotStored::Retired => {
-                let message = "a window in it gets no revision any more";
-                return self.fail(out, key, ClientError::new(ErrorKind::Ended, message));
+                ClientError::new(ErrorKind::Ended, "a window in it gets no revision any more")
             }
-            NotStored::Frozen => {
-                return self.fail(out, key, ClientError::new(ErrorKind::Ended, SEALED));
-            }
-            NotStored::Conflict => return self.fail(out, key, conflict(key)),
-        }
-        None
+            NotStored::Frozen => ClientError::new(ErrorKind::Ended, SEALED),
+            NotStored::Conflict => conflict(key),
+        };
+        self.fail(out, key, error)
     }
 
-    fn fail(&mut self, out: &mut Outbox, key: EntryKey, error: ClientError) -> Option<Failed> {
+    pub(crate) fn fail(
+        &mut self,
+        out: &mut Outbox,
+        key: EntryKey,
+        error: ClientError,
+    ) -> Option<Failed> {
         let outstanding = self.outstanding.remove(&key)?;
         failed(out, key, outstanding.asker, error)
     }
@@ -340,19 +342,9 @@ impl Replicator {
         }
     }
 
-    /// The entries of a job that was dropped; [`Self::fail_forgotten`] fails them.
+    /// The entries of a job that are not on enough disks yet.
     pub(crate) fn of_job(&self, job: JobId) -> Vec<EntryKey> {
         self.outstanding.keys().filter(|key| key.job == job).copied().collect()
-    }
-
-    /// Fails an entry whose job was dropped.
-    pub(crate) fn fail_forgotten(
-        &mut self,
-        out: &mut Outbox,
-        key: EntryKey,
-        reason: Reason,
-    ) -> Option<Failed> {
-        self.fail(out, key, dropped(key.job, reason))
     }
 }
 
@@ -372,7 +364,7 @@ fn failed(out: &mut Outbox, key: EntryKey, asker: Asker, error: ClientError) -> 
 }
 
 fn reply(out: &mut Outbox, tickets: &[u64], response: &ClientResponse) {
-    tickets.iter().for_each(|ticket| out.reply(*ticket, response.clone(), Bytes::new()));
+    tickets.iter().for_each(|ticket| out.reply(*ticket, response.clone()));
 }
 
 /// Refuses an entry that is too long for a record or a message. The error says what the entry was
@@ -396,7 +388,7 @@ fn check_size(entry: &Entry) -> Result<(), ClientError> {
 mod tests {
     use cortado_protocol::Slot;
     use cortado_protocol::entry::Source;
-    use cortado_protocol::expiry::Forgotten;
+    use cortado_protocol::expiry::{Forgotten, Reason};
     use cortado_protocol::peer::RosterNews;
 
     use super::*;

@@ -107,17 +107,9 @@ impl StateFiles {
     /// The version of a file with this ticket, or a newer one, is on disk: returns the actions that
     /// waited for it.
     pub(crate) fn saved(&mut self, ticket: u64) -> Vec<Then> {
-        let Some((file, _)) = self.under_way.get(&ticket) else { return Vec::new() };
-        let file = *file;
-        let mut done = Vec::new();
-        self.under_way.retain(|earlier, (other, thens)| {
-            let over = *other == file && *earlier <= ticket;
-            if over {
-                done.append(thens);
-            }
-            !over
-        });
-        done
+        let Some(&(file, _)) = self.under_way.get(&ticket) else { return Vec::new() };
+        let over = self.under_way.extract_if(..=ticket, |_, (other, _)| *other == file);
+        over.flat_map(|(_, (_, thens))| thens).collect()
     }
 }
 

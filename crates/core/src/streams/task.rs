@@ -116,8 +116,14 @@ pub(crate) fn execute(task: StreamTask, records: &dyn Records) -> Result<StreamO
         StreamTask::Publish(making) => round(making, records),
         StreamTask::Views(task) => views::execute(*task, records),
         StreamTask::Late(telling) => late(*telling),
-        StreamTask::Cut(located) => outputs::cut(&located, records),
-        StreamTask::Dead { located, position, sets } => dead((located, position), &sets, records),
+        StreamTask::Cut(located) => {
+            Ok(StreamOutput::Cut(parts::read(&located, records)?.batch.cut))
+        }
+        StreamTask::Dead { located, position, sets } => {
+            let summary = summary_of(&parts::meta_of(Some(&located), records)?)?;
+            let set = sets.get(&summary.header.schema_set);
+            Ok(StreamOutput::Dead(explained(summary.dead.at(position), set)?.pop()))
+        }
         StreamTask::Row { entries, row } => outputs::row_at(&entries, row, records),
         StreamTask::Compacted(parts, place) => parts.at(place, records),
         StreamTask::CompactedCut(parts, edge, batch) => parts.cut(edge, batch, records),
@@ -166,50 +172,33 @@ fn read_fresh(
 fn summaries(wanted: &[Located], records: &dyn Records) -> Result<StreamOutput, Stop> {
     let mut all: Vec<Brief> = Vec::with_capacity(wanted.len());
     let letters_bytes = std::cell::Cell::new(0);
-    for_each(
-        wanted.iter().take_while(|_| letters_bytes.get() < LETTERS_BYTES),
-        records,
-        |entry, _| {
-            let delta = entry.delta(META_SLOT).unwrap_or_default();
-            let (key, summary) = (entry.head.key, summary_of(&delta)?);
-            let dead = summary.dead.count() as u64;
-            let brief = Brief {
-                edge: key.edge,
-                number: key.number,
-                publisher: summary.header.publisher,
-                low_watermark_ms: summary.header.low_watermark_ms,
-                sent_at_ms: summary.header.sent_at_ms,
-                last: summary.header.last,
-                schema_set: summary.header.schema_set,
-                received: u64::from(summary.received),
-                dead,
-                letters_bytes: if dead > 0 || summary.record.is_some() {
-                    dead * LETTER_BYTES + delta.len() as u64
-                } else {
-                    0
-                },
-                bytes: u64::from(summary.bytes),
-                reasons: reasons_of(&summary.dead),
-                windows: summary.windows,
-            };
-            letters_bytes.set(letters_bytes.get() + brief.letters_bytes);
-            all.push(brief);
-            Ok(())
-        },
-    )?;
-    Ok(StreamOutput::Summaries(all))
-}
-
-fn dead(
-    (located, position): (Located, u32),
-    sets: &StoredSets,
-    records: &dyn Records,
-) -> Result<StreamOutput, Stop> {
-    let mut found = None;
-    for_each([&located], records, |entry, _| {
-        let summary = summary_of(&entry.delta(META_SLOT).unwrap_or_default())?;
-        found = explained(summary.dead.at(position), sets.get(&summary.header.schema_set))?.pop();
+    let wanted = wanted.iter().take_while(|_| letters_bytes.get() < LETTERS_BYTES);
+    for_each(wanted, records, |entry, _| {
+        let delta = entry.delta(META_SLOT).unwrap_or_default();
+        let (key, summary) = (entry.head.key, summary_of(&delta)?);
+        let dead = summary.dead.count() as u64;
+        let brief = Brief {
+            edge: key.edge,
+            number: key.number,
+            publisher: summary.header.publisher,
+            low_watermark_ms: summary.header.low_watermark_ms,
+            sent_at_ms: summary.header.sent_at_ms,
+            last: summary.header.last,
+            schema_set: summary.header.schema_set,
+            received: u64::from(summary.received),
+            dead,
+            letters_bytes: if dead > 0 || summary.record.is_some() {
+                dead * LETTER_BYTES + delta.len() as u64
+            } else {
+                0
+            },
+            bytes: u64::from(summary.bytes),
+            reasons: reasons_of(&summary.dead),
+            windows: summary.windows,
+        };
+        letters_bytes.set(letters_bytes.get() + brief.letters_bytes);
+        all.push(brief);
         Ok(())
     })?;
-    Ok(StreamOutput::Dead(found))
+    Ok(StreamOutput::Summaries(all))
 }

@@ -10,10 +10,10 @@ use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::part::BlockRequest;
 use cortado_protocol::peer::PeerMessage;
-use cortado_protocol::rights::Caller;
 use cortado_protocol::{Edge, EntryKey, NodeId, Slot};
 
 use crate::facts::Facts;
+use crate::jobs::purpose::Asked;
 use crate::outbox::Outbox;
 
 /// The time that a node has before the next one is asked. Its answer still counts then.
@@ -23,8 +23,7 @@ const GIVE_UP_AFTER: Duration = Duration::from_secs(4);
 
 struct Search {
     ticket: u64,
-    caller: Caller,
-    request: ClientRequest,
+    asked: Asked,
     first: EntryKey,
     /// The nodes that are still to be asked, the next one last.
     sources: Vec<NodeId>,
@@ -43,38 +42,16 @@ impl Fetching {
     }
 
     /// Asks this node, then the owners of the first block, and then all others.
-    pub(crate) fn begin(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        ticket: u64,
-        caller: Caller,
-        request: ClientRequest,
-    ) {
-        let Some((first, slot)) = first_of(&request) else {
-            return out.reply(
-                ticket,
-                ClientResponse::error(ErrorKind::BadInput, "the request names no block"),
-                Bytes::new(),
-            );
+    pub(crate) fn begin(&mut self, facts: &Facts, out: &mut Outbox, ticket: u64, asked: Asked) {
+        let Some((first, slot)) = first_of(&asked.request) else {
+            let message = "the request names no block";
+            return out.reply(ticket, ClientResponse::error(ErrorKind::BadInput, message));
         };
         let (placement, mut sources) = (facts.placement(first.job), Vec::from_iter(facts.others()));
         sources.sort_by_key(|node| placement.slots_of(*node).contains(slot));
         sources.push(facts.config.node);
-        let id = out.fresh_id();
-        self.0.insert(
-            id,
-            Search {
-                ticket,
-                caller,
-                request,
-                first,
-                sources,
-                unanswered: 0,
-                asked_at: facts.now,
-                since: facts.now,
-            },
-        );
+        let (id, asked_at, since) = (out.fresh_id(), facts.now, facts.now);
+        self.0.insert(id, Search { ticket, asked, first, sources, unanswered: 0, asked_at, since });
         self.ask_next(facts, out, id);
     }
 
@@ -91,7 +68,7 @@ impl Fetching {
             search.unanswered = search.unanswered.saturating_sub(1);
             return self.ask_next(facts, out, id);
         }
-        out.reply(search.ticket, response.clone(), tail.clone());
+        out.reply_with(search.ticket, response.clone(), tail.clone());
         self.0.remove(&id);
     }
 
@@ -107,10 +84,10 @@ impl Fetching {
         let has_time = facts.now < search.since + GIVE_UP_AFTER;
         if let Some(node) = search.sources.pop().filter(|_| has_time) {
             (search.asked_at, search.unanswered) = (facts.now, search.unanswered + 1);
-            let (caller, request) = (search.caller.clone(), Box::new(search.request.clone()));
-            out.send(node, PeerMessage::Ask { id, caller, request });
+            let Asked { caller, request } = search.asked.clone();
+            out.send(node, PeerMessage::Ask { id, caller, request: Box::new(request) });
         } else if search.unanswered == 0 || !has_time {
-            out.reply(search.ticket, not_found(facts, search.first), Bytes::new());
+            out.reply(search.ticket, not_found(facts, search.first));
             self.0.remove(&id);
         }
     }

@@ -88,10 +88,8 @@ pub(crate) fn refusal(state: &State, change: &Change) -> Option<ClientError> {
 pub(crate) fn error_of(conflict: &Conflict) -> ClientError {
     let kind = match conflict {
         Conflict::Exists(_) => {
-            return ClientError::new(
-                ErrorKind::Conflict,
-                SqlState::DUPLICATE_TABLE.with(conflict.to_string()),
-            );
+            let message = SqlState::DUPLICATE_TABLE.with(conflict.to_string());
+            return ClientError::new(ErrorKind::Conflict, message);
         }
         Conflict::Taken(_)
         | Conflict::OtherPlan(_)

@@ -78,12 +78,12 @@ impl Waiters {
                         let listed = requests::list(&state, &caller, &wanted);
                         ClientResponse::Objects(Some(Objects { is_provisional: true, ..listed }))
                     });
-                    out.reply(client, listed.unwrap_or_else(unavailable), Bytes::new())
+                    out.reply(client, listed.unwrap_or_else(unavailable))
                 }
                 Waiter::Recorded(_, origins, _) => origins
                     .into_iter()
                     .for_each(|origin| out.answer(origin, unavailable(), Bytes::new())),
-                Waiter::Client(client, ..) => out.reply(client, unavailable(), Bytes::new()),
+                Waiter::Client(client, ..) => out.reply(client, unavailable()),
                 Waiter::Coordinator(origin, ..) => out.answer(origin, unavailable(), Bytes::new()),
                 Waiter::Upkeep(_) | Waiter::Map => {}
             }

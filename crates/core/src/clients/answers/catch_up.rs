@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use cortado_catalog::Change;
 use cortado_protocol::catalog::NameId;
-use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::RESULT_NUMBERS;
 use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage};
@@ -23,7 +23,7 @@ use cortado_protocol::{Coverage, Edge, JobId, NodeId, SlotSet};
 
 use super::reply::answer;
 use super::search::Search;
-use super::{Answers, Next};
+use super::{Answers, JobRequest, Next};
 use crate::facts::Facts;
 use crate::jobs::purpose::{Asked, Origin};
 use crate::outbox::Outbox;
@@ -41,7 +41,8 @@ impl Answers {
     /// The members changed.
     pub(crate) fn after_change(&mut self, facts: &Facts) {
         for search in self.searches.values_mut() {
-            search.give_up(|node| !facts.members.is_reachable(*node));
+            search.silent |= search.open.iter().any(|node| !facts.members.is_reachable(*node));
+            search.open.retain(|node| facts.members.is_reachable(*node));
         }
     }
 
@@ -69,13 +70,8 @@ impl Answers {
     }
 
     /// Fetches the entries of a job's log and result that are missing here from every member.
-    pub(super) fn search(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        (origin, job): (Origin, JobId),
-        asked: Asked,
-    ) -> Next {
+    pub(super) fn search(&mut self, facts: &Facts, out: &mut Outbox, request: JobRequest) -> Next {
+        let JobRequest { origin, job, asked, .. } = request;
         if let Some(search) = self.searches.get_mut(&job) {
             search.parked.push((origin, asked));
             return Next::Nothing;
@@ -102,10 +98,7 @@ impl Answers {
         let wanted = facts.ledger.missing(job, offered.into());
         // A result has far fewer chunks than one page holds.
         let wanted = peer::first_page(wanted);
-        for node in open {
-            let wanted = wanted.clone();
-            out.send(node, PeerMessage::Fetch { job, round, wanted, urgent: true });
-        }
+        out.send_to_all(open.into_iter(), &PeerMessage::Fetch { job, round, wanted, urgent: true });
         self.go_on(facts, out, job)
     }
 
@@ -187,7 +180,7 @@ pub(super) fn finds_all(facts: &Facts) -> bool {
 }
 
 /// The answer if no reachable node knows the job.
-pub(super) fn not_found(facts: &Facts, job: JobId) -> ClientResponse {
+pub(super) fn not_found(facts: &Facts, job: JobId) -> ClientError {
     let away = facts.away();
     tracing::debug!(%job, away, reachable = ?facts.members.reachable, "nobody knows the job");
     if finds_all(facts) {
@@ -197,10 +190,9 @@ pub(super) fn not_found(facts: &Facts, job: JobId) -> ClientResponse {
             }
             false => "see `cortado jobs`",
         };
-        let message = format!("there is no job {job}; {advice}");
-        ClientResponse::error(ErrorKind::NotFound, message)
+        ClientError::new(ErrorKind::NotFound, format!("there is no job {job}; {advice}"))
     } else {
         let message = format!("no live node knows job {job}, and {away} nodes are away");
-        ClientResponse::error(ErrorKind::Unavailable, message)
+        ClientError::new(ErrorKind::Unavailable, message)
     }
 }

@@ -4,14 +4,14 @@ use bytes::Bytes;
 use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::job::{JobState, JobStatus, Manifest, TableFiles, TableStatus};
 use cortado_protocol::kept::KeptResult;
-use cortado_protocol::{Edge, EntryKey, JobId, META_SLOT, frame};
+use cortado_protocol::{EntryKey, JobId, META_SLOT, frame};
 
 use super::reply::{answer, damaged};
-use super::{Answers, JobRequest, Next};
+use super::{Answers, JobRequest, Next, respond};
 use crate::facts::Facts;
 use crate::jobs::log::{CANCELLED, DONE};
-use crate::jobs::purpose::{Asked, Origin, Purpose};
-use crate::jobs::task::{Task, TaskOutput};
+use crate::jobs::purpose::{Asked, Origin};
+use crate::jobs::task::TaskOutput;
 use crate::outbox::Outbox;
 use crate::storage::record::Located;
 
@@ -32,23 +32,19 @@ impl Answers {
         (asked, searched): (Asked, bool),
         output: TaskOutput,
     ) -> Next {
-        let Some(kept) = decode(output) else {
-            answer(out, origin, damaged());
-            return Next::Nothing;
-        };
+        let Some(kept) = decode(output) else { return respond(out, origin, damaged()) };
         let job = kept.spec.job;
-        let answered = match (
-            asked.caller.may_with(asked.request.right(), &kept.spec.owner),
-            &asked.request,
-        ) {
+        let right = asked.caller.may_with(asked.request.right(), &kept.spec.owner);
+        let answered = match (right, &asked.request) {
             (Ok(()), ClientRequest::Delete(_)) => return self.delete(facts, origin, job),
             (Ok(()), ClientRequest::Profile(_)) => return Next::Profile(job, origin),
             (Ok(()), &ClientRequest::Result { chunk, .. }) if has_entry(&kept, chunk) => {
-                let read = facts.located_at(job, Edge::RESULT, chunk);
-                let read = read.map(|record| (Task::Read(vec![record]), Purpose::Chunk(origin)));
-                let missing = "no live node has this part of the result";
-                let request = JobRequest { origin, job, asked, searched };
-                return self.read_or_search(facts, out, request, read, missing);
+                return self.read_chunk(
+                    facts,
+                    out,
+                    JobRequest { origin, job, asked, searched },
+                    chunk,
+                );
             }
             (right, request) => right.and_then(|()| response(facts, kept, request)),
         };
@@ -84,10 +80,8 @@ fn response(
             return Ok((ClientResponse::Chunk, kept.bytes));
         }
         (ClientRequest::Result { .. }, Some(Manifest::Done { chunks, .. })) => {
-            return Err(ClientError::new(
-                ErrorKind::NotFound,
-                format!("the result has {chunks} chunks"),
-            ));
+            let message = format!("the result has {chunks} chunks");
+            return Err(ClientError::new(ErrorKind::NotFound, message));
         }
         (
             ClientRequest::Status { .. }

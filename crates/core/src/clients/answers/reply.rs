@@ -79,9 +79,7 @@ pub(crate) fn on_rejects(out: &mut Outbox, origin: Origin, output: TaskOutput) {
 /// Sends how a stream stood at its end. If several coordinators have written a summary, it is the one with the
 /// most events.
 pub(crate) fn on_stream_summary(out: &mut Outbox, origin: Origin, output: TaskOutput) {
-    let TaskOutput::Entries(entries) = output else {
-        return answer(out, origin, damaged());
-    };
+    let TaskOutput::Entries(entries) = output else { return answer(out, origin, damaged()) };
     let summaries = entries
         .iter()
         .filter_map(|entry| serde_json::from_slice::<EndedStatus>(&entry.delta(META_SLOT)?).ok());

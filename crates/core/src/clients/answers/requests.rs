@@ -16,7 +16,7 @@ use cortado_protocol::{Edge, JobId, Rules, SlotSet};
 use super::catch_up::{finds_all, not_found};
 use super::reply::{answer, answer_spec};
 use super::status::{self, coverage};
-use super::{Answers, JobRequest, Next, refuse};
+use super::{Answers, JobRequest, Next, respond};
 use super::{cancellation, kept, loads};
 use crate::cluster::placement::names_of;
 use crate::config::PlantedBug;
@@ -27,7 +27,6 @@ use crate::jobs::purpose::{Asked, Origin, Purpose};
 use crate::jobs::queries;
 use crate::jobs::task::Task;
 use crate::outbox::Outbox;
-use crate::storage::record::Located;
 use crate::tables::names;
 
 /// Most intervals of missing batches that a listing names for each table.
@@ -47,14 +46,12 @@ impl Answers {
             (ClientRequest::Jobs { after }, _) => {
                 let jobs = page(facts, &asked.caller, *after);
                 let jobs = jobs.filter_map(|job| status_in_list(facts, progress, job));
-                answer(out, origin, ClientResponse::Jobs(jobs.collect()));
-                Next::Nothing
+                respond(out, origin, ClientResponse::Jobs(jobs.collect()))
             }
             (ClientRequest::JobStates { after }, _) => {
                 let jobs = page(facts, &asked.caller, *after);
                 let jobs = jobs.filter_map(|job| status::listed(facts, progress, job));
-                answer(out, origin, ClientResponse::JobStates(jobs.collect()));
-                Next::Nothing
+                respond(out, origin, ClientResponse::JobStates(jobs.collect()))
             }
             (ClientRequest::Drain(node), _) if *node == facts.config.node => Next::Drain(origin),
             (_, Some(job)) if facts.is_coordinator(job) => {
@@ -63,7 +60,7 @@ impl Answers {
             }
             _ => {
                 let message = "the job's coordinator is moving";
-                refuse(out, origin, ClientError::new(ErrorKind::Unavailable, message))
+                respond(out, origin, ClientResponse::error(ErrorKind::Unavailable, message))
             }
         }
     }
@@ -74,27 +71,38 @@ impl Answers {
         facts: &Facts,
         out: &mut Outbox,
         progress: ProgressOf<'_>,
-        JobRequest { origin, job, asked, searched }: JobRequest,
+        request: JobRequest,
     ) -> Next {
-        if matches!(asked.request, ClientRequest::Delete(_))
-            && loads::is_removable(facts, &asked.caller, job)
-        {
-            return Next::Catalog(Change::Remove(job), origin, Box::new(asked));
+        let origin = request.origin;
+        let served = self.serve(facts, out, progress, request);
+        served.unwrap_or_else(|refused| respond(out, origin, ClientResponse::Error(refused)))
+    }
+
+    fn serve(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        progress: ProgressOf<'_>,
+        request: JobRequest,
+    ) -> Result<Next, ClientError> {
+        let JobRequest { origin, job, ref asked, searched } = request;
+        let deletes = matches!(asked.request, ClientRequest::Delete(_));
+        if deletes && loads::is_removable(facts, &asked.caller, job) {
+            return Ok(request.after(Change::Remove(job)));
         }
         if let Some(report) = names::report(facts, job, opens_stream(&asked.request)) {
-            return Next::Catalog(report, origin, Box::new(asked));
+            return Ok(request.after(report));
         }
-        if let Some(proof) = facts.ledger.tombstone(job) {
-            if matches!(asked.request, ClientRequest::Delete(_)) && proof.reason == Reason::Deleted
-            {
-                return Next::Deleted(job, origin);
-            }
-            return refuse(out, origin, dropped(job, proof.reason));
+        match facts.ledger.tombstone(job).map(|proof| proof.reason) {
+            Some(Reason::Deleted) if deletes => return Ok(Next::Deleted(job, origin)),
+            Some(reason) => return Err(dropped(job, reason)),
+            None => {}
         }
         let is_new_writer = job.is_writer() && asked.request.right() == Right::Submit;
         if let Some(record) = kept::located(facts, job).filter(|_| !is_new_writer) {
-            out.run(Task::Read(vec![record]), Purpose::Kept(origin, Box::new((asked, searched))));
-            return Next::Nothing;
+            let purpose = Purpose::Kept(origin, Box::new((request.asked, searched)));
+            out.run(Task::Read(vec![record]), purpose);
+            return Ok(Next::Nothing);
         }
         let rules = match asked.request {
             ClientRequest::SubmitUnder(rules, _) | ClientRequest::Restore(rules, ..) => rules,
@@ -105,170 +113,136 @@ impl Answers {
         | ClientRequest::Restore(_, spec, _) = &asked.request
         {
             let spec = spec.clone();
-            return self.submit(
-                facts,
-                out,
-                JobRequest { origin, job, asked, searched },
-                spec,
-                rules,
-            );
+            return self.submit(facts, out, request, spec, rules);
         }
         if job.keeps_nothing() && !facts.knows(job) {
             let message =
                 format!("there is no query {job}: it has ended, or its coordinator has changed");
-            return refuse(out, origin, ClientError::new(ErrorKind::NotFound, message));
+            return Err(ClientError::new(ErrorKind::NotFound, message));
         }
-        if !searched && self.may_be_stale(facts, job) {
-            return self.search(facts, out, (origin, job), asked);
+        if !searched && (self.may_be_stale(facts, job) || !facts.knows(job)) {
+            return Ok(self.search(facts, out, request));
         }
         let log = facts.jobs.get(job);
         let Some((log, brief)) = log.and_then(|log| Some((log, log.brief.as_ref()?))) else {
-            if !searched {
-                return self.search(facts, out, (origin, job), asked);
-            }
             // A stream whose log is lost can give its name up.
-            let gives_up = matches!(asked.request, ClientRequest::Delete(_)) && facts.away() == 0;
-            if let Some(removal) = names::removal(facts, &asked.caller, job).filter(|_| gives_up) {
-                return Next::Catalog(removal, origin, Box::new(asked));
-            }
-            answer(out, origin, not_found(facts, job));
-            return Next::Nothing;
+            let gives_up = deletes && facts.away() == 0;
+            let removal = names::removal(facts, &asked.caller, job).filter(|_| gives_up);
+            return removal
+                .map(|removal| request.after(removal))
+                .ok_or_else(|| not_found(facts, job));
         };
-        if let Err(refused) = asked.caller.may_with(asked.request.right(), brief.owner()) {
-            return refuse(out, origin, refused);
-        }
-        match asked.request {
+        asked.caller.may_with(asked.request.right(), brief.owner())?;
+        Ok(match request.asked.request {
             ClientRequest::Spec(_) | ClientRequest::Stream(..) | ClientRequest::Rejects { .. }
                 if log.uncompiled.is_some() =>
             {
-                self.unplanned.park(facts.now, job, origin, asked)
+                self.unplanned.park(facts.now, job, origin, request.asked);
+                Next::Nothing
             }
             ClientRequest::Spec(_) => {
                 let is_whole = asked.caller.may_with(Right::Change, brief.owner()).is_ok();
                 if let Some(plan) = &log.plan {
                     answer_spec(out, origin, (plan.spec.clone(), brief.rules), is_whole);
-                    return Next::Nothing;
+                    return Ok(Next::Nothing);
                 }
                 let read = facts
                     .located_at(job, Edge::JOB, JobEntry::SPEC)
                     .map(|record| (Task::Read(vec![record]), Purpose::Spec { origin, is_whole }));
                 let missing = "no live node has the job's specification";
-                let request = JobRequest { origin, job, asked, searched };
-                return self.read_or_search(facts, out, request, read, missing);
+                self.read_or_search(facts, out, request, read, missing)
             }
             ClientRequest::Rules(_) => {
                 let of_set = log.stream().schemas.last_key_value().map(|(_, set)| set.rules);
-                answer(out, origin, ClientResponse::Rules(of_set.unwrap_or(brief.rules)));
+                respond(out, origin, ClientResponse::Rules(of_set.unwrap_or(brief.rules)))
             }
-            ClientRequest::Profile(_) => return Next::Profile(job, origin),
+            ClientRequest::Profile(_) => Next::Profile(job, origin),
             ClientRequest::Stream(..) if !brief.is_stream() => {
-                let message = format!("job {job} is no stream");
-                answer(out, origin, ClientResponse::error(ErrorKind::BadInput, message));
+                return Err(ClientError::new(
+                    ErrorKind::BadInput,
+                    format!("job {job} is no stream"),
+                ));
             }
             ClientRequest::Stream(..) if names::is_dropped(facts, NameId::of(job)) => {
-                answer(out, origin, ClientResponse::Error(dropped(job, Reason::Deleted)));
+                return Err(dropped(job, Reason::Deleted));
             }
-            ClientRequest::Stream(_, request) if takes_numbers(&request) && !finds_all(facts) => {
+            ClientRequest::Stream(_, ref wanted) if takes_numbers(wanted) && !finds_all(facts) => {
                 let message = format!(
                     "{} of {} nodes are away, and may have acknowledged what the others lack: publishers \
                      can't start and schemas and views can't change until more are back (or cortado forget NODE)",
                     facts.away(),
                     facts.expected_members()
                 );
-                answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));
+                return Err(ClientError::new(ErrorKind::Unavailable, message));
             }
-            ClientRequest::Stream(_, request) => {
-                return Next::Stream {
-                    origin,
-                    job,
-                    caller: asked.caller,
-                    request: Box::new(request),
-                };
+            ClientRequest::Stream(_, wanted) => {
+                Next::Stream { origin, job, caller: request.asked.caller, request: wanted.into() }
             }
             ClientRequest::Coverage { table, from, .. } => {
                 let coverage = coverage(facts, job, table.into(), from);
-                answer(out, origin, ClientResponse::Coverage(coverage));
+                respond(out, origin, ClientResponse::Coverage(coverage))
             }
             ClientRequest::Status { wait_ms, .. } => {
                 if let Some(manifest) = loads::unconfirmed(facts, job) {
-                    return self.record(origin, job, JobEntry::Manifest(manifest.clone()));
+                    return Ok(self.record(origin, job, JobEntry::Manifest(manifest.clone())));
                 }
                 if facts.is_uncommitted(job) {
-                    return Next::Catalog(Change::Commit(job), origin, Box::new(asked));
+                    return Ok(request.after(Change::Commit(job)));
                 }
                 let wait = Duration::from_millis(u64::from(wait_ms));
                 self.wait_for_news(facts, out, progress, (origin, job), wait);
-                return Next::Coordinate(job);
+                Next::Coordinate(job)
             }
             ClientRequest::EndTable { table, batches, .. } => {
-                match ended(facts, job, table, batches) {
-                    Ok(()) => {
-                        let entry = JobEntry::TableEnd { table, batches };
-                        return self.record(origin, job, entry);
-                    }
-                    Err(refused) => answer(out, origin, ClientResponse::Error(refused)),
-                }
+                ended(facts, job, table, batches)?;
+                self.record(origin, job, JobEntry::TableEnd { table, batches })
             }
             ClientRequest::Cancel(_) if job.is_query() => {
-                match queries::check_own(&asked.caller, brief.owner()) {
-                    Ok(()) => return self.record(origin, job, JobEntry::Cancel),
-                    Err(refused) => answer(out, origin, ClientResponse::Error(refused)),
-                }
+                queries::check_own(&asked.caller, brief.owner())?;
+                self.record(origin, job, JobEntry::Cancel)
+            }
+            ClientRequest::Cancel(_) if facts.config.planted == Some(PlantedBug::DropCancel) => {
+                self.tell(facts, out, progress, job, vec![origin]);
+                Next::Nothing
             }
             ClientRequest::Cancel(_) => {
-                if facts.config.planted == Some(PlantedBug::DropCancel) {
-                    self.tell(facts, out, progress, job, vec![origin]);
-                    return Next::Nothing;
-                }
                 // On this disk alone, a cancellation would hide an end that other nodes have.
-                if let Err(reason) = facts.replicas_suffice() {
-                    return refuse(out, origin, reason.into());
-                }
-                return self.record(origin, job, cancellation::entry(facts, log));
+                facts.replicas_suffice()?;
+                self.record(origin, job, cancellation::entry(facts, log))
             }
             // While views differ, another coordinator may have just ended the job.
-            ClientRequest::Delete(_) if !searched && facts.jobs[job].ended().is_none() => {
-                return self.search(facts, out, (origin, job), asked);
+            ClientRequest::Delete(_) if !searched && log.ended().is_none() => {
+                self.search(facts, out, request)
             }
-            ClientRequest::Delete(_) => {
-                return match deletable(facts, progress, job) {
-                    Ok(()) if facts.is_catalogued(job) => {
-                        Next::Catalog(Change::Remove(job), origin, Box::new(asked))
-                    }
-                    Ok(()) => match names::removal(facts, &asked.caller, job) {
-                        Some(removal) => Next::Catalog(removal, origin, Box::new(asked)),
-                        None => self.delete(facts, origin, job),
-                    },
-                    Err(ClientError { kind: ErrorKind::Conflict, .. })
-                        if cancellation::is_pending(log) =>
-                    {
-                        let message = "the stream is being ended: ask again to delete it";
-                        answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));
-                        Next::Record { job, entry: Box::new(JobEntry::Cancel) }
-                    }
-                    Err(refused) => refuse(out, origin, refused),
-                };
-            }
+            ClientRequest::Delete(_) => match deletable(facts, progress, job) {
+                Ok(()) if facts.is_catalogued(job) => request.after(Change::Remove(job)),
+                Ok(()) => match names::removal(facts, &asked.caller, job) {
+                    Some(removal) => request.after(removal),
+                    None => self.delete(facts, origin, job),
+                },
+                Err(error)
+                    if error.kind == ErrorKind::Conflict && cancellation::is_pending(log) =>
+                {
+                    let message = "the stream is being ended: ask again to delete it";
+                    answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));
+                    Next::Record { job, entry: Box::new(JobEntry::Cancel) }
+                }
+                Err(refused) => return Err(refused),
+            },
             ClientRequest::Result { chunk, .. } if job.keeps_nothing() => {
-                return Next::Chunk(origin, job, chunk);
+                Next::Chunk(origin, job, chunk)
             }
             ClientRequest::Result { .. } if !searched && log.may_end_otherwise() => {
-                return self.search(facts, out, (origin, job), asked);
+                self.search(facts, out, request)
             }
-            ClientRequest::Result { chunk, .. } => match result(facts, job, chunk) {
-                Ok(record) => {
-                    let read =
-                        record.map(|record| (Task::Read(vec![record]), Purpose::Chunk(origin)));
-                    let missing = "no live node has this part of the result";
-                    let request = JobRequest { origin, job, asked, searched };
-                    return self.read_or_search(facts, out, request, read, missing);
-                }
-                Err(refused) => answer(out, origin, ClientResponse::Error(refused)),
-            },
+            ClientRequest::Result { chunk, .. } => {
+                check_chunk(facts, log, chunk)?;
+                self.read_chunk(facts, out, request, chunk)
+            }
             ClientRequest::Rejects { table, .. } => {
                 let table = usize::from(table);
                 if table >= brief.tables().len() {
-                    return refuse(out, origin, no_such_table());
+                    return Err(no_such_table());
                 }
                 if let Some(chunks) = log.manifest().and_then(|manifest| manifest.rejects(table)) {
                     let chunks = chunks.map(|chunk| facts.located_at(job, Edge::RESULT, chunk));
@@ -276,22 +250,19 @@ impl Answers {
                     let read =
                         chunks.map(|chunks| (Task::KeptRejects(chunks), Purpose::Rejects(origin)));
                     let missing = "no live node has all of the rejected rows";
-                    let request = JobRequest { origin, job, asked, searched };
-                    return self.read_or_search(facts, out, request, read, missing);
+                    return Ok(self.read_or_search(facts, out, request, read, missing));
                 }
                 let Some(plan) = log.plan.clone() else {
                     let message = "this node can't read the job's plan";
-                    return refuse(out, origin, ClientError::new(ErrorKind::Unavailable, message));
+                    return Err(ClientError::new(ErrorKind::Unavailable, message));
                 };
                 if !plan.uploads() {
-                    answer(out, origin, ClientResponse::Rejects(Vec::new()));
-                    return Next::Nothing;
+                    return Ok(respond(out, origin, ClientResponse::Rejects(Vec::new())));
                 }
                 let batches = up_to(&log.known_ends());
-                let of_table = batches.get(table).into_iter();
-                let summaries = facts.located(job, of_table, SlotSet::META);
-                let task = Task::Rejects { plan, table, summaries };
-                out.run(task, Purpose::Rejects(origin));
+                let summaries = facts.located(job, batches.get(table).into_iter(), SlotSet::META);
+                out.run(Task::Rejects { plan, table, summaries }, Purpose::Rejects(origin));
+                Next::Nothing
             }
             ClientRequest::Submit(_)
             | ClientRequest::SubmitUnder(..)
@@ -311,31 +282,43 @@ impl Answers {
             | ClientRequest::Chaos(_)
             | ClientRequest::Forget(_)
             | ClientRequest::Access(_)
-            | ClientRequest::Drain(_) => {}
-        }
-        Next::Nothing
+            | ClientRequest::Drain(_) => Next::Nothing,
+        })
+    }
+
+    pub(super) fn read_chunk(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        request: JobRequest,
+        chunk: u64,
+    ) -> Next {
+        let record = facts.located_at(request.job, Edge::RESULT, chunk);
+        let read = record.map(|record| (Task::Read(vec![record]), Purpose::Chunk(request.origin)));
+        self.read_or_search(facts, out, request, read, "no live node has this part of the result")
     }
 
     /// Reads entries for a client. If some are not here, this node first asks all members for them.
     /// If no member has them, the client gets the error `missing`.
-    pub(super) fn read_or_search(
+    fn read_or_search(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
-        JobRequest { origin, job, asked, searched }: JobRequest,
+        request: JobRequest,
         read: Option<(Task, Purpose)>,
         missing: &str,
     ) -> Next {
+        let JobRequest { origin, job, searched, .. } = request;
         match read {
             Some((task, purpose)) => out.run(task, purpose),
             // Each node drops a kept result by itself, so its outcome may outlast its rows. The session runs the query again.
             None if searched && job.is_query() && finds_all(facts) => {
-                answer(out, origin, not_found(facts, job))
+                answer(out, origin, ClientResponse::Error(not_found(facts, job)))
             }
             None if searched => {
                 answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, missing));
             }
-            None => return self.search(facts, out, (origin, job), asked),
+            None => return self.search(facts, out, request),
         }
         Next::Nothing
     }
@@ -447,27 +430,20 @@ fn deletable(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Result<(), 
     Ok(())
 }
 
-/// The location of a chunk of the job's result; `None` if it is not here, an error if there is
-/// none.
-fn result(facts: &Facts, job: JobId, chunk: u64) -> Result<Option<Located>, ClientError> {
-    let log = &facts.jobs[job];
+/// Checks that the job's result has this chunk.
+fn check_chunk(facts: &Facts, log: &JobLog, chunk: u64) -> Result<(), ClientError> {
     if log.may_end_otherwise() && !finds_all(facts) {
         let message = "members that are away, or have lost their logs, may have the job's result";
         return Err(ClientError::new(ErrorKind::Unavailable, message));
     }
-    let chunks = match log.manifest() {
-        Some(Manifest::Done { chunks, .. }) => *chunks,
-        _ => {
-            let open = || {
-                let message = "the job is not done yet; see `cortado status`";
-                ClientError::new(ErrorKind::Unavailable, message)
-            };
-            return Err(log.ended().unwrap_or_else(open));
+    match log.manifest() {
+        Some(Manifest::Done { chunks, .. }) if chunk < *chunks => Ok(()),
+        Some(Manifest::Done { chunks, .. }) => {
+            Err(ClientError::new(ErrorKind::NotFound, format!("the result has {chunks} chunks")))
         }
-    };
-    if chunk >= chunks {
-        let message = format!("the result has {chunks} chunks");
-        return Err(ClientError::new(ErrorKind::NotFound, message));
+        _ => Err(log.ended().unwrap_or_else(|| {
+            let message = "the job is not done yet; see `cortado status`";
+            ClientError::new(ErrorKind::Unavailable, message)
+        })),
     }
-    Ok(facts.located_at(job, Edge::RESULT, chunk))
 }

@@ -20,12 +20,3 @@ pub(super) struct Search {
     pub(super) until: Duration,
     pub(super) parked: Vec<(Origin, Asked)>,
 }
-
-impl Search {
-    /// Stops waiting for these members.
-    pub(super) fn give_up(&mut self, gone: impl Fn(&NodeId) -> bool) {
-        let before = self.open.len();
-        self.open.retain(|node| !gone(node));
-        self.silent |= self.open.len() < before;
-    }
-}

@@ -14,7 +14,7 @@ use cortado_protocol::table::LoadId;
 use cortado_protocol::{JobId, Rules};
 use cortado_stream::StreamPlan;
 
-use super::{Answers, JobRequest, Next, refuse};
+use super::{Answers, JobRequest, Next};
 use crate::facts::Facts;
 use crate::jobs::log::{BoundPlan, hash_of};
 use crate::jobs::plan_cache::NotReady;
@@ -28,11 +28,11 @@ impl Answers {
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
-        JobRequest { origin, asked, searched, .. }: JobRequest,
+        request: JobRequest,
         spec: JobSpec,
         rules: Rules,
-    ) -> Next {
-        let job = spec.job;
+    ) -> Result<Next, ClientError> {
+        let JobRequest { origin, job, ref asked, searched } = request;
         let heritage = match &asked.request {
             ClientRequest::Restore(.., heritage) => Some(heritage.clone()),
             _ => None,
@@ -46,38 +46,35 @@ impl Answers {
             Ok(accepted) => Ok(accepted),
             Err(NotReady::Refused(refused)) => Err(refused),
             Err(NotReady::Planning) => {
-                self.unplanned.park(facts.now, job, origin, asked);
-                return Next::Nothing;
+                self.unplanned.park(facts.now, job, origin, request.asked);
+                return Ok(Next::Nothing);
             }
         };
         let is_unknown_load = LoadId::of(job).is_some() && !facts.knows(job);
         if (is_unknown_load || heritage.is_some()) && !searched {
-            return self.search(facts, out, (origin, job), asked);
+            return Ok(self.search(facts, out, request));
         }
-        let Accepted { rules, spec, new_stream, new_writer } = match checked {
-            Ok(accepted) => accepted,
-            Err(refused) => return refuse(out, origin, refused),
-        };
+        let Accepted { rules, spec, new_stream, new_writer } = checked?;
         if let Some(open) = new_writer.filter(|open| !facts.has_applied(open)) {
-            return Next::Catalog(open, origin, Box::new(asked));
+            return Ok(request.after(open));
         }
         if let Some(reserve) = new_stream.and_then(|plan| {
             names::reserve_stream(facts, &spec, plan.has_columns() && heritage.is_none())
         }) {
-            return Next::Catalog(reserve, origin, Box::new(asked));
+            return Ok(request.after(reserve));
         }
         if facts.is_catalogued(job) || is_unknown_load {
             let table = Table { name: spec.plan_name.clone(), owner: spec.owner.clone() };
             let begin = Change::Begin { load: job, table, spec: hash_of(&spec) };
             if !facts.has_applied(&begin) {
-                return Next::Catalog(begin, origin, Box::new(asked));
+                return Ok(request.after(begin));
             }
         }
         let entry = match heritage {
             Some(heritage) => JobEntry::Restored(rules, spec, heritage),
             None => JobEntry::spec(rules, spec),
         };
-        self.record(origin, job, entry)
+        Ok(self.record(origin, job, entry))
     }
 }
 

@@ -39,11 +39,8 @@ impl Unplanned {
     /// Answers the requests that have waited too long.
     pub(crate) fn tick(&mut self, now: Duration, out: &mut Outbox) {
         for Parked { origin, .. } in self.0.extract_if(.., |parked| parked.until <= now) {
-            answer(
-                out,
-                origin,
-                ClientResponse::error(ErrorKind::Unavailable, "the coordinator is still planning"),
-            );
+            let message = "the coordinator is still planning";
+            answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));
         }
     }
 }

@@ -3,7 +3,7 @@
 use cortado_protocol::client::BatchReply;
 use cortado_protocol::expiry::Forgotten;
 use cortado_protocol::job::JobEntry;
-use cortado_protocol::rights::Role;
+use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::stream::SchemaFile;
 use cortado_protocol::stream::StreamHeader;
 
@@ -53,9 +53,9 @@ impl Bench {
     }
 
     fn send_as(&mut self, ticket: u64, header: BatchHeader) {
-        let caller = Caller::new("me", Role::Client);
-        let (sender, batch) = ((JOB, Arc::new(caller)), (header, Bytes::from_static(b"1\n")));
-        self.mapper.on_batch(&self.facts, &mut self.out, ticket, sender, batch);
+        let caller = Arc::new(Caller::new("me", Role::Client));
+        let batch = Batch { ticket, job: JOB, caller, header, payload: Bytes::from_static(b"1\n") };
+        self.mapper.on_batch(&self.facts, &mut self.out, batch);
     }
 
     /// The coordinator's answer.

@@ -96,9 +96,7 @@ impl Coordination {
         (job, attempt): (JobId, u64),
         cause: Starvation,
     ) -> Next {
-        let Some(schedule) = self.schedule_with(job, attempt) else {
-            return Next::Nothing;
-        };
+        let Some(schedule) = self.schedule_with(job, attempt) else { return Next::Nothing };
         tracing::info!(%job, ?cause, "a task does not get its input");
         match cause {
             Starvation::Gone(producer) => schedule.input_gone(attempt, producer),
@@ -119,9 +117,7 @@ impl Coordination {
         (job, attempt): (JobId, u64),
         merged: Merged,
     ) {
-        let Some(schedule) = self.schedule_with(job, attempt) else {
-            return;
-        };
+        let Some(schedule) = self.schedule_with(job, attempt) else { return };
         let files = merged.reports.iter().map(|file| Exchanged {
             to: u8::MAX,
             partition: META_SLOT,

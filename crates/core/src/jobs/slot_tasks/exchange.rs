@@ -117,18 +117,6 @@ impl Exchange {
         self.go_on(facts, out);
     }
 
-    /// Keeps the output of a task, and tells its coordinator.
-    pub(super) fn keep(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        (key, job): (WorkKey, JobId),
-        output: Output,
-    ) {
-        say_computed(facts, out, key, job, &output);
-        self.hold(facts, out, (key, job), output);
-    }
-
     /// Keeps the small output that a worker has sent to this coordinator, if it has sent one. Then a consumer gets the
     /// pieces of all such producers in one round trip, or has them at hand.
     pub(crate) fn adopt(
@@ -143,7 +131,8 @@ impl Exchange {
         true
     }
 
-    fn hold(
+    /// Keeps the output of a task.
+    pub(super) fn hold(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
@@ -309,7 +298,7 @@ impl Exchange {
     }
 }
 
-fn say_computed(
+pub(super) fn say_computed(
     facts: &Facts,
     out: &mut Outbox,
     (to, attempt): WorkKey,

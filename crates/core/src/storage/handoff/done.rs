@@ -25,39 +25,9 @@ pub(super) type Hashed = (JobId, u64);
 #[derive(Default)]
 pub(super) struct DoneJobs {
     /// Offers without an answer, by round: when they were made, and of what.
-    offered: BTreeMap<u64, (Duration, Vec<Hashed>)>,
-    /// Owners that hold something else.
-    other: BTreeSet<(JobId, NodeId)>,
-}
-
-impl DoneJobs {
-    pub(super) fn offered(&mut self, now: Duration, round: u64, jobs: Vec<Hashed>) {
-        self.offered.insert(round, (now, jobs));
-    }
-
-    /// What was offered in a round that is answered now.
-    pub(super) fn answered(&mut self, round: u64) -> Vec<Hashed> {
-        self.offered.remove(&round).map(|(_, jobs)| jobs).unwrap_or_default()
-    }
-
-    /// Drops offers that were made before this time: their jobs are offered again.
-    pub(super) fn give_up(&mut self, before: Duration) {
-        self.offered.retain(|_, (since, _)| *since >= before);
-    }
-
-    pub(super) fn is_other(&self, job: JobId, peer: NodeId) -> bool {
-        self.other.contains(&(job, peer))
-    }
-
-    /// An owner holds something else: it gets full offers.
-    pub(super) fn differs(&mut self, job: JobId, peer: NodeId) {
-        self.other.insert((job, peer));
-    }
-
-    /// All jobs are compared again.
-    pub(super) fn compare_all(&mut self) {
-        self.other.clear();
-    }
+    pub(super) offered: BTreeMap<u64, (Duration, Vec<Hashed>)>,
+    /// Owners that hold something else. They get full offers until all jobs are compared again.
+    pub(super) other: BTreeSet<(JobId, NodeId)>,
 }
 
 /// A hash of what is held of a job that is done. `None` if it is not, or if this node holds no result of it:

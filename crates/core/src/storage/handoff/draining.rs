@@ -40,7 +40,7 @@ impl Handoff {
         if self.drained.is_some() || !self.draining {
             return self.drained.is_some();
         }
-        let others = facts.members.live.iter().filter(|node| **node != me).count();
+        let others = facts.live_others().count();
         if others > 0 && (facts.members.live.binary_search(&me).is_ok() || replicating) {
             return false;
         }
@@ -55,7 +55,7 @@ impl Handoff {
             return false;
         }
         self.drained = Some(facts.now);
-        if facts.suffice(facts.members.live.iter().copied().filter(|node| *node != me)) {
+        if facts.suffice(facts.live_others()) {
             // The others have everything that was acknowledged, so they do not wait for this member
             // any more.
             let generation =

@@ -53,8 +53,11 @@ struct Offered {
     pages: VecDeque<Vec<EdgeCoverage>>,
 }
 
-/// One page of an offer.
+/// One page of an offer, and the lane in which it is fetched.
 struct Page {
+    job: JobId,
+    lane: Lane,
+
     /// The round of the offer.
     offer: u64,
     parts: Vec<EdgeCoverage>,
@@ -62,7 +65,6 @@ struct Page {
 
 /// A fetch of what is missing of one page of an offer.
 struct Fetching {
-    lane: Lane,
     /// `None` once everything has arrived, until it is durable: the next fetch waits for the disk.
     round: Option<u64>,
     since: Duration,
@@ -117,7 +119,7 @@ impl Incoming {
             offers.retain(|node, _| !gone(*node));
             !offers.is_empty()
         });
-        self.active.retain(|_, active| !gone(active.lane.from));
+        self.active.retain(|_, active| !gone(active.page.lane.from));
     }
 
     pub(super) fn forget(&mut self, job: JobId) {
@@ -129,7 +131,7 @@ impl Incoming {
     pub(super) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
         let late =
             self.active.extract_if(.., |_, active| facts.now >= active.since + FETCH_PATIENCE);
-        let late: Vec<_> = late.map(|(job, active)| (job, active.lane.from)).collect();
+        let late: Vec<_> = late.map(|(job, active)| (job, active.page.lane.from)).collect();
         self.fill(facts, out);
         for (job, silent) in late {
             // Another holder is asked next. This one offers again.
@@ -139,11 +141,11 @@ impl Incoming {
     }
 
     fn has_room(&self, now: Duration, lane: Lane) -> bool {
-        let flows = |active: &Fetching| active.lane.bulk && now < active.since + SLOW_FETCH;
+        let flows = |active: &Fetching| active.page.lane.bulk && now < active.since + SLOW_FETCH;
         if lane.bulk && now < self.give_way_until && self.active.values().any(flows) {
             return false;
         }
-        self.active.values().filter(|active| active.lane == lane).count() < lane.width()
+        self.active.values().filter(|active| active.page.lane == lane).count() < lane.width()
     }
 
     /// Gives the room in the lanes to jobs that wait for it, the oldest job first.
@@ -177,8 +179,8 @@ impl Incoming {
                     self.waiting.entry(lane).or_default().insert(job);
                     break;
                 }
-                let page = Page { offer: offered.round, parts: page };
-                self.fetch_page(facts, out, job, lane, page, wanted);
+                let page = Page { job, lane, offer: offered.round, parts: page };
+                self.fetch_page(facts, out, page, wanted);
             }
         }
         offers.retain(|_, offered| !offered.pages.is_empty());
@@ -192,32 +194,23 @@ impl Incoming {
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
-        job: JobId,
-        lane: Lane,
         page: Page,
         wanted: Vec<EdgeCoverage>,
     ) {
+        let Page { job, lane, .. } = page;
         let (missing, since, round) = (numbers(&wanted), facts.now, out.fresh_id());
-        self.active.insert(job, Fetching { lane, round: Some(round), since, missing, page });
+        self.active.insert(job, Fetching { round: Some(round), since, missing, page });
         let wanted = peer::first_page(wanted);
         out.send(lane.from, PeerMessage::Fetch { job, round, wanted, urgent: false });
     }
 
     /// Fetches more of a page if there is room. Otherwise the page waits like a new one, unless a newer offer has
     /// taken its place.
-    fn again(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        job: JobId,
-        lane: Lane,
-        page: Page,
-        wanted: Vec<EdgeCoverage>,
-    ) {
+    fn again(&mut self, facts: &Facts, out: &mut Outbox, page: Page, wanted: Vec<EdgeCoverage>) {
+        let Page { job, lane, offer: round, .. } = page;
         if self.has_room(facts.now, lane) {
-            return self.fetch_page(facts, out, job, lane, page, wanted);
+            return self.fetch_page(facts, out, page, wanted);
         }
-        let round = page.offer;
         let offers = self.offers.entry(job).or_default();
         let offered = offers.entry(lane.from).or_insert(Offered { round, ..Offered::default() });
         if offered.round == round {
@@ -240,14 +233,14 @@ impl Incoming {
             active.round.is_none() && !facts.ledger.awaits_any(job, &active.page.parts)
         };
         let Some((_, active)) = self.active.extract_if(job..=job, ready).next() else { return };
-        let Fetching { lane, missing, page, .. } = active;
+        let Fetching { missing, page, .. } = active;
         let wanted = missing_of(facts, job, &page.parts);
         if !wanted.is_empty() && numbers(&wanted) < missing {
             // While entries arrive, there may be more of them than one fetch carries.
-            self.again(facts, out, job, lane, page, wanted);
+            self.again(facts, out, page, wanted);
         } else {
             // The peer waits for the numbers that are durable now.
-            say_have(facts, out, lane.from, job, page.offer, &page.parts, false);
+            say_have(facts, out, page.lane.from, job, page.offer, &page.parts, false);
         }
         self.fill(facts, out);
         self.fetch_offered(facts, out, job);

@@ -298,15 +298,12 @@ impl EdgeIndex {
                 by_pattern.entry(pattern).or_default().insert(slot);
             }
         }
-        let mut all = Vec::with_capacity(by_pattern.len());
-        for (pattern, slots) in by_pattern {
+        let part_of = |(pattern, slots): (Vec<SlotSet>, SlotSet)| {
             let mut coverage = Coverage::default();
-            for set in &pattern {
-                coverage.union(&by_set[set]);
-            }
-            all.push(EdgeCoverage { edge, slots, coverage });
-        }
-        all
+            pattern.iter().for_each(|set| coverage.union(&by_set[set]));
+            EdgeCoverage { edge, slots, coverage }
+        };
+        by_pattern.into_iter().map(part_of).collect()
     }
 
     /// The part of an offer that is held.

@@ -69,21 +69,14 @@ pub(super) fn published(wanted: &[Located], records: &dyn Records) -> Result<Str
             let parts;
             (parts, run) = run.split_at(end + 1);
             bytes += parts.iter().map(|(_, record, _)| u64::from(record.len)).sum::<u64>();
-            rounds.push(PublishedBatch::new(
-                edge,
-                first..=last,
-                state_of(entry, &parts[1..], records)?,
-            ));
+            let state = state_of(entry, &parts[1..], records)?;
+            rounds.push(PublishedBatch::new(edge, first..=last, state));
         }
     }
     Ok(match rounds.is_empty() {
         true => StreamOutput::Unfinished(unfinished),
         false => StreamOutput::Published(rounds),
     })
-}
-
-pub(super) fn cut(located: &Located, records: &dyn Records) -> Result<StreamOutput, Stop> {
-    Ok(StreamOutput::Cut(read(located, records)?.batch.cut))
 }
 
 /// Reads a row of the last entry. The entries before it may have its first pieces.
@@ -96,11 +89,8 @@ pub(super) fn row_at(
         return Err(Stop::Unreadable(Vec::new()));
     };
     let place = Place { edge: located.0.edge, batch: located.0.number, position: row };
-    row_of(
-        place,
-        read(located, records)?,
-        before.iter().rev().map(|located| read(located, records)),
-    )
+    let before = before.iter().rev().map(|located| read(located, records));
+    row_of(place, read(located, records)?, before)
 }
 
 /// For each coordinator that ended a stream: how many batches of each edge of outputs it had read.
@@ -185,14 +175,9 @@ impl Page {
 
     /// Adds the wanted rows of an entry, as far as there is room.
     fn add(&mut self, edge: Edge, number: u64, entry: OutputEntry) -> Result<(), Stop> {
-        let (after, all) = (
-            self.cursor.of(edge),
-            if entry.view() == self.view {
-                entry.into_rows().map_err(unreadable)?
-            } else {
-                Vec::new()
-            },
-        );
+        let after = self.cursor.of(edge);
+        let is_of_view = entry.view() == self.view;
+        let all = if is_of_view { entry.into_rows().map_err(unreadable)? } else { Vec::new() };
         let mut wanted = (0..)
             .zip(all)
             .filter(|(at, row)| row.output == self.output && (number, *at) >= after)
@@ -226,11 +211,9 @@ impl Page {
             {
                 self.skip_to(edge, numbers.start);
                 let has_some = matches!(info.holds, Holds::Rows { has_views, has_others, .. } if if self.view.is_some() { has_views } else { has_others });
-                for (number, entry) in if has_some && !self.is_full() {
-                    parts.entries(part, records)?
-                } else {
-                    Vec::new()
-                } {
+                let reads = has_some && !self.is_full();
+                let entries = if reads { parts.entries(part, records)? } else { Vec::new() };
+                for (number, entry) in entries {
                     if !self.is_full() && number >= self.cursor.of(edge).0 {
                         self.read_bytes += entry.len() as u64;
                         self.add(edge, number, OutputEntry::decode(&entry).map_err(unreadable)?)?;

@@ -12,7 +12,7 @@ use cortado_stream::{
 };
 
 use super::values::StreamOutput;
-use crate::storage::reading::{Records, Stop, for_each};
+use crate::storage::reading::{Records, Stop, read_entry};
 use crate::storage::record::Located;
 
 /// Bytes of entries after which a task ends as soon as it can.
@@ -33,12 +33,9 @@ pub(super) fn unreadable(error: impl std::fmt::Display) -> Stop {
 
 /// The meta slot of an entry, if this node has that entry.
 pub(super) fn meta_of(located: Option<&Located>, records: &dyn Records) -> Result<Bytes, Stop> {
-    let mut delta = None;
-    for_each([located.ok_or(Stop::Unreadable(Vec::new()))?], records, |entry, _| {
-        delta = entry.delta(META_SLOT);
-        Ok(())
-    })?;
-    Ok(delta.unwrap_or_default())
+    let entry = located.and_then(|located| read_entry(located, records));
+    let entry = entry.ok_or_else(|| Stop::Unreadable(Vec::from_iter(located.copied())))?;
+    Ok(entry.delta(META_SLOT).unwrap_or_default())
 }
 
 pub(super) fn read(located: &Located, records: &dyn Records) -> Result<OutputEntry, Stop> {
@@ -133,32 +130,20 @@ impl Parts {
         if place.edge.is_output() {
             let entry = |number| self.entry(place.edge, number, records);
             let Some(last) = entry(place.batch)? else { return Ok(StreamOutput::Row(place, None)) };
-            return row_of(
-                place,
-                last,
-                (0..place.batch).rev().map_while(|number| entry(number).transpose()),
-            );
+            let before = (0..place.batch).rev().map_while(|number| entry(number).transpose());
+            return row_of(place, last, before);
         }
-        for (part, _) in self
-            .checkpoint(records)?
-            .compacted
-            .parts
-            .iter()
-            .filter(|(_, part)| part.may_have_letter(place))
+        let checkpoint = self.checkpoint(records)?;
+        for (part, _) in
+            checkpoint.compacted.parts.iter().filter(|(_, part)| part.may_have_letter(place))
         {
             let letters =
                 Letters::decode(&meta_of(self.located.get(part), records)?).map_err(unreadable)?;
             if let Some(letter) = letters.0.into_iter().find(|letter| letter.place == place) {
-                let (position, reason, path, raw) =
-                    (place.position, letter.reason, letter.path, letter.raw);
-                return Ok(StreamOutput::Dead(Some(DeadLetter {
-                    position,
-                    kind: Kind::Validation,
-                    reason,
-                    path,
-                    raw,
-                    tag: None,
-                })));
+                let (reason, path, raw) = (letter.reason, letter.path, letter.raw);
+                let (position, kind) = (place.position, Kind::Validation);
+                let letter = DeadLetter { position, kind, reason, path, raw, tag: None };
+                return Ok(StreamOutput::Dead(Some(letter)));
             }
         }
         Ok(StreamOutput::Gone)
