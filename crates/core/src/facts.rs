@@ -114,7 +114,7 @@ impl Facts {
 
     /// Obeys another map.
     pub(crate) fn set_map(&mut self, map: MemberMap) {
-        self.roster.set_out(map.out());
+        self.roster.out = map.out();
         (self.zones, self.map) = (map.zones(), map);
         self.placements.get_mut().clear();
         self.absence.place_again();

@@ -43,11 +43,12 @@ pub(crate) struct Peers {
     logs: BTreeMap<NodeId, LogId>,
     linked: BTreeSet<NodeId>,
     /// The zone of each peer that has sent its disk status to this process.
-    zones: BTreeMap<NodeId, Option<Zone>>,
+    pub(crate) zones: BTreeMap<NodeId, Option<Zone>>,
     /// Members that have lost data: this node until it is refilled, and a peer until it has begun its refill.
     lost: BTreeSet<NodeId>,
-    /// Peers that say that they are recovering. They tell each new process again.
-    reported: BTreeSet<NodeId>,
+    /// Peers that say that they are recovering. They tell each new process again. One that takes it back is
+    /// not cleared of a loss of which it knows nothing.
+    pub(crate) reported: BTreeSet<NodeId>,
     /// Whether this node is recovering without knowing of a loss of its own: it has started with an empty log, or a
     /// member has gone without handing over.
     is_unproved: bool,
@@ -128,21 +129,6 @@ impl Peers {
         &self.lost
     }
 
-    /// A peer says that it is recovering; returns whether that is news.
-    pub(crate) fn reports_recovery(&mut self, peer: NodeId) -> bool {
-        self.reported.insert(peer)
-    }
-
-    /// Whether a peer has said that last.
-    pub(crate) fn has_reported(&self, peer: NodeId) -> bool {
-        self.reported.contains(&peer)
-    }
-
-    /// A peer says that it vouches. That does not clear it of a loss of which it knows nothing.
-    pub(crate) fn reports_recovered(&mut self, peer: NodeId) {
-        self.reported.remove(&peer);
-    }
-
     /// A process of a peer is being refilled. Returns whether the peer knows of every loss that this node has seen;
     /// from then on the peer remembers it.
     pub(crate) fn begins_refill(&mut self, peer: NodeId, boot: u64, has_lost: bool) -> bool {
@@ -162,11 +148,6 @@ impl Peers {
     /// The id of a peer's log, once the peer has sent a hello.
     pub(crate) fn log_of(&self, peer: NodeId) -> Option<LogId> {
         self.logs.get(&peer).copied().filter(|_| self.boots.contains_key(&peer))
-    }
-
-    /// A peer has sent its disk status, with this zone.
-    pub(crate) fn set_zone(&mut self, peer: NodeId, zone: Option<Zone>) {
-        self.zones.insert(peer, zone);
     }
 
     /// What a peer has said about its zone; `None` before its first disk status.

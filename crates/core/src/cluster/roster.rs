@@ -52,7 +52,7 @@ pub struct Roster {
     blank_until: Duration,
     /// The members that the map has put out. They count for no quorum.
     #[serde(skip)]
-    out: BTreeSet<NodeId>,
+    pub(crate) out: BTreeSet<NodeId>,
 }
 
 /// Certificates kept for each member.
@@ -255,10 +255,6 @@ impl Roster {
 
     pub(crate) fn is_out(&self, node: NodeId) -> bool {
         self.out.contains(&node)
-    }
-
-    pub(crate) fn set_out(&mut self, out: BTreeSet<NodeId>) {
-        self.out = out;
     }
 
     /// All members, ordered by name.

@@ -300,8 +300,9 @@ pub struct Brief {
     pub(crate) slots: u8,
     /// The rules under which the job was submitted.
     pub rules: Rules,
-    is_stream: bool,
-    tables: Box<[(String, u64)]>,
+    pub(crate) is_stream: bool,
+    /// Name and bytes of each table's files.
+    pub(crate) tables: Box<[(String, u64)]>,
     /// Content hash of the encoded specification.
     hash: u64,
 }
@@ -326,16 +327,6 @@ impl Brief {
     /// The name of its plan.
     pub fn plan_name(&self) -> &str {
         &self.names[self.plan_name_at..]
-    }
-
-    /// Whether it is a stream.
-    pub(crate) fn is_stream(&self) -> bool {
-        self.is_stream
-    }
-
-    /// Name and bytes of each table's files.
-    pub(crate) fn tables(&self) -> &[(String, u64)] {
-        &self.tables
     }
 
     /// Whether it was made from this specification.
@@ -591,7 +582,7 @@ impl JobLog {
     }
 
     pub(crate) fn is_stream(&self) -> bool {
-        self.brief.as_ref().is_some_and(|brief| brief.is_stream())
+        self.brief.as_ref().is_some_and(|brief| brief.is_stream)
     }
 
     /// Whether it is a stream that has not ended.
@@ -613,7 +604,7 @@ impl JobLog {
     /// from the log alone, like a cancellation. If a coordinator wrote a manifest for it, that could
     /// contradict a result that another coordinator has just published.
     pub(crate) fn verdict(&self) -> Option<String> {
-        let is_job = self.brief.as_ref().is_some_and(|brief| !brief.is_stream());
+        let is_job = self.brief.as_ref().is_some_and(|brief| !brief.is_stream);
         let open = is_job && !self.cancelled && self.manifest.is_none();
         self.blame.as_ref().filter(|_| open)?.verdict()
     }

@@ -62,7 +62,7 @@ impl<'p> StreamBatches<'p> {
                 },
             );
         };
-        if !brief.is_stream() || brief.owner() != owner || brief.slots != slots {
+        if !brief.is_stream || brief.owner() != owner || brief.slots != slots {
             return Some(Lack::Lost(format!(
                 "the job {job} is no stream of '{owner}' with {slots} slots, as the plan says of '{name}'"
             )));

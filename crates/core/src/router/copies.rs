@@ -77,7 +77,7 @@ impl Core {
     pub(super) fn serve(&mut self, peer: NodeId) {
         let room = self.links.room(peer);
         for fetch in self.transfers.serve(&self.facts, &mut self.out, (peer, room)) {
-            let idle_ms = self.idle_ms(fetch.job);
+            let idle_ms = self.idle(fetch.job).map(|idle| idle.as_millis() as u64);
             fetch.end(&self.facts, &mut self.out, idle_ms);
         }
     }

@@ -22,10 +22,6 @@ impl Core {
         self.facts.idle(job, self.works(job))
     }
 
-    pub(super) fn idle_ms(&self, job: JobId) -> Option<u64> {
-        self.idle(job).map(|idle| idle.as_millis() as u64)
-    }
-
     /// Another node sends its time since the last sign of life.
     pub(super) fn job_was_idle(&mut self, job: JobId, idle: Duration) {
         if let Some(own) = self.idle(job) {

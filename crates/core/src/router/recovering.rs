@@ -117,18 +117,18 @@ impl Core {
         }
         if !disk_status.vouches {
             self.on_recovery(peer);
-        } else if self.facts.peers.has_reported(peer) {
+        } else if self.facts.peers.reported.contains(&peer) {
             self.count_again();
-            self.facts.peers.reports_recovered(peer);
+            self.facts.peers.reported.remove(&peer);
         }
-        self.facts.peers.set_zone(peer, disk_status.zone.clone());
+        self.facts.peers.zones.insert(peer, disk_status.zone.clone());
         self.facts.peers.pg_addrs.insert(peer, disk_status.pg_addr);
         disk_status.map.iter().for_each(|map| self.on_map(map));
     }
 
     /// A peer says that it is recovering: it is offered its copies.
     pub(super) fn on_recovery(&mut self, peer: NodeId) {
-        if self.facts.peers.reports_recovery(peer) {
+        if self.facts.peers.reported.insert(peer) {
             self.handoff.offer_again(&self.facts, peer);
         }
     }

@@ -193,7 +193,7 @@ impl Ledger {
     /// Forgets a job for good; returns whether that is news.
     pub(crate) fn forget(&mut self, job: JobId, proof: Forgotten) -> bool {
         if let Some(held) = self.jobs.remove(&job) {
-            self.index_bytes -= held.counted();
+            self.index_bytes -= held.counted;
             self.leaving.entry(job).or_default().extend(held.groups(job));
         }
         self.waiting.retain(|key, _| key.job != job);
@@ -226,7 +226,7 @@ impl Ledger {
         if !self.is_appending(part)
             && let Some(held) = self.jobs.remove(&part)
         {
-            self.index_bytes -= held.counted();
+            self.index_bytes -= held.counted;
             let of_result = (!part.is_written()).then(|| Group::kept(part));
             held.block_groups(part)
                 .chain(of_result)
@@ -402,7 +402,7 @@ impl Ledger {
         self.measured_at = now;
         for job in std::mem::take(&mut self.changed) {
             if let Some(held) = self.jobs.get_mut(&job) {
-                self.index_bytes -= held.counted();
+                self.index_bytes -= held.counted;
                 self.index_bytes += held.count();
             }
         }

@@ -147,7 +147,7 @@ impl StreamLog {
     /// The version of the next change of a name or of options. `rank` is the coordinator's place among all members, so
     /// that two coordinators give no version to different changes.
     pub fn next_version(&self, rank: usize) -> u32 {
-        let (last, members) = (self.name_version().max(self.views.version()), MEMBERS as u32);
+        let (last, members) = (self.name_version().max(self.views.version), MEMBERS as u32);
         (last / members + 1).saturating_mul(members).saturating_add(rank as u32)
     }
 

@@ -83,9 +83,10 @@ pub struct ViewLog {
     newest: BTreeMap<String, ViewId>,
     /// The successor of each view that has handed its place over.
     heirs: BTreeMap<ViewId, ViewId>,
-    /// The newest options of the views that were altered, and the greatest version of any.
+    /// The newest options of the views that were altered.
     options: BTreeMap<ViewId, (u32, ViewSpec)>,
-    version: u32,
+    /// The greatest version of any options.
+    pub(super) version: u32,
     /// The gaps of which queries do not warn, each under the last id of its view.
     acknowledged: BTreeMap<ViewId, ViewGaps>,
 }
@@ -157,11 +158,6 @@ impl ViewLog {
                 ..StoredView::clone(view)
             });
         }
-    }
-
-    /// The greatest version of any options.
-    pub(crate) fn version(&self) -> u32 {
-        self.version
     }
 
     pub(crate) fn drop(&mut self, id: ViewId) {

@@ -25,7 +25,7 @@ pub fn listed(facts: &Facts, id: NameId) -> Option<&Name> {
 }
 
 fn of_stream(job: JobId, log: &JobLog) -> Option<Name> {
-    let brief = log.brief.as_ref().filter(|brief| brief.is_stream())?;
+    let brief = log.brief.as_ref().filter(|brief| brief.is_stream)?;
     let state = match (log.is_running_stream(), log.is_done()) {
         (true, _) => NameState::Live,
         (false, true) => NameState::Ended,

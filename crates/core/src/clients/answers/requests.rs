@@ -157,7 +157,7 @@ impl Answers {
                 respond(out, origin, ClientResponse::Rules(of_set.unwrap_or(brief.rules)))
             }
             ClientRequest::Profile(_) => Next::Profile(job, origin),
-            ClientRequest::Stream(..) if !brief.is_stream() => {
+            ClientRequest::Stream(..) if !brief.is_stream => {
                 return Err(ClientError::new(
                     ErrorKind::BadInput,
                     format!("job {job} is no stream"),
@@ -241,7 +241,7 @@ impl Answers {
             }
             ClientRequest::Rejects { table, .. } => {
                 let table = usize::from(table);
-                if table >= brief.tables().len() {
+                if table >= brief.tables.len() {
                     return Err(no_such_table());
                 }
                 if let Some(chunks) = log.manifest().and_then(|manifest| manifest.rejects(table)) {

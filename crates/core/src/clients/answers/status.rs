@@ -17,7 +17,7 @@ pub(crate) fn of(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Option<
     let progress = progress(job);
     let progress = progress.as_ref();
     let state = state(facts, job, log, progress);
-    let named = brief.tables().iter().cloned().enumerate();
+    let named = brief.tables.iter().cloned().enumerate();
     let tables =
         named.map(|(place, (name, bytes))| table(facts, job, log, progress, place, name, bytes));
     let tables: Vec<_> = tables.collect();
@@ -47,7 +47,7 @@ pub(crate) fn listed(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Opt
         job,
         owner: brief.owner().to_owned(),
         plan: brief.plan_name().to_owned(),
-        is_stream: brief.is_stream(),
+        is_stream: brief.is_stream,
         state: state(facts, job, log, progress(job).as_ref()),
         coordinator: facts.coordinator(job),
     })

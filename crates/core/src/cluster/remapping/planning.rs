@@ -140,7 +140,7 @@ mod tests {
     #[test]
     fn the_last_three_members_stay_and_so_do_those_that_may_have_the_only_copies() {
         let mut recovering = cluster(5, 1);
-        recovering.peers.reports_recovery(node("b"));
+        recovering.peers.reported.insert(node("b"));
         for facts in [cluster(3, 1), cluster(5, 2), recovering] {
             assert_eq!(after(&facts, &[]), None);
         }
@@ -152,7 +152,7 @@ mod tests {
         let zone = |name: &str| name.to_owned().try_into().ok();
         facts.config.zone = zone("x");
         for (peer, name) in [("b", "x"), ("c", "x"), ("d", "y"), ("e", "z")] {
-            facts.peers.set_zone(node(peer), zone(name));
+            facts.peers.zones.insert(node(peer), zone(name));
         }
         facts.told = facts.members.clone();
         let out = [node("d"), node("e")].into();

@@ -23,7 +23,7 @@ impl Coordination {
         let wish = |(job, round): (&JobId, &Round)| {
             let log = facts.jobs.get(*job).filter(|_| !job.is_query())?;
             // Without a specification there is no time of submission, by which the queue is ordered.
-            log.brief.as_ref().filter(|brief| !brief.is_stream())?;
+            log.brief.as_ref().filter(|brief| !brief.is_stream)?;
             let wants = log.ended().is_none() && !round.is_idle(now, idle, log);
             wants.then(|| PlaceWish {
                 job: *job,

@@ -76,8 +76,7 @@ impl Exchange {
 
     /// Bytes of pieces and outputs in memory.
     pub(crate) fn bytes(&self) -> usize {
-        self.evicting
-            + self.attempts.values().map(|attempt| attempt.resident.bytes()).sum::<usize>()
+        self.evicting + self.attempts.values().map(|attempt| attempt.resident.bytes).sum::<usize>()
     }
 
     /// A coordinator asks for a task; returns whether it has done so before.
@@ -242,7 +241,7 @@ impl Exchange {
         if is_full
             && self.evicting == 0
             && let Some((key, largest)) =
-                self.attempts.iter_mut().max_by_key(|(_, attempt)| attempt.resident.bytes())
+                self.attempts.iter_mut().max_by_key(|(_, attempt)| attempt.resident.bytes)
         {
             let (task, bytes) = largest.resident.evict();
             self.evicting = bytes;

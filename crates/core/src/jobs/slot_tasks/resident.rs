@@ -12,15 +12,11 @@ const EVICT_BYTES: usize = 8 << 20;
 pub(super) struct Resident {
     blocks: Vec<Block>,
     /// Bytes of these blocks.
-    bytes: usize,
+    pub(super) bytes: usize,
     spool: Spool,
 }
 
 impl Resident {
-    pub(super) fn bytes(&self) -> usize {
-        self.bytes
-    }
-
     pub(super) fn add(&mut self, block: &Block) {
         if block.is_resident() {
             self.bytes += block.len();

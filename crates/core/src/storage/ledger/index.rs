@@ -444,7 +444,7 @@ pub(crate) struct JobIndex {
     /// Publishers that have left a stream.
     over: Option<Box<Over>>,
     /// Bytes of memory that it took when they were counted last.
-    counted: usize,
+    pub(super) counted: usize,
 }
 
 /// The edges of publishers that are over: see [`Floors::is_over`].
@@ -463,11 +463,6 @@ impl JobIndex {
     /// Counts the bytes of memory that it takes.
     pub(crate) fn count(&mut self) -> usize {
         self.counted = self.edges.iter().map(|(_, held)| held.bytes()).sum();
-        self.counted
-    }
-
-    /// What was counted last.
-    pub(crate) fn counted(&self) -> usize {
         self.counted
     }
 
