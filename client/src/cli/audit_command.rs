@@ -189,7 +189,6 @@ async fn now(
     }
 }
 
-/// The result of one step.
 struct Step {
     /// Whether anything was added.
     news: bool,

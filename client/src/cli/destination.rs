@@ -17,7 +17,6 @@ use crate::{Error, files};
 /// Rows of each report that `--format table` shows.
 const TABLE_ROWS: u32 = 20;
 
-/// The destination of reports.
 pub(super) struct Destination {
     pub(super) out: Option<PathBuf>,
     pub(super) reports: ReportArguments,
@@ -109,8 +108,6 @@ impl fmt::Display for Destination {
 pub(super) struct Passage(PathBuf);
 
 impl Passage {
-    /// # Errors
-    /// If the folder can't be made.
     pub(super) fn new(job: JobId) -> Result<Self, Error> {
         let name = format!("cortado-{job}-{}", std::process::id());
         let folder = std::env::temp_dir().join(name);

@@ -4,7 +4,6 @@ use cortado_protocol::job::{JobState, JobStatus};
 
 use super::output::{bytes, grouped, table};
 
-/// The text of `status`.
 pub(super) fn status(status: &JobStatus) -> String {
     let rows = status
         .tables

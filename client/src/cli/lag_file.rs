@@ -9,7 +9,6 @@ use crate::{Error, files};
 pub(super) struct LagFile<'a> {
     /// Its path; the collector reads those that end in `.prom`.
     pub(super) path: &'a Path,
-    /// The name of the stream.
     pub(super) stream: &'a str,
 }
 

@@ -24,7 +24,6 @@ fn style(template: &str) -> ProgressStyle {
     ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar())
 }
 
-/// Draws progress.
 pub(super) struct ProgressBar {
     bar: Option<Bar>,
     /// Until then it shows no progress.
@@ -193,7 +192,6 @@ impl Observer for ProgressBar {
     }
 }
 
-/// The state of a job as a line.
 fn status_text(status: &JobStatus) -> String {
     // A query may have hundreds of stages.
     let is_long = status.stages.len() > NAMED_STAGES;

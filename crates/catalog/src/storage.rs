@@ -19,7 +19,6 @@ use crate::voter_id::VoterId;
 /// Most messages that wait for the disk. Further ones are lost, as on a network.
 const WAITING: usize = 4_096;
 
-/// The content of the file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct File {
     pub(crate) identity: Identity,

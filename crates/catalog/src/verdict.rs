@@ -26,7 +26,6 @@ pub(crate) enum Verdict {
     Mixed,
 }
 
-/// The member with the newest log.
 pub(crate) fn newest(reports: &Reports) -> Option<(NodeId, &Held)> {
     let logs = reports.iter().filter_map(|(node, report)| Some((*node, report.log.as_ref()?)));
     logs.max_by_key(|(_, log)| (log.epoch.ballot, log.last))

@@ -44,7 +44,6 @@ impl Configuration {
         self.voters.contains(&voter_id) || self.next.contains(&voter_id)
     }
 
-    /// Those of these nodes that vote.
     pub(crate) fn voters_among(&self, nodes: &[NodeId]) -> impl Iterator<Item = NodeId> {
         self.voters.union(&self.next).filter_map(|voter_id| voter_id.among(nodes))
     }

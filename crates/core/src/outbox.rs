@@ -33,7 +33,6 @@ pub struct Outbox {
 }
 
 impl Outbox {
-    /// The outbox of one boot.
     pub(crate) fn new(boot: u64) -> Self {
         // Late answers may still carry numbers of an earlier boot.
         Self { next_id: boot << BOOT_SHIFT, items: VecDeque::new() }
@@ -75,7 +74,6 @@ impl Outbox {
         self.send_with(node, PeerMessage::Answer { id, response: Box::new(response) }, tail);
     }
 
-    /// Answers a batch.
     pub(crate) fn answer_batch(&mut self, batch: &Batch, outcome: BatchOutcome) {
         let reply = BatchReply { table: batch.header.table, number: batch.header.number, outcome };
         self.effect(Effect::BatchReply(batch.ticket, reply));

@@ -43,7 +43,6 @@ pub(super) struct Totals {
     pub(super) stood: Stood,
 }
 
-/// The comparison of all views.
 pub(super) struct Compared {
     pub(super) totals: Totals,
     verdicts: Vec<(String, Verdict)>,

@@ -302,7 +302,6 @@ fn respond(out: &mut Outbox, origin: Origin, response: ClientResponse) -> Next {
 }
 
 impl Clients {
-    /// Answers all clients.
     fn answer_all(self, out: &mut Outbox, response: &ClientResponse) {
         let waiting = self.waiting.into_iter().map(|(origin, _)| origin);
         for origin in waiting.chain(self.entries.into_values().flatten()).chain(self.deletions) {

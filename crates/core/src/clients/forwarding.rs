@@ -152,7 +152,6 @@ impl Forwarding {
         }
     }
 
-    /// The client has left.
     pub(crate) fn client_left(&mut self, ticket: u64) {
         self.questions.retain(|_, question| question.ticket != ticket);
         self.listings.retain(|_, listing| listing.ticket != ticket);

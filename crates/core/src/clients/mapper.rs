@@ -89,7 +89,6 @@ impl Mapper {
         self.jobs.values().map(|job| job.waiting.len() as u64).sum()
     }
 
-    /// A client sends a batch.
     pub(crate) fn on_batch(&mut self, facts: &Facts, out: &mut Outbox, batch: Batch) {
         let job = batch.job;
         if let Some(proof) = facts.ledger.tombstone(job) {

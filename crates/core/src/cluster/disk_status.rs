@@ -46,9 +46,6 @@ pub(crate) struct DiskStatuses {
 
 impl DiskStatuses {
     /// Reads the file of an earlier process.
-    ///
-    /// # Errors
-    /// If it is not what [`Self::encode`] wrote.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, frame::FrameError> {
         let (own, heard): (Vec<_>, _) = frame::from_postcard(bytes)?;
         Ok(Self { saved: own.clone(), own, heard, ..Self::default() })

@@ -44,7 +44,6 @@ struct Inbound {
     conn: u64,
 }
 
-/// All links of a node.
 #[derive(Default)]
 pub(crate) struct Links {
     outbound: BTreeMap<NodeId, Outbound>,
@@ -75,7 +74,6 @@ pub(crate) enum Beyond {
 }
 
 impl Beyond {
-    /// The rule for a message.
     pub(crate) fn of(message: &PeerMessage) -> Self {
         match message {
             PeerMessage::Store | PeerMessage::Moved => Self::Drop,
@@ -87,7 +85,6 @@ impl Beyond {
     }
 }
 
-/// The outcome of [`Links::push`].
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Pushed {
     /// Queued; write this frame now.
@@ -256,7 +253,6 @@ impl Links {
         members.iter().filter_map(|member| self.early.remove(member)).collect()
     }
 
-    /// An inbound connection is closed.
     pub(crate) fn closed(&mut self, conn: u64) {
         self.early.retain(|_, (early, _)| *early != conn);
     }

@@ -21,7 +21,6 @@ use crate::outbox::Outbox;
 /// How long a client waits for enough members.
 const PATIENCE: Duration = Duration::from_millis(2_500);
 
-/// A client that waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Waiting {
     /// A client of this node, by the ticket of its request.

@@ -62,9 +62,6 @@ pub(crate) struct Peers {
 
 impl Peers {
     /// Reads the file of an earlier process.
-    ///
-    /// # Errors
-    /// If it is not what [`Self::encode`] wrote.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, frame::FrameError> {
         let PeersFile { logs, lost, is_unproved } = frame::from_postcard(bytes)?;
         Ok(Self { logs, lost, is_unproved, ..Self::default() })
@@ -164,7 +161,6 @@ impl Peers {
         }
     }
 
-    /// Whether the link to the peer is up.
     pub(crate) fn is_linked(&self, peer: NodeId) -> bool {
         self.linked.contains(&peer)
     }

@@ -162,7 +162,6 @@ impl Placement {
         places.iter().map(|place| self.by_owner[usize::from(*place)].0)
     }
 
-    /// The slots a node owns.
     pub(crate) fn slots_of(&self, node: NodeId) -> SlotSet {
         let found = self.by_owner.binary_search_by_key(&node, |(owner, _)| *owner);
         found.map_or(SlotSet::EMPTY, |at| self.by_owner[at].1)

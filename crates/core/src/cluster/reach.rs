@@ -50,7 +50,6 @@ pub(crate) struct Reach {
 /// The state of the link to a peer.
 #[derive(Clone, Copy)]
 pub(crate) struct Link {
-    /// Whether it is up.
     pub(crate) is_up: bool,
     /// Number of the first message that the peer has not acknowledged, if there is one.
     pub(crate) oldest: Option<u64>,

@@ -22,7 +22,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::placement::Members;
 
-/// A member.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Known {
     /// The highest generation it was seen with.
@@ -62,9 +61,6 @@ const HEARD_OF_ALL: Duration = Duration::from_secs(5);
 
 impl Roster {
     /// Reads the file.
-    ///
-    /// # Errors
-    /// If it is not a roster.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, frame::FrameError> {
         let mut roster: Self = frame::from_postcard(bytes)?;
         roster.on_disk = roster.generations();
@@ -182,7 +178,6 @@ impl Roster {
         !self.is_counted(node, generation.saturating_sub(1)) && !self.is_new(node)
     }
 
-    /// Whether a member is new.
     pub(crate) fn has_new(&self) -> bool {
         self.departed.keys().any(|node| self.is_known(*node) && self.is_new(*node))
     }

@@ -40,7 +40,6 @@ struct Entry {
 /// The queue, on the queue keeper.
 #[derive(Default)]
 pub(crate) struct Queue {
-    /// The queue keeper.
     keeper: Option<NodeId>,
     entries: BTreeMap<JobId, Entry>,
     arrivals: u64,

@@ -16,7 +16,6 @@ impl Ends {
         }
     }
 
-    /// Declares the number of batches of a table.
     pub(crate) fn declare(&mut self, table: usize, batches: u64) {
         self.expect(table + 1);
         self.0[table] = batches.min(OPEN - 1);

@@ -19,7 +19,6 @@ pub(crate) struct Notices<'a> {
 }
 
 impl Notices<'_> {
-    /// Sends a message to the node.
     pub(crate) fn send(&mut self, message: PeerMessage) {
         self.out.send(self.to, message);
     }

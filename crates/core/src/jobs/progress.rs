@@ -33,7 +33,6 @@ pub(crate) struct MissingLoad {
     pub(crate) batches: u64,
 }
 
-/// The progress of one stage.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct StageProgress {
     pub(crate) stage: Stage,

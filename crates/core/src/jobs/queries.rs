@@ -23,7 +23,6 @@ pub(crate) fn check_own(caller: &Caller, owner: &str) -> Result<(), ClientError>
     if caller.name == owner { Ok(()) } else { caller.may_with(Right::Change, owner) }
 }
 
-/// Checks a new query.
 pub(crate) fn check_new(
     facts: &Facts,
     caller: &Caller,

@@ -27,7 +27,6 @@ pub(crate) struct Agreement {
     pub(crate) job: JobId,
     /// The proposer.
     pub(crate) by: NodeId,
-    /// Number of the proposal.
     pub(crate) number: u64,
     /// Whether it is on disk.
     pub(crate) durable: bool,

@@ -525,7 +525,6 @@ impl SlotTasks {
         self.retry(facts, out, |asking| now >= asking.since + SOURCE_PATIENCE);
     }
 
-    /// The members changed.
     pub(crate) fn after_change(&mut self, facts: &Facts, out: &mut Outbox) {
         self.retry(facts, out, |asking| !facts.members.is_reachable(asking.source));
         // A coordinator that is down will ask again, or its successor will.

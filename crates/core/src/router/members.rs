@@ -182,7 +182,6 @@ impl Core {
         self.handoff.offer_again(&self.facts, hello.node);
     }
 
-    /// A member sends its roster.
     pub(super) fn on_roster(&mut self, from: NodeId, told: &RosterNews) {
         let (before, barred) =
             (Vec::from_iter(self.facts.roster.known()), self.facts.roster.barred());
@@ -212,13 +211,11 @@ impl Core {
         }
     }
 
-    /// The roster is on disk with these members.
     pub(super) fn roster_written(&mut self, members: BTreeMap<NodeId, u64>) {
         self.facts.roster.written(members);
         self.settle_members();
     }
 
-    /// Sends the roster to all members.
     pub(super) fn tell_roster(&mut self) {
         let told = PeerMessage::Roster(self.facts.roster.news());
         self.out.send_to_all(self.facts.others(), &told);

@@ -341,7 +341,6 @@ impl Handoff {
         }
     }
 
-    /// Offers jobs that are done.
     fn offer_done(&mut self, facts: &Facts, out: &mut Outbox, peer: NodeId, jobs: Vec<Hashed>) {
         let (round, since) = (out.fresh_id(), facts.now);
         for (job, _) in &jobs {
@@ -578,7 +577,6 @@ impl Handoff {
         self.done.other.clear();
     }
 
-    /// The job is gone.
     pub(crate) fn forget(&mut self, job: JobId) {
         self.incoming.forget(job);
         self.settled.remove(&job);
@@ -587,7 +585,6 @@ impl Handoff {
         self.open.retain(|(other, _), _| *other != job);
     }
 
-    /// These parts are gone.
     pub(crate) fn forget_parts(&mut self, parts: &BTreeSet<JobId>) {
         for part in parts {
             self.incoming.forget(*part);

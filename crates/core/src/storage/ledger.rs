@@ -82,7 +82,6 @@ struct Appending {
     job_entry: Option<JobEntry>,
 }
 
-/// An entry that is offered for storage.
 pub(crate) struct Offered {
     pub(crate) from: NodeId,
     pub(crate) entry: Entry,
@@ -314,7 +313,6 @@ impl Ledger {
         self.edge(job, edge).map_or(0, EdgeIndex::floor)
     }
 
-    /// Whether the job is forgotten for good.
     pub(crate) fn is_forgotten(&self, job: JobId) -> bool {
         self.tombstones.contains_key(&job)
     }

@@ -139,7 +139,6 @@ impl StreamLog {
         altered.map_or_else(|| Arc::clone(plan), Arc::new)
     }
 
-    /// The version of the stream's name.
     pub(crate) fn name_version(&self) -> u32 {
         self.name.as_ref().map_or(0, |(version, _)| *version)
     }

@@ -282,9 +282,6 @@ impl Retention {
     }
 
     /// Reads the file.
-    ///
-    /// # Errors
-    /// If it is not what [`Self::encode`] wrote.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, frame::FrameError> {
         let without_votes =
             |_| frame::from_postcard(bytes).map(|streams| (streams, BTreeMap::new()));

@@ -38,7 +38,6 @@ impl Answers {
         self.searches.keys().copied().collect()
     }
 
-    /// The members changed.
     pub(crate) fn after_change(&mut self, facts: &Facts) {
         for search in self.searches.values_mut() {
             search.silent |= search.open.iter().any(|node| !facts.members.is_reachable(*node));

@@ -52,7 +52,6 @@ impl Page {
     }
 }
 
-/// The merged rows of a page.
 pub(super) struct Rows<Row> {
     jobs: BTreeMap<JobId, Row>,
     /// Some member has not sent its jobs after this one.

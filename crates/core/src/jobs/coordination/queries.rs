@@ -22,7 +22,6 @@ impl Coordination {
         place == 0
     }
 
-    /// A chunk of a result that is held.
     pub(crate) fn held_chunk(&self, job: JobId, chunk: u64) -> Option<Run> {
         self.held.get(&job)?.get(usize::try_from(chunk).ok()?).cloned()
     }

@@ -19,7 +19,6 @@ pub(crate) const ASK_EVERY: Duration = Duration::from_millis(300);
 /// How long the status names a node that had no room. Batches are sent again more often than this.
 const LACK_HOLDS: Duration = Duration::from_secs(10);
 
-/// The phase of a job.
 pub(crate) enum Phase {
     /// Batches and ends arrive; `gather` is the attempt that closes gaps of the meta slot.
     Collect { gather: Option<u64> },
@@ -37,7 +36,6 @@ pub(crate) enum Phase {
     Ended,
 }
 
-/// The coordinator's state of one job.
 pub(crate) struct Round {
     /// Place in the queue: 0 runs.
     pub(crate) place: Option<u32>,
@@ -121,7 +119,6 @@ impl Round {
         }
     }
 
-    /// The progress of the job.
     pub(crate) fn progress(
         &self,
         now: Duration,

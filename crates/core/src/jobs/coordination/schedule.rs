@@ -397,7 +397,6 @@ impl Schedule {
         all
     }
 
-    /// The progress of each stage.
     pub(super) fn progress(&self) -> Vec<StageProgress> {
         let progress = |stage| {
             let made = self.finished(stage).flat_map(|(_, attempt)| attempt.made());

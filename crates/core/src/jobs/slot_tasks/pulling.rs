@@ -58,7 +58,6 @@ impl Pulling {
         self.pieces.iter().filter(|piece| piece.asked.is_some()).count()
     }
 
-    /// The pieces, if all are whole.
     pub(super) fn take_whole(&mut self) -> Option<Vec<Run>> {
         let is_whole = self.pieces.iter().all(|piece| piece.is_whole);
         is_whole.then(|| self.pieces.drain(..).map(|piece| piece.run).collect())

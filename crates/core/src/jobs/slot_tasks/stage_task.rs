@@ -40,7 +40,6 @@ impl StageTask {
         self.plan.stages().reads(self.stage).iter().filter_map(with_batches).collect()
     }
 
-    /// The slots that it reads.
     pub(super) fn slots(&self) -> SlotSet {
         self.streams().iter().fold(self.partitions, |all, (_, batches)| all.or(batches.slots()))
     }

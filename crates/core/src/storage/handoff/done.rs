@@ -15,7 +15,6 @@ use crate::jobs::notices::Notices;
 use crate::outbox::Outbox;
 use crate::storage::ledger::index::{EdgeIndex, JobIndex};
 
-/// Most jobs in one offer.
 pub(super) const JOBS_PER_OFFER: usize = 1_000;
 
 /// A job, and the hash of what is held of it.

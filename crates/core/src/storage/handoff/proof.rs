@@ -51,7 +51,6 @@ impl Handoff {
         self.proofs.insert(member, Proof { refilled, jobs });
     }
 
-    /// Whether the proof for a member is complete.
     pub(crate) fn is_proved(&mut self, facts: &Facts, member: NodeId) -> bool {
         let Some(mut proof) = self.proofs.remove(&member) else { return false };
         // A member that is passed over for now will own slots again.
@@ -71,7 +70,6 @@ impl Handoff {
         is_proved
     }
 
-    /// Drops the proof for a member.
     pub(crate) fn end_proof(&mut self, member: NodeId) {
         self.proofs.remove(&member);
     }

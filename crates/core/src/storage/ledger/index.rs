@@ -434,7 +434,6 @@ pub(crate) fn numbers(parts: &[EdgeCoverage]) -> u64 {
     parts.iter().map(|part| part.coverage.count() * part.slots.len() as u64).sum()
 }
 
-/// One job.
 #[derive(Clone, Default)]
 pub(crate) struct JobIndex {
     /// Ordered by edge. A job has few.
@@ -588,7 +587,6 @@ impl JobIndex {
         self.edges.iter().fold(SlotSet::EMPTY, |set, (_, held)| set.or(held.all_slots()))
     }
 
-    /// Drops these slots from the index.
     pub(crate) fn drop_slots(&mut self, slots: SlotSet) {
         self.edges.iter_mut().for_each(|(_, held)| held.drop_slots(slots));
     }
