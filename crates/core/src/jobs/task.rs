@@ -193,7 +193,17 @@ impl Task {
             | Self::Fold(_)
             | Self::ReadEvents { .. }
             | Self::Rejects { .. } => false,
-            _ => true,
+            Self::Map { .. }
+            | Self::MapEvents { .. }
+            | Self::Evict(..)
+            | Self::Load(_)
+            | Self::Plan(_)
+            | Self::Stream(..)
+            | Self::Read(_)
+            | Self::Blocks(_)
+            | Self::Export(..)
+            | Self::Excerpts(_)
+            | Self::KeptRejects(_) => true,
         }
     }
 }
