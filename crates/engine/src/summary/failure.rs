@@ -91,7 +91,7 @@ impl Failure {
             }
             Problem::Value { column, .. }
                 if table.files.is_sampled
-                    || table.columns.get(column).is_some_and(|of| of.is_guessed) =>
+                    || table.columns.get(column).is_some_and(|column| column.is_guessed) =>
             {
                 SqlState::WRONG_GUESS
             }
@@ -210,8 +210,8 @@ fn is_misquoted(table: &TableSchema, payload: &[u8], (start, problem): (usize, P
 
 /// What the record at the start of a text has in a column.
 fn value((table, layout): (&TableSchema, &Layout), record: &[u8], column: usize) -> Vec<u8> {
-    let of_folder = layout.fillers().iter().find(|(of, _)| *of == column);
-    let field = layout.columns().iter().find(|(_, of)| *of == column);
+    let of_folder = layout.fillers().iter().find(|(filled, _)| *filled == column);
+    let field = layout.columns().iter().find(|(_, read)| *read == column);
     let of_record = field.and_then(|(field, _)| {
         let fields = Records::new(table.files.dialect(), record, true).next()?;
         Some(fields.into_iter().nth(*field)?.into_owned())
