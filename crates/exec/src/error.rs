@@ -67,7 +67,7 @@ pub enum FinalError {
     /// A delta or output is damaged.
     #[error(transparent)]
     Delta(#[from] DeltaError),
-    /// Not used: [`FinalError::Rows`] has the SQLSTATE, too.
+    /// Only `Chunk::check_width` returns this: [`FinalError::Rows`] as one text.
     #[error("{0}")]
     Query(String),
     /// The query can't be computed for its rows. The sentence has an example.

@@ -181,7 +181,7 @@ impl Task<'_> {
         let hints = &Vec::from_iter(
             hints.iter().filter_map(|hint| hint.moved(|at| operator.source_of(at))),
         )[..];
-        let emit: Emit<'_> = &mut |chunk| chunk.check_width().and_then(|()| emit(chunk));
+        let emit: Emit<'_> = &mut |chunk| chunk.check_row_bytes().and_then(|()| emit(chunk));
         let memory = (self.join_memory.get(), space);
         match does {
             Does::Values(rows) if self.partitions.contains(Slot(0)) => values(rows, fields, emit),

@@ -32,7 +32,7 @@ impl Lines {
         let selected: Vec<_> = self.select.iter().map(|(_, column)| *column).collect();
         input(&mut |chunk| {
             let picked = chunk.pick(&selected);
-            picked.check_width()?;
+            picked.check_row_bytes()?;
             for row in 0..chunk.rows {
                 key.clear();
                 line.clear();

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
+use cortado_engine::sql::Diagnostic;
 use cortado_engine::{Block, Scratch, ScratchError, ScratchFile, Spool};
 use cortado_sdk::Error;
 
@@ -64,7 +65,7 @@ impl TemporaryFiles {
     /// Fails once the job is given up.
     pub(super) fn check_wanted(&self) -> Result<(), Error> {
         match self.is_given_up() {
-            true => Err(Error::ended("the query was cancelled")),
+            true => Err(Error::Ended(Diagnostic::cancelled("the query was cancelled"))),
             false => Ok(()),
         }
     }
