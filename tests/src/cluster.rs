@@ -40,7 +40,7 @@ pub use naming::{job_id, uploaded_percent};
 pub use postgres::{Postgres, PostgresAnswer};
 pub use processes::Cluster;
 pub use released::Released;
-pub use shim::{FailingSync, StarterKiller};
+pub use shim::{CatalogCrash, FailingSync, StarterKiller};
 pub use stream::{case_line, plain_events, short_windows};
 pub use wait::{Deadline, wait_for};
 pub use watch::Watched;

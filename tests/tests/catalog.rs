@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use cortado_protocol::limits::SLOTS;
 use serde_json::Value;
 use tests::cluster::{Cluster, Cortado, wait_for};
 
@@ -171,6 +172,35 @@ fn a_recovered_table_that_lacks_a_load_says_so_and_can_go_on_without_it() {
     cluster.cortado(&["sql", "SHOW TABLES"]).run().exits(0, &["'t' lacks a load"]);
     cluster.cortado(&["delete", &load]).run().ok();
     assert_eq!(sql(&cluster, "SELECT sum(n) FROM t"), "7");
+}
+
+#[test]
+fn a_query_waits_for_batches_that_no_live_node_has_and_names_their_table_and_load() {
+    // With one copy of each slot, a node takes batches with it, and leaves a majority of the voters.
+    let cluster = Cluster::empty().with(3, &["--replicas", "1", "--min-copies", "1"]);
+    // Each file is a batch, and the batches take the slots in turn.
+    for n in 1..=SLOTS {
+        fs::write(cluster.path(&format!("{n}.csv")), format!("n\n{n}\n")).unwrap();
+    }
+    sql(&cluster, &format!("CREATE TABLE t AS FROM '{}'", cluster.path("*.csv").display()));
+    let load = cluster.json(&["jobs"])[0]["job"].as_str().unwrap().to_owned();
+    let victim = cluster.others(&cluster.coordinator(&load)).remove(0);
+    cluster.kill(&victim);
+    cluster.await_members();
+
+    let query = ["sql", "SELECT count(*) AS rows, sum(n) AS sum FROM t", "--detach"];
+    let job = cluster.cortado(&query).run().ok().stdout.trim().to_owned();
+    let reason = wait_for("the query to miss batches", 30, || {
+        let reason = cluster.status(&job)["waits_for"].as_str()?.to_owned();
+        reason.contains("no live node has").then_some(reason)
+    });
+    assert!(reason.contains("table 't'") && reason.contains(&format!("load {load}")), "{reason}");
+
+    cluster.start(&victim);
+    cluster.await_state(&job, "done");
+    cluster.cortado(&["result", &job, "--out", cluster.path("out").to_str().unwrap()]).run().ok();
+    let result = fs::read_to_string(cluster.path("out/result.csv")).unwrap();
+    assert_eq!(result, format!("rows,sum\n{SLOTS},{}\n", (1..=SLOTS).sum::<usize>()));
 }
 
 #[test]

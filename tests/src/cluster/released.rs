@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use super::ports::{self, Claim};
 use super::preload::compile;
 use super::shim::MOVED_PORT;
-use super::{Cluster, Cortado, Webhook};
+use super::{CatalogCrash, Cluster, Cortado, Webhook, path_text, wait_for};
 
 /// The content of an archive of `scripts/release_data.sh`, in a temporary folder.
 pub struct Released {
@@ -56,6 +56,23 @@ impl Released {
     /// Starts one node, and waits until it answers.
     pub fn start(&self, node: &str) {
         self.starting("start").args(&[node]).run().ok();
+    }
+
+    /// Starts all nodes with the library, waits until it has killed one, and returns the name of that one.
+    #[must_use]
+    pub fn start_until(&self, crash: &CatalogCrash) -> String {
+        let libraries = self.webhook.iter().map(|webhook| &webhook.library).chain([&crash.library]);
+        let libraries = Vec::from_iter(libraries.map(|library| path_text(library))).join(":");
+        let nodes = Vec::from_iter(self.nodes().iter().map(|node| node.name().to_string()));
+        for node in &nodes {
+            let start = self.starting("start").args(&[node]).env("LD_PRELOAD", &libraries);
+            // The command fails if the node crashes before it answers.
+            let _ = crash.arm(start).run();
+        }
+        let crashed =
+            wait_for("the crash", 60, || nodes.iter().find(|node| !self.is_running(node)));
+        assert!(crash.has_struck(), "{crashed} has ended by itself");
+        crashed.clone()
     }
 
     /// Kills all nodes (SIGKILL), and starts them again.

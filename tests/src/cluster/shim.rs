@@ -1,11 +1,11 @@
 //! Faults inside processes, by libraries that are loaded before the system's: syncs that fail on
-//! demand, a log that takes long to read, a node that kills the process which started it, and a server
-//! that has moved to another port.
+//! demand, a log that takes long to read, a node that kills the process which started it, a crash at a
+//! write of the catalog, and a server that has moved to another port.
 
 use std::path::{Path, PathBuf};
 
 use super::preload::compile;
-use super::{Cluster, path_text};
+use super::{Cluster, Cortado, path_text};
 
 /// `fsync` and `fdatasync` fail with EIO while the file named by `FAIL_SYNC` exists.
 const FAILING_SYNC: &str = r#"
@@ -60,6 +60,42 @@ __attribute__((constructor)) static void kill_starter(void)
     const char *flag = getenv("KILL_STARTER");
     if (flag != NULL && unlink(flag) == 0)
         kill(getppid(), SIGKILL);
+}
+"#;
+
+/// The processes count their steps in the length of the file named by `CRASH_STEPS`, and the one that takes step
+/// `CRASH_AT` is killed (SIGKILL). A write of the text `CRASH_TEXT` to the catalog's file is a step, and so is its return.
+const CATALOG_CRASH: &str = r#"
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+static void step(void)
+{
+    int steps = open(getenv("CRASH_STEPS"), O_WRONLY | O_APPEND | O_CREAT, 0600);
+    if (write(steps, ".", 1) == 1 && lseek(steps, 0, SEEK_CUR) == atoi(getenv("CRASH_AT")))
+        raise(SIGKILL);
+    close(steps);
+}
+
+ssize_t pwrite64(int file, const void *bytes, size_t length, off64_t offset)
+{
+    ssize_t (*real)(int, const void *, size_t, off64_t) = dlsym(RTLD_NEXT, "pwrite64");
+    const char *text = getenv("CRASH_TEXT");
+    char link[32], path[4096] = "";
+    snprintf(link, sizeof link, "/proc/self/fd/%d", file);
+    if (readlink(link, path, sizeof path - 1) < 0 || strstr(path, "/state-catalog") == NULL
+        || memmem(bytes, length, text, strlen(text)) == NULL)
+        return real(file, bytes, length, offset);
+    step();
+    ssize_t written = real(file, bytes, length, offset);
+    step();
+    return written;
 }
 "#;
 
@@ -136,6 +172,38 @@ impl StarterKiller {
     #[must_use]
     pub fn has_struck(&self) -> bool {
         !self.flag.exists()
+    }
+}
+
+/// The library that kills one node at a write of its catalog.
+pub struct CatalogCrash {
+    pub(super) library: PathBuf,
+    steps: PathBuf,
+    text: String,
+    step: u64,
+}
+
+impl CatalogCrash {
+    /// Compiles the library into a folder. Of all nodes' writes that have this text, the first begins at step 1 and has
+    /// ended at step 2, and so on.
+    ///
+    /// # Panics
+    /// Like [`FailingSync::compile`].
+    #[must_use]
+    pub fn compile(folder: &Path, text: &str, step: u64) -> Self {
+        let library = compile(folder, "catalog-crash", CATALOG_CRASH);
+        Self { library, steps: folder.join("crash-steps"), text: text.to_owned(), step }
+    }
+
+    /// Sets the library's variables for a command that starts nodes.
+    pub(super) fn arm(&self, start: Cortado) -> Cortado {
+        let start = start.env("CRASH_STEPS", &self.steps).env("CRASH_TEXT", &self.text);
+        start.env("CRASH_AT", self.step.to_string())
+    }
+
+    /// Whether a node has taken the step.
+    pub(super) fn has_struck(&self) -> bool {
+        self.steps.metadata().is_ok_and(|steps| steps.len() >= self.step)
     }
 }
 

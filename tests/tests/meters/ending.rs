@@ -1,6 +1,7 @@
 //! Commands that end or delete a stream with views.
 
 use std::io::Write;
+use std::net::TcpListener;
 
 use serde_json::json;
 use tests::cluster::{Webhook, wait_for};
@@ -59,6 +60,23 @@ fn a_cancelled_stream_whose_publisher_has_died_can_be_read_and_deleted() {
     assert_eq!(meter.send("POST", &format!("jobs/{job}/cancel"), "").json()["state"], "done");
     assert!(has_total());
     meter.cluster.cortado(&["delete", &job]).run().ok();
+    assert_eq!(meter.rows("SHOW STREAMS"), json!([]));
+}
+
+#[test]
+fn a_cancelled_stream_that_has_not_ended_can_be_read_and_deleted() {
+    // This webhook never answers. The stream waits for four attempts of 10 s, and a cancellation for 8 s.
+    let webhook = TcpListener::bind("127.0.0.1:0").unwrap();
+    let options = format!("WITH (webhook = 'http://{}/rows') AS\n", webhook.local_addr().unwrap());
+    let meter = Meter::up(1, &[&usage("idle = '1h'"), &TOTALS.replace("AS\n", &options)]);
+    meter.post(&[prompt(1, "11-05T10:00", "acme", 7)]);
+
+    let job = meter.job();
+    assert_eq!(meter.send("POST", &format!("jobs/{job}/cancel"), "").json()["state"], "running");
+    assert_eq!(meter.rows("SELECT tokens FROM totals"), json!([[7]]));
+    assert_eq!(meter.cluster.status(&job)["state"], "running");
+    // It does not wait for the end of the stream.
+    meter.cluster.cortado(&["delete", &job]).within(20).run().ok();
     assert_eq!(meter.rows("SHOW STREAMS"), json!([]));
 }
 
