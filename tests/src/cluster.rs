@@ -3,7 +3,8 @@
 //!
 //! Dropping a [`Cluster`] kills its processes by id; if the test failed, it first prints the end of
 //! each node's log. Only one cluster runs on a machine at a time, also among different test
-//! processes: their failure detectors need the processor.
+//! processes: their failure detectors need the processor. Tests without faults share one:
+//! [`share_cluster!`](crate::share_cluster).
 
 mod beside;
 mod client;
@@ -22,6 +23,7 @@ mod preload;
 mod processes;
 mod queue;
 mod released;
+mod sharing;
 mod shim;
 mod stream;
 mod turn;
@@ -40,6 +42,7 @@ pub use naming::{job_id, uploaded_percent};
 pub use postgres::{Postgres, PostgresAnswer};
 pub use processes::Cluster;
 pub use released::Released;
+pub use sharing::{Case, run_cases};
 pub use shim::{CatalogCrash, FailingSync, StarterKiller};
 pub use stream::{case_line, plain_events, short_windows};
 pub use wait::{Deadline, wait_for};

@@ -8,7 +8,26 @@ use std::path::{Path, PathBuf};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use serde_json::Value;
-use tests::cluster::{Cluster, job_id, path_text, wait_for};
+use tests::cluster::{Cluster, path_text, wait_for};
+
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        the_other_cases_name_their_cause_and_the_key_that_decides,
+        what_is_left_out_or_can_not_be_computed_is_said,
+        what_can_not_be_read_is_refused_with_what_to_do,
+        what_was_found_out_is_part_of_the_job_and_can_be_overruled,
+        ndjson_is_known_by_its_content_and_bad_lines_are_rejected_rows,
+        standard_input_is_a_table_and_leaves_nothing_behind
+    ]
+);
+
+tests::share_cluster!(
+    cases_on_three_nodes,
+    3,
+    [every_case_gives_its_expected_result, parquet_is_read_and_results_come_in_each_format]
+);
 
 /// A plan over files with a text `k` and a decimal `v`: their number and sum for each `k`.
 const PLAN: &str = "name = 'case'\n[tables.t]\nfiles = 't/*'\n#OPTIONS\n[tables.t.columns]\n\
@@ -63,16 +82,14 @@ fn verified(cluster: &Cluster, job: &str, data: &str, out: &Path) -> String {
 /// Runs a plan, checks its result against the computation in one process, and returns the result and
 /// what was printed.
 fn result(cluster: &Cluster, number: u64, plan: &Path, data: &Path) -> (String, String, String) {
-    let (job, out) = (job_id(number), cluster.path(&format!("out-{number}")));
+    let (job, out) = (cluster.job_id(number), cluster.path(&format!("out-{number}")));
     let (plan, data, out_dir) = (path_text(plan), path_text(data), path_text(&out));
     let arguments = ["run", &plan, "--data", &data, "--job", &job, "--out", &out_dir];
     let run = cluster.cortado(&arguments).run().ok();
     (verified(cluster, &job, &data, &out), run.stdout, run.stderr)
 }
 
-#[test]
-fn every_case_gives_its_expected_result() {
-    let cluster = Cluster::up(3);
+fn every_case_gives_its_expected_result(cluster: Cluster) {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("cases");
     let mut cases: Vec<_> =
         std::fs::read_dir(&folder).unwrap().map(|e| e.unwrap().path()).collect();
@@ -99,7 +116,7 @@ fn every_case_gives_its_expected_result() {
             let command = format!(
                 "1 rejected, 0 lost, 0 twice, acknowledged by fsync on 2 of 3; \
                 see the rejected rows with: cortado rejects {}",
-                job_id(number)
+                cluster.job_id(number)
             );
             assert!(last.ends_with(&command), "{last}");
         } else {
@@ -108,9 +125,7 @@ fn every_case_gives_its_expected_result() {
     }
 }
 
-#[test]
-fn the_other_cases_name_their_cause_and_the_key_that_decides() {
-    let cluster = Cluster::up(1);
+fn the_other_cases_name_their_cause_and_the_key_that_decides(cluster: Cluster) {
     let path = |name: &str, part: &str| {
         Path::new(env!("CARGO_MANIFEST_DIR")).join("cases").join(name).join(part)
     };
@@ -142,16 +157,17 @@ fn the_other_cases_name_their_cause_and_the_key_that_decides() {
         run(thousands, &[]).exits(2, &["1.000 with '.' between thousands", "decimal_separator"]);
     gives_expected(thousands, &["--format", "csv", "--read", "decimal_separator=,"]);
 
-    let warned = run(formulas, &["--format", "csv", "--job", &job_id(1)]).ok();
+    let warned = run(formulas, &["--format", "csv", "--job", &cluster.job_id(1)]).ok();
     assert!(warned.stdout.contains("\n=1+1,1,1.00\n"), "{}", warned.stdout);
     assert_eq!(warned.stderr.matches("--spreadsheet").count(), 1, "{}", warned.stderr);
     gives_expected(formulas, &["--spreadsheet"]);
     let out = cluster.path("safe");
-    let written = cluster.json(&["result", &job_id(1), "--spreadsheet", "--out", &path_text(&out)]);
+    let written =
+        cluster.json(&["result", &cluster.job_id(1), "--spreadsheet", "--out", &path_text(&out)]);
     let safe = std::fs::read(out.join("o.csv")).unwrap();
     assert_eq!(safe, std::fs::read(path(formulas, "expected.csv")).unwrap());
     assert_eq!(written["files"][0]["bytes"], safe.len());
-    let download = format!("/api/v1/jobs/{}/results/o.csv", job_id(1));
+    let download = format!("/api/v1/jobs/{}/results/o.csv", cluster.job_id(1));
     let http = cluster.http("node-1");
     assert_eq!(http.get(&format!("{download}?spreadsheet=true")).body.as_bytes(), safe);
     assert_eq!(http.get(&download).body, warned.stdout);
@@ -162,9 +178,7 @@ fn the_other_cases_name_their_cause_and_the_key_that_decides() {
     assert!(!refused.stderr.contains('\u{1b}'), "{}", refused.stderr);
 }
 
-#[test]
-fn what_is_left_out_or_can_not_be_computed_is_said() {
-    let cluster = Cluster::up(1);
+fn what_is_left_out_or_can_not_be_computed_is_said(cluster: Cluster) {
     let joined = Case::new(&cluster, "joined", "", b"k,v\na,$1\n,\nk,v\nb,$2\n");
     let (found, stdout, _) = result(&cluster, 1, &joined.plan, &joined.data);
     assert_eq!(found, "k,n,s\na,1,1.00\nb,1,2.00\n");
@@ -183,9 +197,7 @@ fn what_is_left_out_or_can_not_be_computed_is_said() {
     );
 }
 
-#[test]
-fn what_can_not_be_read_is_refused_with_what_to_do() {
-    let cluster = Cluster::up(1);
+fn what_can_not_be_read_is_refused_with_what_to_do(cluster: Cluster) {
     let case = |name: &str, options: &str, bytes: &[u8]| Case::new(&cluster, name, options, bytes);
     case("latin1", "", b"k,v\ncaf\xe9,1\n")
         .fails(&cluster, &["t.csv: line 2", "byte 8", "0xe9", "windows-1252"]);
@@ -202,9 +214,7 @@ fn what_can_not_be_read_is_refused_with_what_to_do() {
     assert_eq!(cluster.json(&["jobs"]).as_array().unwrap().len(), 0, "nothing was submitted");
 }
 
-#[test]
-fn what_was_found_out_is_part_of_the_job_and_can_be_overruled() {
-    let cluster = Cluster::up(1);
+fn what_was_found_out_is_part_of_the_job_and_can_be_overruled(cluster: Cluster) {
     let bytes = b"k;v\na;1.500\nb;2.250\n";
     Case::new(&cluster, "open", "", bytes).fails(&cluster, &["two ways"]);
     let points = Case::new(&cluster, "points", "decimal_separator = '.'", bytes);
@@ -215,13 +225,13 @@ fn what_was_found_out_is_part_of_the_job_and_can_be_overruled() {
     assert!(told.contains("fields end with ';'"), "{told}");
     // A run can say it, too.
     let open = Case::new(&cluster, "run", "", bytes);
-    let (job, plan, data) = (job_id(3), path_text(&open.plan), path_text(&open.data));
+    let (job, plan, data) = (cluster.job_id(3), path_text(&open.plan), path_text(&open.data));
     let run = ["run", &plan, "--data", &data, "--job", &job, "--format", "csv"];
     let run = cluster.cortado(&run).args(&["--read", "t.decimal_separator=."]).run().ok();
     assert_eq!(run.stdout, "k,n,s\na,1,1.50\nb,1,2.25\n");
     assert_eq!(cluster.json(&["verify", &job, "--recompute", &data])["ok"], true);
     // `resume` and `verify` use the job's plan, and look at nothing again.
-    let (job, data) = (job_id(2), path_text(&commas.data));
+    let (job, data) = (cluster.job_id(2), path_text(&commas.data));
     let resumed = cluster.cortado(&["resume", &job, "--data", &data]).run().ok();
     assert!(!resumed.stderr.contains("read as CSV"), "{}", resumed.stderr);
     // Exit code 2, whatever is said, if the file changed.
@@ -234,19 +244,18 @@ fn ndjson() -> &'static [u8] {
     b"{\"k\":\"a\",\"v\":1.50,\"more\":[1]}\n{\"k\":\"b\",\"v\":null}\nno JSON\n\n{\"v\":\"2.25\",\"k\":\"a\"}\n"
 }
 
-#[test]
-fn ndjson_is_known_by_its_content_and_bad_lines_are_rejected_rows() {
-    let cluster = Cluster::up(1);
+fn ndjson_is_known_by_its_content_and_bad_lines_are_rejected_rows(cluster: Cluster) {
     let case = Case::new(&cluster, "lines", "", ndjson());
     let (found, stdout, stderr) = result(&cluster, 1, &case.plan, &case.data);
     assert_eq!(found, "k,n,s\na,2,3.75\nb,1,\n");
     assert!(stderr.contains("read as NDJSON: t (a table"), "{stderr}");
     assert!(stdout.contains("4 rows, 1 rejected"), "{stdout}");
-    let rejects = cluster.cortado(&["rejects", &job_id(1), "--json"]).run().ok().json_lines();
+    let rejects =
+        cluster.cortado(&["rejects", &cluster.job_id(1), "--json"]).run().ok().json_lines();
     assert_eq!((rejects.len(), &rejects[0]["line"]), (1, &3.into()));
     assert_eq!(rejects[0]["row"], "no JSON");
     assert_eq!(rejects[0]["reason"], "not a JSON object on one line");
-    let resumed = ["resume", &job_id(1), "--data", &path_text(&case.data)];
+    let resumed = ["resume", &cluster.job_id(1), "--data", &path_text(&case.data)];
     cluster.cortado(&resumed).run().ok();
 
     let case = |name: &str, bytes: &[u8]| Case::new(&cluster, name, "", bytes);
@@ -258,9 +267,7 @@ fn ndjson_is_known_by_its_content_and_bad_lines_are_rejected_rows() {
     mixed.fails(&cluster, &["t/t.csv is NDJSON, and t/u.csv is CSV"]);
 }
 
-#[test]
-fn parquet_is_read_and_results_come_in_each_format() {
-    let cluster = Cluster::up(3);
+fn parquet_is_read_and_results_come_in_each_format(cluster: Cluster) {
     let parquet =
         Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/dataset/tests/data/parquet");
     let bytes = std::fs::read(parquet.join("zstd-2.parquet")).unwrap();
@@ -276,7 +283,7 @@ fn parquet_is_read_and_results_come_in_each_format() {
     }
     assert_eq!(found, expected);
 
-    let (job, out) = (job_id(1), path_text(&cluster.path("formats")));
+    let (job, out) = (cluster.job_id(1), path_text(&cluster.path("formats")));
     let fetch = |format: &str| {
         let result = ["result", &job, "--out", &out, "--format", format, "--show", "2"];
         cluster.cortado(&result).run().ok()
@@ -294,9 +301,7 @@ fn parquet_is_read_and_results_come_in_each_format() {
     let _ = cluster.cortado(&["result", &job]).run().exits(2, &["--out"]);
 }
 
-#[test]
-fn standard_input_is_a_table_and_leaves_nothing_behind() {
-    let cluster = Cluster::up(1);
+fn standard_input_is_a_table_and_leaves_nothing_behind(cluster: Cluster) {
     let case = Case::new(&cluster, "piped", "", b"");
     let temporary = cluster.path("tmp");
     std::fs::create_dir(&temporary).unwrap();
@@ -320,13 +325,13 @@ fn standard_input_is_a_table_and_leaves_nothing_behind() {
     let _ = run(b"k,v\n", &["--format", "parquet"]).exits(2, &["say --out DIR"]);
     let _ = run(b"", &[]).exits(2, &["nothing arrived"]);
     assert_eq!(std::fs::read_dir(&temporary).unwrap().count(), 0);
-    let again = ["resume", &job_id(9), "--data", "-"];
+    let again = ["resume", &cluster.job_id(9), "--data", "-"];
     let _ = cluster.cortado(&again).run().exits(2, &["can't be read a second time"]);
 }
 
 /// Runs a plan whose client is killed when part of the upload is durable; another client continues.
 fn resumed(cluster: &Cluster, number: u64, case: &Case) -> String {
-    let (job, out) = (job_id(number), cluster.path(&format!("out-{number}")));
+    let (job, out) = (cluster.job_id(number), cluster.path(&format!("out-{number}")));
     let (plan, data, out_dir) = (path_text(&case.plan), path_text(&case.data), path_text(&out));
     let run = ["run", &plan, "--data", &data, "--job", &job, "--out", &out_dir];
     let killed = cluster.cortado(&run).gate(&case.data, 70).spawn();
@@ -360,7 +365,7 @@ fn a_killed_upload_of_packed_files_continues_in_the_middle_of_one() {
 
     // The result as Parquet has two groups of rows; read again, it gives the same result.
     let out = path_text(&cluster.path("parquet"));
-    let result = ["result", &job_id(1), "--out", &out, "--format", "parquet"];
+    let result = ["result", &cluster.job_id(1), "--out", &out, "--format", "parquet"];
     cluster.cortado(&result).run().ok();
     let written = std::fs::read(cluster.path("parquet/o.parquet")).unwrap();
     let case = Case::new(&cluster, "groups", "", &written);

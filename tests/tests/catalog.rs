@@ -6,6 +6,17 @@ use cortado_protocol::limits::SLOTS;
 use serde_json::Value;
 use tests::cluster::{Cluster, Cortado, wait_for};
 
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        each_owner_has_names_of_its_own,
+        of_two_transactions_that_have_read_what_the_other_changes_one_fails,
+        the_rows_of_a_load_can_be_deleted_after_they_were_updated_and_merged,
+        explain_tells_a_refused_load_from_one_whose_rows_are_stored
+    ]
+);
+
 /// The last line that some statements print.
 fn sql(cluster: &Cluster, statements: &str) -> String {
     let printed = cluster.cortado(&["sql", statements]).run().ok().stdout;
@@ -62,9 +73,7 @@ fn of_statements_that_create_one_table_at_once_one_gives_its_rows() {
     assert_eq!(sql(&cluster, "SELECT count(*) FROM u"), "1");
 }
 
-#[test]
-fn each_owner_has_names_of_its_own() {
-    let cluster = Cluster::up(1);
+fn each_owner_has_names_of_its_own(cluster: Cluster) {
     for (owner, n) in [("ann", 1), ("bob", 2)] {
         let statements = format!("CREATE TABLE t AS SELECT {n} AS n; INSERT INTO t FROM t; FROM t");
         let printed =
@@ -235,9 +244,7 @@ fn concurrent_transfers_happen_once_although_the_leader_dies_and_each_is_sent_tw
     );
 }
 
-#[test]
-fn of_two_transactions_that_have_read_what_the_other_changes_one_fails() {
-    let cluster = Cluster::up(1);
+fn of_two_transactions_that_have_read_what_the_other_changes_one_fails(cluster: Cluster) {
     sql(&cluster, "CREATE TABLE duty AS VALUES (1), (2)");
     tokio::runtime::Runtime::new().unwrap().block_on(async {
         let way = || cortado::Cluster::from_folder(&cluster.dir()).unwrap().into();
@@ -256,9 +263,7 @@ fn of_two_transactions_that_have_read_what_the_other_changes_one_fails() {
     assert_eq!(sql(&cluster, "SELECT count(*), sum(column1) FROM duty"), "1,2");
 }
 
-#[test]
-fn the_rows_of_a_load_can_be_deleted_after_they_were_updated_and_merged() {
-    let cluster = Cluster::up(1);
+fn the_rows_of_a_load_can_be_deleted_after_they_were_updated_and_merged(cluster: Cluster) {
     fs::write(cluster.path("two.csv"), "n\n1\n2\n").unwrap();
     sql(
         &cluster,
@@ -333,9 +338,7 @@ fn the_catalog_outlasts_a_torn_sector_on_every_voter() {
     assert_eq!(sql(&cluster, "INSERT INTO t VALUES (1); SELECT sum(n) FROM t"), "8");
 }
 
-#[test]
-fn explain_tells_a_refused_load_from_one_whose_rows_are_stored() {
-    let cluster = Cluster::up(1);
+fn explain_tells_a_refused_load_from_one_whose_rows_are_stored(cluster: Cluster) {
     fs::write(cluster.path("two.csv"), "n\n1\n2\n").unwrap();
     sql(&cluster, "CREATE TABLE t (n int PRIMARY KEY)");
     let insert = format!("INSERT INTO t FROM '{}'", cluster.path("two.csv").display());

@@ -5,7 +5,13 @@ use std::io::Read;
 use std::process::{Command, Stdio};
 
 use serde_json::Value;
-use tests::cluster::{Cluster, Coffee, Cortado, Shape, job_id, path_text, wait_for};
+use tests::cluster::{Cluster, Coffee, Cortado, Shape, path_text, wait_for};
+
+tests::share_cluster!(
+    cases_on_three_nodes,
+    3,
+    [commands_print_text_and_json, a_detached_job_finishes_by_itself]
+);
 
 #[test]
 fn a_local_cluster_lives_and_dies_by_its_commands() {
@@ -62,11 +68,9 @@ fn two_that_start_a_new_cluster_at_once_start_one() {
     cluster.await_members();
 }
 
-#[test]
-fn commands_print_text_and_json() {
-    let cluster = Cluster::up(3);
+fn commands_print_text_and_json(cluster: Cluster) {
     let data = Coffee::new(Shape::TINY);
-    let job = job_id(1);
+    let job = cluster.job_id(1);
     let run = cluster.run_coffee(data.dir(), &job, "out").args(&["--json"]).run().ok().json_lines();
     assert_eq!(run[0]["job"], job.as_str());
     assert_eq!(run.last().unwrap()["state"], "done");
@@ -126,11 +130,9 @@ fn a_closed_pipe_ends_a_command_without_noise() {
     assert_eq!((status.code(), stderr.as_str()), (Some(0), ""));
 }
 
-#[test]
-fn a_detached_job_finishes_by_itself() {
-    let cluster = Cluster::up(3);
+fn a_detached_job_finishes_by_itself(cluster: Cluster) {
     let data = Coffee::new(Shape::TINY);
-    let job = job_id(1);
+    let job = cluster.job_id(1);
     let dir = path_text(data.dir());
     let run = cluster.cortado(&["run", "coffee", "--data", &dir, "--job", &job, "--detach"]);
     let run = run.run().ok();

@@ -8,8 +8,18 @@ use std::path::Path;
 use std::process::Command;
 
 use serde_json::{Value, json};
-use tests::cluster::{Answer, Cluster, Coffee, Http, Shape, job_id, path_text, wait_for};
+use tests::cluster::{Answer, Cluster, Coffee, Http, Shape, path_text, wait_for};
 use tests::packages::Python;
+
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        refusals_name_the_version_of_tus,
+        unreadable_files_are_reported_and_harm_no_node,
+        a_replaced_upload_can_not_touch_the_newer_file
+    ]
+);
 
 /// The files below a folder, by their paths in it.
 fn files(folder: &Path) -> Vec<(String, Vec<u8>)> {
@@ -132,9 +142,7 @@ const PLAN: &str = "name = 'sums'\n[tables.t]\nfiles = '*'\ncolumns = { k = 'tex
     [[queries]]\noutput = 'sums.csv'\nfrom = 't'\ngroup_by = { k = 'k' }\naggregates = { v = 'sum(v)' }\n\
     order_by = ['k']\n";
 
-#[test]
-fn unreadable_files_are_reported_and_harm_no_node() {
-    let cluster = Cluster::up(1);
+fn unreadable_files_are_reported_and_harm_no_node(cluster: Cluster) {
     let [alice, eve, rita] = [("alice", "client"), ("eve", "client"), ("rita", "reader")]
         .map(|(name, role)| cluster.token(name, role));
     let of = |token| Client { http: cluster.http("node-1"), token };
@@ -170,7 +178,7 @@ fn unreadable_files_are_reported_and_harm_no_node() {
     let sums = alice.send("GET", &format!("/api/v1/jobs/{first}/results/sums.csv"), &[], b"");
     assert_eq!(sums.body, "k,v\nx,1\ny,3\n");
     // The same request with a job's id makes one job only, also after that job has ended.
-    let chosen = job_id(1);
+    let chosen = cluster.job_id(1);
     let query = format!("dataset=d&job={chosen}");
     let submit = || alice.submit(&query, PLAN);
     let both = std::thread::scope(|scope| {
@@ -206,21 +214,19 @@ fn unreadable_files_are_reported_and_harm_no_node() {
 
 const BYTES: (&str, &str) = ("Content-Type", "application/offset+octet-stream");
 
-#[test]
-fn a_replaced_upload_can_not_touch_the_newer_file() {
-    let cluster = Cluster::up(1);
-    let token = cluster.token("alice", "client");
-    let alice = Client { http: cluster.http("node-1"), token: &token };
+fn a_replaced_upload_can_not_touch_the_newer_file(cluster: Cluster) {
+    let token = cluster.token("bob", "client");
+    let bob = Client { http: cluster.http("node-1"), token: &token };
     let (plain, metadata) = ("/api/v1/datasets/d/a.csv", "filename YS5jc3Y=,kind Y3N2");
     let create = || {
         let headers = [("Upload-Length", "4"), ("Upload-Metadata", metadata)];
-        let created = alice.send("POST", "/api/v1/datasets/d", &headers, b"");
+        let created = bob.send("POST", "/api/v1/datasets/d", &headers, b"");
         created.header("location").unwrap().to_owned()
     };
     let patch = |url: &str, offset: &str, bytes: &[u8]| {
-        alice.send("PATCH", url, &[BYTES, ("Upload-Offset", offset)], bytes).status
+        bob.send("PATCH", url, &[BYTES, ("Upload-Offset", offset)], bytes).status
     };
-    let ask = |method: &str, url: &str| alice.send(method, url, &[], b"");
+    let ask = |method: &str, url: &str| bob.send(method, url, &[], b"");
     let older = create();
     assert_eq!(patch(&older, "0", b"aa"), 204);
     let newer = create();
@@ -238,11 +244,11 @@ fn a_replaced_upload_can_not_touch_the_newer_file() {
     );
     let files = ask("GET", "/api/v1/datasets/d").json()["files"].clone();
     assert_eq!(files, json!([{ "name": "a.csv", "bytes": 4, "received": 4 }]));
-    alice.put("d/a.csv", b"cccc");
+    bob.put("d/a.csv", b"cccc");
     assert_eq!(ask("HEAD", &newer).status, 404);
 
     // A PUT that breaks off has only the plain URL, as have the uploads of releases.
-    let mut broken = TcpStream::connect(alice.http.addr()).unwrap();
+    let mut broken = TcpStream::connect(bob.http.addr()).unwrap();
     let head = format!("PUT {plain} HTTP/1.1\r\nHost: localhost\r\nAuthorization: {token}\r\n");
     broken.write_all(format!("{head}Content-Length: 4\r\n\r\ndd").as_bytes()).unwrap();
     broken.shutdown(Shutdown::Write).unwrap();
@@ -256,23 +262,21 @@ fn a_replaced_upload_can_not_touch_the_newer_file() {
     assert_eq!((ask("DELETE", &newest).status, ask("HEAD", &newest).status), (204, 404));
 }
 
-#[test]
-fn refusals_name_the_version_of_tus() {
-    let cluster = Cluster::up(1);
-    let token = cluster.token("alice", "client");
-    let alice = Client { http: cluster.http("node-1"), token: &token };
+fn refusals_name_the_version_of_tus(cluster: Cluster) {
+    let token = cluster.token("carol", "client");
+    let carol = Client { http: cluster.http("node-1"), token: &token };
     let (dataset, file) = ("/api/v1/datasets/d", "/api/v1/datasets/d/a.csv");
     let refusals = [
-        (400, alice.send("POST", dataset, &[], b"")),
-        (401, alice.http.send("HEAD", file, &[("Authorization", "Bearer wrong")], b"")),
-        (404, alice.send("HEAD", file, &[], b"")),
-        (415, alice.send("PATCH", file, &[], b"")),
+        (400, carol.send("POST", dataset, &[], b"")),
+        (401, carol.http.send("HEAD", file, &[("Authorization", "Bearer wrong")], b"")),
+        (404, carol.send("HEAD", file, &[], b"")),
+        (415, carol.send("PATCH", file, &[], b"")),
     ];
     for (status, answer) in refusals {
         assert_eq!((answer.status, answer.header("tus-resumable")), (status, Some("1.0.0")));
     }
     for (method, path) in [("POST", dataset), ("HEAD", file), ("PATCH", file), ("DELETE", file)] {
-        let answer = alice.send(method, path, &[("Tus-Resumable", "0.2.2")], b"");
+        let answer = carol.send(method, path, &[("Tus-Resumable", "0.2.2")], b"");
         assert_eq!((answer.status, answer.header("tus-version")), (412, Some("1.0.0")), "{method}");
     }
 }

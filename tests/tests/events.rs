@@ -11,6 +11,15 @@ use tests::cluster::{Cluster, case_line, path_text, short_windows, wait_for};
 
 use model::{Model, WINDOW_MS, compare, compare_days, last_revisions, model};
 
+tests::share_cluster!(
+    cases_on_three_nodes,
+    3,
+    [
+        an_id_counts_once_although_its_events_lie_in_two_windows,
+        a_burst_raises_an_alert_that_names_its_numbers
+    ]
+);
+
 mod audit;
 mod model;
 mod progress;
@@ -376,9 +385,7 @@ fn late_events_of_a_file_make_a_revision_and_bad_lines_cost_themselves() {
 
 /// Of events with one id at two times the earlier one counts, in whatever order they come: its window is
 /// published with it, and that of the other one is published again without it.
-#[test]
-fn an_id_counts_once_although_its_events_lie_in_two_windows() {
-    let cluster = Cluster::up(3);
+fn an_id_counts_once_although_its_events_lie_in_two_windows(cluster: Cluster) {
     start(&cluster);
     let options = valid_events(5);
     let events: Vec<_> = (0..400).map(|n| options.event(n)).collect();
@@ -555,9 +562,7 @@ fn another_stream_has_other_windows_and_wrong_commands_say_what_to_do() {
 
 /// A count far above those of the windows before it is an alert with the numbers that caused it. When late
 /// events change the window, the alert is published again as of the new cut.
-#[test]
-fn a_burst_raises_an_alert_that_names_its_numbers() {
-    let cluster = Cluster::up(3);
+fn a_burst_raises_an_alert_that_names_its_numbers(cluster: Cluster) {
     start(&cluster);
     // Two events in each window of half a second, then forty in the window that starts at 15 s.
     let line = |n: i64, at_ms: i64| case_line(n, at_ms, "norte");

@@ -16,6 +16,12 @@ use tests::cluster::{
     Cluster, Coffee, Http, Shape, alongside, job_id, plain_events, short_windows, wait_for,
 };
 
+tests::share_cluster!(
+    cases_on_three_nodes,
+    3,
+    [bad_requests_are_answered_with_a_reason, a_dead_letter_is_shown_as_it_was_sent]
+);
+
 fn small() -> Coffee {
     Coffee::new(Shape { transactions_per_month: 3_000, users: 500, seed: 7 })
 }
@@ -63,11 +69,9 @@ fn nodes_answer_what_commands_print() {
 }
 
 /// Each bad request has an answer that says what is wrong, and nothing else happens.
-#[test]
-fn bad_requests_are_answered_with_a_reason() {
-    let cluster = Cluster::up(3);
+fn bad_requests_are_answered_with_a_reason(cluster: Cluster) {
     let http = cluster.http("node-1");
-    let job = job_id(9);
+    let job = cluster.job_id(9);
     for (path, status, reason) in [
         ("/nothing", 404, "nothing here"),
         ("/page/nothing.js", 404, "no such file"),
@@ -204,9 +208,7 @@ fn rows_come_once_although_the_node_that_sends_them_is_killed() {
 }
 
 /// A dead letter can be looked at.
-#[test]
-fn a_dead_letter_is_shown_as_it_was_sent() {
-    let cluster = Cluster::up(3);
+fn a_dead_letter_is_shown_as_it_was_sent(cluster: Cluster) {
     cluster.start_stream(&short_windows());
     cluster.publish_lines("p", &["{\"event_id\": 1}".to_owned()]);
     let http = cluster.http("node-2");

@@ -3,9 +3,13 @@
 
 use tests::cluster::{Cluster, Coffee, Shape, job_id, path_text};
 
-#[test]
-fn rejected_rows_are_counted_and_kept_and_stop_nothing() {
-    let cluster = Cluster::up(3);
+tests::share_cluster!(
+    cases_on_three_nodes,
+    3,
+    [rejected_rows_are_counted_and_kept_and_stop_nothing, verify_recomputes_and_notices_other_data]
+);
+
+fn rejected_rows_are_counted_and_kept_and_stop_nothing(cluster: Cluster) {
     let mut data = Coffee::new(Shape::TINY);
     // Rows with a missing column, with one too many, with needed values that can't be read (also in
     // a last row without a line end), and with bad values in columns that are not needed.
@@ -23,7 +27,7 @@ fn rejected_rows_are_counted_and_kept_and_stop_nothing() {
     assert_eq!(expected.rows["transactions"], (1007, 5));
     assert!(expected.reports["q1.csv"].contains("\"x\"\"6\",81.50\n"));
 
-    let job = job_id(1);
+    let job = cluster.job_id(1);
     let run = cluster.run_coffee(data.dir(), &job, "out").run().ok();
     assert!(run.stdout.contains("5 rejected"), "{}", run.stdout);
     data.check(&cluster, &job, "out");
@@ -99,11 +103,9 @@ fn what_cannot_work_is_refused_before_anything_is_sent() {
     let _ = cluster.cortado(&["drain", "node-9"]).run().exits(3, &["node-9"]);
 }
 
-#[test]
-fn verify_recomputes_and_notices_other_data() {
-    let cluster = Cluster::up(3);
+fn verify_recomputes_and_notices_other_data(cluster: Cluster) {
     let data = Coffee::new(Shape::TINY);
-    let job = job_id(1);
+    let job = cluster.job_id(1);
     cluster.run_coffee(data.dir(), &job, "out").run().ok();
     let dir = path_text(data.dir());
     let verified = cluster.json(&["verify", &job, "--recompute", &dir]);

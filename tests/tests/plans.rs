@@ -2,15 +2,23 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use tests::cluster::{Cluster, job_id, path_text};
+use tests::cluster::{Cluster, path_text};
+
+tests::share_cluster!(
+    cases_on_three_nodes,
+    3,
+    [
+        the_sample_gives_the_reports_that_stand_beside_it,
+        a_second_plan_equals_an_independent_computation,
+        a_plan_with_functions_having_and_two_tables_equals_an_independent_computation
+    ]
+);
 
 /// The dataset and the reports in this repository, which people can read.
-#[test]
-fn the_sample_gives_the_reports_that_stand_beside_it() {
-    let cluster = Cluster::up(3);
+fn the_sample_gives_the_reports_that_stand_beside_it(cluster: Cluster) {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
     let (data, expected) = (path_text(&root.join("data/sample")), root.join("results/sample"));
-    let (job, out) = (job_id(1), cluster.path("out"));
+    let (job, out) = (cluster.job_id(1), cluster.path("out"));
     let arguments = ["run", "coffee", "--data", &data, "--job", &job, "--out", &path_text(&out)];
     cluster.cortado(&arguments).run().ok();
     let names = |folder: &std::path::Path| {
@@ -32,8 +40,7 @@ type Reports = fn(&support::Dataset) -> Vec<(&'static str, String)>;
 
 /// Runs a plan over generated datasets. Its results must equal those of a simple program, and those
 /// that one process computes from the same files.
-fn equals_an_independent_computation(text: &str, made: Made, reports: Reports) {
-    let cluster = Cluster::up(3);
+fn equals_an_independent_computation(cluster: &Cluster, text: &str, made: Made, reports: Reports) {
     let plan = cluster.path("plan.toml");
     std::fs::write(&plan, text).unwrap();
     for seed in 1..=3 {
@@ -44,7 +51,7 @@ fn equals_an_independent_computation(text: &str, made: Made, reports: Reports) {
             std::fs::create_dir_all(path.parent().unwrap()).unwrap();
             std::fs::write(path, bytes).unwrap();
         }
-        let (job, out) = (job_id(seed), cluster.path(&format!("out-{seed}")));
+        let (job, out) = (cluster.job_id(seed), cluster.path(&format!("out-{seed}")));
         let (plan, dir, out_dir) = (path_text(&plan), path_text(&data), path_text(&out));
         let arguments = ["run", &plan, "--data", &dir, "--job", &job, "--out", &out_dir];
         cluster.cortado(&arguments).run().ok();
@@ -56,14 +63,12 @@ fn equals_an_independent_computation(text: &str, made: Made, reports: Reports) {
     }
 }
 
-#[test]
-fn a_second_plan_equals_an_independent_computation() {
+fn a_second_plan_equals_an_independent_computation(cluster: Cluster) {
     use support::rides;
-    equals_an_independent_computation(rides::PLAN, rides::dataset, rides::reports);
+    equals_an_independent_computation(&cluster, rides::PLAN, rides::dataset, rides::reports);
 }
 
-#[test]
-fn a_plan_with_functions_having_and_two_tables_equals_an_independent_computation() {
+fn a_plan_with_functions_having_and_two_tables_equals_an_independent_computation(cluster: Cluster) {
     use support::sales;
-    equals_an_independent_computation(sales::PLAN, sales::dataset, sales::reports);
+    equals_an_independent_computation(&cluster, sales::PLAN, sales::dataset, sales::reports);
 }

@@ -8,6 +8,15 @@ use rustix::process::Signal;
 use tempfile::TempDir;
 use tests::cluster::{Cluster, Coffee, Cortado, Running, Shape, path_text, wait_for};
 
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        the_coffee_script_gives_the_reports_of_the_plan,
+        a_load_begins_again_if_its_table_is_replaced_or_rewritten
+    ]
+);
+
 const TOTALS: &str = "SELECT zip, sum(paid) AS paid FROM 'sales.csv' GROUP BY ALL";
 const EXPECTED: &str = "zip,paid\n007,3.75\n120,4.00\n";
 
@@ -70,9 +79,8 @@ fn a_table_belongs_to_its_creator_and_survives_a_node() {
     run("DROP TABLE sales; SELECT * FROM sales").exits(2, &["dropped", "no table 'sales'"]);
 }
 
-#[test]
-fn the_coffee_script_gives_the_reports_of_the_plan() {
-    let (data, cluster) = (Coffee::new(Shape::TINY), Cluster::up(1));
+fn the_coffee_script_gives_the_reports_of_the_plan(cluster: Cluster) {
+    let data = Coffee::new(Shape::TINY);
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../plans/coffee.sql");
     let (folder, out) = (path_text(data.dir()), cluster.path("out"));
     let run = cluster.cortado(&["run", script, "--data", &folder, "--out", &path_text(&out)]);
@@ -176,9 +184,8 @@ fn loads_with_keys_and_joins_are_resumed_and_count_once() {
     assert_eq!(run("SELECT count(*) AS n FROM plain").ok().stdout, "n\n40000\n");
 }
 
-#[test]
-fn a_load_begins_again_if_its_table_is_replaced_or_rewritten() {
-    let (data, cluster) = (numbers(), Cluster::up(1));
+fn a_load_begins_again_if_its_table_is_replaced_or_rewritten(cluster: Cluster) {
+    let data = numbers();
     let run = |text: &str| sql(&data, text).env("CORTADO_CLUSTER", cluster.dir()).run().ok();
     run("CREATE TABLE t (n bigint)");
     for (change, rows) in [

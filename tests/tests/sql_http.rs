@@ -11,6 +11,18 @@ use std::net::TcpStream;
 use serde_json::{Value, json};
 use tests::cluster::{Answer, Cluster, Http, path_text, wait_for};
 
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        a_query_over_a_dataset_has_three_formats_and_a_receipt,
+        parameters_and_results_keep_their_values,
+        a_caller_reads_only_its_own_files_and_tables,
+        a_result_of_many_chunks_arrives_whole_or_says_that_it_is_a_part,
+        an_error_has_its_place_its_statement_and_its_job
+    ]
+);
+
 const SALES: &str = "zip,paid\n007,1.50\n120,4.00\n007,2.25\nbroken\n";
 
 /// The holder of a token, at `node-1`.
@@ -61,16 +73,16 @@ impl Caller {
     }
 }
 
-/// A client with the file `may/sales.csv`.
+/// A client with the dataset `may`, whose only file is `sales.csv`.
 fn alice(cluster: &Cluster) -> Caller {
     let alice = Caller::new(cluster, "alice", "client");
+    let _ =
+        alice.http.send("DELETE", "/api/v1/datasets/may", &[("Authorization", &alice.token)], b"");
     assert_eq!(alice.put("may/sales.csv", SALES), Some(204));
     alice
 }
 
-#[test]
-fn a_query_over_a_dataset_has_three_formats_and_a_receipt() {
-    let cluster = Cluster::up(1);
+fn a_query_over_a_dataset_has_three_formats_and_a_receipt(cluster: Cluster) {
     let (alice, totals) =
         (alice(&cluster), "SELECT zip, sum(paid) AS paid FROM 'sales.csv' GROUP BY ALL");
     let post = |accept| alice.post("?dataset=may", accept, totals);
@@ -101,9 +113,7 @@ fn a_query_over_a_dataset_has_three_formats_and_a_receipt() {
     assert_eq!(alice.put("may/sales.csv", SALES), Some(204), "no job holds the dataset");
 }
 
-#[test]
-fn parameters_and_results_keep_their_values() {
-    let cluster = Cluster::up(1);
+fn parameters_and_results_keep_their_values(cluster: Cluster) {
     let alice = alice(&cluster);
     let body = r#"{"sql": "SELECT $1, $2, $3, $4, 1-$5, $6, $7",
         "parameters": ["'; DROP TABLE t; --\n\"", "", null, true, -2, 9007199254740993, 0.123456789012345678]}"#;
@@ -139,9 +149,7 @@ fn a_table_is_created_filled_and_dropped_although_a_node_dies() {
     assert_eq!(alice.rows("DROP TABLE t; SHOW TABLES"), json!([]));
 }
 
-#[test]
-fn an_error_has_its_place_its_statement_and_its_job() {
-    let cluster = Cluster::up(1);
+fn an_error_has_its_place_its_statement_and_its_job(cluster: Cluster) {
     let alice = alice(&cluster);
     let wrong = alice.refused("SELECT 1;\nSELECT zp FROM 'may/sales.csv'", 400, "zip");
     assert_eq!(
@@ -165,9 +173,7 @@ fn an_error_has_its_place_its_statement_and_its_job() {
     alice.refused("SELECT * FROM 'may/*.csv'", 409, "0 of 9 bytes of b.csv");
 }
 
-#[test]
-fn a_caller_reads_only_its_own_files_and_tables() {
-    let cluster = Cluster::up(1);
+fn a_caller_reads_only_its_own_files_and_tables(cluster: Cluster) {
     alice(&cluster).rows("CREATE TABLE t AS SELECT * FROM 'may/sales.csv'");
     let eve = Caller::new(&cluster, "eve", "client");
     assert_eq!(eve.put("own/a.csv", "a\n1\n"), Some(204));
@@ -200,9 +206,7 @@ fn a_caller_reads_only_its_own_files_and_tables() {
     }
 }
 
-#[test]
-fn a_result_of_many_chunks_arrives_whole_or_says_that_it_is_a_part() {
-    let cluster = Cluster::up(1);
+fn a_result_of_many_chunks_arrives_whole_or_says_that_it_is_a_part(cluster: Cluster) {
     let (alice, all) = (alice(&cluster), "SELECT * FROM 'may/long.csv' ORDER BY n");
     let rows: String = (0..30_000).map(|n| format!("{n},\"a,{n:0100}\"\n")).collect();
     let file = format!("n,t\n{rows}");

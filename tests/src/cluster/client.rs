@@ -9,22 +9,30 @@ use super::{Cortado, path_text, uploaded_percent, wait_for};
 /// The program `cortado` with a cluster's profile.
 #[derive(Debug)]
 pub struct Client {
+    dir: PathBuf,
+    /// The folder of the test's own files.
     root: PathBuf,
 }
 
 impl Client {
     /// Uses the cluster whose profile is in the folder `cluster` of `root`.
     pub(crate) fn new(root: &Path) -> Self {
-        Self { root: root.to_owned() }
+        Self { dir: root.join("cluster"), root: root.to_owned() }
+    }
+
+    /// A client of the same cluster, whose own files are in a new folder with this name.
+    pub(super) fn in_folder(&self, name: &str) -> Self {
+        std::fs::create_dir(self.path(name)).expect("a folder can be made");
+        Self { dir: self.dir(), root: self.path(name) }
     }
 
     /// The cluster's folder, which is also its profile.
     #[must_use]
     pub fn dir(&self) -> PathBuf {
-        self.root.join("cluster")
+        self.dir.clone()
     }
 
-    /// A path beside the cluster's folder.
+    /// A path for a file of the test, outside the cluster's folder.
     #[must_use]
     pub fn path(&self, name: &str) -> PathBuf {
         self.root.join(name)

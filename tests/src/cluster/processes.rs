@@ -11,16 +11,14 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use super::groups::Groups;
-use super::{Client, Cortado, Turn, path_text, wait_for};
+use super::{Client, Cortado, Turn, job_id, path_text, wait_for};
 
 /// Lines of each node's log that a failed test prints.
 const LOG_LINES: usize = 25;
 
 /// A cluster in a folder of its own.
 pub struct Cluster {
-    // The fields are dropped in this order: the folder before the turn.
-    pub(super) _root: tempfile::TempDir,
-    pub(super) _turn: Turn,
+    tenure: Tenure,
     pub(super) client: Client,
     /// The program that is started in place of `cortado-node`, if set.
     pub(super) daemon: Option<PathBuf>,
@@ -28,6 +26,17 @@ pub struct Cluster {
     pub(super) groups: Option<Groups>,
     /// The nodes' ports, also while nodes are down: another test may make a cluster then.
     claims: Vec<PortClaim>,
+}
+
+/// Whether a [`Cluster`] ends its nodes when it is dropped.
+enum Tenure {
+    // The fields are dropped in this order: the folder before the turn.
+    Owned {
+        _root: tempfile::TempDir,
+        _turn: Turn,
+    },
+    /// The case with this number uses a shared cluster.
+    Lent(u64),
 }
 
 impl Cluster {
@@ -148,7 +157,23 @@ impl Cluster {
         let turn = Turn::take();
         let root = tempfile::tempdir().expect("a temporary folder can be made");
         let client = Client::new(root.path());
-        Self { _root: root, _turn: turn, client, daemon: None, groups: None, claims: Vec::new() }
+        let tenure = Tenure::Owned { _root: root, _turn: turn };
+        Self { tenure, client, daemon: None, groups: None, claims: Vec::new() }
+    }
+
+    /// The same nodes for the case with this number. They outlast the returned value.
+    pub(super) fn lend(&self, case: u64) -> Self {
+        let (tenure, client) = (Tenure::Lent(case), self.in_folder(&format!("case-{case}")));
+        Self { tenure, client, daemon: None, groups: None, claims: Vec::new() }
+    }
+
+    /// Like [`job_id`], but no other case on this cluster gets the same id.
+    #[must_use]
+    pub fn job_id(&self, number: u64) -> String {
+        match self.tenure {
+            Tenure::Owned { .. } => job_id(number),
+            Tenure::Lent(case) => job_id((case << 32) + number),
+        }
     }
 
     /// Prepares `cortado local VERB --dir …`.
@@ -280,6 +305,8 @@ impl Drop for Cluster {
                 eprintln!("--- end of the log of {}\n{}", node.name(), node.log_tail(LOG_LINES));
             }
         }
-        self.kill_all();
+        if matches!(self.tenure, Tenure::Owned { .. }) {
+            self.kill_all();
+        }
     }
 }

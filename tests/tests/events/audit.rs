@@ -9,9 +9,16 @@ use tests::cluster::{Cluster, case_line, path_text, plain_events, wait_for};
 use super::retention::forgetful;
 use super::{start, status};
 
-#[test]
-fn an_interrupted_audit_leaves_one_plain_file() {
-    let cluster = Cluster::up(1);
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        an_interrupted_audit_leaves_one_plain_file,
+        exports_and_audit_files_label_the_events_that_do_not_count
+    ]
+);
+
+fn an_interrupted_audit_leaves_one_plain_file(cluster: Cluster) {
     start(&cluster);
     cluster.publish_plain("a", 0, 1);
     let (folder, lag) = (cluster.path("audit"), cluster.path("lag.prom"));
@@ -27,9 +34,7 @@ fn an_interrupted_audit_leaves_one_plain_file() {
     assert_eq!(cluster.json(&["events", "audit", "--out", &file])["counted"], 100);
 }
 
-#[test]
-fn exports_and_audit_files_label_the_events_that_do_not_count() {
-    let cluster = Cluster::up(1);
+fn exports_and_audit_files_label_the_events_that_do_not_count(cluster: Cluster) {
     cluster.start_stream(&forgetful("retention = \"4s\""));
     cluster.publish_plain("old", 0, 1);
     cluster.publish_plain("new", 20, 2);

@@ -9,6 +9,16 @@ use tests::cluster::{Cluster, path_text, wait_for};
 
 use super::status;
 
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        a_line_from_the_far_future_retires_no_window,
+        keys_with_slashes_have_their_own_metrics,
+        the_audit_file_agrees_that_an_equal_event_which_arrives_in_a_later_window_is_a_copy
+    ]
+);
+
 const START_MS: i64 = 1_790_000_000_000;
 
 /// Starts a stream that counts by `subject`, with further keys of `[stream]`.
@@ -113,9 +123,7 @@ fn windows_close_and_are_retired_under_invalid_events_while_a_node_is_dead() {
     noise.wait().ok();
 }
 
-#[test]
-fn a_line_from_the_far_future_retires_no_window() {
-    let cluster = Cluster::up(1);
+fn a_line_from_the_far_future_retires_no_window(cluster: Cluster) {
     start(&cluster, "1s", "retention = '7d'");
     let line = |n| event(n, if n == 1 { 36 * 365 * 86_400_000 } else { n }, "one", "call");
     let (publisher, mut input) = cluster.cortado(&["events", "publish", "--from", "-"]).piped();
@@ -128,9 +136,7 @@ fn a_line_from_the_far_future_retires_no_window() {
     assert_eq!((&events["counted"], &events["retired"]), (&json!(1_001), &json!(0)));
 }
 
-#[test]
-fn keys_with_slashes_have_their_own_metrics() {
-    let cluster = Cluster::up(1);
+fn keys_with_slashes_have_their_own_metrics(cluster: Cluster) {
     let plan = "name = 'x'\n[stream]\nid = 'id'\ntime = 'time'\n\
                 [[windows]]\noutput = 'w'\nevery = '1s'\ngroup_by = ['type']\n\
                 [[rollups]]\noutput = 'r'\nevery = '1d'\nper = ['subject', 'type']\nby = 'type'\n";
@@ -215,9 +221,9 @@ fn a_stream_ends_without_a_publisher_that_is_gone_while_a_node_is_dead() {
     );
 }
 
-#[test]
-fn the_audit_file_agrees_that_an_equal_event_which_arrives_in_a_later_window_is_a_copy() {
-    let cluster = Cluster::up(1);
+fn the_audit_file_agrees_that_an_equal_event_which_arrives_in_a_later_window_is_a_copy(
+    cluster: Cluster,
+) {
     let plan = "name = 'x'\n[stream]\nid = 'id'\ntime = { arrival = true }\nhorizon = '30s'\n\
                 [[windows]]\noutput = 'w'\nevery = '100ms'\ngroup_by = ['type']\n";
     let path = cluster.path("x.toml");

@@ -7,12 +7,20 @@ use tests::cluster::{Cluster, path_text, wait_for};
 
 use super::status;
 
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        each_view_is_an_output_whose_rows_keep_their_digits,
+        check_and_trace_say_which_rows_have_retired_events
+    ]
+);
+
 /// A float would drop the zeros of twice this price.
 const PRICE: &str = "0.000005";
 const TWICE: &str = "\"price\":0.000010,";
 
-fn metered(nodes: usize, options: &str) -> Cluster {
-    let cluster = Cluster::up(nodes);
+fn metered(cluster: Cluster, options: &str) -> Cluster {
     let script = format!(
         "CREATE STREAM events (id text, time timestamp, who text, n bigint, price decimal(18, 6), PRIMARY KEY (id))
            WITH (time = 'time'{options});
@@ -61,7 +69,7 @@ fn checked(cluster: &Cluster, arguments: &[&str]) -> Value {
 
 #[test]
 fn rows_of_views_are_checked_and_traced_after_a_displacement_and_a_killed_coordinator() {
-    let cluster = metered(3, "");
+    let cluster = metered(Cluster::up(3), "");
     assert_eq!(cluster.publish_lines("first", &first_events())["dead"], 1);
     let [kept, displaced] = ["a/b", "c"].map(|who| await_row(&cluster, |row| row["who"] == who));
     let trace = |key: &str| cluster.cortado(&["events", "trace", key]).run();
@@ -99,9 +107,8 @@ fn rows_of_views_are_checked_and_traced_after_a_displacement_and_a_killed_coordi
     );
 }
 
-#[test]
-fn each_view_is_an_output_whose_rows_keep_their_digits() {
-    let cluster = metered(1, "");
+fn each_view_is_an_output_whose_rows_keep_their_digits(cluster: Cluster) {
+    let cluster = metered(cluster, "");
     let http = cluster.http("node-1");
     let live = http.events("/api/v1/streams/events/hourly", None);
     cluster.publish_lines("first", &first_events());
@@ -124,9 +131,8 @@ fn each_view_is_an_output_whose_rows_keep_their_digits() {
     assert!(text.lines().any(|line| line.starts_with("rests") && line.contains("zero")), "{text}");
 }
 
-#[test]
-fn check_and_trace_say_which_rows_have_retired_events() {
-    let cluster = metered(1, ", retention = '4h', horizon = '1h'");
+fn check_and_trace_say_which_rows_have_retired_events(cluster: Cluster) {
+    let cluster = metered(cluster, ", retention = '4h', horizon = '1h'");
     let times = ["01:00", "18:00", "19:00"];
     let (publisher, mut pipe) = cluster.cortado(&["events", "publish", "--from", "-"]).piped();
     times.iter().for_each(|time| writeln!(pipe, "{}", event(time, time, "a", "1")).unwrap());

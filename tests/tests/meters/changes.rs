@@ -1,9 +1,19 @@
 //! Streams and views that change in place.
 
 use serde_json::json;
-use tests::cluster::{Webhook, wait_for};
+use tests::cluster::{Cluster, Webhook, wait_for};
 
 use super::meter::{HOURLY, Meter, TOTALS, prompt, usage};
+
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        retired_rows_survive_a_new_name_of_their_column_and_a_new_threshold,
+        a_retry_changes_nothing_after_a_change_of_the_horizon,
+        a_threshold_is_published_once_and_a_new_webhook_goes_on
+    ]
+);
 
 #[test]
 fn a_replaced_view_keeps_retired_rows_and_no_value_is_too_small() {
@@ -28,14 +38,14 @@ fn a_replaced_view_keeps_retired_rows_and_no_value_is_too_small() {
     meter.events(&["check"]);
 }
 
-#[test]
-fn retired_rows_survive_a_new_name_of_their_column_and_a_new_threshold() {
+fn retired_rows_survive_a_new_name_of_their_column_and_a_new_threshold(cluster: Cluster) {
     let view = |column: &str, least: u32| {
         format!(
             "CREATE OR REPLACE MATERIALIZED VIEW daily WITH (retention = '400d') AS SELECT subject, time::date AS day, sum(tokens) AS {column} FROM usage GROUP BY ALL HAVING sum(tokens) > {least}"
         )
     };
-    let meter = Meter::up(1, &[&usage("retention = '2d', horizon = '1h'"), &view("tokens", 5)]);
+    let meter =
+        Meter::on(cluster, &[&usage("retention = '2d', horizon = '1h'"), &view("tokens", 5)]);
     meter.post(&[prompt(1, "11-01T10:00", "acme", 1), prompt(2, "11-01T10:00", "birch", 10)]);
     meter.post(&[prompt(3, "11-20T10:00", "cedar", 100)]);
     meter.await_retirement(1);
@@ -47,9 +57,8 @@ fn retired_rows_survive_a_new_name_of_their_column_and_a_new_threshold() {
     }
 }
 
-#[test]
-fn a_retry_changes_nothing_after_a_change_of_the_horizon() {
-    let meter = Meter::up(1, &[&usage("horizon = '1h'"), TOTALS]);
+fn a_retry_changes_nothing_after_a_change_of_the_horizon(cluster: Cluster) {
+    let meter = Meter::on(cluster, &[&usage("horizon = '1h'"), TOTALS]);
     let events = [prompt(1, "11-01T00:00", "acme", 1), prompt(1, "11-01T05:00", "acme", 10)];
     meter.publish(&events, &["--publisher", "m"]);
     meter.csv("ALTER STREAM usage SET (horizon = '24h')");
@@ -87,14 +96,13 @@ fn names_options_and_joined_tables_change() {
     assert_eq!(meter.csv("SELECT * FROM costs"), ["acme,333"]);
 }
 
-#[test]
-fn a_threshold_is_published_once_and_a_new_webhook_goes_on() {
+fn a_threshold_is_published_once_and_a_new_webhook_goes_on(cluster: Cluster) {
     let (first, second) = (Webhook::start(), Webhook::start());
     let view = format!(
         "CREATE MATERIALIZED VIEW over WITH (webhook = '{}') AS SELECT subject FROM usage GROUP BY 1 HAVING sum(tokens) > 100",
         first.url()
     );
-    let meter = Meter::up(1, &[&usage("horizon = '1h'"), &view]);
+    let meter = Meter::on(cluster, &[&usage("horizon = '1h'"), &view]);
     let heard = |hook: &Webhook, rows: usize| {
         wait_for("rows", 30, || {
             Some(Vec::from_iter(hook.taken().into_iter().map(|(_, row)| row["subject"].clone())))

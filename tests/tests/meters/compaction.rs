@@ -5,6 +5,15 @@ use tests::cluster::Cluster;
 
 use super::meter::{Meter, TOTALS, prompt, usage};
 
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        checkpoints_go_on_and_retire_nothing_once_events_are_kept_for_ever,
+        a_part_gives_each_key_back_as_it_was_sent
+    ]
+);
+
 #[test]
 fn single_posts_become_parts_and_everything_still_reads_them() {
     let meter =
@@ -54,9 +63,9 @@ fn a_pane_takes_more_events_after_each_compaction() {
     );
 }
 
-#[test]
-fn checkpoints_go_on_and_retire_nothing_once_events_are_kept_for_ever() {
-    let meter = Meter::up(1, &[&usage("retention = '1h', horizon = '1m', pane = '10ms'"), TOTALS]);
+fn checkpoints_go_on_and_retire_nothing_once_events_are_kept_for_ever(cluster: Cluster) {
+    let meter =
+        Meter::on(cluster, &[&usage("retention = '1h', horizon = '1m', pane = '10ms'"), TOTALS]);
     meter.post(&[prompt(1, "11-01T08:00", "acme", 1)]);
     meter.post(&[prompt(2, "11-01T10:00", "acme", 10)]);
     meter.await_retirement(1);
@@ -72,9 +81,8 @@ fn checkpoints_go_on_and_retire_nothing_once_events_are_kept_for_ever() {
     );
 }
 
-#[test]
-fn a_part_gives_each_key_back_as_it_was_sent() {
-    let meter = Meter::up(1, &[&usage("horizon = '1h'")]);
+fn a_part_gives_each_key_back_as_it_was_sent(cluster: Cluster) {
+    let meter = Meter::on(cluster, &[&usage("horizon = '1h'")]);
     let ids = [
         "0F8FAD5B-D9CB-469F-A165-70867728950E",
         "7c9e6679-7425-40de-944b-e07fc1f90ae7",

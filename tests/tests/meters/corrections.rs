@@ -1,8 +1,18 @@
 //! `INSERT`, `UPDATE` and `DELETE` on a stream.
 
 use serde_json::json;
+use tests::cluster::Cluster;
 
 use super::meter::{Meter, TOTALS, prompt, usage};
+
+tests::share_cluster!(
+    cases_on_three_nodes,
+    3,
+    [
+        updates_of_one_event_at_the_same_time_lose_none,
+        an_import_is_all_or_nothing_and_a_copy_is_faithful
+    ]
+);
 
 const EXTREMES: &str = "CREATE MATERIALIZED VIEW extremes AS
     SELECT subject, max(tokens) AS most, count(DISTINCT tokens) AS kinds FROM usage GROUP BY ALL";
@@ -46,9 +56,8 @@ fn corrections_show_in_every_view_and_retries_do_not_undo_them() {
     meter.sql("BEGIN; DELETE FROM usage; COMMIT").run().exits(2, &["outside of the transaction"]);
 }
 
-#[test]
-fn updates_of_one_event_at_the_same_time_lose_none() {
-    let meter = Meter::up(3, &[&usage("horizon = '1d'"), TOTALS]);
+fn updates_of_one_event_at_the_same_time_lose_none(cluster: Cluster) {
+    let meter = Meter::on(cluster, &[&usage("horizon = '1d'"), TOTALS]);
     meter.post(&[prompt(1, "11-05T10:00", "acme", 0)]);
     let running =
         Vec::from_iter((0..6).map(|_| meter.sql("UPDATE usage SET tokens = tokens + 1").spawn()));
@@ -56,9 +65,8 @@ fn updates_of_one_event_at_the_same_time_lose_none() {
     assert_eq!(meter.csv("SELECT * FROM totals"), ["acme,6"]);
 }
 
-#[test]
-fn an_import_is_all_or_nothing_and_a_copy_is_faithful() {
-    let meter = Meter::up(3, &[&usage("horizon = '1d'"), TOTALS]);
+fn an_import_is_all_or_nothing_and_a_copy_is_faithful(cluster: Cluster) {
+    let meter = Meter::on(cluster, &[&usage("horizon = '1d'"), TOTALS]);
     let history: String = (0..10_000)
         .map(|id| format!("old,{id},2023-{:02}-01 00:00:00,acme,2\n", 12 - id % 12))
         .collect();

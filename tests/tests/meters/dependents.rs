@@ -9,6 +9,18 @@ use tests::cluster::{Cluster, path_text, wait_for};
 
 use super::meter::{Meter, prompt, usage};
 
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        a_plain_view_follows_its_objects_and_keeps_them_from_being_dropped,
+        no_change_of_columns_breaks_a_plain_view_or_changes_its_meaning,
+        a_plain_view_fails_if_a_client_who_does_not_see_it_drops_its_object,
+        the_plain_views_of_release_0_2_are_pinned_and_stay_with_a_stream_that_ends,
+        a_restored_plain_view_reads_the_restored_stream
+    ]
+);
+
 const TOKENS: &str = "CREATE MATERIALIZED VIEW tokens AS SELECT sum(tokens) AS n FROM usage";
 const CALLS: &str = "CREATE MATERIALIZED VIEW calls AS SELECT count(*) AS n FROM usage";
 const INVOICE: &str = "CREATE VIEW invoice AS SELECT n FROM tokens";
@@ -29,9 +41,8 @@ fn check(meter: &Meter, from: &str, n: u32) {
     assert_eq!(meter.rows(&format!("FROM {from}")), json!([[n]]), "{from}");
 }
 
-#[test]
-fn a_plain_view_follows_its_objects_and_keeps_them_from_being_dropped() {
-    let meter = billed(Cluster::up(1));
+fn a_plain_view_follows_its_objects_and_keeps_them_from_being_dropped(cluster: Cluster) {
+    let meter = billed(cluster);
     meter.csv("CREATE VIEW doubled AS SELECT 2 * n AS n FROM invoice");
     check(&meter, "invoice", 1_000);
     meter.csv(&format!("REFRESH MATERIALIZED VIEW tokens; {SWAP}; CREATE SNAPSHOT swapped"));
@@ -55,9 +66,8 @@ fn a_plain_view_follows_its_objects_and_keeps_them_from_being_dropped() {
     assert_eq!(meter.csv("SHOW VIEWS"), [""; 0]);
 }
 
-#[test]
-fn no_change_of_columns_breaks_a_plain_view_or_changes_its_meaning() {
-    let meter = billed(Cluster::up(1));
+fn no_change_of_columns_breaks_a_plain_view_or_changes_its_meaning(cluster: Cluster) {
+    let meter = billed(cluster);
     meter.csv(
         "CREATE TABLE plans AS SELECT 'acme' AS customer, 500 AS cap;
          CREATE VIEW above AS SELECT (SELECT count(*) FROM usage WHERE tokens > cap) AS n FROM plans;
@@ -88,9 +98,8 @@ fn no_change_of_columns_breaks_a_plain_view_or_changes_its_meaning() {
     }
 }
 
-#[test]
-fn a_plain_view_fails_if_a_client_who_does_not_see_it_drops_its_object() {
-    let meter = Meter::up(1, &["SHOW TABLES"]);
+fn a_plain_view_fails_if_a_client_who_does_not_see_it_drops_its_object(cluster: Cluster) {
+    let meter = Meter::on(cluster, &["SHOW TABLES"]);
     let profile = meter.cluster.profile("alice", "client");
     let alice = |sql: &str| tests::cluster::Cortado::at(&profile, &["sql", sql]).run().ok();
     alice(&format!("{}; {TOKENS}", usage("horizon = '1h'")));
@@ -135,9 +144,8 @@ fn unpin(meter: &Meter) {
     assert!(format!("{verdict:?}").contains("Committed"), "{verdict:?}");
 }
 
-#[test]
-fn the_plain_views_of_release_0_2_are_pinned_and_stay_with_a_stream_that_ends() {
-    let meter = billed(Cluster::up(1));
+fn the_plain_views_of_release_0_2_are_pinned_and_stay_with_a_stream_that_ends(cluster: Cluster) {
+    let meter = billed(cluster);
     unpin(&meter);
     wait_for("the pins", 30, || {
         list(&meter)
@@ -158,9 +166,8 @@ fn the_plain_views_of_release_0_2_are_pinned_and_stay_with_a_stream_that_ends() 
     meter.cluster.cortado(&["delete", &job]).run().exits(2, &["the view 'invoice' reads"]);
 }
 
-#[test]
-fn a_restored_plain_view_reads_the_restored_stream() {
-    let meter = billed(Cluster::up(1));
+fn a_restored_plain_view_reads_the_restored_stream(cluster: Cluster) {
+    let meter = billed(cluster);
     let vault = path_text(&meter.cluster.path("vault"));
     let backup = |arguments: &[&str]| meter.cluster.cortado(&["backup"]).args(arguments).run().ok();
     meter.csv(SWAP);

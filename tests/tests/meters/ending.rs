@@ -4,10 +4,20 @@ use std::io::Write;
 use std::net::TcpListener;
 
 use serde_json::json;
-use tests::cluster::{Webhook, wait_for};
+use tests::cluster::{Cluster, Webhook, wait_for};
 
 use super::meter::{HOURLY, Meter, TOTALS, prompt, usage};
 use crate::terminal::on_a_terminal;
+
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        cancel_delivers_the_final_rows_to_a_webhook_that_has_failed_before,
+        the_views_of_an_ended_stream_stay_when_another_stream_takes_its_name,
+        a_person_at_a_terminal_is_asked_before_views_are_lost
+    ]
+);
 
 #[test]
 fn cancel_keeps_the_views_and_waits_for_no_publisher_or_failing_webhook() {
@@ -32,13 +42,14 @@ fn cancel_keeps_the_views_and_waits_for_no_publisher_or_failing_webhook() {
     assert_eq!(meter.rows("SHOW VIEWS"), json!([]));
 }
 
-#[test]
-fn cancel_delivers_the_final_rows_to_a_webhook_that_has_failed_before() {
+fn cancel_delivers_the_final_rows_to_a_webhook_that_has_failed_before(cluster: Cluster) {
     let webhook = Webhook::start();
     webhook.refuse(true);
     let options = format!("webhook = '{}', attempts = 1", webhook.url());
-    let meter =
-        Meter::up(1, &[&usage("idle = '1h'"), &HOURLY.replace("retention = '400d'", &options)]);
+    let meter = Meter::on(
+        cluster,
+        &[&usage("idle = '1h'"), &HOURLY.replace("retention = '400d'", &options)],
+    );
     meter.post(&[prompt(1, "11-05T10:00", "acme", 7)]);
     wait_for("the failed row", 30, || meter.events(&["dead", "--json"]).json_lines().pop());
     webhook.refuse(false);
@@ -80,9 +91,8 @@ fn a_cancelled_stream_that_has_not_ended_can_be_read_and_deleted() {
     assert_eq!(meter.rows("SHOW STREAMS"), json!([]));
 }
 
-#[test]
-fn the_views_of_an_ended_stream_stay_when_another_stream_takes_its_name() {
-    let meter = Meter::up(1, &[&usage("idle = '1h'"), TOTALS]);
+fn the_views_of_an_ended_stream_stay_when_another_stream_takes_its_name(cluster: Cluster) {
+    let meter = Meter::on(cluster, &[&usage("idle = '1h'"), TOTALS]);
     meter.post(&[prompt(1, "11-05T10:00", "acme", 7)]);
     meter.cluster.cortado(&["cancel", &meter.job()]).run().ok();
     meter.events(&["start"]);
@@ -90,11 +100,12 @@ fn the_views_of_an_ended_stream_stay_when_another_stream_takes_its_name() {
     assert_eq!(meter.rows("SELECT tokens FROM totals"), json!([[7]]));
 }
 
-#[test]
-fn a_person_at_a_terminal_is_asked_before_views_are_lost() {
+fn a_person_at_a_terminal_is_asked_before_views_are_lost(cluster: Cluster) {
     let scripted = TOTALS.replace("totals", "scripted");
-    let meter =
-        Meter::up(1, &[&usage("retention = '2d', horizon = '1h'"), HOURLY, TOTALS, &scripted]);
+    let meter = Meter::on(
+        cluster,
+        &[&usage("retention = '2d', horizon = '1h'"), HOURLY, TOTALS, &scripted],
+    );
     let run = |arguments: &str, typed| on_a_terminal(&meter.cluster, arguments, typed);
     meter.post(&[prompt(1, "11-01T10:00", "acme", 7)]);
     let Some(unasked) = run("sql 'DROP MATERIALIZED VIEW totals'", "") else { return };

@@ -9,6 +9,18 @@ use tests::cluster::{Cluster, Webhook, wait_for};
 
 use super::meter::{Meter, prompt, usage};
 
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        a_refresh_prices_the_kept_events_and_says_from_when,
+        a_joined_table_and_its_columns_get_other_names,
+        a_wider_condition_gives_no_short_sum,
+        a_summed_column_becomes_fractional,
+        a_failing_expression_breaks_only_its_column_and_its_row_can_be_deleted
+    ]
+);
+
 const MONTHLY: &str = "CREATE OR REPLACE MATERIALIZED VIEW monthly WITH (retention = '3650d') AS
     SELECT subject, date_trunc('month', time) AS month, sum(tokens) AS n FROM usage GROUP BY ALL";
 const CUSTOMERS: &str =
@@ -35,8 +47,7 @@ fn held(published: impl IntoIterator<Item = Value>) -> BTreeMap<String, Value> {
     last
 }
 
-#[test]
-fn a_refresh_prices_the_kept_events_and_says_from_when() {
+fn a_refresh_prices_the_kept_events_and_says_from_when(cluster: Cluster) {
     let view = |name: &str, month: &str, having: &str| {
         format!(
             "CREATE MATERIALIZED VIEW {name} WITH (retention = '3650d') AS SELECT subject, {month} AS month,
@@ -44,7 +55,7 @@ fn a_refresh_prices_the_kept_events_and_says_from_when() {
         )
     };
     let meter = with_history(
-        Cluster::up(1),
+        cluster,
         &[
             CUSTOMERS,
             &view("utc", "date_trunc('month', time)", ""),
@@ -67,15 +78,14 @@ fn a_refresh_prices_the_kept_events_and_says_from_when() {
     }
 }
 
-#[test]
-fn a_joined_table_and_its_columns_get_other_names() {
+fn a_joined_table_and_its_columns_get_other_names(cluster: Cluster) {
     let view = |table: &str, key: &str, price: &str| {
         format!(
             "CREATE OR REPLACE MATERIALIZED VIEW cost AS
              SELECT sum(tokens * c.{price}) AS cost FROM usage JOIN {table} c ON c.{key} = usage.subject"
         )
     };
-    let meter = with_history(Cluster::up(1), &[CUSTOMERS, &view("customers", "subject", "price")]);
+    let meter = with_history(cluster, &[CUSTOMERS, &view("customers", "subject", "price")]);
     for (change, view, cost) in [
         (
             "ALTER TABLE customers RENAME COLUMN price TO cents",
@@ -139,11 +149,10 @@ fn a_replacement_can_be_taken_back_after_a_restart() {
     );
 }
 
-#[test]
-fn a_wider_condition_gives_no_short_sum() {
+fn a_wider_condition_gives_no_short_sum(cluster: Cluster) {
     let total = "CREATE OR REPLACE MATERIALIZED VIEW total AS SELECT subject, sum(tokens) AS n FROM usage GROUP BY ALL";
     let narrow = total.replace("GROUP", "WHERE subject <> 'acme' GROUP");
-    let meter = with_history(Cluster::up(1), &[&narrow]);
+    let meter = with_history(cluster, &[&narrow]);
     meter.csv(total);
     assert_eq!(meter.rows("FROM total"), json!([["acme", null]]));
     meter.csv(&narrow);
@@ -196,12 +205,11 @@ fn readers_hear_of_the_keys_that_a_replacement_or_a_name_ends() {
     assert!(live.kill().stderr.contains("the view 'v' is now called 'w'"));
 }
 
-#[test]
-fn a_summed_column_becomes_fractional() {
+fn a_summed_column_becomes_fractional(cluster: Cluster) {
     let cost = "CREATE MATERIALIZED VIEW cost AS
                 SELECT sum(tokens * customers.price) AS cost FROM usage JOIN customers USING (subject)";
     let sizes = "CREATE MATERIALIZED VIEW sizes AS SELECT tokens, count(*) AS calls FROM usage GROUP BY ALL";
-    let meter = with_history(Cluster::up(1), &[CUSTOMERS, MONTHLY, cost, sizes]);
+    let meter = with_history(cluster, &[CUSTOMERS, MONTHLY, cost, sizes]);
     let widen = "ALTER STREAM usage ALTER COLUMN tokens TYPE numeric";
     meter.sql(widen).run().exits(2, &["the view 'sizes' reads the column 'tokens'"]);
     meter.csv(&format!("DROP MATERIALIZED VIEW sizes; UPDATE customers SET price = 9; {widen}"));
@@ -224,10 +232,9 @@ fn before_protocol_25_no_change_loses_history() {
     assert_eq!(meter.csv("SELECT n, calls FROM monthly ORDER BY month"), ["10,", "1100,", "5,1"]);
 }
 
-#[test]
-fn a_failing_expression_breaks_only_its_column_and_its_row_can_be_deleted() {
+fn a_failing_expression_breaks_only_its_column_and_its_row_can_be_deleted(cluster: Cluster) {
     let view = MONTHLY.replace("AS n", "AS n, 100 / (sum(tokens) - 10) AS rate");
-    let meter = with_history(Cluster::up(1), &[&view]);
+    let meter = with_history(cluster, &[&view]);
     meter.sql("FROM monthly").run().exits(1, &["divides by zero"]);
     assert_eq!(meter.csv("SELECT n FROM monthly ORDER BY month"), ["10", "1100", "5"]);
     meter.csv("DELETE FROM monthly WHERE n = 10");

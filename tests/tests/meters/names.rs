@@ -1,13 +1,23 @@
 //! Tables, streams and views of different owners that have one name.
 
 use serde_json::json;
+use tests::cluster::Cluster;
 
 use super::meter::{Meter, TOTALS, prompt, usage};
 
-#[test]
-fn the_object_of_another_owner_never_answers_for_the_callers_own() {
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        the_object_of_another_owner_never_answers_for_the_callers_own,
+        the_job_of_a_stream_names_the_stream_and_its_views,
+        show_create_gives_statements_that_make_a_stream_and_a_view_again_without_secrets
+    ]
+);
+
+fn the_object_of_another_owner_never_answers_for_the_callers_own(cluster: Cluster) {
     let stream = usage("retention = '90d'");
-    let mut meter = Meter::up(1, &[&stream, TOTALS]);
+    let mut meter = Meter::on(cluster, &[&stream, TOTALS]);
     let total = |from: &str| format!("SELECT sum(tokens) FROM {from}");
     meter.post(&[prompt(1, "11-05T10:00", "acme", 77)]);
     meter.token = meter.cluster.token("bob", "client");
@@ -77,9 +87,9 @@ fn of_tables_streams_and_views_that_take_one_name_at_once_one_gets_it() {
     );
 }
 
-#[test]
-fn the_job_of_a_stream_names_the_stream_and_its_views() {
-    let meter = Meter::up(1, &[&usage("retention = '90d'"), TOTALS, "CREATE TABLE events (n int)"]);
+fn the_job_of_a_stream_names_the_stream_and_its_views(cluster: Cluster) {
+    let meter =
+        Meter::on(cluster, &[&usage("retention = '90d'"), TOTALS, "CREATE TABLE events (n int)"]);
     meter.post(&[prompt(1, "11-05T10:00", "acme", 77)]);
     let job = meter.job();
     assert_eq!(
@@ -107,10 +117,11 @@ fn the_job_of_a_stream_names_the_stream_and_its_views() {
     );
 }
 
-#[test]
-fn show_create_gives_statements_that_make_a_stream_and_a_view_again_without_secrets() {
-    let meter = Meter::up(
-        1,
+fn show_create_gives_statements_that_make_a_stream_and_a_view_again_without_secrets(
+    cluster: Cluster,
+) {
+    let meter = Meter::on(
+        cluster,
         &[
             &usage("retention = '90d', horizon = '2d'"),
             r#"ALTER STREAM usage ADD COLUMN "it's" date AS (data."a.b") FORMAT '%d.%m.%Y'"#,

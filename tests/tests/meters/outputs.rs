@@ -3,20 +3,33 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use tests::cluster::{Webhook, wait_for};
+use tests::cluster::{Cluster, Webhook, wait_for};
 
 use super::meter::{HOURLY, Meter, TOTALS, prompt, usage};
 
-#[test]
-fn readers_and_a_webhook_follow_a_running_hour() {
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        readers_and_a_webhook_follow_a_running_hour,
+        silence_closes_past_windows_but_no_running_one,
+        a_view_or_a_stream_that_is_made_again_has_higher_revisions_and_other_ids,
+        a_new_follower_gets_the_rows_whose_publications_are_retired,
+        every_way_out_keeps_all_digits
+    ]
+);
+
+fn readers_and_a_webhook_follow_a_running_hour(cluster: Cluster) {
     let webhook = Webhook::start();
     let options = format!(
         "refresh = '100ms', webhook = '{}', secret = 'whsec_{}', headers.authorization = 'Bearer 7', attempts = 3",
         webhook.url(),
         "A".repeat(32)
     );
-    let meter =
-        Meter::up(1, &[&usage("idle = '1h'"), &HOURLY.replace("retention = '400d'", &options)]);
+    let meter = Meter::on(
+        cluster,
+        &[&usage("idle = '1h'"), &HOURLY.replace("retention = '400d'", &options)],
+    );
     let delivered = |tokens: u32, state: &str| -> Value {
         wait_for(&format!("the {state} row with {tokens} tokens"), 20, || {
             let mut rows = webhook.taken().into_iter().map(|(_, row)| row);
@@ -43,11 +56,10 @@ fn readers_and_a_webhook_follow_a_running_hour() {
     delivered(15, "final");
 }
 
-#[test]
-fn silence_closes_past_windows_but_no_running_one() {
+fn silence_closes_past_windows_but_no_running_one(cluster: Cluster) {
     let century = "CREATE MATERIALIZED VIEW century AS
                    SELECT date_bin(INTERVAL '36500 days', time) AS start, sum(tokens) AS tokens FROM usage GROUP BY ALL";
-    let meter = Meter::up(1, &[&usage("idle = '100ms'"), HOURLY, century]);
+    let meter = Meter::on(cluster, &[&usage("idle = '100ms'"), HOURLY, century]);
     let last = |view| meter.events(&["tail", view, "--no-follow", "--json"]).json_lines().pop();
     meter.post(&[prompt(1, "11-30T21:05", "acme", 10)]);
     wait_for("the closed hour", 20, || last("hourly").filter(|row| row["state"] == "closed"));
@@ -57,10 +69,9 @@ fn silence_closes_past_windows_but_no_running_one() {
     assert_eq!(row["state"], "open");
 }
 
-#[test]
-fn a_view_or_a_stream_that_is_made_again_has_higher_revisions_and_other_ids() {
+fn a_view_or_a_stream_that_is_made_again_has_higher_revisions_and_other_ids(cluster: Cluster) {
     let (webhook, stream) = (Webhook::start(), usage("retention = '90d'"));
-    let meter = Meter::up(1, &[&stream]);
+    let meter = Meter::on(cluster, &[&stream]);
     let file = meter.write("one.ndjson", &prompt(1, "11-05T10:00", "acme", 10).to_string());
     let priced = |price: u32| {
         meter.csv(&format!(
@@ -87,9 +98,8 @@ fn a_view_or_a_stream_that_is_made_again_has_higher_revisions_and_other_ids() {
     );
 }
 
-#[test]
-fn a_new_follower_gets_the_rows_whose_publications_are_retired() {
-    let meter = Meter::up(1, &[&usage("retention = '2d', horizon = '1h'"), HOURLY, TOTALS]);
+fn a_new_follower_gets_the_rows_whose_publications_are_retired(cluster: Cluster) {
+    let meter = Meter::on(cluster, &[&usage("retention = '2d', horizon = '1h'"), HOURLY, TOTALS]);
     let tail = |view, after: &str| {
         meter.events(&["tail", view, "--no-follow", "--after", after]).json_lines()
     };
@@ -122,14 +132,13 @@ fn a_new_follower_gets_the_rows_whose_publications_are_retired() {
     assert_eq!(total(rows), 505);
 }
 
-#[test]
-fn every_way_out_keeps_all_digits() {
+fn every_way_out_keeps_all_digits(cluster: Cluster) {
     let (webhook, amount) = (Webhook::start(), "987654321098.765432");
     let view = format!(
         "CREATE MATERIALIZED VIEW cost WITH (webhook = '{}') AS SELECT price, sum(price) AS cost FROM usage GROUP BY ALL",
         webhook.url()
     );
-    let meter = Meter::up(1, &[&usage("retention = '90d'"), &view]);
+    let meter = Meter::on(cluster, &[&usage("retention = '90d'"), &view]);
     let events = [prompt(1, "11-05T10:00", "acme", 1), prompt(2, "11-05T10:00", "acme", "dead")];
     let body = Value::from(events).to_string().replace("\"0.001\"", amount);
     assert_eq!(meter.send("POST", "streams/usage/events", &body).json()["dead_count"], 1);

@@ -1,13 +1,25 @@
 //! What views compute, and how queries read them.
 
 use serde_json::json;
-use tests::cluster::path_text;
+use tests::cluster::{Cluster, path_text};
 
 use super::meter::{HOURLY, Meter, prompt, usage};
 
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        views_that_are_added_later_have_all_events,
+        a_query_reads_only_the_hours_and_keys_that_it_names,
+        views_and_streams_mix_with_tables_and_files,
+        bad_values_are_reported_and_count_once_their_column_is_corrected,
+        clients_have_their_own_names_and_readers_query_only_views
+    ]
+);
+
 /// Events around two ends of months in Berlin. One amount is a text, and one event is sent twice.
-fn filled() -> Meter {
-    let meter = Meter::up(1, &[&usage("retention = '90d'"), HOURLY]);
+fn filled(cluster: Cluster) -> Meter {
+    let meter = Meter::on(cluster, &[&usage("retention = '90d'"), HOURLY]);
     meter.post(&[
         prompt(1, "10-31T22:59", "acme", 1),
         prompt(2, "10-31T23:00", "acme", 2),
@@ -21,9 +33,8 @@ fn filled() -> Meter {
     meter
 }
 
-#[test]
-fn views_that_are_added_later_have_all_events() {
-    let meter = filled();
+fn views_that_are_added_later_have_all_events(cluster: Cluster) {
+    let meter = filled(cluster);
     let range = "SELECT sum(calls), sum(tokens) FROM hourly WHERE subject = $1 AND hour >= $2 AND hour < $3";
     let range = json!({ "sql": range, "parameters": ["acme", "2024-11-30 21:00:00", "2024-11-30 23:00:00"] });
     assert_eq!(meter.rows(&range.to_string()), json!([[2, 24]]));
@@ -83,9 +94,8 @@ fn views_that_are_added_later_have_all_events() {
     assert_eq!(shown.as_array().unwrap()[..7], expected);
 }
 
-#[test]
-fn a_query_reads_only_the_hours_and_keys_that_it_names() {
-    let meter = filled();
+fn a_query_reads_only_the_hours_and_keys_that_it_names(cluster: Cluster) {
+    let meter = filled(cluster);
     // Its id counts an hour earlier, in another batch.
     meter.post(&[prompt(3, "11-30T21:30", "acme", 1_000), prompt(8, "11-30T21:45", "cedar", 128)]);
     let query = "SELECT sum(tokens) FROM usage WHERE time >= '2024-11-30 21:00' AND time < '2024-11-30 22:30'";
@@ -102,10 +112,9 @@ fn a_query_reads_only_the_hours_and_keys_that_it_names() {
     assert_eq!(meter.csv(query), ["168"]);
 }
 
-#[test]
-fn views_and_streams_mix_with_tables_and_files() {
+fn views_and_streams_mix_with_tables_and_files(cluster: Cluster) {
     const RATES: &str = "subject,cents\nacme,2\nbirch,10\n";
-    let meter = filled();
+    let meter = filled(cluster);
     meter.write("rates.csv", RATES);
     meter.csv("CREATE TABLE rates AS FROM 'rates.csv'");
     let bill = |from, rates| {
@@ -143,9 +152,8 @@ fn views_and_streams_mix_with_tables_and_files() {
     assert_eq!(stages.as_array().unwrap().last().unwrap()[1], 7, "{stages}");
 }
 
-#[test]
-fn bad_values_are_reported_and_count_once_their_column_is_corrected() {
-    let meter = filled();
+fn bad_values_are_reported_and_count_once_their_column_is_corrected(cluster: Cluster) {
+    let meter = filled(cluster);
     meter.csv("CREATE MATERIALIZED VIEW shares AS SELECT count(*) AS n, max(64 / tokens) AS most FROM usage");
     let mut precise = prompt(9, "11-30T23:10", "cedar", 10);
     precise["data"]["price"] = json!("0.00000001");
@@ -174,9 +182,8 @@ fn bad_values_are_reported_and_count_once_their_column_is_corrected() {
     assert_eq!(meter.csv("SELECT sum(tokens * price) FROM usage"), ["0.12700010"]);
 }
 
-#[test]
-fn clients_have_their_own_names_and_readers_query_only_views() {
-    let mut meter = filled();
+fn clients_have_their_own_names_and_readers_query_only_views(cluster: Cluster) {
+    let mut meter = filled(cluster);
     let (admin, total) = (meter.token.clone(), "SELECT sum(tokens) FROM hourly");
     let of_alice = "SELECT sum(tokens) FROM \"Alice:hourly\"";
     assert_eq!(meter.rows(total), json!([[127]]));

@@ -3,9 +3,20 @@
 use std::time::UNIX_EPOCH;
 
 use serde_json::{Value, json};
-use tests::cluster::wait_for;
+use tests::cluster::{Cluster, wait_for};
 
 use super::meter::{Meter, prompt, usage};
+
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        a_replay_displaces_no_correction_and_marks_its_letters,
+        replays_side_by_side_count_a_letter_once_at_the_time_of_its_arrival,
+        a_replay_counts_the_retries_of_a_post_without_ids_once,
+        a_letter_with_a_wrong_time_is_superseded_at_any_time
+    ]
+);
 
 const WIDEN: &str = "ALTER STREAM usage ALTER COLUMN tokens TYPE decimal(30, 1)";
 const TOTAL: &str = "SELECT sum(tokens) FROM usage";
@@ -16,9 +27,8 @@ fn letters(meter: &Meter, count: usize) -> Vec<Value> {
     })
 }
 
-#[test]
-fn a_replay_displaces_no_correction_and_marks_its_letters() {
-    let meter = Meter::up(1, &[&usage("retention = '90d'")]);
+fn a_replay_displaces_no_correction_and_marks_its_letters(cluster: Cluster) {
+    let meter = Meter::on(cluster, &[&usage("retention = '90d'")]);
     // A row has only the start of such a long event.
     let subject = "x".repeat(600);
     let mut wrong = Vec::from_iter((1..=4).map(|id| prompt(id, "05-05T08:00", &subject, 1.5)));
@@ -41,10 +51,9 @@ fn a_replay_displaces_no_correction_and_marks_its_letters() {
     }
 }
 
-#[test]
-fn replays_side_by_side_count_a_letter_once_at_the_time_of_its_arrival() {
+fn replays_side_by_side_count_a_letter_once_at_the_time_of_its_arrival(cluster: Cluster) {
     let with_ids = usage("arrival = true, horizon = '1ms'");
-    let meter = Meter::up(1, &["SELECT 1"]);
+    let meter = Meter::on(cluster, &["SELECT 1"]);
     for stream in [with_ids.replace("PRIMARY KEY (source, id)", "note text"), with_ids] {
         meter.csv(&format!("DROP STREAM IF EXISTS usage; {stream}"));
         for id in [1, 2] {
@@ -66,10 +75,11 @@ fn replays_side_by_side_count_a_letter_once_at_the_time_of_its_arrival() {
     }
 }
 
-#[test]
-fn a_replay_counts_the_retries_of_a_post_without_ids_once() {
-    let meter =
-        Meter::up(1, &[&usage("id = false").replace("PRIMARY KEY (source, id)", "note text")]);
+fn a_replay_counts_the_retries_of_a_post_without_ids_once(cluster: Cluster) {
+    let meter = Meter::on(
+        cluster,
+        &[&usage("id = false").replace("PRIMARY KEY (source, id)", "note text")],
+    );
     let post = || {
         let headers = [("Authorization", &*meter.token), ("Idempotency-Key", "k")];
         let event = prompt(1, "05-05T08:00", "acme", 4.5).to_string();
@@ -87,9 +97,8 @@ fn a_replay_counts_the_retries_of_a_post_without_ids_once() {
     assert_eq!(meter.csv(TOTAL), ["4.5"]);
 }
 
-#[test]
-fn a_letter_with_a_wrong_time_is_superseded_at_any_time() {
-    let meter = Meter::up(1, &[&usage("retention = '4000d', future = '1ms'")]);
+fn a_letter_with_a_wrong_time_is_superseded_at_any_time(cluster: Cluster) {
+    let meter = Meter::on(cluster, &[&usage("retention = '4000d', future = '1ms'")]);
     let mut early = prompt(1, "05-05T08:00", "acme", 7);
     let now_ms = UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
     early["time"] = cortado_stream::time_text(now_ms + 10_000).into();

@@ -5,11 +5,22 @@ use tests::cluster::{Cluster, wait_for};
 
 use super::meter::{HOURLY, Meter, prompt, usage};
 
-#[test]
-fn a_view_outlives_the_events_and_answers_say_what_they_lack() {
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        a_view_outlives_the_events_and_answers_say_what_they_lack,
+        a_stream_beyond_its_quota_refuses_events_until_the_quota_is_raised,
+        a_shorter_retention_of_the_stream_drops_no_history_in_silence
+    ]
+);
+
+fn a_view_outlives_the_events_and_answers_say_what_they_lack(cluster: Cluster) {
     let view = |name: &str, days: &str| HOURLY.replace("hourly", name).replace("400d", days);
-    let meter =
-        Meter::up(1, &[&usage("retention = '2d', horizon = '1h'"), HOURLY, &view("brief", "5d")]);
+    let meter = Meter::on(
+        cluster,
+        &[&usage("retention = '2d', horizon = '1h'"), HOURLY, &view("brief", "5d")],
+    );
     for (id, minute) in [(1, "11-01T10:00"), (2, "11-17T10:00"), (4, "11-20T10:00")] {
         meter.post(&[prompt(id, minute, "acme", id)]);
     }
@@ -39,9 +50,8 @@ fn a_view_outlives_the_events_and_answers_say_what_they_lack() {
     }
 }
 
-#[test]
-fn a_stream_beyond_its_quota_refuses_events_until_the_quota_is_raised() {
-    let meter = Meter::up(1, &[&usage("quota_bytes = 1000"), HOURLY]);
+fn a_stream_beyond_its_quota_refuses_events_until_the_quota_is_raised(cluster: Cluster) {
+    let meter = Meter::on(cluster, &[&usage("quota_bytes = 1000"), HOURLY]);
     let acknowledged = 100;
     meter.post(&Vec::from_iter((0..acknowledged).map(|id| prompt(id, "11-05T10:00", "acme", 1))));
     wait_for("the stream to be full", 20, || {
@@ -85,11 +95,10 @@ fn an_ended_stream_with_views_stays_until_it_is_dropped() {
     assert_eq!(meter.rows("SHOW STREAMS"), json!([]));
 }
 
-#[test]
-fn a_shorter_retention_of_the_stream_drops_no_history_in_silence() {
+fn a_shorter_retention_of_the_stream_drops_no_history_in_silence(cluster: Cluster) {
     let own = |days: &str| HOURLY.replace("hourly", "own").replace("400d", days);
     let plain = HOURLY.replace("WITH (retention = '400d')", "");
-    let meter = Meter::up(1, &[&usage("horizon = '1h'"), &plain, &own("30d")]);
+    let meter = Meter::on(cluster, &[&usage("horizon = '1h'"), &plain, &own("30d")]);
     meter.post(&[prompt(1, "01-01T10:00", "acme", 1), prompt(2, "10-25T10:00", "acme", 10)]);
     meter.sql("ALTER STREAM usage SET (retention = '20d')").run().exits(
         0,

@@ -5,6 +5,16 @@ use tests::cluster::{Cluster, Cortado, wait_for};
 
 use super::meter::{HOURLY, Meter, TOTALS, prompt, usage};
 
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        vacuum_names_the_snapshots_with_deleted_rows,
+        a_snapshot_has_what_its_owner_sees_and_mistakes_are_named,
+        a_snapshot_keeps_warnings_and_needs_no_other_snapshot_and_no_failing_view
+    ]
+);
+
 const BILL: &str = "CREATE VIEW bill AS SELECT subject, tokens * price AS due FROM totals JOIN prices USING (subject)";
 
 #[test]
@@ -72,10 +82,9 @@ fn an_invoice_is_the_same_after_late_events_corrections_retirement_and_drops() {
     wait_for("the load that they had to go", 60, || (!has_job("prices")).then_some(()));
 }
 
-#[test]
-fn vacuum_names_the_snapshots_with_deleted_rows() {
+fn vacuum_names_the_snapshots_with_deleted_rows(cluster: Cluster) {
     let meter =
-        Meter::up(1, &[&usage("horizon = '1h'"), TOTALS, "CREATE TABLE t AS SELECT 1 AS n"]);
+        Meter::on(cluster, &[&usage("horizon = '1h'"), TOTALS, "CREATE TABLE t AS SELECT 1 AS n"]);
     let named = |statements: &str| {
         let stderr = meter.sql(statements).run().ok().stderr;
         Vec::from_iter(
@@ -118,9 +127,8 @@ fn snapshots_share_the_months_that_have_not_changed() {
     assert_eq!(meter.csv("SELECT count(*) FROM usage AT (SNAPSHOT => 'b')"), ["39999"]);
 }
 
-#[test]
-fn a_snapshot_has_what_its_owner_sees_and_mistakes_are_named() {
-    let meter = Meter::up(1, &["CREATE TABLE secret AS SELECT 1 AS n"]);
+fn a_snapshot_has_what_its_owner_sees_and_mistakes_are_named(cluster: Cluster) {
+    let meter = Meter::on(cluster, &["CREATE TABLE secret AS SELECT 1 AS n"]);
     let [alice, reader] = [("alice", "client"), ("auditor", "reader")].map(|(name, role)| {
         let profile = meter.cluster.profile(name, role);
         move |sql: &str| Cortado::at(&profile, &["sql", sql]).run()
@@ -150,9 +158,8 @@ fn a_snapshot_has_what_its_owner_sees_and_mistakes_are_named() {
     }
 }
 
-#[test]
-fn a_snapshot_keeps_warnings_and_needs_no_other_snapshot_and_no_failing_view() {
-    let meter = Meter::up(1, &[&usage("horizon = '1h'"), "CREATE TABLE p AS SELECT 'acme' AS subject, 6 AS rate;
+fn a_snapshot_keeps_warnings_and_needs_no_other_snapshot_and_no_failing_view(cluster: Cluster) {
+    let meter = Meter::on(cluster, &[&usage("horizon = '1h'"), "CREATE TABLE p AS SELECT 'acme' AS subject, 6 AS rate;
         CREATE MATERIALIZED VIEW joined AS SELECT sum(rate) AS n FROM usage JOIN p USING (subject);
         CREATE MATERIALIZED VIEW ratio AS SELECT 10 / sum(tokens) AS n FROM usage;
         CREATE VIEW near AS SELECT rate FROM p; CREATE SNAPSHOT last; CREATE VIEW old AS FROM near AT (SNAPSHOT => 'last')"]);

@@ -7,8 +7,18 @@ use cortado_protocol::client::ClientRequest;
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::view::{ViewRequest, ViewSpec};
 use serde_json::{Value, json};
+use tests::cluster::Cluster;
 
 use super::meter::Meter;
+
+tests::share_cluster!(
+    cases_on_three_nodes,
+    3,
+    [
+        a_meter_keeps_small_prices_and_names_a_row_that_fails,
+        a_load_that_begins_again_stores_each_row_once
+    ]
+);
 
 const COST: &str = "SELECT sum(0.15 / 1000000 * n) AS cost FROM usage";
 
@@ -22,11 +32,10 @@ fn view(name: &str, query: &str) -> String {
     format!("CREATE MATERIALIZED VIEW {name} AS {query}")
 }
 
-#[test]
-fn a_meter_keeps_small_prices_and_names_a_row_that_fails() {
+fn a_meter_keeps_small_prices_and_names_a_row_that_fails(cluster: Cluster) {
     let totals = view("totals", "SELECT sum(n) AS n FROM usage");
     let shares = view("shares", "SELECT id, 1 / sum(n) AS share FROM usage GROUP BY id");
-    let meter = Meter::up(3, &[&stream("numeric"), &view("costs", COST), &totals, &shares]);
+    let meter = Meter::on(cluster, &[&stream("numeric"), &view("costs", COST), &totals, &shares]);
     meter.post(&[
         json!({ "id": "a", "n": 1_999_980.01 }),
         json!({ "id": "b", "n": 19.99 }),
@@ -62,9 +71,8 @@ fn a_view_from_before_an_upgrade_keeps_its_meaning_and_warns() {
     assert!(meter.csv("SHOW VIEWS").concat().contains("rounds each quotient"));
 }
 
-#[test]
-fn a_load_that_begins_again_stores_each_row_once() {
-    let (meter, usual) = (Meter::up(3, &["SELECT 1"]), format!("3,{}\n", "x".repeat(1_000)));
+fn a_load_that_begins_again_stores_each_row_once(cluster: Cluster) {
+    let (meter, usual) = (Meter::on(cluster, &["SELECT 1"]), format!("3,{}\n", "x".repeat(1_000)));
     meter
         .write("a.csv", &["v,note\n", &usual.repeat(90), "2.5,x\n", &usual.repeat(4_500)].concat());
     let rows = meter.csv("CREATE TABLE t AS FROM 'a.csv'; SELECT count(*), sum(v) FROM t");

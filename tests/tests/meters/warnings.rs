@@ -1,8 +1,18 @@
 //! Queries warn of a stale join, and of stored values that an added column can't read.
 
 use serde_json::{Value, json};
+use tests::cluster::Cluster;
 
 use super::meter::{Meter, TOTALS, prompt, usage};
+
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        a_view_warns_while_its_table_differs_from_its_copy,
+        views_and_scans_warn_of_stored_values_that_an_added_column_cannot_read
+    ]
+);
 
 /// Checks the only row of a query, and a part of its only warning.
 fn check(meter: &Meter, query: &str, row: &Value, warning: Option<&str>) {
@@ -12,12 +22,11 @@ fn check(meter: &Meter, query: &str, row: &Value, warning: Option<&str>) {
     assert!(answer["warnings"].to_string().contains(warning.unwrap_or_default()), "{answer}");
 }
 
-#[test]
-fn a_view_warns_while_its_table_differs_from_its_copy() {
+fn a_view_warns_while_its_table_differs_from_its_copy(cluster: Cluster) {
     let table =
         |rate: u32| format!("CREATE TABLE rates AS SELECT 'acme' AS subject, {rate} AS rate");
     let view = "CREATE MATERIALIZED VIEW cost AS SELECT sum(tokens * rate) AS cost FROM usage JOIN rates USING (subject)";
-    let mut meter = Meter::up(1, &[&usage("retention = '90d'"), &table(2), view]);
+    let mut meter = Meter::on(cluster, &[&usage("retention = '90d'"), &table(2), view]);
     meter.post(&[prompt(1, "11-05T10:00", "acme", 1), prompt(2, "11-05T10:00", "birch", 100)]);
     meter.token = meter.cluster.token("page", "reader");
     for (statement, warning) in [
@@ -32,10 +41,9 @@ fn a_view_warns_while_its_table_differs_from_its_copy() {
     }
 }
 
-#[test]
-fn views_and_scans_warn_of_stored_values_that_an_added_column_cannot_read() {
+fn views_and_scans_warn_of_stored_values_that_an_added_column_cannot_read(cluster: Cluster) {
     let meter =
-        Meter::up(1, &[&usage("retention = '90d'"), "ALTER STREAM usage DROP COLUMN tokens"]);
+        Meter::on(cluster, &[&usage("retention = '90d'"), "ALTER STREAM usage DROP COLUMN tokens"]);
     let precise = prompt(2, "11-05T10:30", "acme", 900.5);
     meter.post(&[prompt(1, "11-05T10:00", "acme", 2), precise.clone(), precise]);
     meter.post(&[prompt(3, "11-05T10:40", "acme", Value::Null)]);

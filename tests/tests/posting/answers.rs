@@ -7,15 +7,29 @@ use tests::cluster::{Cluster, wait_for};
 use super::bench::{AT, Bench, PLAIN, event, events};
 use super::now_ms;
 
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        a_producer_of_invalid_events_holds_no_window_open,
+        a_dead_letter_of_the_future_moves_no_watermark
+    ]
+);
+
+tests::share_cluster!(
+    cases_on_three_nodes,
+    3,
+    [the_answer_names_events_that_are_too_late, a_stream_is_found_as_soon_as_it_runs]
+);
+
 const DAY_MS: i64 = 86_400_000;
 
 fn event_at(id: &str, at_ms: i64) -> String {
     event(id, "acme").replace(AT, &time_text(at_ms))
 }
 
-#[test]
-fn the_answer_names_events_that_are_too_late() {
-    let bench = Bench::new(Cluster::up(3));
+fn the_answer_names_events_that_are_too_late(cluster: Cluster) {
+    let bench = Bench::new(cluster);
     let stream = bench.start("kept", &format!("{PLAIN}\nretention = '7d'"));
     stream.accepts(&[], event_at("live", now_ms()));
     wait_for("the first retirement", 30, || {
@@ -42,9 +56,8 @@ fn the_answer_names_events_that_are_too_late() {
     assert_eq!(stream.end()[0], 3);
 }
 
-#[test]
-fn a_stream_is_found_as_soon_as_it_runs() {
-    let bench = Bench::new(Cluster::up(3));
+fn a_stream_is_found_as_soon_as_it_runs(cluster: Cluster) {
+    let bench = Bench::new(cluster);
     let get = |path: &str| bench.http.get(&format!("/api/v1/streams/fresh/{path}"));
     // Each request leaves a list of jobs in the node's cache, which the next command makes wrong.
     assert_eq!(get("status").status, 404);
@@ -66,9 +79,8 @@ fn a_stream_is_found_as_soon_as_it_runs() {
     assert_eq!(stream.accepts(&[], event("a", "cedar")), 1);
 }
 
-#[test]
-fn a_producer_of_invalid_events_holds_no_window_open() {
-    let bench = Bench::new(Cluster::up(1));
+fn a_producer_of_invalid_events_holds_no_window_open(cluster: Cluster) {
+    let bench = Bench::new(cluster);
     let stream = bench.start("noisy", PLAIN);
     assert_eq!(stream.post(&[], "{}").status, 200);
     stream.publish([event("a", "acme"), event_at("b", now_ms())].join("\n")).run().ok();
@@ -78,9 +90,8 @@ fn a_producer_of_invalid_events_holds_no_window_open() {
     });
 }
 
-#[test]
-fn a_dead_letter_of_the_future_moves_no_watermark() {
-    let bench = Bench::new(Cluster::up(1));
+fn a_dead_letter_of_the_future_moves_no_watermark(cluster: Cluster) {
+    let bench = Bench::new(cluster);
     let keys = format!("{PLAIN}\nretention = '7d'");
     let future = event("future", "acme").replace("2026", "2062");
     let stream = bench.start("imported", &keys);

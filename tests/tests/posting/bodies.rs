@@ -10,6 +10,16 @@ use tests::cluster::{Cluster, wait_for};
 
 use super::bench::{AT, Bench, PLAIN, event, events};
 
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        every_form_counts_by_http_from_a_file_and_from_a_pipe,
+        packed_and_encoded_events_count,
+        cloud_events_count_in_each_mode
+    ]
+);
+
 const JSON: &[(&str, &str)] = &[("Content-Type", "application/json")];
 const GZIP: &[(&str, &str)] = &[("Content-Encoding", "gzip")];
 
@@ -55,9 +65,8 @@ fn forms() -> [(&'static str, String); 7] {
     ]
 }
 
-#[test]
-fn every_form_counts_by_http_from_a_file_and_from_a_pipe() {
-    let bench = Bench::new(Cluster::up(1));
+fn every_form_counts_by_http_from_a_file_and_from_a_pipe(cluster: Cluster) {
+    let bench = Bench::new(cluster);
     let stream = bench.start("forms", PLAIN);
     let mut counts = json!({});
     for (subject, text) in forms() {
@@ -85,9 +94,8 @@ fn every_form_counts_by_http_from_a_file_and_from_a_pipe() {
     stream.ends_with(&json!({ "birch": 1 }));
 }
 
-#[test]
-fn packed_and_encoded_events_count() {
-    let bench = Bench::new(Cluster::up(1));
+fn packed_and_encoded_events_count(cluster: Cluster) {
+    let bench = Bench::new(cluster);
     let stream = bench.start("packed", PLAIN);
     let level = Compression::default();
     for (coding, body) in [
@@ -123,9 +131,8 @@ fn packed_and_encoded_events_count() {
     );
 }
 
-#[test]
-fn cloud_events_count_in_each_mode() {
-    let bench = Bench::new(Cluster::up(1));
+fn cloud_events_count_in_each_mode(cluster: Cluster) {
+    let bench = Bench::new(cluster);
     let stream = bench.start_by("cloud", PLAIN, "['subject', 'data']");
     let binary = |id, media| {
         [

@@ -5,13 +5,24 @@ use tests::cluster::{Cluster, path_text};
 
 use super::bench::{AT, Bench, PLAIN, event};
 
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        ids_may_be_compound_nested_or_integers,
+        times_may_be_unix_times_spelled_otherwise_or_left_to_the_receiver,
+        a_missing_group_is_null_a_key_may_have_a_dot_and_a_sum_is_refused,
+        events_without_ids_count_once_for_each_key_and_body,
+        dead_letters_without_ids_count_once_however_often_they_are_replayed
+    ]
+);
+
 fn ndjson<const N: usize>(events: [serde_json::Value; N]) -> String {
     events.map(|event| event.to_string()).join("\n")
 }
 
-#[test]
-fn ids_may_be_compound_nested_or_integers() {
-    let bench = Bench::new(Cluster::up(1));
+fn ids_may_be_compound_nested_or_integers(cluster: Cluster) {
+    let bench = Bench::new(cluster);
     let stream = bench.start("sources", "id = ['source', 'id']\ntime = 'time'");
     let of = |source| json!({ "id": "1", "source": source, "time": AT, "subject": "acme" });
     stream.accepts(&[], ndjson(["eu", "us", "us"].map(of)));
@@ -38,9 +49,8 @@ fn ids_may_be_compound_nested_or_integers() {
     }
 }
 
-#[test]
-fn times_may_be_unix_times_spelled_otherwise_or_left_to_the_receiver() {
-    let bench = Bench::new(Cluster::up(1));
+fn times_may_be_unix_times_spelled_otherwise_or_left_to_the_receiver(cluster: Cluster) {
+    let bench = Bench::new(cluster);
     let spellings = json!([
         "2026-01-01T10:00:00",
         "2026-01-01 10:00:00",
@@ -73,9 +83,8 @@ fn times_may_be_unix_times_spelled_otherwise_or_left_to_the_receiver() {
     assert!((before_ms - 60_000..=super::now_ms()).contains(&start_ms.unwrap()));
 }
 
-#[test]
-fn a_missing_group_is_null_a_key_may_have_a_dot_and_a_sum_is_refused() {
-    let bench = Bench::new(Cluster::up(1));
+fn a_missing_group_is_null_a_key_may_have_a_dot_and_a_sum_is_refused(cluster: Cluster) {
+    let bench = Bench::new(cluster);
     let both =
         "['subject']\n[[windows]]\noutput = 'by_model'\nevery = '1m'\ngroup_by = ['data.model']";
     let stream = bench.start_by("models", PLAIN, both);
@@ -95,9 +104,8 @@ fn a_missing_group_is_null_a_key_may_have_a_dot_and_a_sum_is_refused() {
     bench.cluster.cortado(&["events", "start", &plan]).run().exits(2, &["sum(x)"]);
 }
 
-#[test]
-fn events_without_ids_count_once_for_each_key_and_body() {
-    let bench = Bench::new(Cluster::up(1));
+fn events_without_ids_count_once_for_each_key_and_body(cluster: Cluster) {
+    let bench = Bench::new(cluster);
     let bare = |subject| json!({ "time": AT, "subject": subject }).to_string();
     let key = [("Idempotency-Key", "fixed")];
     for (name, id) in [("keyed", "'meta.id'"), ("without", "false")] {
@@ -115,9 +123,8 @@ fn events_without_ids_count_once_for_each_key_and_body() {
     }
 }
 
-#[test]
-fn dead_letters_without_ids_count_once_however_often_they_are_replayed() {
-    let bench = Bench::new(Cluster::up(1));
+fn dead_letters_without_ids_count_once_however_often_they_are_replayed(cluster: Cluster) {
+    let bench = Bench::new(cluster);
     let keys = "id = false\ntime = 'time'\nevents_at = 'in'\n[schemas]\nenvelope = 'event.json'";
     std::fs::create_dir(bench.cluster.path("schemas")).unwrap();
     let schemas = path_text(&bench.cluster.path("schemas"));

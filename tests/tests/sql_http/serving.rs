@@ -9,6 +9,16 @@ use tests::cluster::{Cluster, wait_for};
 
 use super::Caller;
 
+tests::share_cluster!(
+    cases_on_three_nodes,
+    3,
+    [
+        a_kept_result_answers_at_every_node_and_no_other_query_has_an_id,
+        every_look_up_sees_the_write_before_it_at_another_node,
+        a_view_joins_a_large_table_and_its_own_events_on_the_nodes
+    ]
+);
+
 const METER: &str = "CREATE STREAM usage (id text, time timestamp, subject text, tokens bigint, PRIMARY KEY (id)) WITH (time = 'time');
     CREATE MATERIALIZED VIEW spent AS SELECT subject, sum(tokens) AS tokens FROM usage GROUP BY ALL;
     CREATE TABLE prices (subject text PRIMARY KEY, price bigint); INSERT INTO prices VALUES ('a', 2), ('b', 3)";
@@ -51,9 +61,7 @@ impl Caller {
     }
 }
 
-#[test]
-fn a_kept_result_answers_at_every_node_and_no_other_query_has_an_id() {
-    let cluster = Cluster::up(3);
+fn a_kept_result_answers_at_every_node_and_no_other_query_has_an_id(cluster: Cluster) {
     let (admin, reader) =
         (Caller::new(&cluster, "ops", "admin"), Caller::new(&cluster, "panel", "reader"));
     admin.rows(NUMBERS);
@@ -81,9 +89,7 @@ fn a_kept_result_answers_at_every_node_and_no_other_query_has_an_id() {
     }
 }
 
-#[test]
-fn every_look_up_sees_the_write_before_it_at_another_node() {
-    let cluster = Cluster::up(3);
+fn every_look_up_sees_the_write_before_it_at_another_node(cluster: Cluster) {
     let admin = Caller::new(&cluster, "ops", "admin");
     admin.rows(METER);
     std::thread::scope(|scope| {
@@ -109,9 +115,7 @@ assert_eq!((&answer["rows"], &answer["job"]), (&json!([[10 * round * round]]), &
     );
 }
 
-#[test]
-fn a_view_joins_a_large_table_and_its_own_events_on_the_nodes() {
-    let cluster = Cluster::up(3);
+fn a_view_joins_a_large_table_and_its_own_events_on_the_nodes(cluster: Cluster) {
     let admin = Caller::new(&cluster, "ops", "admin");
     admin.rows(&format!("{METER}; {NUMBERS}"));
     let joined = "SELECT subject, count(DISTINCT text) FROM spent JOIN many ON n < tokens GROUP BY ALL ORDER BY 1";

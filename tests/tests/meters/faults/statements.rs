@@ -10,6 +10,15 @@ use tests::cluster::{Cluster, Cortado, wait_for};
 
 use crate::meters::meter::Meter;
 
+tests::share_cluster!(
+    cases_on_one_node,
+    1,
+    [
+        an_inserted_event_from_the_future_retires_only_what_the_present_does,
+        a_full_stream_refuses_an_insert_with_the_reason_and_takes_a_delete
+    ]
+);
+
 const TOTAL: &str = "CREATE MATERIALIZED VIEW total AS SELECT sum(n) AS n FROM usage";
 
 fn usage(options: &str) -> String {
@@ -18,9 +27,8 @@ fn usage(options: &str) -> String {
     )
 }
 
-#[test]
-fn an_inserted_event_from_the_future_retires_only_what_the_present_does() {
-    let meter = Meter::up(1, &[&usage("retention = '90d', future = '366d'"), TOTAL]);
+fn an_inserted_event_from_the_future_retires_only_what_the_present_does(cluster: Cluster) {
+    let meter = Meter::on(cluster, &[&usage("retention = '90d', future = '366d'"), TOTAL]);
     meter.csv(
         "INSERT INTO usage VALUES ('old', now() - INTERVAL '200 days', 1000), ('a', now(), 1),
                                   ('b', now() + INTERVAL '300 days', 10)",
@@ -30,9 +38,8 @@ fn an_inserted_event_from_the_future_retires_only_what_the_present_does() {
     assert_eq!(meter.rows("SELECT * FROM total"), json!([[1111]]));
 }
 
-#[test]
-fn a_full_stream_refuses_an_insert_with_the_reason_and_takes_a_delete() {
-    let meter = Meter::up(1, &[&usage("quota_bytes = 1000"), TOTAL]);
+fn a_full_stream_refuses_an_insert_with_the_reason_and_takes_a_delete(cluster: Cluster) {
+    let meter = Meter::on(cluster, &[&usage("quota_bytes = 1000"), TOTAL]);
     meter
         .csv("INSERT INTO usage SELECT i::text, '2025-01-10', i FROM generate_series(1, 100) AS i");
     let repeat: Value = json!({ "id": "1", "time": "2025-01-10T00:00:00Z", "n": 1 });
