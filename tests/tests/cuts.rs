@@ -194,7 +194,8 @@ fn a_publisher_that_starts_on_both_sides_of_a_cut_waits_and_loses_no_event() {
         let _ = publish(node).run().ok();
         wait_for("its events to count", 30, || {
             let status = cluster.json(&["events", "status"]);
-            let has_ended = status["publishers"].as_array()?.iter().all(|of| of["ended"] == true);
+            let has_ended =
+                status["publishers"].as_array()?.iter().all(|publisher| publisher["ended"] == true);
             (has_ended && status["events"]["counted"] == events).then_some(())
         });
     }

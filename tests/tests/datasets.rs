@@ -145,8 +145,8 @@ const PLAN: &str = "name = 'sums'\n[tables.t]\nfiles = '*'\ncolumns = { k = 'tex
 fn unreadable_files_are_reported_and_harm_no_node(cluster: Cluster) {
     let [alice, eve, rita] = [("alice", "client"), ("eve", "client"), ("rita", "reader")]
         .map(|(name, role)| cluster.token(name, role));
-    let of = |token| Client { http: cluster.http("node-1"), token };
-    let (alice, eve, rita) = (of(&alice), of(&eve), of(&rita));
+    let client_with = |token| Client { http: cluster.http("node-1"), token };
+    let (alice, eve, rita) = (client_with(&alice), client_with(&eve), client_with(&rita));
     let dataset = "/api/v1/datasets/d";
     assert_eq!(alice.http.send("PUT", &format!("{dataset}/a.csv"), &[], b"k,v\n").status, 401);
     assert_eq!(rita.send("PUT", &format!("{dataset}/a.csv"), &[], b"k,v\n").status, 403);

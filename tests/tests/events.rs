@@ -416,7 +416,8 @@ fn an_id_counts_once_although_its_events_lie_in_two_windows(cluster: Cluster) {
     let all = cluster.rows("analytics.window");
     let last = last_revisions(&all);
     let counted = |id: &str| {
-        let has = |row: &&Value| row["event_ids"].as_array().unwrap().iter().any(|of| of == id);
+        let has =
+            |row: &&Value| row["event_ids"].as_array().unwrap().iter().any(|listed| listed == id);
         last.values()
             .filter(has)
             .map(|row| row["window_start"].as_str().unwrap())
@@ -431,8 +432,9 @@ fn an_id_counts_once_although_its_events_lie_in_two_windows(cluster: Cluster) {
     assert_eq!(counted(&id(3)), [window(events[3].at_ms)]);
     assert_eq!(counted(&id(200)).len(), 2, "ten minutes are the horizon");
     let letters = cluster.rows("deadletter.validation");
-    let of: BTreeSet<_> = letters.iter().map(|row| row["event_id"].as_str().unwrap()).collect();
-    assert_eq!(of, [&*id(3), &*id(399)].into_iter().collect());
+    let dead_ids: BTreeSet<_> =
+        letters.iter().map(|row| row["event_id"].as_str().unwrap()).collect();
+    assert_eq!(dead_ids, [&*id(3), &*id(399)].into_iter().collect());
     let checked = cluster.json(&["events", "check"]);
     assert_eq!((&checked["counted"], &checked["recounted"]), (&json!(401), &json!(401)));
     let file = path_text(&cluster.path("audit.db"));
@@ -503,11 +505,11 @@ fn another_stream_has_other_windows_and_wrong_commands_say_what_to_do() {
     }
     let other = cluster.cortado(&["events", "start", "--stream", "clicks"]).run();
     let _ = other.exits(2, &["runs with another plan"]);
-    let of = |arguments: &[&str]| {
+    let command = |arguments: &[&str]| {
         let all = [&["events"], arguments, &["--stream", "clicks"]].concat();
         cluster.cortado(&all)
     };
-    let wrong = of(&["tail", "analytics.window", "--no-follow"]).run();
+    let wrong = command(&["tail", "analytics.window", "--no-follow"]).run();
     let _ = wrong.exits(3, &["there is no output", "clicks.by_page"]);
     let click = |n: i64| {
         let at = cortado_stream::time_text(1_790_000_000_000 + 250 * n);
@@ -521,9 +523,9 @@ fn another_stream_has_other_windows_and_wrong_commands_say_what_to_do() {
     lines.push("{\"click_id\":\"c40\",\"at\":\"2026-09-21T16:26:50Z\",\"page\":\"p0\"}".to_owned());
     let path = cluster.path("clicks.ndjson");
     std::fs::write(&path, lines.join("\r\n")).unwrap();
-    of(&["publish", "--from", &path_text(&path)]).run().ok();
-    of(&["stop"]).run().ok();
-    let tail = |output: &str| of(&["tail", output]).run().ok().json_lines();
+    command(&["publish", "--from", &path_text(&path)]).run().ok();
+    command(&["stop"]).run().ok();
+    let tail = |output: &str| command(&["tail", output]).run().ok().json_lines();
     let pages = tail("clicks.by_page");
     assert_eq!(pages.len(), 11);
     assert!(
@@ -538,25 +540,25 @@ fn another_stream_has_other_windows_and_wrong_commands_say_what_to_do() {
         (&pages[10]["by_page"], &buttons[1]["stats"]),
         (&json!({ "p0": 1 }), &json!({ "null": 1 }))
     );
-    of(&["check"]).run().ok();
-    let _ = of(&["publish", "--count", "1"]).run().exits(1, &["the job is done"]);
-    let job = of(&["status", "--json"]).run().ok().json()["job"].clone();
+    command(&["check"]).run().ok();
+    let _ = command(&["publish", "--count", "1"]).run().exits(1, &["the job is done"]);
+    let job = command(&["status", "--json"]).run().ok().json()["job"].clone();
     let out = path_text(&cluster.path("out"));
     let result = cluster.cortado(&["result", job.as_str().unwrap(), "--out", &out]).run();
     let _ = result.exits(2, &["is a stream", "cortado events tail"]);
     // After the end a stream of the same name can begin anew.
-    assert_eq!(of(&["start", plan]).args(&["--json"]).run().ok().json()["new"], true);
+    assert_eq!(command(&["start", plan]).args(&["--json"]).run().ok().json()["new"], true);
     // One that was stopped is waited for, but not its publishers, which may never come back.
-    of(&["stop"]).run().ok();
-    assert_eq!(of(&["start"]).args(&["--json"]).run().ok().json()["new"], true);
+    command(&["stop"]).run().ok();
+    assert_eq!(command(&["start"]).args(&["--json"]).run().ok().json()["new"], true);
     let publish = ["publish", "--publisher", "p", "--rate", "10"];
-    let publisher = of(&publish).spawn();
+    let publisher = command(&publish).spawn();
     wait_for("an open publisher", 20, || {
-        let status = of(&["status"]).args(&["--json"]).run().ok().json();
+        let status = command(&["status"]).args(&["--json"]).run().ok().json();
         (!status["publishers"].as_array().unwrap().is_empty()).then_some(())
     });
-    of(&["stop"]).run().ok();
-    let _ = of(&["start"]).run().exits(2, &["was stopped", "these publishers", ": p."]);
+    command(&["stop"]).run().ok();
+    let _ = command(&["start"]).run().exits(2, &["was stopped", "these publishers", ": p."]);
     publisher.kill();
 }
 

@@ -22,7 +22,8 @@ fn job_with_a_batch_at_the_last(nodes: &[NodeId], replicas: usize, slots: u8) ->
     let fits = |job: &JobId| {
         let owners = |slot| ring::owners(ring::slot_key(*job, slot), nodes);
         let home = owners(home_slot(*job, 0, 0, slots));
-        owners(META_SLOT).starts_with(others) && home[..replicas].iter().all(|of| last.contains(of))
+        owners(META_SLOT).starts_with(others)
+            && home[..replicas].iter().all(|owner| last.contains(owner))
     };
     std::iter::repeat_with(new_job_id).find(fits).unwrap()
 }

@@ -201,7 +201,7 @@ fn rows_come_once_although_the_node_that_sends_them_is_killed() {
     let metrics = second.get("/api/v1/streams/events/metrics?region=norte").json();
     let sources =
         metrics.as_array().unwrap().iter().flat_map(|day| day["metrics"].as_object().unwrap());
-    assert_eq!(sources.map(|(_, of)| of["count"].as_u64().unwrap()).sum::<u64>(), norte);
+    assert_eq!(sources.map(|(_, source)| source["count"].as_u64().unwrap()).sum::<u64>(), norte);
     let one =
         second.get("/api/v1/streams/events/metrics?region=norte&source=migration.case").json();
     assert_eq!(one[0]["metrics"].as_object().unwrap().len(), 1);

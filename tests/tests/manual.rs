@@ -78,7 +78,7 @@ fn links_resolve() {
             let has_heading = || {
                 prose(&fs::read_to_string(&file).unwrap())
                     .filter_map(anchor)
-                    .any(|of| of == heading)
+                    .any(|found| found == heading)
             };
             links += 1;
             if !file.exists() || !heading.is_empty() && !has_heading() {
@@ -165,7 +165,7 @@ fn the_stated_limits_are_the_constants() {
     let stated = rows.take_while(|line| line.starts_with('|')).map(|row| {
         let cells: Vec<_> = row.split('|').map(str::trim).collect();
         let (number, unit) = cells[2].split_once(' ').unwrap_or((cells[2], ""));
-        let shift = 10 * ["", "KiB", "MiB", "GiB"].iter().position(|of| *of == unit).unwrap();
+        let shift = 10 * ["", "KiB", "MiB", "GiB"].iter().position(|known| *known == unit).unwrap();
         (cells[3].trim_matches('`'), number.replace(',', "").parse::<u64>().unwrap() << shift)
     });
     assert_eq!(stated.collect::<Vec<_>>(), constants);

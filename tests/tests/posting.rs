@@ -75,7 +75,7 @@ fn what_is_posted_counts_once_although_it_is_repeated_and_nodes_die() {
     // A node that was started again sends under the same name, with the next generation.
     let generations = |name: &str| {
         let all = status["publishers"].as_array().unwrap().iter();
-        all.filter(|of| of["name"].as_str().unwrap().starts_with(name)).count()
+        all.filter(|publisher| publisher["name"].as_str().unwrap().starts_with(name)).count()
     };
     assert_eq!(generations("http:camera@node-1"), 1, "{status}");
     assert_eq!(generations("http:camera@node-2"), 2, "{status}");
@@ -152,7 +152,7 @@ fn each_line_of_a_request_is_answered() {
     });
     let late = refused(Some(&root), "k", EVENTS, event);
     assert_eq!(late.0, 409, "{late:?}");
-    let counts = |of: &str| status["events"][of].clone();
+    let counts = |count: &str| status["events"][count].clone();
     // 2 + 2 valid ones count; 4 lines with a key are copies; 2 + 2 are dead letters.
     assert_eq!([counts("received"), counts("counted")], [12, 4], "{status}");
     assert_eq!([counts("duplicates"), counts("dead")], [4, 4], "{status}");

@@ -79,7 +79,8 @@ fn metrics() -> BTreeSet<String> {
 
 /// The words of an expression that look like metrics of a node.
 fn words(text: &str) -> BTreeSet<&str> {
-    let words = text.split(|of: char| !of.is_ascii_alphanumeric() && of != '_' && of != ':');
+    let words = text
+        .split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_' && letter != ':');
     words.filter(|word| word.starts_with("cortado_") || word.starts_with("process_")).collect()
 }
 
@@ -152,12 +153,12 @@ fn the_dashboard_shows_all_metrics_that_nodes_have_and_no_other() {
 fn every_alert_has_a_case_that_fires_and_one_that_does_not() {
     assert!(!alerts().is_empty());
     for alert in alerts() {
-        let of = format!("alertname=\"{alert}\"");
+        let label = format!("alertname=\"{alert}\"");
         let outcomes: Vec<_> = CASES
             .lines()
             .collect::<Vec<_>>()
             .windows(3)
-            .filter(|lines| lines[0].contains(&of))
+            .filter(|lines| lines[0].contains(&label))
             .map(|lines| lines[2].trim().strip_prefix("exp_samples: ").unwrap() != "[]")
             .collect();
         assert!(outcomes.contains(&true), "alerts_test.yml: {alert} never fires");

@@ -93,7 +93,7 @@ fn a_query_over_a_dataset_has_three_formats_and_a_receipt(cluster: Cluster) {
     let csv = post("text/csv");
     assert_eq!(csv.body, "zip,paid\n007,3.75\n120,4.00\n");
     assert_eq!(
-        ["cortado-rows", "cortado-rejected-rows"].map(|of| csv.header(of).unwrap()),
+        ["cortado-rows", "cortado-rejected-rows"].map(|name| csv.header(name).unwrap()),
         ["2", "1"]
     );
     assert_eq!(
@@ -153,7 +153,7 @@ fn an_error_has_its_place_its_statement_and_its_job(cluster: Cluster) {
     let alice = alice(&cluster);
     let wrong = alice.refused("SELECT 1;\nSELECT zp FROM 'may/sales.csv'", 400, "zip");
     assert_eq!(
-        json!(["line", "column", "statement", "job"].map(|of| &wrong[of])),
+        json!(["line", "column", "statement", "job"].map(|field| &wrong[field])),
         json!([2, 8, 2, null])
     );
     let failed = alice.refused("SELECT 1 / (paid - 4) FROM 'may/sales.csv'", 409, "120,4.00");
@@ -225,7 +225,7 @@ fn a_job_is_cancelled_when_its_caller_its_node_or_its_token_is_gone() {
     let (alice, _upload) = (alice(&cluster), cluster.occupy());
     let await_put = |status| {
         wait_for("the dataset to be held or freed", 30, || {
-            alice.put("may/b.txt", "b").filter(|of| *of == status)
+            alice.put("may/b.txt", "b").filter(|found| *found == status)
         })
     };
     let begin = || (alice.begin("SELECT * FROM 'may/sales.csv'"), cluster.await_queued());

@@ -13,11 +13,11 @@ type Span = (String, Value);
 fn spans(collector: &Webhook) -> Vec<Span> {
     let mut all = Vec::new();
     for (_, request) in collector.taken() {
-        let of = &request["resourceSpans"][0];
-        let mut attributes = of["resource"]["attributes"].as_array().unwrap().iter();
-        let node = attributes.find(|of| of["key"] == "service.instance.id").unwrap();
+        let resource = &request["resourceSpans"][0];
+        let mut attributes = resource["resource"]["attributes"].as_array().unwrap().iter();
+        let node = attributes.find(|attribute| attribute["key"] == "service.instance.id").unwrap();
         let node = node["value"]["stringValue"].as_str().unwrap().to_owned();
-        let spans = of["scopeSpans"][0]["spans"].as_array().unwrap();
+        let spans = resource["scopeSpans"][0]["spans"].as_array().unwrap();
         all.extend(spans.iter().map(|span| (node.clone(), span.clone())));
     }
     all
@@ -44,7 +44,7 @@ fn a_job_is_one_trace_through_all_nodes() {
     coffee.check(&cluster, &job, "second");
 
     let trace = job.replace('-', "");
-    let of = |spans: Vec<Span>| -> Vec<Span> {
+    let in_trace = |spans: Vec<Span>| -> Vec<Span> {
         spans.into_iter().filter(|(_, span)| span["traceId"] == trace).collect()
     };
     let nodes = |spans: &[Span], name: &str| -> BTreeSet<String> {
@@ -56,7 +56,7 @@ fn a_job_is_one_trace_through_all_nodes() {
         named.map(|(node, span)| format!("{node} {}", span[field])).collect()
     };
     let spans = wait_for("all nodes' spans, and the batch of each mapping", 20, || {
-        let spans = of(spans(&collector));
+        let spans = in_trace(spans(&collector));
         let (batches, maps) = (ids(&spans, "batch", "spanId"), ids(&spans, "map", "parentSpanId"));
         let is_whole =
             ["scan", "fold", "top", "join"].iter().all(|stage| !nodes(&spans, stage).is_empty())

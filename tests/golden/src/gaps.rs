@@ -8,9 +8,9 @@ pub(crate) struct Gaps(BTreeMap<String, bool>);
 
 impl Gaps {
     /// Every variant needs a sample.
-    pub(crate) fn variant(&mut self, of: &str, variants: &[&str], taken: &str) {
+    pub(crate) fn variant(&mut self, enum_name: &str, variants: &[&str], taken: &str) {
         for variant in variants {
-            self.demand(format!("the variant {of}::{variant}"), *variant == taken);
+            self.demand(format!("the variant {enum_name}::{variant}"), *variant == taken);
         }
     }
 

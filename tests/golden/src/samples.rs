@@ -34,7 +34,10 @@ impl Golden {
 
     /// For a format whose versions encode the same samples, each in its own way.
     pub fn of_version(format: Format, number: u32, part: &'static str) -> Self {
-        Self::of(VERSIONS.iter().filter(|of| (of.format, of.number) == (format, number)), part)
+        Self::of(
+            VERSIONS.iter().filter(|version| (version.format, version.number) == (format, number)),
+            part,
+        )
     }
 
     /// For the files of these versions, which are in ascending order.

@@ -55,8 +55,9 @@ pub fn check(bytes: &[u8]) {
 
 fn as_events(plan: &StreamPlan, schemas: &SchemaSet, bytes: &[u8]) {
     let Ok(mapped) = map_events(plan, schemas, SLOTS, &header(), 0, bytes) else { return };
-    let of = |slot| mapped.deltas.iter().find(|(other, _)| *other == slot).map(|(_, delta)| delta);
-    let summary = Summary::decode(of(META_SLOT).unwrap()).unwrap();
+    let delta_of =
+        |slot| mapped.deltas.iter().find(|(other, _)| *other == slot).map(|(_, delta)| delta);
+    let summary = Summary::decode(delta_of(META_SLOT).unwrap()).unwrap();
     assert_eq!(u64::from(summary.received), u64::from(summary.valid) + summary.dead.count() as u64);
     assert!(summary.dead.clone().explain(schemas).iter().all(|letter| !letter.reason.is_empty()));
     let (edge, batches) = (header().edge(), Coverage::range(0, 1));
@@ -83,7 +84,7 @@ fn as_events(plan: &StreamPlan, schemas: &SchemaSet, bytes: &[u8]) {
     let mut recount = Recount::new(plan, i64::MIN..i64::MAX);
     let mut kept = 0;
     for slot in (0..SLOTS as u8).map(Slot) {
-        for event in stored_events(0, of(slot).unwrap_or(&Bytes::new())).unwrap() {
+        for event in stored_events(0, delta_of(slot).unwrap_or(&Bytes::new())).unwrap() {
             recount.add(edge, &event).unwrap();
             kept += 1;
         }

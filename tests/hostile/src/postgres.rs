@@ -135,6 +135,8 @@ pub fn samples() -> Vec<Vec<u8>> {
         b"PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0\0\x02\0\0\0\x01a\xff\xff\xff\xff\xff\xff".to_vec(),
     ];
     let all = (0..).zip([logins, proofs.into(), queries, values.collect(), copies]);
-    all.flat_map(|(choice, of)| of.into_iter().map(move |bytes| [vec![choice], bytes].concat()))
-        .collect()
+    all.flat_map(|(choice, inputs)| {
+        inputs.into_iter().map(move |bytes| [vec![choice], bytes].concat())
+    })
+    .collect()
 }

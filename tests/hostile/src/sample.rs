@@ -678,7 +678,9 @@ pub fn responses() -> Vec<ClientResponse> {
     .chain(variants::responses(JOB))
     .chain(tables::responses())
     .chain(changes::responses())
-    .chain(views::responses().map(|of| ClientResponse::Stream(StreamResponse::View(of))))
+    .chain(
+        views::responses().map(|response| ClientResponse::Stream(StreamResponse::View(response))),
+    )
     .collect()
 }
 

@@ -14,7 +14,7 @@ use crate::client::{Sent, SimClient};
 use crate::sql::{OWNER, Session, Writer};
 use crate::stream::{Analyst, Journal, SimPublisher, StreamOwner};
 
-/// See the module's description.
+/// A client of the simulated cluster.
 pub(crate) enum Actor {
     Job(Box<SimClient>),
     Session(Box<Session>),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::event::Event;
 
-/// See the module's description. Events are large, so the heap moves only their places.
+/// The queue of future events. Events are large, so the heap moves only their places.
 #[derive(Default)]
 pub(crate) struct Agenda {
     /// Time, number, and place in `events`.

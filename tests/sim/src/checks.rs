@@ -49,7 +49,7 @@ impl World {
         self.wait_until_none(limit, |world| {
             let open = world.missing_copies().or_else(|| world.different_views());
             let is_deleted =
-                |of: &Actor, job| of.has_deleted() || world.history.borrow().has_deleted(job);
+                |actor: &Actor, job| actor.has_deleted() || world.history.borrow().has_deleted(job);
             open.or_else(|| world.job_left(is_deleted))
                 .or_else(|| world.unrefilled())
                 .or_else(|| world.unsettled_map())
@@ -103,10 +103,11 @@ impl World {
     }
 
     /// A node that still has records of one of these jobs, in a sentence.
-    fn job_left(&self, of: impl Fn(&Actor, JobId) -> bool) -> Option<String> {
+    fn job_left(&self, selects: impl Fn(&Actor, JobId) -> bool) -> Option<String> {
         self.nodes.iter().find_map(|node| {
             let core = &node.process.as_ref()?.core;
-            let is_left = |client, job: &JobId| of(client, *job) && !core.held(*job).is_empty();
+            let is_left =
+                |client, job: &JobId| selects(client, *job) && !core.held(*job).is_empty();
             let left = |client| Actor::jobs(client).into_iter().find(|job| is_left(client, job));
             let left = self.clients.iter().find_map(left)?;
             Some(format!("{} keeps {left} for ever: {}", node.id, core.describe_expiry(left)))
@@ -204,7 +205,7 @@ impl World {
             compared.map_err(|differs| format!("client {number}: {differs}"))?;
             if let Actor::Owner(owner) = client {
                 owner.rows().try_for_each(|row| self.webhook.check(key_of("rows", &row), &row))?;
-                self.clients.iter().try_for_each(|of| of.compare_sealed(owner))?;
+                self.clients.iter().try_for_each(|client| client.compare_sealed(owner))?;
                 for other in &self.clients {
                     if let Actor::Analyst(analyst) = other {
                         views += analyst.compare(owner, &self.webhook)?;
@@ -212,7 +213,8 @@ impl World {
                 }
             }
         }
-        let is_aborted = |of: &&Actor| matches!(of, Actor::Job(client) if client.is_aborted());
+        let is_aborted =
+            |actor: &&Actor| matches!(actor, Actor::Job(client) if client.is_aborted());
         Ok(Outcome {
             aborted: self.clients.iter().filter(is_aborted).count(),
             statements: self.history.borrow().statements,

@@ -72,7 +72,7 @@ impl Copies {
     pub(crate) fn remove_node(&mut self, node: usize, lost: bool) {
         if lost {
             let facts = self.completed.values_mut().chain(self.tombstones.values_mut());
-            facts.for_each(|nodes| nodes.retain(|of| *of != node));
+            facts.for_each(|nodes| nodes.retain(|holder| *holder != node));
         }
         for (key, nodes) in &mut self.held {
             let Some(records) = nodes.remove(&node).filter(|_| lost) else { continue };

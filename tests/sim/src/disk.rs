@@ -175,11 +175,12 @@ impl World {
             self.forget_job(node, job);
         } else if let Some(process) = &self.nodes[node].process {
             let (core, id) = (&process.core, self.nodes[node].id);
-            let of = |key: &EntryKey, edge| JobEntry::numbers_of(edge).contains(&key.number);
+            let belongs_to =
+                |key: &EntryKey, edge| JobEntry::numbers_of(edge).contains(&key.number);
             let floor = |key: &EntryKey| match key.edge {
                 Edge::JOB => {
                     let mut edges = self.clients.iter().flat_map(Actor::publishers);
-                    let edge = edges.find(|edge| of(key, *edge));
+                    let edge = edges.find(|edge| belongs_to(key, *edge));
                     edge.map_or(0, |edge| core.floor(key.job, edge))
                 }
                 edge => core.floor(key.job, edge),
@@ -308,7 +309,7 @@ impl World {
     /// A batch is acknowledged: from now on it must survive.
     pub(crate) fn promise(&mut self, node: usize, key: EntryKey) {
         let mut processes = self.nodes.iter().filter_map(|node| node.process.as_ref());
-        let retired = processes.any(|of| key.number < of.core.floor(key.job, key.edge));
+        let retired = processes.any(|process| key.number < process.core.floor(key.job, key.edge));
         // Peers may retire or compact a repeated batch while its acknowledgement is under way.
         if retired || self.copies.is_retired(&key) || self.copies.completed.contains_key(&key.job) {
             return;
@@ -354,8 +355,9 @@ impl World {
     fn has_rejoined(&self, node: usize) -> bool {
         let node = &self.nodes[node];
         let status = node.process.as_ref().and_then(|process| process.core.catalog());
-        status
-            .is_some_and(|of| of.lag == 0 && (of.voters.contains(&node.id) || of.voters.len() == 5))
+        status.is_some_and(|status| {
+            status.lag == 0 && (status.voters.contains(&node.id) || status.voters.len() == 5)
+        })
     }
 
     /// Whether the node, if it runs, knows that it holds the slot of the entry.

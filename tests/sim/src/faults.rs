@@ -128,7 +128,8 @@ impl World {
     /// Ends a node once all have the newest protocol in force, and starts it when the stream has shown progress.
     /// A node that is recovering is in no quorum, and a new member takes no roles, so then none stays away.
     pub(crate) fn keep_one_away(&mut self) {
-        let cores = || self.nodes.iter().map(|node| node.process.as_ref().map(|of| &of.core));
+        let cores =
+            || self.nodes.iter().map(|node| node.process.as_ref().map(|process| &process.core));
         let recovers = cores().flatten().any(|core| core.sees_recovery() || core.has_new_member());
         let is_new = |core: &Core| core.versions().rules() == Rules::NEWEST;
         let is_ready = !recovers && cores().all(|core| core.is_some_and(is_new));

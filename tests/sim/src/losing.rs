@@ -23,7 +23,7 @@ impl World {
                 return self.plan(Duration::from_millis(250), Event::Step(number));
             }
             Step::BeginClients => {
-                [0].into_iter().chain(3..self.clients.len()).for_each(|of| self.begin(of));
+                [0].into_iter().chain(3..self.clients.len()).for_each(|client| self.begin(client));
             }
             Step::BeginClient(client) => self.begin(client),
             Step::Stop(node) => self.end(node),
@@ -70,20 +70,25 @@ impl World {
     fn awaits(&self, step: Step) -> bool {
         let all = |holds: &dyn Fn(&Tolerance) -> bool| {
             let is_calm = |core: &&Core| {
-                core.catalog().is_some_and(|of| of.problem.is_none())
+                core.catalog().is_some_and(|status| status.problem.is_none())
                     && *core.member_map() == self.map
             };
             let tolerances = self.inner_cores().filter(is_calm).map(Core::tolerance);
             let away = self.lost.len() + self.cut_off.len();
             self.map.next.is_none()
                 && self.map.out().len() == away
-                && tolerances.filter(|of| of.losses > 0 && holds(of)).count() + away
+                && tolerances.filter(|tolerance| tolerance.losses > 0 && holds(tolerance)).count()
+                    + away
                     == self.nodes.len()
         };
         match step {
             Step::AwaitRefill => self.unrefilled().is_some(),
-            Step::AwaitTolerance => !all(&|of| of.survives_zone || self.scenario.zones == 0),
-            Step::AwaitOut(node) => !all(&|of| of.map.out().contains(&self.nodes[node].id)),
+            Step::AwaitTolerance => {
+                !all(&|tolerance| tolerance.survives_zone || self.scenario.zones == 0)
+            }
+            Step::AwaitOut(node) => {
+                !all(&|tolerance| tolerance.map.out().contains(&self.nodes[node].id))
+            }
             Step::AwaitClients => !self.clients.iter().all(Actor::is_over),
             _ => false,
         }
@@ -109,8 +114,8 @@ impl World {
     /// A node that does not run, or that sees a recovery, in a sentence.
     pub(crate) fn unrefilled(&self) -> Option<String> {
         let mut nodes = self.nodes.iter();
-        let open =
-            nodes.find(|node| node.process.as_ref().is_none_or(|of| of.core.sees_recovery()));
+        let open = nodes
+            .find(|node| node.process.as_ref().is_none_or(|process| process.core.sees_recovery()));
         let catalogs =
             || Vec::from_iter(self.nodes.iter().map(|node| node.process.as_ref()?.core.catalog()));
         open.map(|node| format!("{} sees a recovery for ever; catalogs: {:?}", node.id, catalogs()))

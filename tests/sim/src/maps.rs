@@ -61,7 +61,7 @@ impl World {
         let zoned = if self.scenario.zones > 0 { self.nodes.len() } else { 0 };
         let mut maps = self
             .inner_cores()
-            .filter(|core| core.catalog().is_some_and(|of| of.problem.is_none()))
+            .filter(|core| core.catalog().is_some_and(|status| status.problem.is_none()))
             .map(Core::member_map);
         let open = maps.find(|map| {
             map.next.is_some() || !map.current.out.is_empty() || map.current.zones.len() != zoned

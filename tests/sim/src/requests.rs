@@ -77,7 +77,7 @@ impl World {
         let is_advised =
             matches!(response, ClientResponse::Error(error) if error.message.contains(ADVICE));
         let knows = |node: &SimNode| {
-            let problem = node.process.as_ref().and_then(|of| of.core.catalog()?.problem);
+            let problem = node.process.as_ref().and_then(|process| process.core.catalog()?.problem);
             problem.is_some_and(|problem| problem.contains(ADVICE))
         };
         if is_advised

@@ -390,7 +390,7 @@ impl Scenario {
             .faults
             .iter()
             .map(|(_, fault)| fault)
-            .chain(self.strikes.iter().map(|of| &of.fault));
+            .chain(self.strikes.iter().map(|strike| &strike.fault));
         let keeps_copies = self.steps.is_empty()
             && !faults.any(|fault| {
                 matches!(fault, Fault::Wipe | Fault::FlipBit | Fault::Join | Fault::Drain)
@@ -615,7 +615,10 @@ impl Scenario {
         // Sessions take longer than jobs.
         let stretch = rng.random_range(1..=4);
         self.faults.iter_mut().for_each(|(at, _)| *at *= stretch);
-        self.strikes.iter_mut().filter(|of| of.stage == "top").for_each(|of| of.stage = "window");
+        self.strikes
+            .iter_mut()
+            .filter(|strike| strike.stage == "top")
+            .for_each(|strike| strike.stage = "window");
         self
     }
 

@@ -25,7 +25,11 @@ impl Upgraded {
     /// The rules that jobs got, and those that schema sets got.
     #[must_use]
     pub fn rules(&self) -> (BTreeSet<Rules>, BTreeSet<Rules>) {
-        let of = |sets| self.chosen.iter().filter(move |((_, set), _)| set.is_some() == sets);
-        (of(false).map(|(_, rules)| *rules).collect(), of(true).map(|(_, rules)| *rules).collect())
+        let chosen_for =
+            |sets| self.chosen.iter().filter(move |((_, set), _)| set.is_some() == sets);
+        (
+            chosen_for(false).map(|(_, rules)| *rules).collect(),
+            chosen_for(true).map(|(_, rules)| *rules).collect(),
+        )
     }
 }

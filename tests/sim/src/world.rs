@@ -171,7 +171,7 @@ fn of_stream(seed: u64, scenario: &Scenario, job: JobId) -> Vec<Actor> {
         analyst = Some(Actor::Analyst(Box::new(Analyst::new(seed, job, scenario, ending))));
     }
     let owner = Actor::Owner(Box::new(owner.reloading(scenario.schemas.clone())));
-    let publishers = publishers.into_iter().map(|of| Actor::Publisher(Box::new(of)));
+    let publishers = publishers.into_iter().map(|publisher| Actor::Publisher(Box::new(publisher)));
     publishers.chain(analyst).chain([owner]).collect()
 }
 

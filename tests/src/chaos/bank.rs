@@ -70,7 +70,7 @@ impl<'a> Bank<'a> {
         );
         let mut reports = [first, second];
         let balance =
-            |id: usize| reports.iter().fold(OPENING_BALANCE, |sum, of| sum + of.moved[id]);
+            |id: usize| reports.iter().fold(OPENING_BALANCE, |sum, report| sum + report.moved[id]);
         let expected = String::from_iter((0..ACCOUNTS).map(|id| format!("{id},{}\n", balance(id))));
         let query = format!("FROM {} ORDER BY id", self.accounts);
         assert_eq!(self.sql(&[&query], &mut reports[0]), format!("id,balance\n{expected}"));

@@ -63,7 +63,7 @@ mod tests {
     fn only_files_that_lead_back_to_themselves_are_a_circle() {
         let imports = [vec![1], vec![2, 3], vec![0], vec![4], vec![]];
         let imports: Vec<BTreeSet<_>> =
-            imports.into_iter().map(|of| of.into_iter().collect()).collect();
+            imports.into_iter().map(|imported| imported.into_iter().collect()).collect();
         assert_eq!(circles(&imports), [[0, 1, 2]]);
     }
 }

@@ -40,8 +40,9 @@ const COMPONENTS: [&str; 24] = [
 pub(crate) fn wrong(tree: &Tree, imports: &[BTreeSet<usize>]) -> Vec<String> {
     let part = |file: usize| {
         let name = tree.name(file);
-        let is_in =
-            |of: &&&str| name.strip_prefix(**of).is_some_and(|rest| rest.starts_with(['/', '.']));
+        let is_in = |folder: &&&str| {
+            name.strip_prefix(**folder).is_some_and(|rest| rest.starts_with(['/', '.']))
+        };
         let first = || name.split(['/', '.']).next().unwrap_or_default();
         COMPONENTS.iter().find(is_in).map_or_else(first, |component| *component).to_owned()
     };
@@ -51,12 +52,12 @@ pub(crate) fn wrong(tree: &Tree, imports: &[BTreeSet<usize>]) -> Vec<String> {
         wrong.push(format!("cortado-core: there is no component {name}"));
     }
     let mut named: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
-    for (file, of) in imports.iter().enumerate() {
+    for (file, imported) in imports.iter().enumerate() {
         let from = parts[file].as_str();
         if !COMPONENTS.contains(&from) {
             continue;
         }
-        let others = of.iter().map(|other| parts[*other].as_str());
+        let others = imported.iter().map(|other| parts[*other].as_str());
         let others = others.filter(|other| *other != from);
         let wrong = others.filter(|other| COMPONENTS.contains(other) || *other == "router");
         named.entry(from).or_default().extend(wrong.map(str::to_owned));

@@ -9,7 +9,7 @@ use crate::modules::{Tree, imported};
 
 /// The imports of each file.
 pub(crate) fn imports(tree: &Tree) -> Vec<BTreeSet<usize>> {
-    let of = |file: usize| {
+    let imports_of = |file: usize| {
         let mut found = Found::default();
         tree.files[file].items.iter().for_each(|item| found.visit_item(item));
         let mut imported: BTreeSet<_> =
@@ -17,7 +17,7 @@ pub(crate) fn imports(tree: &Tree) -> Vec<BTreeSet<usize>> {
         imported.remove(&file);
         imported
     };
-    (0..tree.files.len()).map(of).collect()
+    (0..tree.files.len()).map(imports_of).collect()
 }
 
 /// The file that defines a path used in this file, if it is in the same crate.

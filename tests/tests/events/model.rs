@@ -95,8 +95,8 @@ pub(super) fn compare_days(rows: &[Value], days: &[Value], windows: &BTreeMap<i6
     let mut told: BTreeMap<(&str, &str), u64> = BTreeMap::new();
     for row in last.values() {
         for (source, part) in row["metrics"].as_object().unwrap() {
-            let of = (row["region"].as_str().unwrap(), source.as_str());
-            *told.entry(of).or_default() += part["count"].as_u64().unwrap();
+            let group = (row["region"].as_str().unwrap(), source.as_str());
+            *told.entry(group).or_default() += part["count"].as_u64().unwrap();
             for (name, counts) in part.as_object().unwrap().iter().filter(|(_, v)| v.is_object()) {
                 let sum = counts.as_object().unwrap().values().map(|n| n.as_u64().unwrap());
                 assert_eq!(sum.sum::<u64>(), part["count"], "{name} of {row}");

@@ -17,7 +17,7 @@ fn a_publisher_goes_on_in_the_next_generation_once_newer_schemas_are_in_force() 
     let generations = || -> Vec<u64> {
         let status = cluster.json(&["events", "status"]);
         let publishers = status["publishers"].as_array().expect("a list");
-        publishers.iter().map(|of| of["prefix"].as_u64().expect("a number")).collect()
+        publishers.iter().map(|publisher| publisher["prefix"].as_u64().expect("a number")).collect()
     };
     let running = publish().spawn();
     wait_for("some batches", 20, || generations().first().filter(|prefix| **prefix > 4).copied());

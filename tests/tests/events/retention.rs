@@ -129,7 +129,7 @@ fn a_stream_ends_without_a_publisher_that_is_gone() {
     let gone = cluster.cortado(&gone).spawn();
     let of_gone = |status: &Value| {
         let publishers = status["publishers"].as_array().unwrap();
-        publishers.iter().find(|of| of["name"] == "gone").cloned()
+        publishers.iter().find(|publisher| publisher["name"] == "gone").cloned()
     };
     wait_for("some batches", 20, || {
         of_gone(&status(&cluster))?["prefix"].as_u64().filter(|prefix| *prefix > 2)
@@ -176,15 +176,15 @@ fn a_silent_publisher_leaves_a_stream_that_forgets_and_goes_on_by_itself() {
     writeln!(pipe, "{}", options.event(0).line).unwrap();
     let of_pipe = |status: &Value| {
         let all = status["publishers"].as_array().unwrap().clone();
-        all.into_iter().filter(|of| of["name"] == "pipe").collect::<Vec<_>>()
+        all.into_iter().filter(|publisher| publisher["name"] == "pipe").collect::<Vec<_>>()
     };
     wait_for("the first event", 20, || {
-        of_pipe(&status(&cluster)).first().filter(|of| of["events"] == 1).map(drop)
+        of_pipe(&status(&cluster)).first().filter(|publisher| publisher["events"] == 1).map(drop)
     });
     let lines: Vec<_> = (1..2_000).map(|n| options.event(n).line).collect();
     cluster.publish_lines("other", &lines);
     wait_for("the silent publisher to be ended", 60, || {
-        of_pipe(&status(&cluster)).iter().all(|of| of["sealed"] == true).then_some(())
+        of_pipe(&status(&cluster)).iter().all(|publisher| publisher["sealed"] == true).then_some(())
     });
     for n in 2_000..2_010 {
         writeln!(pipe, "{}", options.event(n).line).unwrap();

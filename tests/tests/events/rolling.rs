@@ -101,6 +101,10 @@ fn five_nodes_are_upgraded_one_by_one_under_an_upload_and_a_stream() {
     compare_days(&rows, &cluster.rows("metrics.daily"), &windows);
     let letters = cluster.rows("deadletter.validation");
     assert_eq!(letters.len(), dead);
-    assert!(letters.iter().all(|letter| letter["reason"].as_str().is_some_and(|of| of.len() > 9)));
+    assert!(
+        letters
+            .iter()
+            .all(|letter| letter["reason"].as_str().is_some_and(|reason| reason.len() > 9))
+    );
     cluster.cortado(&["events", "check"]).run().ok();
 }

@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 use tests::cluster::{Cluster, case_line, short_windows, wait_for};
 
 /// The status of one publisher.
-fn of<'s>(status: &'s Value, name: &str) -> Option<&'s Value> {
-    status["publishers"].as_array()?.iter().find(|of| of["name"] == name)
+fn publisher<'s>(status: &'s Value, name: &str) -> Option<&'s Value> {
+    status["publishers"].as_array()?.iter().find(|listed| listed["name"] == name)
 }
 
 #[test]
@@ -28,14 +28,15 @@ fn the_status_names_the_publisher_that_holds_windows_back_and_how_fast_events_co
     writeln!(pipe, "{}", case_line(1, 0, "norte")).expect("it reads");
     let status = wait_for("windows to wait for it", 30, || {
         let status = cluster.json(&["events", "status", "--over", "1s"]);
-        let still = of(&status, "still")?;
+        let still = publisher(&status, "still")?;
         let waits = still["holds_windows"] == true && still["still_ms"].as_u64()? >= 2_000;
         (waits && status["lag_ms"].as_u64()? >= 2_000).then_some(status)
     });
-    let north_of = of(&status, "north").expect("it publishes");
+    let north_of = publisher(&status, "north").expect("it publishes");
     assert_eq!(north_of["holds_windows"], false, "{status}");
     // Far from 200 on a machine that does other things, too.
-    let rates = [&status, north_of].map(|of| of["events_per_second"].as_f64().expect("a rate"));
+    let rates =
+        [&status, north_of].map(|sender| sender["events_per_second"].as_f64().expect("a rate"));
     assert!(rates.iter().all(|rate| (20.0..2_000.0).contains(rate)), "{status}");
     assert!(status["waiting"].as_u64() >= Some(5), "{status}");
     let text = cluster.cortado(&["events", "status"]).run().ok().stdout;
@@ -68,7 +69,7 @@ fn a_publisher_that_full_disks_slow_down_is_named_with_the_reason() {
     let mut north = cluster.cortado(&north).spawn();
     let slowed = || {
         let status = cluster.json(&["events", "status"]);
-        of(&status, "north").map(|of| of["slowed"].clone())
+        publisher(&status, "north").map(|found| found["slowed"].clone())
     };
     let why = wait_for("the publisher to be slowed down", 60, || {
         slowed().filter(|why| why.as_str().is_some_and(|why| why.contains("its disk is full")))

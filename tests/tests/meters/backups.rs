@@ -25,8 +25,8 @@ impl Target {
     }
 
     fn run(&self, cluster: Option<&Cluster>, arguments: &[&str]) -> Finished {
-        let command =
-            cluster.map_or_else(|| Cortado::new(&["backup"]), |of| of.cortado(&["backup"]));
+        let command = cluster
+            .map_or_else(|| Cortado::new(&["backup"]), |cluster| cluster.cortado(&["backup"]));
         command.args(arguments).args(&[&path_text(self.0.path()), "--json"]).run()
     }
 
@@ -207,7 +207,7 @@ fn webhooks_wait_and_revisions_pass_the_lost_ones() {
         meter.events(&["status", "--json"]).json()["webhooks"]
             .get(0)
             .cloned()
-            .filter(|of| of["waiting"] == 1)
+            .filter(|hook| hook["waiting"] == 1)
     });
     assert!(status["error"].as_str().unwrap().contains("cortado events resume"), "{status}");
     assert_eq!(webhook.requests().len(), requests);

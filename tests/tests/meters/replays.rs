@@ -43,10 +43,11 @@ fn a_replay_displaces_no_correction_and_marks_its_letters(cluster: Cluster) {
         let said = meter.events(&["dead", "replay", "--json"]).json();
         assert_eq!(meter.csv(TOTAL), ["3001.5"]);
         assert_eq!(
-            ["replayed", "dead", "superseded", "replayed_before"].map(|of| &said[of]),
+            ["replayed", "dead", "superseded", "replayed_before"].map(|count| &said[count]),
             counts
         );
-        let marks: Value = letters(&meter, 5).iter().map(|of| of["replayed"].clone()).collect();
+        let marks: Value =
+            letters(&meter, 5).iter().map(|letter| letter["replayed"].clone()).collect();
         assert_eq!(marks, json!([false, false, false, true, false]));
     }
 }

@@ -10,8 +10,8 @@ const OBSERVE: &str = "
     window.seen = new Set();
     const note = (element) => {
         for (const name of ['node', 'job']) {
-            const of = element.dataset?.[name];
-            if (of && element.dataset.state) window.seen.add(`${name} ${of} ${element.dataset.state}`);
+            const id = element.dataset?.[name];
+            if (id && element.dataset.state) window.seen.add(`${name} ${id} ${element.dataset.state}`);
         }
     };
     new MutationObserver((changes) => {

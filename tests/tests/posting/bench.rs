@@ -18,7 +18,7 @@ pub(super) fn events(count: usize, subject: &str) -> Vec<String> {
     (0..count).map(|n| event(&format!("{subject}{n}"), subject)).collect()
 }
 
-/// See the module's description.
+/// A cluster, and an admin who posts to its first node.
 pub(super) struct Bench {
     pub(super) cluster: Cluster,
     pub(super) http: Http,
@@ -37,7 +37,9 @@ impl Bench {
     /// Waits until the node knows a token.
     pub(super) fn await_token(&self, token: &str) {
         wait_for("the token", 30, || {
-            self.http.try_get("/version", &[("Authorization", token)]).filter(|of| of.status != 401)
+            self.http
+                .try_get("/version", &[("Authorization", token)])
+                .filter(|answer| answer.status != 401)
         });
     }
 

@@ -185,8 +185,9 @@ fn a_large_request_is_cut_into_batches_and_each_event_is_answered() {
     let dead = &receipt["dead"][0];
     assert_eq!([&dead["event"], &dead["line"]], [9_001, 9_003]);
     let path = format!("/api/v1/streams/large/dead/{}", dead["id"].as_str().unwrap());
-    let letter =
-        wait_for("the letter", 30, || Some(bench.http.get(&path)).filter(|of| of.status == 200));
+    let letter = wait_for("the letter", 30, || {
+        Some(bench.http.get(&path)).filter(|answer| answer.status == 200)
+    });
     assert_eq!(letter.json()["raw"], elements[9_000]);
 
     let receipt = stream.post(&[], "{}\n".repeat(5_000)).json();

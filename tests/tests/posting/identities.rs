@@ -24,8 +24,8 @@ fn ndjson<const N: usize>(events: [serde_json::Value; N]) -> String {
 fn ids_may_be_compound_nested_or_integers(cluster: Cluster) {
     let bench = Bench::new(cluster);
     let stream = bench.start("sources", "id = ['source', 'id']\ntime = 'time'");
-    let of = |source| json!({ "id": "1", "source": source, "time": AT, "subject": "acme" });
-    stream.accepts(&[], ndjson(["eu", "us", "us"].map(of)));
+    let event_with = |source| json!({ "id": "1", "source": source, "time": AT, "subject": "acme" });
+    stream.accepts(&[], ndjson(["eu", "us", "us"].map(event_with)));
     assert_eq!(stream.end(), [2, 1, 0]);
 
     let stream = bench.start("integers", PLAIN);
@@ -36,8 +36,8 @@ fn ids_may_be_compound_nested_or_integers(cluster: Cluster) {
     assert_eq!(stream.end(), [2, 1, 0]);
 
     let stream = bench.start_by("nested", "id = 'meta.id'\ntime = 'meta.dt'", "['meta.domain']");
-    let of = |id| json!({ "meta": { "id": id, "dt": AT, "domain": "a.example" } });
-    stream.accepts(&[], ndjson(["u0", "u1"].map(of)));
+    let event_with = |id| json!({ "meta": { "id": id, "dt": AT, "domain": "a.example" } });
+    stream.accepts(&[], ndjson(["u0", "u1"].map(event_with)));
     stream.ends_with(&json!({ "a.example": 2 }));
 
     // An id counts once within the horizon, which is 10 minutes unless the plan names another one.
@@ -70,8 +70,9 @@ fn times_may_be_unix_times_spelled_otherwise_or_left_to_the_receiver(cluster: Cl
     ] {
         let stream = bench.start(name, &format!("id = 'id'\ntime = {time}"));
         let values = values.as_array().unwrap();
-        let of = |(id, time)| json!({ "id": id, "time": time, "subject": "acme" }).to_string();
-        stream.accepts(&[], values.iter().enumerate().map(of).collect::<String>());
+        let event_with =
+            |(id, time)| json!({ "id": id, "time": time, "subject": "acme" }).to_string();
+        stream.accepts(&[], values.iter().enumerate().map(event_with).collect::<String>());
         stream.ends_with(&json!({ "acme": values.len() }));
     }
     let stream = bench.start("arrival", "id = 'id'\ntime = { arrival = true }");
@@ -90,8 +91,8 @@ fn a_missing_group_is_null_a_key_may_have_a_dot_and_a_sum_is_refused(cluster: Cl
     let stream = bench.start_by("models", PLAIN, both);
     let data =
         [("a", json!({ "model": "small" })), ("b", json!({})), ("c", json!({ "model": null }))];
-    let of = |(id, data)| json!({ "id": id, "time": AT, "subject": "acme", "data": data });
-    stream.accepts(&[], ndjson(data.map(of)));
+    let event_with = |(id, data)| json!({ "id": id, "time": AT, "subject": "acme", "data": data });
+    stream.accepts(&[], ndjson(data.map(event_with)));
     stream.ends_with(&json!({ "acme": 3 }));
     assert_eq!(stream.windows("by_model"), json!({ AT: { "small": 1, "null": 2 } }));
 

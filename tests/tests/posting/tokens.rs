@@ -28,8 +28,12 @@ fn a_publisher_posts_to_its_streams_and_can_do_nothing_else() {
     let made = streams.iter().fold(make("publisher"), |made, name| made.args(&["--stream", name]));
     let token = format!("Bearer {}", made.run().ok().stdout.trim());
     let listed = cluster.json(&["tokens"]);
-    let listed =
-        listed["tokens"].as_array().unwrap().iter().find(|of| of["role"] == "publisher").unwrap();
+    let listed = listed["tokens"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|token| token["role"] == "publisher")
+        .unwrap();
     let mut names = listed["streams"].as_array().unwrap().iter();
     assert!(
         names.len() == 3 && names.all(|name| streams.iter().any(|known| name == known)),
@@ -48,7 +52,10 @@ fn a_publisher_posts_to_its_streams_and_can_do_nothing_else() {
     // The token's own name opens no stream of the client with that name.
     assert_eq!(post("planned").status, 404);
     let refused = ["other", "none", "clicks", "alice:planned"].map(post);
-    assert!(refused.iter().all(|of| of.status == 403 && of.body == refused[0].body), "{refused:?}");
+    assert!(
+        refused.iter().all(|answer| answer.status == 403 && answer.body == refused[0].body),
+        "{refused:?}"
+    );
     for (method, path) in [
         ("GET", "/api/v1/streams"),
         ("GET", "/api/v1/streams/orders/status"),

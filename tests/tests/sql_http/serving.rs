@@ -176,10 +176,11 @@ fn single_posts_of_several_tokens_share_a_publisher_and_count_once() {
                 let ago = if *name == "d" { 600 } else { 0 };
                 let ids = (0..40).map(|number| format!("{name}-{rounds}-{}", number / 2));
                 let answers = ids.map(|id| poster.send_dated(&id, name, 1, ago));
-                let publishers =
-                    Vec::from_iter(answers.map(|of| of["publisher"].as_str().unwrap().to_owned()));
+                let publishers = Vec::from_iter(
+                    answers.map(|answer| answer["publisher"].as_str().unwrap().to_owned()),
+                );
                 assert!(
-                    ago == 0 || publishers.iter().all(|of| of == "http:d@node-1"),
+                    ago == 0 || publishers.iter().all(|publisher| publisher == "http:d@node-1"),
                     "a token that lags keeps its watermark"
                 );
                 publishers

@@ -35,7 +35,8 @@ pub(super) fn the_profile_has_all_rights(cluster: &Released) {
     cluster.cortado(&init).run().ok();
     also_after_a_restart(cluster, || {
         let tokens = cluster.json(&["tokens"]);
-        let ids: Vec<_> = tokens["tokens"].as_array().unwrap().iter().map(|of| &of["id"]).collect();
+        let ids: Vec<_> =
+            tokens["tokens"].as_array().unwrap().iter().map(|token| &token["id"]).collect();
         assert!(ids.contains(&&kept) && !ids.contains(&&revoked), "{tokens}");
         cluster.cortado(&["status", &old_job]).run().exits(3, &["deleted"]);
         assert_eq!(cluster.status(&new_job)["state"], "done");

@@ -46,7 +46,7 @@ struct Load {
     done_at: Option<Duration>,
 }
 
-/// See the module's description.
+/// The answers about loads that sessions have got, with their times.
 #[derive(Default)]
 pub(crate) struct History {
     loads: BTreeMap<JobId, Load>,
@@ -102,10 +102,10 @@ impl History {
             self.statements.loads += 1;
         }
         let JobSpec { plan_name: name, owner, .. } = &self.loads[&job].spec;
-        let heads = self.stored().filter(|(of, _)| *of == self.head_of(*of));
+        let heads = self.stored().filter(|(load, _)| *load == self.head_of(*load));
         match heads
-            .map(|(of, _)| &self.loads[&of].spec)
-            .filter(|of| (&of.plan_name, &of.owner) == (name, owner))
+            .map(|(head, _)| &self.loads[&head].spec)
+            .filter(|other| (&other.plan_name, &other.owner) == (name, owner))
             .count()
         {
             0 | 1 => Ok(()),
@@ -127,7 +127,7 @@ impl History {
     /// Whether a client has the confirmation that this load is deleted, or that the catalog has dropped its table.
     pub(crate) fn has_deleted(&self, job: JobId) -> bool {
         let head = Some(self.head_of(job)).filter(|head| PartId::of(*head).is_some());
-        head.iter().chain([&job]).any(|of| self.deletions.get(of).is_some_and(Option::is_some))
+        head.iter().chain([&job]).any(|load| self.deletions.get(load).is_some_and(Option::is_some))
     }
 
     /// The loads that have to last, each with its number of batches.
@@ -161,7 +161,8 @@ impl History {
             if deleted_at.is_some_and(|at| at < asked_at) {
                 return Err(format!("the head {job} is listed after its deletion"));
             }
-            if !caller.sees(owner) || self.loads.get(job).is_some_and(|of| of.spec.owner != *owner)
+            if !caller.sees(owner)
+                || self.loads.get(job).is_some_and(|known| known.spec.owner != *owner)
             {
                 return Err(format!("{job} is listed for {caller:?} with the owner {owner}"));
             }

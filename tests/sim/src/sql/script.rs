@@ -78,8 +78,9 @@ impl Statement {
         match self {
             Self::Create(table, _) | Self::Insert(table, _) | Self::Drop(table, _) => vec![table],
             Self::Query(_, inputs) => {
-                let reads =
-                    |name| inputs.iter().any(|of| matches!(of, Input::Stored(of) if *of == name));
+                let reads = |name| {
+                    inputs.iter().any(|input| matches!(input, Input::Stored(read) if *read == name))
+                };
                 TABLES.into_iter().filter(|name| reads(*name)).collect()
             }
         }
@@ -98,14 +99,17 @@ impl Statement {
             Self::Create(table, file) | Self::Insert(table, file) => {
                 let (columns, owner) = stored
                     .first()
-                    .map(|of| (of.columns.clone(), of.owner.clone()))
+                    .map(|target| (target.columns.clone(), target.owner.clone()))
                     .unwrap_or_default();
                 let query = Query::new(format!("SELECT k, v FROM '{}'", file.name));
                 let filled = Target { name: (*table).to_owned(), columns, ..Target::default() };
                 (*table, Work::Load(filled, query), vec![file], owner)
             }
             Self::Query(shape, inputs) => {
-                catalog.stored = stored.iter().map(|of| (of.name.clone(), of.clone())).collect();
+                catalog.stored = stored
+                    .iter()
+                    .map(|stored_table| (stored_table.name.clone(), stored_table.clone()))
+                    .collect();
                 let mut files = Vec::new();
                 let [x, y] = [inputs.first()?, inputs.last()?].map(|input| match input {
                     Input::Stored(table) => (*table).to_owned(),

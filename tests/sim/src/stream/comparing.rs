@@ -109,7 +109,7 @@ impl StreamOwner {
             let parts = row["metrics"].as_object().into_iter().flatten();
             parts.filter_map(|(_, part)| part["count"].as_u64()).sum::<u64>()
         };
-        let found = last.into_iter().map(|(of, row)| (of, sum(row))).filter(|(_, sum)| *sum > 0);
+        let found = last.into_iter().map(|(key, row)| (key, sum(row))).filter(|(_, sum)| *sum > 0);
         let found: BTreeMap<_, _> = found.collect();
         expected.retain(|_, sum| *sum > 0);
         if found != expected {
@@ -133,7 +133,7 @@ impl StreamOwner {
         let (expected, lost) = (model.valid.len(), self.lost as usize);
         let void = self.events.len() > got || lost > 0 && all.valid.len() > expected;
         let complete = got + lost == expected || void && got + lost >= expected;
-        let over = (0..self.feeds.len()).any(|of| self.has_left(of));
+        let over = (0..self.feeds.len()).any(|feed| self.has_left(feed));
         if !known || !(complete || self.gone[1] > 0 || over) {
             let missing = model.valid.keys().find(|place| !self.events.contains_key(place));
             return Err(format!(

@@ -355,7 +355,8 @@ impl Feed {
     /// It is opened now, or was opened before.
     pub(super) fn open(&self, now: Duration, known: Option<&Publisher>) {
         let now = if self.clock.runs { now } else { Duration::ZERO };
-        let ms = known.map_or(now.as_millis() as i64, |of| of.opened_ms - self.publisher.opened_ms);
+        let ms = known
+            .map_or(now.as_millis() as i64, |earlier| earlier.opened_ms - self.publisher.opened_ms);
         self.learned.opened_ms.store(ms, Relaxed);
     }
 

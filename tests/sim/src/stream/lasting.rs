@@ -60,7 +60,7 @@ impl Progress {
             *self.start.get_or_insert((now, status.closed_windows, retired_ms));
         let has_advanced = match self.load {
             Lasting::Invalid(_) => {
-                let are_delivered = status.webhooks.iter().all(|of| of.waiting == 0);
+                let are_delivered = status.webhooks.iter().all(|webhook| webhook.waiting == 0);
                 status.open_windows == 0 && status.events.open == 0 && are_delivered
             }
             Lasting::Mixed => {

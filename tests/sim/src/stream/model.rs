@@ -36,8 +36,9 @@ impl Model {
     pub(super) fn of(feeds: &[Feed], counts: impl Fn(usize, u64) -> bool) -> Self {
         let mut model = Self::default();
         let mut events: BTreeMap<u64, BTreeMap<(i64, Place), u64>> = BTreeMap::new();
-        for (of, feed) in feeds.iter().enumerate() {
-            for (origin, line) in feed.lines().filter(|(place, _)| counts(of, place.batch)) {
+        for (feed_index, feed) in feeds.iter().enumerate() {
+            for (origin, line) in feed.lines().filter(|(place, _)| counts(feed_index, place.batch))
+            {
                 match line {
                     Line::Event { id, content, at_ms } if feed.is_valid(line) => {
                         model.valid.insert(origin, (format!("e{id}"), line.text()));
@@ -75,7 +76,7 @@ impl Model {
 
     /// What the stream says in the end, if no event came too late.
     pub(super) fn counts(&self) -> EventCounts {
-        let sum = |of: fn(&Counted) -> u64| self.windows.values().map(of).sum::<u64>();
+        let sum = |count: fn(&Counted) -> u64| self.windows.values().map(count).sum::<u64>();
         let (valid, bad) = (self.valid.len() as u64, self.bad.len() as u64);
         EventCounts {
             received: valid + bad,

@@ -41,7 +41,7 @@ impl SimPublisher {
             Err(message) if message.contains("done") || message.contains("is to end") => {
                 self.step = Publishing::Over;
             }
-            Err(message) if OUTDATED.iter().any(|of| message.contains(of)) => {
+            Err(message) if OUTDATED.iter().any(|text| message.contains(text)) => {
                 self.asking.rest_until = now + PAUSE;
                 self.step = Publishing::Look;
             }
@@ -93,13 +93,13 @@ impl SimPublisher {
     /// Looks for the generation to open, and for the schema set that its batches name.
     fn look(&mut self, now: Duration, status: &StreamStatus) {
         let (own, learned) = (self.feed.publisher(), &self.feed.learned);
-        let of_name = || status.publishers.iter().map(|of| &of.publisher);
-        let of_name = || of_name().filter(|of| of.name == own.name);
+        let of_name = || status.publishers.iter().map(|listed| &listed.publisher);
+        let of_name = || of_name().filter(|publisher| publisher.name == own.name);
         // The process before may have opened the next generation.
-        if let Some(next) = of_name().find(|of| of.generation > own.generation) {
+        if let Some(next) = of_name().find(|publisher| publisher.generation > own.generation) {
             self.feed.follow(next);
         }
-        let known = of_name().find(|of| of.generation == own.generation);
+        let known = of_name().find(|publisher| publisher.generation == own.generation);
         match status.schema_set {
             _ if learned.is_open.load(Relaxed) && known.is_none() => {
                 if status.retired.is_some_and(|retired| retired.publishers > 0) {
@@ -130,7 +130,7 @@ impl SimPublisher {
             return;
         }
         let own = self.feed.publisher();
-        if status.publishers.iter().all(|of| of.publisher.edge() != own.edge()) {
+        if status.publishers.iter().all(|listed| listed.publisher.edge() != own.edge()) {
             // A coordinator that others do not see would open a generation that there is already.
             self.asking.rest_until = now + PAUSE;
             return;
@@ -146,7 +146,7 @@ impl SimPublisher {
     /// Goes on after it was silent, in the next generation if this one was sealed.
     fn return_after(&mut self, status: &StreamStatus) {
         let own = self.feed.publisher();
-        let known = status.publishers.iter().find(|of| of.publisher.edge() == own.edge());
+        let known = status.publishers.iter().find(|listed| listed.publisher.edge() == own.edge());
         let is_open = !status.ended && !status.stopping && self.leaves.is_none();
         match known.and_then(|known| known.sealed.as_ref()).filter(|_| is_open) {
             Some(seal) => {

@@ -272,7 +272,8 @@ impl StreamOwner {
     fn on_answer(&mut self, now: Duration, response: ClientResponse, tail: &Bytes) {
         if let ClientResponse::Stream(StreamResponse::Status(status)) = &response {
             let sealed = status.publishers.iter();
-            let sealed = sealed.filter_map(|of| Some((of.publisher.edge(), of.sealed.clone()?)));
+            let sealed =
+                sealed.filter_map(|listed| Some((listed.publisher.edge(), listed.sealed.clone()?)));
             self.seals.extend(sealed);
         }
         match (&self.step, response) {
@@ -281,8 +282,8 @@ impl StreamOwner {
             (Owning::Look, ClientResponse::Stream(StreamResponse::Status(status))) => {
                 let left = self.feeds.iter().filter(|feed| feed.learned.is_left.load(Relaxed));
                 let left: Vec<_> = left.map(Feed::edge).collect();
-                let ended = status.publishers.iter().filter(|of| of.ended);
-                let ended = ended.filter(|of| !left.contains(&of.publisher.edge())).count();
+                let ended = status.publishers.iter().filter(|listed| listed.ended);
+                let ended = ended.filter(|listed| !left.contains(&listed.publisher.edge())).count();
                 let over = status.retired.map_or(0, |retired| retired.publishers) as usize;
                 let counts = status.events;
                 let found =
@@ -400,7 +401,7 @@ impl StreamOwner {
         self.read[self.reads] = next;
         let count = self.feeds.len();
         let others = (1..=count).map(|turn| (self.reads + turn) % count);
-        self.reads = others.into_iter().find(|of| !self.has_events(*of)).unwrap_or(self.reads);
+        self.reads = others.into_iter().find(|feed| !self.has_events(*feed)).unwrap_or(self.reads);
         Ok(())
     }
 
@@ -426,41 +427,42 @@ impl StreamOwner {
     }
 
     /// Whether nothing was kept of a publisher in the end.
-    pub(super) fn has_left(&self, of: usize) -> bool {
-        let edge = self.feeds[of].edge();
-        let is_gone =
-            |end: &StreamStatus| end.publishers.iter().all(|of| of.publisher.edge() != edge);
-        self.feeds[of].learned.is_open.load(Relaxed) && self.end.as_ref().is_some_and(is_gone)
+    pub(super) fn has_left(&self, feed: usize) -> bool {
+        let edge = self.feeds[feed].edge();
+        let is_gone = |end: &StreamStatus| {
+            end.publishers.iter().all(|listed| listed.publisher.edge() != edge)
+        };
+        self.feeds[feed].learned.is_open.load(Relaxed) && self.end.as_ref().is_some_and(is_gone)
     }
 
     /// Whether it is known of all publishers which batches count.
     pub(super) fn is_sure(&self) -> bool {
-        (0..self.feeds.len()).all(|of| {
-            let is_known = self.seal_of(self.feeds[of].edge()).is_some();
-            !self.has_left(of) || is_known || self.feeds[of].learned.is_whole.load(Relaxed)
+        (0..self.feeds.len()).all(|feed| {
+            let is_known = self.seal_of(self.feeds[feed].edge()).is_some();
+            !self.has_left(feed) || is_known || self.feeds[feed].learned.is_whole.load(Relaxed)
         })
     }
 
     /// How many batches there are of a publisher in the end: none if it never opened its edge.
-    pub(super) fn end_of(&self, of: usize) -> u64 {
-        let edge = self.feeds[of].edge();
+    pub(super) fn end_of(&self, feed: usize) -> u64 {
+        let edge = self.feeds[feed].edge();
         match (&self.end, self.seal_of(edge)) {
             (_, Some(seal)) => seal.end,
             (Some(end), None)
-                if !self.has_left(of)
-                    && end.publishers.iter().all(|of| of.publisher.edge() != edge) =>
+                if !self.has_left(feed)
+                    && end.publishers.iter().all(|listed| listed.publisher.edge() != edge) =>
             {
                 0
             }
-            _ => self.feeds[of].end() + 1,
+            _ => self.feeds[feed].end() + 1,
         }
     }
 
-    fn has_events(&self, of: usize) -> bool {
-        self.read[of] >= self.end_of(of) || self.has_left(of)
+    fn has_events(&self, feed: usize) -> bool {
+        self.read[feed] >= self.end_of(feed) || self.has_left(feed)
     }
 
     fn has_all_events(&self) -> bool {
-        (0..self.feeds.len()).all(|of| self.has_events(of))
+        (0..self.feeds.len()).all(|feed| self.has_events(feed))
     }
 }

@@ -48,7 +48,11 @@ impl<'l> Attempt<'l> {
     /// whether it has merged.
     pub(super) async fn compact(&mut self, name: &str) -> Result<bool, Stop> {
         let Some(mut table) = self.table(name).await? else { return Ok(false) };
-        if self.object(name).and_then(|of| of.content).is_some_and(|of| !of.loads.is_empty()) {
+        if self
+            .object(name)
+            .and_then(|object| object.content)
+            .is_some_and(|content| !content.loads.is_empty())
+        {
             self.transaction.write(&table, Stripes::ALL);
             return Ok(false);
         }
@@ -66,7 +70,7 @@ impl<'l> Attempt<'l> {
     pub(super) async fn table(&self, name: &str) -> Result<Option<Table>, Stop> {
         let Some(object) = self.object(name) else { return Ok(None) };
         let mut loads = Vec::new();
-        for job in object.content.iter().flat_map(|of| &of.loads).copied() {
+        for job in object.content.iter().flat_map(|content| &content.loads).copied() {
             let (_, result) =
                 self.line.call(Call::Ask(ClientRequest::Result { job, chunk: 0 })).await?;
             // The receipt follows the description.
@@ -86,7 +90,7 @@ impl<'l> Attempt<'l> {
     }
 
     fn object(&self, name: &str) -> Option<Object> {
-        self.transaction.objects().find(|of| of.name == name).cloned()
+        self.transaction.objects().find(|object| object.name == name).cloned()
     }
 
     async fn execute(&mut self, statement: &Statement) -> Result<Answer, Stop> {
@@ -215,7 +219,8 @@ impl<'l> Attempt<'l> {
         write.slots = SLOTS;
         let result = self.computer.compute(&Work::Write(Box::new(write)), sources).await?;
         let written: Written = serde_json::from_slice(&result).map_err(Stop::of)?;
-        for part in [written.rows, written.mask].iter().filter(|of| !self.computer.is_unsent(of.id))
+        for part in
+            [written.rows, written.mask].iter().filter(|stored| !self.computer.is_unsent(stored.id))
         {
             self.line.journal.borrow_mut().stored(part.id, part.blocks);
         }

@@ -115,23 +115,24 @@ impl<'l> Computer<'l> {
     async fn fetch(&self, plan: &Plan) -> Result<CachedBlocks, Stop> {
         let (mut blocks, cache) = (CachedBlocks::new(), &self.line.caches.blocks);
         let wanted = plan.wanted_blocks().into_iter().map(|(wanted, _)| wanted);
-        let mut wanted = Vec::from_iter(wanted.filter(|of| !self.is_unsent(of.part)));
-        wanted.retain_mut(|of| {
-            cache.take(of, &mut blocks);
-            !of.numbers.is_empty()
+        let mut wanted = Vec::from_iter(wanted.filter(|unread| !self.is_unsent(unread.part)));
+        wanted.retain_mut(|unread| {
+            cache.take(unread, &mut blocks);
+            !unread.numbers.is_empty()
         });
         while !wanted.is_empty() {
             let tail = self.ask(BlockRequest::Read(wanted.clone())).await?;
             for Piece { part, number, bytes, .. } in
                 frame::from_postcard::<Vec<_>>(&tail).map_err(Stop::of)?
             {
-                let of = wanted.iter_mut().find(|of| of.part == part);
-                of.ok_or_else(|| Stop::of("a node has sent a block of another part"))?
+                let unread = wanted.iter_mut().find(|unread| unread.part == part);
+                unread
+                    .ok_or_else(|| Stop::of("a node has sent a block of another part"))?
                     .numbers
                     .remove(number);
                 cache.add((part, number), bytes, &mut blocks).map_err(Stop::of)?;
             }
-            wanted.retain(|of| !of.numbers.is_empty());
+            wanted.retain(|unread| !unread.numbers.is_empty());
         }
         Ok(blocks)
     }

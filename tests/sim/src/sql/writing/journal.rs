@@ -90,7 +90,7 @@ impl Journal {
         objects: &BTreeMap<JobId, Object>,
     ) -> Result<(), String> {
         self.listed.clear();
-        for content in objects.values().flat_map(|of| &of.content) {
+        for content in objects.values().flat_map(|object| &object.content) {
             self.listed.extend(content.parts.iter().map(|part| (part.id, part.blocks)));
             self.listed.extend(content.loads.iter().map(|load| (*load, self.loads[load])));
         }

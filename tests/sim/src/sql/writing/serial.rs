@@ -29,11 +29,17 @@ impl Observed {
     /// The database after its statements, if they give its answers.
     fn replay(&self, database: &Database) -> Option<Database> {
         let mut after = database.clone();
-        self.answers.iter().all(|(of, answer)| of.apply(&mut after) == *answer).then_some(after)
+        self.answers
+            .iter()
+            .all(|(statement, answer)| statement.apply(&mut after) == *answer)
+            .then_some(after)
     }
 
     fn describe(&self) -> String {
-        let answers = self.answers.iter().map(|(of, answer)| format!("{}: {answer:?}", of.sql()));
+        let answers = self
+            .answers
+            .iter()
+            .map(|(statement, answer)| format!("{}: {answer:?}", statement.sql()));
         format!("\n  {:?}, {:?}: {}", self.during, self.effect, Vec::from_iter(answers).join("; "))
     }
 }
@@ -43,8 +49,11 @@ pub(super) fn check(history: &[Observed]) -> Result<(), String> {
     let start = (Vec::from_iter(0..history.len()), Database::new());
     let (mut furthest, mut open, mut seen) = (start.clone(), vec![start], BTreeSet::new());
     while let Some((left, database)) = open.pop() {
-        let certain = left.iter().map(|at| &history[*at]).filter(|of| of.effect != Effect::Unknown);
-        let Some(first_end) = certain.map(|of| of.during.end()).min() else { return Ok(()) };
+        let certain =
+            left.iter().map(|at| &history[*at]).filter(|attempt| attempt.effect != Effect::Unknown);
+        let Some(first_end) = certain.map(|attempt| attempt.during.end()).min() else {
+            return Ok(());
+        };
         let begun = left.iter().filter(|at| history[**at].during.start() <= first_end);
         let mut fitting =
             Vec::from_iter(begun.filter_map(|at| Some((*at, history[*at].replay(&database)?))));

@@ -154,7 +154,7 @@ impl<'l> Transactions<'l> {
     ) -> Result<bool, Stop> {
         let insert =
             Statement { table: name, action: Action::Insert(rows.to_vec(), OnTaken::Fail) };
-        let Some(table) = attempt.table(name).await?.filter(|of| of.key().is_empty()) else {
+        let Some(table) = attempt.table(name).await?.filter(|table| table.key().is_empty()) else {
             return attempt.run(&[insert]).await;
         };
         let job = attempt.new_id().with(PartKind::Load);

@@ -152,7 +152,8 @@ impl Writer {
 
     pub(crate) fn on_batch_reply(&mut self, now: Duration, reply: BatchReply) {
         self.line.now.set(now);
-        if matches!(&reply.outcome, BatchOutcome::Refused(of) if of.kind == ErrorKind::NotFound) {
+        if matches!(&reply.outcome, BatchOutcome::Refused(error) if error.kind == ErrorKind::NotFound)
+        {
             self.go_on(Err(Stop::Stale));
         } else if let Step::Run(client) = &mut self.step {
             client.on_batch_reply(now, reply);

@@ -116,7 +116,7 @@ enum Phase {
     Ended,
 }
 
-/// See the module's description.
+/// A client of a stream's views, with the answers that it has got.
 pub(crate) struct Analyst {
     pub(crate) job: JobId,
     pub(crate) journal: Journal,
@@ -264,7 +264,10 @@ impl Analyst {
                 !reading.cut.reaches(cut) || cut.batches() > reading.cut.batches()
             })
         };
-        reading.answers.iter().find_map(|of| self.views[of.view].unpublished(&of.rows, is_later))
+        reading
+            .answers
+            .iter()
+            .find_map(|answer| self.views[answer.view].unpublished(&answer.rows, is_later))
     }
 
     fn next_phase(&self) -> Phase {
@@ -453,7 +456,10 @@ impl Analyst {
                 let times = queries::times_of(self.query.take().ok_or("no query waits")?);
                 let cut = frame::first_of_postcard(&tail).map_err(|error| error.to_string())?;
                 let is_ready = |view: &Followed| {
-                    snapshot.views.iter().any(|of| of.id == view.id() && of.filling.is_none())
+                    snapshot
+                        .views
+                        .iter()
+                        .any(|listed| listed.id == view.id() && listed.filling.is_none())
                 };
                 let ready: Vec<_> =
                     self.existing().filter(|(_, view)| is_ready(view)).map(|(at, _)| at).collect();
@@ -498,7 +504,7 @@ impl Analyst {
         for view in &mut self.views {
             view.status = all
                 .iter()
-                .find(|of| of.name == view.spec.name && Some(of.id) != view.replaced)
+                .find(|listed| listed.name == view.spec.name && Some(listed.id) != view.replaced)
                 .cloned()
                 .or(view.status.take());
         }

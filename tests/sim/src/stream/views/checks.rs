@@ -39,8 +39,9 @@ impl Analyst {
             let seal = owner.seal_of(edge);
             batch < owner.end_of(feed) && seal.is_none_or(|seal| seal.counts(batch))
         });
-        let checkpoints =
-            self.journal.checkpoints(end.retired.map_or(i64::MIN, |of| of.before_ms + PANE_MS));
+        let checkpoints = self
+            .journal
+            .checkpoints(end.retired.map_or(i64::MIN, |retired| retired.before_ms + PANE_MS));
         let retirements = checkpoints.retirements(PANE_MS);
         let mut checker =
             Checker { analyst: self, model, checkpoints, retirements, checked: Checked::default() };
@@ -130,8 +131,11 @@ impl Checker<'_> {
         answer: &Answer,
     ) -> Result<(), String> {
         let (view, snapshot) = (&self.analyst.views[answer.view].definition, &reading.snapshot);
-        let status =
-            snapshot.views.iter().find(|of| of.name == view.name).ok_or("it has no status")?;
+        let status = snapshot
+            .views
+            .iter()
+            .find(|listed| listed.name == view.name)
+            .ok_or("it has no status")?;
         if status.from_ms.max(status.expired_ms) > snapshot.from_ms {
             return Err("the view lacks events that the stream has".to_owned());
         }
@@ -245,12 +249,12 @@ fn check_delivery(rows: &[Row], webhook: &Webhook) -> Result<(), String> {
         serde_json::from_str::<Value>(&row.json).unwrap_or_default()[name].take()
     };
     let is_replaced = |row: &Row| {
-        rows.iter().all(|of| of.edge != row.edge || of.batch <= row.batch)
-            && rows.iter().any(|of| {
-                of.edge != row.edge
-                    && field(of, "key") == field(row, "key")
-                    && field(of, "revision").as_u64() >= field(row, "revision").as_u64()
-                    && check(of).is_ok()
+        rows.iter().all(|other| other.edge != row.edge || other.batch <= row.batch)
+            && rows.iter().any(|other| {
+                other.edge != row.edge
+                    && field(other, "key") == field(row, "key")
+                    && field(other, "revision").as_u64() >= field(row, "revision").as_u64()
+                    && check(other).is_ok()
             })
     };
     rows.iter()

@@ -12,7 +12,7 @@ use cortado_views::Baseline;
 
 use super::model::Retirements;
 
-/// See the module's description.
+/// A copy of every record that nodes have written about a stream.
 #[derive(Default)]
 pub(crate) struct Journal {
     outputs: BTreeMap<(Edge, u64), OutputEntry>,
@@ -41,7 +41,8 @@ impl Journal {
         if row.edge != Baseline::EDGE {
             return self.outputs.get(&(row.edge, row.batch)).map(|entry| &entry.batch.cut);
         }
-        let has_row = |of: &Checkpoint| Baseline::batches(of.before_ms).contains(&row.batch);
+        let has_row =
+            |checkpoint: &Checkpoint| Baseline::batches(checkpoint.before_ms).contains(&row.batch);
         let batches = self.outputs.values().map(|entry| &entry.batch);
         let checkpoints = batches.filter(|batch| batch.retired.as_deref().is_some_and(has_row));
         checkpoints.map(|batch| &batch.cut).find(|cut| row.json.contains(&cut.hash_text()))
@@ -67,8 +68,10 @@ impl Journal {
                 written.insert((checkpoint.before_ms, edge, number), (*checkpoint, fence));
             }
         }
-        let marks = Vec::from_iter(self.outputs.values().flat_map(|of| &of.batch.end).flatten());
-        let is_marked = |edge, number| marks.iter().any(|(of, end)| *of == edge && number < *end);
+        let marks =
+            Vec::from_iter(self.outputs.values().flat_map(|output| &output.batch.end).flatten());
+        let is_marked =
+            |edge, number| marks.iter().any(|(marked, end)| *marked == edge && number < *end);
         let mut chain: Vec<(Checkpoint, Fence)> = Vec::new();
         for ((before_ms, edge, number), checkpoint) in written.into_iter().rev() {
             if chain.last().map_or(
@@ -85,12 +88,14 @@ impl Journal {
     pub(super) fn dropped_rows(&self, output: &str, Checkpoints(chain): &Checkpoints) -> Vec<Row> {
         let mut pages = RowPages::default();
         // A later checkpoint does not list the edges that are over.
-        let floors = chain.iter().rev().flat_map(|(of, _)| of.floors((Edge::JOB, 0)).floors);
+        let floors =
+            chain.iter().rev().flat_map(|(checkpoint, _)| checkpoint.floors((Edge::JOB, 0)).floors);
         let floors = BTreeMap::from_iter(floors.filter(|(edge, _)| edge.is_output()));
-        let is_over =
-            |of: &Checkpoint, edge| of.past().is_some_and(|(past, _)| past.replaces(edge));
+        let is_over = |checkpoint: &Checkpoint, edge| {
+            checkpoint.past().is_some_and(|(past, _)| past.replaces(edge))
+        };
         for (&(edge, batch), entry) in &self.outputs {
-            let fences = chain.iter().rposition(|(of, _)| is_over(of, edge));
+            let fences = chain.iter().rposition(|(checkpoint, _)| is_over(checkpoint, edge));
             if fences.is_some() || floors.get(&edge).is_some_and(|floor| batch < *floor) {
                 if chain[fences.unwrap_or(0)..]
                     .iter()
@@ -102,7 +107,8 @@ impl Journal {
                 let rows = (0..)
                     .zip(rows.expect("nodes write rows that can be read"))
                     .filter(|(_, row)| row.output == output);
-                let rows = rows.map(|(row, of)| Row { edge, batch, row, json: of.json });
+                let rows =
+                    rows.map(|(row, published)| Row { edge, batch, row, json: published.json });
                 pages.add(rows.collect(), &Cursor::default());
             }
         }

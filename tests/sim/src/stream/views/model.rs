@@ -47,8 +47,8 @@ impl Model {
     /// `counts` says which batches of each feed count.
     pub(super) fn of(feeds: &[Feed], counts: impl Fn(usize, u64) -> bool) -> Self {
         let mut model = Self::default();
-        for (of, feed) in feeds.iter().enumerate() {
-            for (place, line) in feed.lines().filter(|(place, _)| counts(of, place.batch)) {
+        for (feed_index, feed) in feeds.iter().enumerate() {
+            for (place, line) in feed.lines().filter(|(place, _)| counts(feed_index, place.batch)) {
                 match *line {
                     Line::Event { id, content, at_ms } if feed.is_valid(line) => {
                         model.events.push(Event { id, at_ms, place, content });

@@ -101,11 +101,16 @@ pub(super) fn spec(stream: JobId, view: &Definition, refresh_ms: u64) -> ViewSpe
 }
 
 /// What replaces a view by one with the same meaning. Half of them get another text, and so are folded again.
-pub(super) fn refresh(stream: JobId, spec: &ViewSpec, of: ViewId) -> ViewRequest {
+pub(super) fn refresh(stream: JobId, spec: &ViewSpec, replaced: ViewId) -> ViewRequest {
     let view = View::open(&spec.definition).expect("the view is valid");
     let columns = Heir::new(&view, &view).expect("it has its own keys").columns();
-    let succession =
-        Succession { statement: of.0, of, has_same_keys: true, columns, forgotten: Vec::new() };
+    let succession = Succession {
+        statement: replaced.0,
+        of: replaced,
+        has_same_keys: true,
+        columns,
+        forgotten: Vec::new(),
+    };
     let definition = (spec.refresh_ms >= 1_000)
         .then(|| definition_of(stream, view.query().replacen(' ', "  ", 1)));
     ViewRequest::Replace(succession, ViewOptions::default(), definition.unwrap_or_default())
