@@ -2,7 +2,7 @@
 
 use std::ffi::OsStr;
 use std::io::Read;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
@@ -12,35 +12,10 @@ use serde_json::Value;
 
 use super::Deadline;
 use super::gate::Gate;
+use super::programs::program;
 
 /// Time limit of a command in seconds, unless set otherwise.
 const LIMIT_SECONDS: u64 = 60;
-
-/// The folder of the programs. Programs of this crate run there too; its tests run in `deps` below
-/// it.
-pub(crate) fn programs() -> PathBuf {
-    let program = std::env::current_exe().expect("a running program has a path");
-    let folder = program.parent().expect("a program lies in a folder");
-    let above = folder.parent().filter(|_| folder.ends_with("deps"));
-    above.unwrap_or(folder).to_owned()
-}
-
-/// The path of the program `cortado`; `cortado-node` is in the same folder.
-///
-/// # Panics
-/// If one of them was not built.
-#[must_use]
-pub fn program() -> PathBuf {
-    for name in ["cortado", "cortado-node"] {
-        let path = programs().join(name);
-        assert!(
-            path.is_file(),
-            "{} is missing: run `cargo build --workspace --bins` first",
-            path.display()
-        );
-    }
-    programs().join("cortado")
-}
 
 /// A path as an argument.
 ///

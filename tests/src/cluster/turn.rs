@@ -2,7 +2,7 @@
 
 use std::fs::{File, TryLockError};
 
-use super::command::programs;
+use super::programs::programs;
 use super::wait::wait_for;
 
 /// Held while a cluster runs.
