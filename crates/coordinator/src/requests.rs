@@ -32,7 +32,7 @@ mod image;
 mod views;
 
 pub(crate) use answer::refused;
-use answer::{not_ended, now, once_planned};
+use answer::{later, not_ended, now, once_planned};
 pub(crate) use followers::on_baseline;
 
 /// Most entries that are searched for the pieces of one row.
@@ -195,12 +195,6 @@ impl Streams {
         let tail = status.tail();
         Ok(Answer::Now(ClientResponse::Stream(StreamResponse::Status(status)).into(), tail))
     }
-}
-
-/// Lets a task answer.
-fn later(out: &mut Outbox, job: JobId, task: StreamTask, purpose: Purpose) -> Answer {
-    out.run(Task::Stream(job, task), purpose);
-    Answer::Later
 }
 
 /// The task that reads a dead letter, or a row of an output batch that was not delivered.

@@ -1,7 +1,9 @@
 //! The ways in which a stream's coordinator answers a client.
 
 use bytes::Bytes;
-use cortado_core::coordinator::{Answer, JobLog, NotReady};
+use cortado_core::coordinator::{Answer, JobLog, NotReady, Outbox, Purpose, StreamTask};
+use cortado_core::task::Task;
+use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientError, ClientResponse};
 
 /// The answer to a request whose text has to be planned first.
@@ -19,6 +21,12 @@ pub(crate) fn refused(error: ClientError) -> Answer {
 
 pub(super) fn now(response: ClientResponse) -> Answer {
     Answer::Now(Box::new(response), Bytes::new())
+}
+
+/// Lets a task answer.
+pub(super) fn later(out: &mut Outbox, job: JobId, task: StreamTask, purpose: Purpose) -> Answer {
+    out.run(Task::Stream(job, task), purpose);
+    Answer::Later
 }
 
 /// Refuses requests after the stream's end.

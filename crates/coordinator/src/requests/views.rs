@@ -19,7 +19,7 @@ use cortado_protocol::{Coverage, Edge, JobId};
 use cortado_stream::{Columns, SchemaSet, StreamPlan, Webhook};
 use cortado_views::{Manifest, Pinned};
 
-use super::answer::{not_ended, now, once_planned};
+use super::answer::{later, not_ended, now, once_planned};
 use super::changes;
 use super::checks::{check_definition, check_inputs};
 use crate::barrier::Scope;
@@ -216,7 +216,7 @@ impl Streams {
 }
 
 pub(super) fn run(out: &mut Outbox, job: JobId, task: ViewTask, purpose: Purpose) -> Answer {
-    super::later(out, job, StreamTask::Views(Box::new(task)), purpose)
+    later(out, job, StreamTask::Views(Box::new(task)), purpose)
 }
 
 /// The id that a view has now, once the catalog lists that id.
