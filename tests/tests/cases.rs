@@ -1,7 +1,5 @@
 //! Files as programs export them (`tests/cases`): each gives its expected result or its stated error.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::io::Write;
 use std::path::{Path, PathBuf};
 

@@ -1,7 +1,5 @@
 //! Datasets over HTTP: files that programs send to a node, and jobs that read them there.
 
-#![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
-
 use std::io::Write;
 use std::net::{Shutdown, TcpStream};
 use std::path::Path;

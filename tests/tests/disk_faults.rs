@@ -1,8 +1,6 @@
 //! Disks of real processes that refuse to sync or return wrong bits. The reports still equal the
 //! oracle's; a node fetches from other nodes what its disk has damaged.
 
-#![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
-
 use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt;
 use std::path::Path;

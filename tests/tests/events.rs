@@ -1,6 +1,5 @@
 //! Streams of events on clusters of processes: what is published is compared with a model that
 //! counts the same events in this process.
-#![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;

@@ -1,7 +1,6 @@
 //! Faults while a job finishes. To hit that moment, a test uploads everything without declaring the
 //! tables, pauses all owners of a batch, and only then declares the ends of the tables. The job
 //! can't scan that batch until an owner is back.
-#![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,4 @@
 //! What nodes answer over HTTP.
-#![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
 use std::collections::BTreeMap;
 use std::io::{Read, Write};

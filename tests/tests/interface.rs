@@ -4,8 +4,6 @@
 //! has what the probes found in a release, and the tests compare it with what they find today.
 //! [`record_a_release`] makes such a record.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 mod build;
 mod commands;
 mod http;

@@ -1,6 +1,5 @@
 //! Strangers at the ports of a running cluster are refused and counted and cost little memory.
 //! Uploads continue meanwhile, and no node is marked as down.
-#![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

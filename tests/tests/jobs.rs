@@ -1,5 +1,4 @@
 //! Many jobs at once: they are isolated and ordered, and are dropped after their time to live.
-#![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
 use cortado::local::NodeFolder;
 use serde_json::Value;

@@ -1,7 +1,5 @@
 //! The manual is true: its links resolve, its guides run, its plans parse, and its limits are the constants.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::fs;
 use std::path::{Path, PathBuf};
 

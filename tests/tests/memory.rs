@@ -1,7 +1,5 @@
 //! Jobs that need more memory than there is spill to scratch files; other jobs are not affected.
 
-#![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
-
 use std::fmt::Write;
 use std::time::Instant;
 

@@ -1,5 +1,4 @@
 //! The archive of `scripts/package.sh`, used outside the checkout.
-#![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
 use std::collections::BTreeSet;
 use std::path::Path;

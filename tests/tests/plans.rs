@@ -1,7 +1,5 @@
 //! A user's plan is handled like the built-in one.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use tests::cluster::{Cluster, path_text};
 
 tests::share_cluster!(

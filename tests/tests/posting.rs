@@ -1,5 +1,4 @@
 //! Events by HTTP: what is posted at any node counts once, and each line is answered.
-#![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
 mod answers;
 mod bench;

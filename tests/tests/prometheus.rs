@@ -4,8 +4,6 @@
 //! Where promtool is not installed (Debian package `prometheus`), its test prints that it was not
 //! checked.
 
-#![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
-
 use std::collections::BTreeSet;
 use std::fs;
 use std::process::Command;

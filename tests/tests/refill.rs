@@ -1,7 +1,5 @@
 //! Disks that are replaced, or put back from a copy.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::fs;
 use std::process::Command;
 

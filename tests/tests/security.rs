@@ -1,5 +1,4 @@
 //! Programs without the right certificate are refused, and both sides say why.
-#![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
 use std::path::Path;
 

@@ -1,7 +1,5 @@
 //! Runs the scripts of `tests/sql/` and `tests/sql/cluster/` on a cluster.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 #[path = "../../crates/session/tests/session/runner.rs"]
 mod runner;
 

@@ -1,7 +1,5 @@
 //! `cortado sql`, in its own process and on a cluster.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::fs;
 
 use rustix::process::Signal;

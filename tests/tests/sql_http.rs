@@ -1,7 +1,5 @@
 //! `POST /api/v1/sql`.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 mod serving;
 
 use std::fs;

@@ -1,5 +1,4 @@
 //! Traces of jobs.
-#![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
 use std::collections::BTreeSet;
 

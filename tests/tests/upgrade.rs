@@ -2,7 +2,6 @@
 //!
 //! The expected values are the answers of the released programs. Each test checks them after the first
 //! start, which may migrate the data, and again after all nodes were killed and started once more.
-#![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
 mod access;
 mod adoption;

@@ -1,5 +1,4 @@
 //! Rows of a stream that go to a webhook, too.
-#![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,7 +1,5 @@
 //! Whoever has dealt with a warning can end it, and what happens afterwards warns again.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use serde_json::{Value, json};
 use tests::cluster::wait_for;
 

@@ -1,7 +1,5 @@
 //! A cluster is lost, and another one goes on from its backup.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::path::PathBuf;

@@ -1,7 +1,5 @@
 //! A plain view reads the streams and the materialized views that it was made for, whatever becomes of their names.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use cortado_protocol::catalog::{CatalogRequest, Commit, Edit, Heading, Object, Objects};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use serde_json::{Value, json};

@@ -1,7 +1,5 @@
 //! After `DELETE` and `VACUUM`, no file of any node has the deleted values.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::io::Read;
 use std::path::{Path, PathBuf};
 

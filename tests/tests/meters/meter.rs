@@ -1,7 +1,5 @@
 //! A cluster with a stream of usage, and its events.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use cortado_protocol::Rules;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::JobSpec;

@@ -4,7 +4,6 @@
 //!
 //! Without an engine, or if the script lacks a tool or rights, the tests print that they were
 //! skipped.
-#![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
 use std::time::Instant;
 
