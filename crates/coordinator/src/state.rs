@@ -32,6 +32,7 @@ mod published;
 mod retirement;
 pub(super) mod rounds;
 mod source;
+mod sweep_pacer;
 pub(super) mod views;
 mod windows;
 

@@ -10,6 +10,8 @@ use cortado_protocol::view::{BatchSet, ViewId};
 use cortado_stream::{Attachment, Compressed, Cut, OutputBatch};
 use cortado_views::{Manifest, Progress};
 
+use super::sweep_pacer::SweepPacer;
+
 /// Most cuts of published rows that are kept for one edge.
 const CUTS: usize = 64;
 
@@ -80,22 +82,13 @@ pub(crate) struct Live {
     pub(crate) fold_at: Duration,
     /// How many times its batches' bytes the last fold's answers had, if it was one of the present views.
     pub(crate) growth: Option<u64>,
-    pub(crate) paces: BTreeMap<ViewId, Pace>,
+    pub(crate) paces: BTreeMap<ViewId, SweepPacer>,
     /// The work that a successor would repeat, as bytes of events, and since when there has been any.
     pub(crate) unsaved: Option<(u64, Duration)>,
     /// Whether the stream ends, so that all rows become final.
     pub(crate) is_ending: bool,
     /// Whether a compaction waits for rows, so that sweeps take no pauses.
     pub(crate) is_awaited: bool,
-}
-
-/// When the sweeps of a view run.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Pace {
-    /// The last step began, the sweep began, and the next sweep may begin.
-    pub(crate) stepped_at: Duration,
-    pub(crate) began_at: Duration,
-    pub(crate) next_at: Duration,
 }
 
 /// A step of the views.

@@ -1,8 +1,6 @@
 //! Publishes the rows of views.
 //!
-//! After a sweep, the coordinator rests four times as long as the sweep took. So busy keys get fewer revisions,
-//! and do not delay the folds. A coordinator that finds rows of another one publishes again what has changed since
-//! their cuts parted.
+//! A coordinator that finds rows of another one publishes again what has changed since their cuts parted.
 
 use std::time::Duration;
 
@@ -15,11 +13,6 @@ use super::Maintenance;
 use crate::reading;
 use crate::state::views::Doing;
 
-/// A sweep is followed by a pause of so many times its duration. So a view with many busy keys publishes each less
-/// often, and leaves time for folds.
-const REST: u32 = 4;
-/// The least and the greatest such pause.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(60));
 /// A row that a successor would publish again counts like so many bytes of events.
 const ROW_BYTES: u64 = 256;
 
@@ -44,7 +37,7 @@ impl Maintenance<'_> {
                     && !tree.has_said_farewell
                     && (farewell.is_some() || tree.has_news(progress))
             };
-            if (now >= pace.next_at
+            if (pace.is_due(now)
                 || live.is_ending
                 || live.is_awaited
                 || farewell.is_some()
@@ -54,7 +47,7 @@ impl Maintenance<'_> {
                 && manifest.cut.reaches(least)
                 && manifest.trees.get(&view).is_some_and(has_news)
             {
-                pace.began_at = now;
+                pace.begin(now);
                 // Its digests need a stamp of their own.
                 let (progress, cut) =
                     (Progress { stamp: manifest.next_stamp(), ..progress }, manifest.cut.clone());
@@ -70,7 +63,7 @@ impl Maintenance<'_> {
     pub(super) fn sweep(&mut self, out: &mut Outbox) -> bool {
         let Some(oldest_ms) = self.stream.row_ballot(self.facts, self.job) else {
             // The wait for a checkpoint is no work, so it earns no pause.
-            self.live.paces.values_mut().for_each(|pace| pace.began_at = self.facts.now);
+            self.live.paces.values_mut().for_each(|pace| pace.begin(self.facts.now));
             return false;
         };
         let sweeps = self.log.views.all().filter_map(|view| {
@@ -90,17 +83,15 @@ impl Maintenance<'_> {
             }
             None => ViewTask::Sweep(segments, sweep.clone(), pattern),
         };
-        self.live.paces.entry(view.id).or_default().stepped_at = self.facts.now;
+        self.live.paces.entry(view.id).or_default().step(self.facts.now);
         self.run(out, Doing::Sweep(view.id), task);
         true
     }
 
     pub(super) fn commit_sweep(&mut self, view: ViewId, rows: u64) {
-        let (now, pace) = (self.facts.now, self.live.paces.entry(view).or_default());
         let refresh =
             Duration::from_millis(self.log.views.get(view).map_or(0, |view| view.spec.refresh_ms));
-        let rest = (REST * (now - pace.began_at)).clamp(PAUSES.0, PAUSES.1);
-        pace.next_at = pace.began_at.saturating_add(refresh).max(now + rest);
+        self.live.paces.entry(view).or_default().end(self.facts.now, refresh);
 
         self.live.manifest.rows += rows;
         if rows > 0 {
