@@ -28,6 +28,7 @@ use cortado_protocol::version::Versions;
 use cortado_protocol::{Edge, JobId, NodeId};
 use cortado_sdk::upload::{self, Link, Members};
 use cortado_sdk::{Causes, NoAnswer, Reply, Requests, requests};
+use cortado_session::lock;
 use cortado_stream::compaction::Contents;
 use cortado_transport::Profile;
 use futures_util::StreamExt;
@@ -38,7 +39,6 @@ use tokio::time::Instant;
 
 use crate::Error;
 use crate::authorities::internal;
-use crate::lock::lock;
 use connections::Connections;
 pub(crate) use revocations::FILE as REVOKED_FILE;
 use revocations::Revocations;

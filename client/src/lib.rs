@@ -20,7 +20,6 @@ pub mod job;
 mod letters;
 #[cfg(target_os = "linux")]
 pub mod local;
-mod lock;
 mod parts;
 pub mod publish;
 mod replay;

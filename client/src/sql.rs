@@ -14,12 +14,12 @@ mod objects;
 mod port;
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use cortado_protocol::job::JobStatus;
 use cortado_sdk::{Observer, Progress};
 pub use cortado_session::{Answer, Kind, Options, Reading, Rows, Stage};
-use cortado_session::{Event, Listener, Script};
+use cortado_session::{Event, Listener, Script, lock};
 
 pub(crate) use self::port::{session_here, session_on};
 use crate::{Cluster, Error};
@@ -37,7 +37,7 @@ struct Warnings(Mutex<Vec<String>>);
 
 impl Warnings {
     fn all(&self) -> MutexGuard<'_, Vec<String>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 }
 

@@ -1,13 +1,14 @@
 //! Uploads files of this machine. Threads read the tables, a few batches ahead of the network.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use cortado_engine::{Budget, Plan};
 use cortado_protocol::Rules;
 use cortado_protocol::job::JobSpec;
 use cortado_sdk::upload::{Read, Reads, Source, Uploader, reads_from};
 use cortado_sdk::{Error, Reply};
+use cortado_session::lock;
 use tokio::sync::mpsc;
 
 use crate::dataset::{TableReader, TableWork};
@@ -57,7 +58,7 @@ impl Source for LocalFiles {
             for number in 0..threads {
                 let (files, spec, queue, sender) =
                     (self.clone(), Arc::clone(spec), Arc::clone(&queue), sender.clone());
-                let next = move || queue.lock().unwrap_or_else(PoisonError::into_inner).next();
+                let next = move || lock(&queue).next();
                 let started = std::thread::Builder::new().spawn(move || {
                     let tables = std::iter::from_fn(next);
                     if let Err(error) = files.read_tables(&spec, rules, tables, &sender) {

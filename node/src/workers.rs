@@ -13,13 +13,13 @@ use cortado_core::RecordRef;
 use cortado_core::task::{Records, Task, TaskOutput, execute};
 use cortado_engine::{ScratchError, ScratchFile};
 use cortado_log::LogReader;
+use cortado_session::lock;
 use tokio::sync::mpsc::UnboundedSender;
 
 pub use self::lanes::long_tasks;
 use self::lanes::{Lanes, Waiting};
 use crate::storage::crash_marker::AtWork;
 use crate::storage::scratch::ScratchSpace;
-use crate::system::lock::lock;
 use crate::system::priority::step_back;
 use crate::telemetry::meters::Meters;
 

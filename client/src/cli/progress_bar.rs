@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 
 use cortado_protocol::job::{JobState, JobStatus};
 use cortado_report::escaped_inline;
+use cortado_session::lock;
 use indicatif::{ProgressBar as Bar, ProgressDrawTarget, ProgressStyle};
 
 use super::output::{self, bytes, grouped};
-use crate::lock::lock;
 use crate::{Observer, Progress};
 
 /// Time between plain lines.

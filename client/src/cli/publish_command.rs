@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use cortado_engine::Compression;
 use cortado_report::{escaped_inline, text_of};
+use cortado_session::lock;
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -15,7 +16,6 @@ use super::output::{self, Output, grouped};
 use crate::dataset::Charset;
 use crate::generate::events::{Bursts, EventOptions};
 use crate::job::new_job_id;
-use crate::lock::lock;
 use crate::publish::outcome::{Run, TooLate};
 use crate::publish::{Input, Options, Source, Synthetic, now_ms, publish};
 use crate::{Cluster, Error, Observer, Progress, history, stream};

@@ -6,11 +6,10 @@ use std::time::{Duration, Instant};
 use cortado_engine::Receipt;
 use cortado_protocol::JobId;
 use cortado_protocol::job::JobState;
-use cortado_session::{Event, Listener, check_accepted};
+use cortado_session::{Event, Listener, check_accepted, lock};
 
 use super::output::{self, bytes, grouped, quoted};
 use super::progress_bar::ProgressBar;
-use crate::lock::lock;
 use crate::{Error, Observer, Progress};
 
 /// Jobs that are shorter show no progress.

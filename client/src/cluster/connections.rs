@@ -8,13 +8,13 @@ use std::time::{Duration, Instant};
 
 use cortado_protocol::{NodeId, limits};
 use cortado_sdk::NoAnswer;
+use cortado_session::lock;
 use cortado_transport::{
     ClientTls, ConnectError, Endpoint, FrameReader, FrameWriter, fingerprint, peer_certificate,
 };
 use quinn::Connection;
 
 use super::race::prefer_own;
-use crate::lock::lock;
 
 /// Longest wait until the ends of connections are sent.
 const GOODBYE: Duration = Duration::from_millis(20);

@@ -11,6 +11,7 @@ use std::fs;
 use std::path::Path;
 
 pub use calendar::Month;
+use cortado_session::lock;
 pub use files::{CoffeeOptions, WrittenFile};
 use files::{at, path_of};
 
@@ -55,7 +56,7 @@ pub fn generate(out: &Path, options: &CoffeeOptions) -> Result<Vec<WrittenFile>,
     let work = || -> Result<Vec<WrittenFile>, Error> {
         let mut written = Vec::new();
         loop {
-            let job = queue.lock().unwrap_or_else(std::sync::PoisonError::into_inner).next();
+            let job = lock(&queue).next();
             match job {
                 Some(Job::Sales(month)) => {
                     written.extend(sales::write(out, options, &registrations, month)?);

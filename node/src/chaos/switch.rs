@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use crate::system::lock::lock;
+use cortado_session::lock;
 
 /// Pause between two looks at the switch.
 const GO_ON_WITHIN: Duration = Duration::from_millis(20);

@@ -23,11 +23,11 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 use cortado_protocol::client::{BatchReply, ClientResponse};
 use cortado_protocol::version::Protocols;
+use cortado_session::lock;
 use cortado_transport::{BufferPool, Endpoint, EndpointError, Kind, NodeTls, Refusal};
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
-use crate::system::lock::lock;
 use gate::Gate;
 pub use inside::InsideGate;
 use share::Shares;

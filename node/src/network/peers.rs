@@ -27,11 +27,11 @@ use bytes::Bytes;
 use cortado_protocol::NodeId;
 use cortado_protocol::frame::PREFIX_BYTES;
 use cortado_protocol::peer::LinkFrame;
+use cortado_session::lock;
 use cortado_transport::{Endpoint, EndpointError, Kind, Refusal, RefusalLog};
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
-use crate::system::lock::lock;
 use shared::{Answer, Shared};
 pub use shared::{PeerEvent, PeersConfig, Resume};
 

@@ -26,10 +26,10 @@ use std::time::Duration;
 
 use cortado_protocol::crash::{Cause, Crash};
 use cortado_protocol::{JobId, NodeId, frame};
+use cortado_session::lock;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::system::lock::lock;
 use crate::system::machine::{self, MemoryKills};
 
 /// The jobs at work.

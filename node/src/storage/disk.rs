@@ -14,13 +14,13 @@ use cortado_membership::{KnownPeer, next_generation};
 use cortado_protocol::crash::Crash;
 use cortado_protocol::version::Protocols;
 use cortado_protocol::{JobId, LogId, NodeId, frame};
+use cortado_session::lock;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::chaos::Chaos;
 use crate::storage::original::Original;
 use crate::storage::state_writer::Files;
-use crate::system::lock::lock;
 
 const GENERATION: &str = "generation";
 pub(crate) const PEERS: &str = "peers";

@@ -9,9 +9,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_log::StateError;
+use cortado_session::lock;
 use tokio::sync::mpsc::UnboundedSender;
-
-use crate::system::lock::lock;
 
 /// Pause before a failed write is repeated. Each failure doubles it, up to [`LONGEST_PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_secs(1);

@@ -7,10 +7,10 @@ use std::time::Duration;
 use cortado_protocol::client::ClientResponse;
 use cortado_protocol::event::{Event, Happening};
 use cortado_protocol::limits::{EVENTS_KEPT, EVENTS_PER_ANSWER};
+use cortado_session::lock;
 use tokio::sync::watch;
 
 use crate::system::clock::unix_ms;
-use crate::system::lock::lock;
 
 /// Longest wait for a new event.
 const WAIT_LIMIT: Duration = Duration::from_secs(5);

@@ -7,6 +7,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
+use cortado_session::lock;
 use rustix::termios::{self, OptionalActions};
 use rustyline::error::ReadlineError;
 use rustyline::history::FileHistory;
@@ -16,7 +17,6 @@ use super::completion::{Completion, command_of};
 use crate::Error;
 use crate::cli::output;
 use crate::cli::signals::{Interruption, Signals};
-use crate::lock::lock;
 
 /// Statements that the history keeps.
 const HISTORY: usize = 1_000;

@@ -10,6 +10,7 @@ use cortado_protocol::frame;
 use cortado_protocol::limits::CLIENT_FRAME_BYTES;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::StreamRequest;
+use cortado_session::lock;
 use cortado_transport::{FrameReader, FrameWriter, Handshake, Identity, ReadError, Refusal};
 use quinn::{RecvStream, SendStream};
 use tokio::sync::oneshot;
@@ -20,7 +21,6 @@ use super::shared::{ClientEvent, Ended, FRAME_TIMEOUT, Shared, Waiting, next_tic
 use super::upload::{self, Upload};
 use super::versions;
 use crate::chaos;
-use crate::system::lock::lock;
 
 /// Serves one client from its first packet to its end.
 pub(super) async fn serve(shared: Arc<Shared>, handshake: Handshake) {

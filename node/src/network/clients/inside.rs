@@ -12,11 +12,11 @@ use cortado_protocol::client::{
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::rights::Caller;
 use cortado_session::inside::{Answer, Node};
+use cortado_session::lock;
 use tokio::sync::oneshot;
 
 use super::gate::Gate;
 use super::shared::{Arrival, ClientEvent, Shared, Waiting, next_ticket, report};
-use crate::system::lock::lock;
 
 /// Requests under way.
 const REQUESTS: usize = 256;

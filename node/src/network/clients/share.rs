@@ -5,10 +5,10 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, Weak};
 
+use cortado_session::lock;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::gate::Gate;
-use crate::system::lock::lock;
 
 /// The part of everything that one client may have.
 const PART: (usize, usize) = (3, 4);

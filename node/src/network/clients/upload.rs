@@ -10,6 +10,7 @@ use cortado_protocol::job::BatchHeader;
 use cortado_protocol::limits::BATCH_BYTES;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::{JobId, content_hash};
+use cortado_session::lock;
 use cortado_transport::{FrameReader, FrameWriter};
 use tokio::sync::mpsc;
 
@@ -18,7 +19,6 @@ use super::share::Share;
 use super::shared::{
     Arrival, BATCHES, ClientEvent, Ended, FRAME_TIMEOUT, Shared, Waiting, next_ticket, report,
 };
-use crate::system::lock::lock;
 
 /// Answers written at once.
 const WRITE_BATCH: usize = 64;

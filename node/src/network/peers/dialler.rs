@@ -12,12 +12,12 @@ use cortado_core::Input;
 use cortado_protocol::NodeId;
 use cortado_protocol::peer::{Hello, LinkFrame};
 use cortado_protocol::version::Terms;
+use cortado_session::lock;
 use cortado_transport::{ConnectError, FrameReader, FrameWriter, ReadError, Refusal, Side};
 use quinn::Connection;
 use tokio::sync::{Notify, mpsc, watch};
 
 use super::shared::{Link, PeerEvent, Shared, Stopped};
-use crate::system::lock::lock;
 
 /// Largest frame that a listener sends: a greeting or an acknowledgement.
 pub(super) const SMALL_FRAME_BYTES: usize = 4 << 10;

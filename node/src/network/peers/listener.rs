@@ -10,6 +10,7 @@ use cortado_protocol::frame::{FrameError, encode, from_postcard, split};
 use cortado_protocol::limits::PEER_FRAME_BYTES;
 use cortado_protocol::peer::{Hello, LinkFrame};
 use cortado_protocol::version::Terms;
+use cortado_session::lock;
 use cortado_transport::{
     ConnectError, FrameReader, FrameWriter, Handshake, Identity, ReadError, Refusal, Side,
 };
@@ -18,7 +19,6 @@ use tokio::sync::watch;
 
 use super::dialler::{HELLO_TIMEOUT, lost};
 use super::shared::{Answer, PeerEvent, Seat, Shared, Stopped};
-use crate::system::lock::lock;
 
 /// Serves one connection from its first packet to its end.
 pub(super) async fn serve(shared: Arc<Shared>, handshake: Handshake) {

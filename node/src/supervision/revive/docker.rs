@@ -23,6 +23,7 @@ use bollard::query_parameters::{
 };
 use cortado_membership::Evidence;
 use cortado_protocol::NodeId;
+use cortado_session::lock;
 use futures_util::StreamExt;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
@@ -30,7 +31,6 @@ use tokio::time::{Instant, timeout};
 use self::choice::NODE_LABEL;
 use super::reviver::{Action, ENDS, ReviveError, Reviver};
 use crate::system::clock::unix_ms;
-use crate::system::lock::lock;
 
 /// The label with the name of a container's cluster.
 const CLUSTER_LABEL: &str = "cortado.cluster";
