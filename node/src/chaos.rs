@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use cortado_log::Storage;
 use cortado_membership::View;
 use cortado_protocol::chaos::{Disturbance, Order};
-use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientError, ClientResponse};
 use cortado_protocol::event::Happening;
 use cortado_transport::NetworkFaults;
 use tokio::sync::watch;
@@ -103,11 +103,11 @@ pub(crate) fn obey(chaos: Option<&Chaos>, order: Order, history: &History) -> Cl
     let Some(chaos) = chaos else {
         let message = "this node refuses to be disturbed: start it with --allow-chaos, or all of a \
                        local cluster with `cortado local up --allow-chaos`";
-        return ClientResponse::Error(ClientError::new(ErrorKind::BadInput, message));
+        return ClientResponse::Error(ClientError::bad_input(message));
     };
     if !order.is_sensible() {
         let message = "the disturbance is out of range; see `cortado chaos --help`";
-        return ClientResponse::Error(ClientError::new(ErrorKind::BadInput, message));
+        return ClientResponse::Error(ClientError::bad_input(message));
     }
     match order {
         Order::Begin { what, for_ms } => {

@@ -9,7 +9,7 @@ use cortado_protocol::job::JobEntry;
 use cortado_protocol::view::{Acknowledgement, Snapshot, ViewId};
 
 use super::stream::Stream;
-use crate::errors::{bad_input, conflict, just_begun};
+use crate::errors::just_begun;
 
 impl Stream {
     /// The gaps of the stream, and those of its views.
@@ -46,7 +46,9 @@ impl Stream {
         gaps: Acknowledgement,
     ) -> Result<JobEntry, ClientError> {
         if !facts.has_protocol_25() {
-            return Err(bad_input("warnings can be acknowledged once all nodes are upgraded"));
+            return Err(ClientError::bad_input(
+                "warnings can be acknowledged once all nodes are upgraded",
+            ));
         }
         let (late, views) = self.gaps(log)?;
         let exist = match &gaps {
@@ -56,7 +58,7 @@ impl Stream {
             }
         };
         let changed = "the warnings have changed, so none was acknowledged: try again";
-        if exist { Ok(JobEntry::Acknowledged(gaps)) } else { Err(conflict(changed)) }
+        if exist { Ok(JobEntry::Acknowledged(gaps)) } else { Err(ClientError::conflict(changed)) }
     }
 }
 

@@ -18,7 +18,7 @@ use cortado_protocol::stream::{
 };
 use cortado_protocol::{Coverage, Edge, JobId, Rules, SlotSet};
 
-use super::errors::{bad_input, conflict, is_to_end, just_begun, not_found, unavailable};
+use super::errors::{is_to_end, just_begun};
 use super::state::State;
 use super::status::{live_status, summaries};
 use super::stream::Stream;
@@ -53,7 +53,7 @@ impl Streams {
             StreamRequest::Events { .. } | StreamRequest::Dead(_) | StreamRequest::Image
         );
         if reads_batches && let Some(why) = self.doubt(facts, job) {
-            return Err(unavailable(why));
+            return Err(ClientError::unavailable(why));
         }
         let stream = self.all.get(&job);
         let state = stream.map(|stream| &stream.state);
@@ -62,7 +62,7 @@ impl Streams {
             StreamRequest::Status if log.is_done() => {
                 let summaries = summaries(facts, job);
                 if summaries.is_empty() {
-                    return Err(unavailable("this node lacks the stream's summary"));
+                    return Err(ClientError::unavailable("this node lacks the stream's summary"));
                 }
                 out.run(Task::Read(summaries), Purpose::StreamSummary(origin));
                 Answer::Later
@@ -89,7 +89,9 @@ impl Streams {
                 let floors = facts.retention.floors(job).cloned();
                 let before_ms = floors.as_ref().map(|floors| floors.before_ms);
                 if state.is_some_and(|state| state.gone_before() != before_ms) {
-                    return Err(unavailable("the stream's newest checkpoint is on its way"));
+                    return Err(ClientError::unavailable(
+                        "the stream's newest checkpoint is on its way",
+                    ));
                 }
                 let slots = log.slots(&facts.config);
                 now(ClientResponse::Stream(StreamResponse::Parts { floors, slots }))
@@ -106,7 +108,7 @@ impl Streams {
                 if let Some(names) = names.filter(|names| !names.contains(&output.as_str())) {
                     let names = names.join(", ");
                     let message = format!("there is no output '{output}': expected {names}");
-                    return Err(not_found(message));
+                    return Err(ClientError::not_found(message));
                 }
                 if !state.is_some_and(|state| state.has_all_rows())
                     && let Some(answer) =
@@ -138,7 +140,9 @@ impl Streams {
                     Some(found) => StreamTask::Cut(found),
                     None => reading::parts(facts, job, state)
                         .map(|parts| StreamTask::CompactedCut(parts, edge, batch))
-                        .ok_or_else(|| not_found("nothing was published under this number"))?,
+                        .ok_or_else(|| {
+                            ClientError::not_found("nothing was published under this number")
+                        })?,
                 };
                 later(out, job, task, Purpose::Rows(origin))
             }
@@ -189,7 +193,7 @@ impl Streams {
         let stream = self.all.get(&job).ok_or_else(just_begun)?;
         if !stream.has_status() {
             let message = "the stream's coordinator still reads batches that were published before";
-            return Err(unavailable(message));
+            return Err(ClientError::unavailable(message));
         }
         let status = Box::new(live_status(facts, job, (log, stream)));
         let tail = status.tail();
@@ -207,10 +211,11 @@ fn dead_letter(
     let Place { edge, batch, position } = place;
     let Some(located) = facts.located_at(job, edge, batch) else {
         if !facts.retention.floors(job).is_some_and(|floors| floors.is_gone(edge, batch)) {
-            return Err(not_found("there is no such dead letter"));
+            return Err(ClientError::not_found("there is no such dead letter"));
         }
         let gone = "it is deleted, or older than the stream's retention: only its row may be left";
-        let parts = reading::parts(facts, job, state).ok_or_else(|| not_found(gone))?;
+        let parts =
+            reading::parts(facts, job, state).ok_or_else(|| ClientError::not_found(gone))?;
         return Ok(StreamTask::Compacted(parts, place));
     };
     if !edge.is_output() {
@@ -263,7 +268,7 @@ pub(super) fn rows(
 /// The answer with a schema set.
 fn schemas(found: Option<(&u32, &Arc<StoredSet>)>) -> Result<Answer, ClientError> {
     let none = "the stream has no such schema set yet: `cortado events reload` puts one in force";
-    let (set, stored) = found.ok_or_else(|| not_found(none))?;
+    let (set, stored) = found.ok_or_else(|| ClientError::not_found(none))?;
     let response = StreamResponse::Schemas { set: *set, files: stored.files.clone() };
     Ok(Answer::Now(Box::new(ClientResponse::Stream(response)), stored.rules.tail()))
 }
@@ -287,7 +292,7 @@ fn may_open(
     not_ended(log)?;
     let Publisher { name, generation, .. } = publisher;
     if name.is_empty() || name.len() > NAME_BYTES || name.chars().any(char::is_control) {
-        return Err(bad_input(format!(
+        return Err(ClientError::bad_input(format!(
             "the name of a publisher has 1 to {NAME_BYTES} bytes, and no control characters"
         )));
     }
@@ -295,7 +300,9 @@ fn may_open(
         if known == publisher {
             return Ok(());
         }
-        return Err(conflict(format!("publisher '{name}' was opened before, with other options")));
+        return Err(ClientError::conflict(format!(
+            "publisher '{name}' was opened before, with other options"
+        )));
     }
     if log.stream().stopping {
         return Err(is_to_end());
@@ -309,19 +316,21 @@ fn may_open(
     let has_ended = |before| state.is_some_and(|state| state.has_ended(before));
     if let Some(newest) = newest.filter(|&newest| !has_ended(newest) && !follows(newest)) {
         let message = format!("publisher '{name}' is open: generation {}", newest.generation);
-        return Err(unavailable(message));
+        return Err(ClientError::unavailable(message));
     }
     let next = newest.map_or(0, |newest| newest.generation + 1).max(lowest);
     if next >= Edge::GENERATIONS {
         let message = "the stream has had too many generations of publishers: start another one";
-        return Err(bad_input(message));
+        return Err(ClientError::bad_input(message));
     }
     if *generation != next {
-        return Err(conflict(format!("the next generation of publisher '{name}' is {next}")));
+        return Err(ClientError::conflict(format!(
+            "the next generation of publisher '{name}' is {next}"
+        )));
     }
     let most = facts.config.memory.publishers;
     if log.stream().publishers.len() >= most {
-        return Err(bad_input(format!("a stream has at most {most} publishers")));
+        return Err(ClientError::bad_input(format!("a stream has at most {most} publishers")));
     }
     Ok(())
 }
@@ -338,7 +347,7 @@ fn put(
     let log = &facts.jobs[job];
     not_ended(log)?;
     let plan = log.plan.as_ref().and_then(|plan| plan.stream.as_ref());
-    let stream = plan.ok_or_else(|| unavailable("this node can't read the plan"))?;
+    let stream = plan.ok_or_else(|| ClientError::unavailable("this node can't read the plan"))?;
     if stream.has_columns() {
         views::keep_columns(log.stream(), set, &mut files);
     }
@@ -347,11 +356,11 @@ fn put(
             return Ok(Answer::Record(JobEntry::schemas(known.rules, set, files).into()));
         }
         let message = format!("schema set {set} is there already, with other content");
-        return Err(conflict(message).into());
+        return Err(ClientError::conflict(message).into());
     }
     let next = log.stream().newest_set().map_or(0, |newest| newest + 1);
     if set != next {
-        return Err(conflict(format!("the next schema set is {next}")).into());
+        return Err(ClientError::conflict(format!("the next schema set is {next}")).into());
     }
     facts.admits(rules)?;
     // The plan may have keys that earlier rules do not know.
@@ -365,10 +374,10 @@ fn put(
             mebi(taken),
             mebi(limit)
         );
-        return Err(bad_input(message).into());
+        return Err(ClientError::bad_input(message).into());
     }
     let planned = facts.plans.schemas(out, job, stream, files.clone(), rules, Budget::NEW)?;
     views::check_columns(facts, out, job, stream, planned.columns(stream))?;
-    stream.with_options(planned.columns(stream)).map_err(bad_input)?;
+    stream.with_options(planned.columns(stream)).map_err(ClientError::bad_input)?;
     Ok(Answer::Record(JobEntry::schemas(rules, set, files).into()))
 }

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use cortado_protocol::client::{ClientError, ErrorKind};
+use cortado_protocol::client::ClientError;
 use cortado_protocol::topology::Zone;
 use cortado_protocol::version::{Protocols, Terms};
 use cortado_protocol::{LogId, NodeId};
@@ -70,7 +70,7 @@ impl StreamLimits {
         let (host, port) = webhook.host_and_port();
         self.webhooks.check_unresolved(host, port, is_admins).map_err(|why| {
             let message = format!("the webhook of '{}': {why}", webhook.output);
-            ClientError::new(ErrorKind::Forbidden, message)
+            ClientError::forbidden(message)
         })
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse};
 use cortado_protocol::stream::{Cursor, Place, Row, RowPages, StreamRequest, StreamResponse};
 use cortado_protocol::{JobId, frame};
 use cortado_report::{Content, Line, News, has_lists, strip_lists, text_of};
@@ -125,7 +125,7 @@ pub(crate) async fn rows(
     output: &str,
     mut after: Cursor,
 ) -> Result<Answered, ClientError> {
-    let wrong = |message: &str| ClientError::new(ErrorKind::Unavailable, message);
+    let wrong = |message: &str| ClientError::unavailable(message);
     let (mut pages, mut all_gone) = (RowPages::default(), 0);
     loop {
         let request = StreamRequest::Rows { output: output.to_owned(), after };
@@ -149,7 +149,7 @@ pub(crate) async fn latest(inside: &Inside, job: JobId) -> Result<Cursor, Client
     let request = StreamRequest::Latest { windows: WINDOWS };
     match inside.ask(ClientRequest::Stream(job, request)).await? {
         (ClientResponse::Stream(StreamResponse::Rows { cursor, .. }), _) => Ok(cursor),
-        _ => Err(ClientError::new(ErrorKind::Unavailable, "the node answered something else")),
+        _ => Err(ClientError::unavailable("the node answered something else")),
     }
 }
 

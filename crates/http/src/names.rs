@@ -11,7 +11,7 @@ use axum::http::StatusCode;
 use axum::middleware::Next;
 use axum::response::Response;
 use cortado_protocol::JobId;
-use cortado_protocol::client::{ClientError, ErrorKind};
+use cortado_protocol::client::ClientError;
 use cortado_protocol::job::{JobState, ListedJob};
 use cortado_protocol::listing::Listing;
 use cortado_protocol::rights::{Caller, Right};
@@ -70,7 +70,7 @@ fn pick(all: &Listing<ListedJob>, asker: Asker<'_>, name: &str) -> Result<Listed
     if let Some(gap) = &all.gap
         && stream.is_none_or(|stream| stream.state != JobState::Running)
     {
-        return Err(ClientError::new(ErrorKind::Unavailable, gap.clone()).into());
+        return Err(ClientError::unavailable(gap.clone()).into());
     }
     let stream =
         stream.ok_or_else(|| Refused::not_found(format!("there is no stream '{name}'")))?;

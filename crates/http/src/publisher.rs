@@ -91,7 +91,7 @@ impl Port for StreamPort {
             if is_held && began.elapsed() >= HELD_TIME {
                 return Ok(Outcome::Held(reason));
             } else if began.elapsed() >= PATIENCE {
-                return Err(ClientError::new(ErrorKind::Unavailable, reason));
+                return Err(ClientError::unavailable(reason));
             }
             sleep(pause).await;
             pause = (pause * 2).min(PAUSES.1);
@@ -181,7 +181,7 @@ impl Publisher {
     async fn send(&mut self, batches: &[Events]) -> Result<Vec<Stored>, Refused> {
         let mut all = Vec::with_capacity(batches.len());
         for events in batches {
-            let late = |_| Err(ClientError::new(ErrorKind::Unavailable, "no outcome in time"));
+            let late = |_| Err(ClientError::unavailable("no outcome in time"));
             let stored = timeout(BATCH_TIME, self.live.send(events)).await.unwrap_or_else(late);
             let is_nothing_stored = all.is_empty() && self.live.is_open();
             all.push(stored.map_err(|error| match error.kind {

@@ -359,7 +359,22 @@ pub struct ClientError {
     pub message: String,
 }
 
+/// A constructor for each kind.
+macro_rules! constructors {
+    ($($name:ident: $kind:ident),*) => {$(
+        #[doc = concat!("An error of the kind [`ErrorKind::", stringify!($kind), "`].")]
+        pub fn $name(message: impl Into<String>) -> Self {
+            Self::new(ErrorKind::$kind, message)
+        }
+    )*};
+}
+
 impl ClientError {
+    constructors!(
+        bad_input: BadInput, not_found: NotFound, unavailable: Unavailable, conflict: Conflict, ended: Ended,
+        forbidden: Forbidden
+    );
+
     /// An error of the given kind.
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
         Self { kind, message: message.into() }

@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::catalog::CatalogRequest;
-use crate::client::{ClientError, ClientRequest, ErrorKind};
+use crate::client::{ClientError, ClientRequest};
 use crate::part::BlockRequest;
 use crate::stream::StreamRequest;
 use crate::view::ViewRequest;
@@ -109,7 +109,7 @@ impl Caller {
         } else {
             format!("'{name}' is {article} {role}")
         };
-        ClientError::new(ErrorKind::Forbidden, format!("{why} ({who})"))
+        ClientError::forbidden(format!("{why} ({who})"))
     }
 }
 
@@ -196,6 +196,7 @@ impl ClientRequest {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::client::ErrorKind;
 
     #[test]
     fn each_right_takes_the_roles_that_the_contract_says() {

@@ -181,13 +181,13 @@ impl From<CompileError> for Error {
 
 impl From<ClientError> for Error {
     fn from(ClientError { kind, message }: ClientError) -> Self {
-        let why = Diagnostic::decode(&message);
+        let why = || Diagnostic::decode(&message);
         match kind {
-            ErrorKind::BadInput => Self::BadInput(why),
-            ErrorKind::Forbidden => Self::Forbidden(why),
-            ErrorKind::Conflict => Self::Conflict(why),
-            ErrorKind::NotFound => Self::NotFound(why),
-            ErrorKind::Unavailable => Self::Unreachable(why),
+            ErrorKind::BadInput => Self::BadInput(why()),
+            ErrorKind::Forbidden => Self::Forbidden(why()),
+            ErrorKind::Conflict => Self::Conflict(why()),
+            ErrorKind::NotFound => Self::NotFound(why()),
+            ErrorKind::Unavailable => Self::Unreachable(why()),
             ErrorKind::Ended => Self::Ended(Diagnostic::decode_end(&message)),
         }
     }

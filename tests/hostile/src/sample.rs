@@ -14,8 +14,8 @@ use cortado_engine::{COFFEE, Plan, map_batch};
 use cortado_protocol::access::{Access, AccessRequest, ScramKeys, Token};
 use cortado_protocol::chaos::Order;
 use cortado_protocol::client::{
-    BatchOutcome, BatchReply, ClientError, ClientRequest, ClientResponse, ClusterView, ErrorKind,
-    MemberState, MemberView, Overdue, Reject, RingView, TableCoverage,
+    BatchOutcome, BatchReply, ClientError, ClientRequest, ClientResponse, ClusterView, MemberState,
+    MemberView, Overdue, Reject, RingView, TableCoverage,
 };
 use cortado_protocol::crash::{Cause, Crash};
 use cortado_protocol::entry::{Entry, Source};
@@ -263,7 +263,7 @@ fn held() -> Vec<EdgeCoverage> {
 }
 
 pub(crate) fn error() -> ClientError {
-    ClientError::new(ErrorKind::Unavailable, "not now")
+    ClientError::unavailable("not now")
 }
 
 /// Every message between nodes, with its tail.

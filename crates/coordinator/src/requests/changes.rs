@@ -17,7 +17,7 @@ use cortado_stream::Webhook;
 
 use super::answer::{not_ended, now};
 use super::checks::{check_definition, check_webhook};
-use crate::errors::{bad_input, conflict, is_to_end, just_begun, not_found, unavailable};
+use crate::errors::{is_to_end, just_begun};
 use crate::stream::Stream;
 
 /// The entry that gives a stream another name, behind the prefix of its client.
@@ -29,7 +29,7 @@ pub(super) fn rename(facts: &Facts, log: &JobLog, name: String) -> Result<JobEnt
         || !name[Name::prefix(&name).len()..].chars().all(|c| c.is_alphanumeric() || c == '_')
         || name.is_empty()
     {
-        return Err(bad_input(format!(
+        return Err(ClientError::bad_input(format!(
             "the name of a stream has 1 to {NAME_BYTES} letters, digits and '_'"
         )));
     }
@@ -46,7 +46,7 @@ fn next_version(facts: &Facts, log: &JobLog) -> u32 {
 pub(super) fn may_write(log: &JobLog, publisher: &Publisher) -> Result<(), ClientError> {
     let plan = log.plan.as_ref().and_then(|plan| plan.stream.as_ref());
     if publisher.edge().is_statement() && !plan.is_some_and(|plan| plan.has_columns()) {
-        return Err(bad_input("only a stream with columns takes SQL statements"));
+        return Err(ClientError::bad_input("only a stream with columns takes SQL statements"));
     }
     Ok(())
 }
@@ -68,13 +68,15 @@ pub(super) fn may_checkpoint(
         }
         None => "the stream's watermark has to advance first: send it a newer event",
     };
-    Err(unavailable(why))
+    Err(ClientError::unavailable(why))
 }
 
 fn with_options(spec: &ViewSpec, options: ViewOptions) -> Result<ViewSpec, ClientError> {
     let ViewOptions { name, retention_ms, refresh_ms, webhook } = options;
     let webhook = match webhook {
-        Some(keys) => Webhook::changed(spec.webhook.as_deref(), &keys).map_err(bad_input)?,
+        Some(keys) => {
+            Webhook::changed(spec.webhook.as_deref(), &keys).map_err(ClientError::bad_input)?
+        }
         None => spec.webhook.clone(),
     };
     Ok(ViewSpec {
@@ -106,7 +108,7 @@ pub(super) fn alter(
 }
 
 fn being_replaced() -> ClientError {
-    unavailable("another statement is replacing the view: try again when it has ended")
+    ClientError::unavailable("another statement is replacing the view: try again when it has ended")
 }
 
 /// Records the successor of a view, and then tells how far it is.
@@ -131,8 +133,9 @@ pub(super) fn replace(
         let filling = StreamResponse::View(ViewResponse::Filling(batches.unwrap_or(0)));
         return Ok(now(ClientResponse::Stream(filling)));
     }
-    let old =
-        views.get(succession.of).ok_or_else(|| not_found("the view was dropped or replaced"))?;
+    let old = views
+        .get(succession.of)
+        .ok_or_else(|| ClientError::not_found("the view was dropped or replaced"))?;
     if let Some(entry) = unrecorded {
         return Ok(Answer::Record(entry.into()));
     }
@@ -142,14 +145,14 @@ pub(super) fn replace(
     may_checkpoint(facts, job, stream)?;
     let manifest = stream.state.manifest().ok_or_else(just_begun)?;
     if !succession.has_same_keys && manifest.has_retired_events(old.id) {
-        return Err(bad_input(format!("the view '{}' keeps rows of retired events, which the new query would lose because it groups by other keys; keep the keys and their order, or create a view with another name", old.spec.name)).into());
+        return Err(ClientError::bad_input(format!("the view '{}' keeps rows of retired events, which the new query would lose because it groups by other keys; keep the keys and their order, or create a view with another name", old.spec.name)).into());
     }
     let mut spec = with_options(&old.spec, options)?;
     if !definition.is_empty() {
         spec.definition = definition;
     }
     if spec.name != old.spec.name && views.all().any(|other| other.spec.name == spec.name) {
-        return Err(conflict(format!("the view '{}' exists", spec.name)).into());
+        return Err(ClientError::conflict(format!("the view '{}' exists", spec.name)).into());
     }
     check_definition(facts, out, job, stream, &spec)?;
     succession.forgotten.sort_unstable();

@@ -10,7 +10,6 @@ use cortado_protocol::view::{DEFINITION_BYTES, ViewSpec};
 use cortado_protocol::{JobId, Rules};
 use cortado_stream::Webhook;
 
-use crate::errors::bad_input;
 use crate::stream::Stream;
 
 /// Routes of a stream have these names beside those of its outputs.
@@ -27,7 +26,8 @@ pub(super) fn check_definition(
 ) -> Result<(), NotReady> {
     let log = &facts.jobs[job];
     check(facts, log, spec)?;
-    View::check_rules(&spec.definition, Rules::V3).map_err(|error| bad_input(error.message))?;
+    View::check_rules(&spec.definition, Rules::V3)
+        .map_err(|error| ClientError::bad_input(error.message))?;
     let inputs = facts.plans.view_inputs(out, job, &spec.definition, Budget::NEW)?;
     let columns = log.stream().columns(&stream.plan).map_err(ClientError::from)?;
     // An older node reads a column only as its own type.
@@ -44,7 +44,7 @@ fn check(facts: &Facts, log: &JobLog, spec: &ViewSpec) -> Result<(), ClientError
     let is_plain = (1..=NAME_BYTES).contains(&name.len())
         && name.chars().all(|c| c.is_alphanumeric() || c == '_');
     if !is_plain || RESERVED.contains(&name.as_str()) {
-        return Err(bad_input(format!(
+        return Err(ClientError::bad_input(format!(
             "the name of a view has 1 to {NAME_BYTES} letters, digits and '_', and is none of {}",
             RESERVED.join(", ")
         )));
@@ -53,7 +53,7 @@ fn check(facts: &Facts, log: &JobLog, spec: &ViewSpec) -> Result<(), ClientError
         .saturating_sub(log.stream().views.bytes())
         .min(DEFINITION_BYTES);
     if definition.len() > room {
-        return Err(bad_input(format!(
+        return Err(ClientError::bad_input(format!(
             "the view and its tables take {}, and {} are left for it: join fewer rows, or drop a view",
             mebi(definition.len()),
             mebi(room)
@@ -70,7 +70,9 @@ pub(super) fn check_inputs(
 ) -> Result<(), ClientError> {
     inputs.iter().find(|input| !is_readable(input)).map_or(Ok(()), |input| {
         let EventColumn { name: column, ty, .. } = input;
-        Err(bad_input(format!("the view '{name}' needs the column '{column}' of the type {ty}")))
+        Err(ClientError::bad_input(format!(
+            "the view '{name}' needs the column '{column}' of the type {ty}"
+        )))
     })
 }
 
@@ -81,11 +83,11 @@ pub(super) fn check_webhook(
 ) -> Result<(), ClientError> {
     let Some(keys) = &spec.webhook else { return Ok(()) };
     if keys.len() > WEBHOOK_BYTES {
-        return Err(bad_input(format!(
+        return Err(ClientError::bad_input(format!(
             "the options of a webhook have at most {WEBHOOK_BYTES} bytes"
         )));
     }
-    let webhook = Webhook::of_view(&spec.name, keys).map_err(bad_input)?;
+    let webhook = Webhook::of_view(&spec.name, keys).map_err(ClientError::bad_input)?;
     let brief = log.brief.as_ref();
     let is_admins =
         brief.is_some_and(|brief| Caller::is_admins_stream(brief.owner(), brief.plan_name()));

@@ -12,7 +12,6 @@ use cortado_protocol::{Coverage, Edge, JobId, PartOf, SlotSet, frame};
 use cortado_stream::Cut;
 
 use super::answer::not_ended;
-use crate::errors::unavailable;
 use crate::reading;
 use crate::stream::Stream;
 
@@ -34,8 +33,9 @@ pub(super) fn answer(
         Err(ended) => return Err(ended),
     };
     let unread = "the stream's coordinator has not read all of it yet: see `cortado events status`";
-    let image =
-        ends.and_then(|ends| listing.image(ends, stream)).ok_or_else(|| unavailable(unread))?;
+    let image = ends
+        .and_then(|ends| listing.image(ends, stream))
+        .ok_or_else(|| ClientError::unavailable(unread))?;
     Ok(Answer::Now(ClientResponse::Chunk.into(), frame::to_postcard(&image)))
 }
 

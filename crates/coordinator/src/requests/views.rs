@@ -23,7 +23,7 @@ use super::answer::{later, not_ended, now, once_planned};
 use super::changes;
 use super::checks::{check_definition, check_inputs};
 use crate::barrier::Scope;
-use crate::errors::{bad_input, conflict, is_to_end, just_begun, not_found, unavailable};
+use crate::errors::{is_to_end, just_begun};
 use crate::stream::Stream;
 use crate::{Streams, reading, snapshots};
 
@@ -32,11 +32,11 @@ fn response(response: ViewResponse) -> ClientResponse {
 }
 
 fn no_view() -> ClientError {
-    not_found("the stream has no such view: see SHOW VIEWS")
+    ClientError::not_found("the stream has no such view: see SHOW VIEWS")
 }
 
 fn no_columns() -> ClientError {
-    bad_input("the stream has no columns: only one made by CREATE STREAM has views")
+    ClientError::bad_input("the stream has no columns: only one made by CREATE STREAM has views")
 }
 
 impl Streams {
@@ -54,7 +54,7 @@ impl Streams {
             ViewRequest::Definition(view) | ViewRequest::Options(view)
                 if views.heir(view).is_some() && !names::unreported(facts, job).is_empty() =>
             {
-                return Err(unavailable("the view is being replaced"));
+                return Err(ClientError::unavailable("the view is being replaced"));
             }
             ViewRequest::Current(view) => {
                 now(response(ViewResponse::Current(current(facts, job, view)?)))
@@ -116,7 +116,7 @@ impl Streams {
                 views.truncate(VIEWS);
                 let stream = self.running(log, job)?;
                 if !stream.queries.add(facts, origin, query, Scope { views, times }) {
-                    return Err(unavailable("many queries wait: try again"));
+                    return Err(ClientError::unavailable("many queries wait: try again"));
                 }
                 stream.pace.queried(facts.now);
                 stream.queries.go_on(facts, out, job, &stream.state.cut());
@@ -148,7 +148,7 @@ impl Streams {
         let stream = self.running(&facts.jobs[job], job)?;
         changes::may_checkpoint(facts, job, stream)?;
         if request.letters.text.as_ref().is_some_and(String::is_empty) {
-            return Err(bad_input("the text of the dead letters is empty"));
+            return Err(ClientError::bad_input("the text of the dead letters is empty"));
         }
         let outcome = stream.vacuums.ask(&stream.state, request);
         Ok(ClientResponse::Stream(StreamResponse::Vacuumed(outcome)))
@@ -226,7 +226,7 @@ fn current(facts: &Facts, job: JobId, first: ViewId) -> Result<Option<ViewId>, C
     match (views.get(last), names::listed(facts, NameId { stream: job, view: Some(last) })) {
         (None, _) => Ok(None),
         (Some(_), Some(_)) => Ok(Some(last)),
-        (Some(_), None) => Err(unavailable("the view is being replaced")),
+        (Some(_), None) => Err(ClientError::unavailable("the view is being replaced")),
     }
 }
 
@@ -250,11 +250,14 @@ fn create(
         }
         Some(_) => {
             let message = format!("the view '{}' exists", spec.name);
-            return Err(conflict(SqlState::DUPLICATE_TABLE.with(message)).into());
+            return Err(ClientError::conflict(SqlState::DUPLICATE_TABLE.with(message)).into());
         }
         None if log.stream().stopping => return Err(is_to_end().into()),
         None if all().count() >= VIEWS => {
-            return Err(bad_input(format!("a stream has at most {VIEWS} views: drop one")).into());
+            return Err(ClientError::bad_input(format!(
+                "a stream has at most {VIEWS} views: drop one"
+            ))
+            .into());
         }
         None => {}
     }
@@ -290,7 +293,7 @@ pub(super) fn check_columns(
         return Ok(());
     }
     let before = log.columns(plan).map_err(ClientError::from)?;
-    before.check_change(columns).map_err(bad_input)?;
+    before.check_change(columns).map_err(ClientError::bad_input)?;
     let checks = log.views.all().map(|view| {
         let inputs = facts.plans.view_inputs(out, job, &view.spec.definition, Budget::ACCEPTED)?;
         Ok(check_inputs(&inputs, &view.spec.name, |input| columns.can_read(input))?)

@@ -60,7 +60,7 @@ fn a_view_that_could_not_be_written_leaves_its_name_to_a_greater_id() {
     let first = create(&mut streams, 1).unwrap();
     assert_eq!([create(&mut streams, 1), create(&mut streams, 2)], [Some(first), None]);
     let key = EntryKey { job, edge: Edge::JOB, number: JobEntry::number_of_view(first) };
-    streams.entry_failed(&facts, key, &ClientError::new(ErrorKind::Unavailable, "no room"));
+    streams.entry_failed(&facts, key, &ClientError::unavailable("no room"));
     assert!(create(&mut streams, 2) > Some(first));
 }
 

@@ -186,7 +186,7 @@ impl Forwarding {
             if hopeless.is_some() || now >= question.until {
                 // The client asks another node then.
                 let why = hopeless.unwrap_or_else(|| "the job's coordinator is silent".to_owned());
-                let lost = || ClientError::new(ErrorKind::Unavailable, why);
+                let lost = || ClientError::unavailable(why);
                 let last = question.last_error.take().unwrap_or_else(lost);
                 self.settle(out, id, ClientResponse::Error(last), Bytes::new());
             } else if (question.target.is_none() && now >= question.ask_at)

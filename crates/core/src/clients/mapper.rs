@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_engine::{Budget, MapError, Mapped};
-use cortado_protocol::client::{BatchOutcome, ClientError, ErrorKind};
+use cortado_protocol::client::{BatchOutcome, ClientError};
 use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{BatchHeader, JobSpec};
@@ -423,7 +423,7 @@ fn map_events(facts: &Facts, out: &mut Outbox, known: &Known, batch: Batch) {
             // The coordinator may not know of the promise, because another coordinator asked for it.
             out.send(facts.coordinator(job), PeerMessage::Freeze { job, edge, from: 0, round: 0 });
         }
-        let error = ClientError::new(ErrorKind::Ended, SEALED);
+        let error = ClientError::ended(SEALED);
         return out.answer_batch(&batch, BatchOutcome::Refused(error));
     }
     // The last batch of a publisher passes, so that the stream can end. So does a correction, since a DELETE makes room.
@@ -440,7 +440,7 @@ fn map_events(facts: &Facts, out: &mut Outbox, known: &Known, batch: Batch) {
 
 /// Refuses a batch that a client must not send.
 fn refuse(out: &mut Outbox, batch: &Batch, message: String) {
-    out.answer_batch(batch, BatchOutcome::Refused(ClientError::new(ErrorKind::BadInput, message)));
+    out.answer_batch(batch, BatchOutcome::Refused(ClientError::bad_input(message)));
 }
 
 /// What is kept of a batch while it is mapped.
@@ -463,7 +463,7 @@ pub(crate) fn mapped(
     let mapped = match mapped {
         Ok(mapped) => mapped,
         Err(error) => {
-            let error = ClientError::new(ErrorKind::BadInput, error.to_string());
+            let error = ClientError::bad_input(error.to_string());
             out.refuse_batches(key, &[ticket], &error);
             return None;
         }

@@ -110,19 +110,19 @@ pub(crate) fn may_forget(facts: &Facts, node: NodeId) -> Result<(), ClientError>
         let names: Vec<_> = facts.roster.known().collect();
         let names = names_of(&names);
         let message = format!("there is no node '{node}'; there are {names}");
-        Err(ClientError::new(ErrorKind::NotFound, message))
+        Err(ClientError::not_found(message))
     } else if node == facts.config.node || facts.told.is_reachable(node) {
         let message = format!(
             "{node} lives, and only a dead node can be forgotten: `cortado drain {node}` moves \
              everything off it and lets it leave"
         );
-        Err(ClientError::new(ErrorKind::BadInput, message))
+        Err(ClientError::bad_input(message))
     } else if 2 * here <= known {
         let message = format!(
             "{here} of {known} members answer here, and it takes more than half to forget one: \
              start the others first"
         );
-        Err(ClientError::new(ErrorKind::BadInput, message))
+        Err(ClientError::bad_input(message))
     } else {
         Ok(())
     }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_protocol::client::{ClientError, ErrorKind};
+use cortado_protocol::client::ClientError;
 use cortado_protocol::entry::{Entry, EntryHead, Source};
 use cortado_protocol::job::{JobSpec, Manifest};
 use cortado_protocol::kept::KeptResult;
@@ -36,7 +36,7 @@ if files.iter().map(|file| file.bytes).fold(0, u64::saturating_add) == kept.byte
         || facts.knows(job)
         || kept.spec.tables.is_empty()
     {
-        return Err(ClientError::new(ErrorKind::BadInput, "this is no result of a statement"));
+        return Err(ClientError::bad_input("this is no result of a statement"));
     }
     caller.may_with(Right::Change, &kept.spec.owner)?;
     facts.replicas_suffice()?;

@@ -12,7 +12,7 @@ use std::time::Duration;
 use cortado_engine::sql::{Load, StoredTable, StreamTable};
 use cortado_engine::stages::{Source, Stages};
 use cortado_engine::{Budget, Layout, Plan};
-use cortado_protocol::client::{ClientError, ErrorKind};
+use cortado_protocol::client::ClientError;
 use cortado_protocol::entry::Entry;
 use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{JobEntry, JobSpec, Manifest, TableFiles};
@@ -54,7 +54,7 @@ impl BoundPlan {
     }
 
     pub(crate) fn within(spec: JobSpec, rules: Rules, budget: Budget) -> Result<Self, ClientError> {
-        let bad = |message: String| ClientError::new(ErrorKind::BadInput, message);
+        let bad = |message: String| ClientError::bad_input(message);
         if !has_slots(&spec) {
             return Err(bad(format!("a job has 1 to {} slots, not {}", limits::SLOTS, spec.slots)));
         }
@@ -124,7 +124,7 @@ impl BoundPlan {
     }
 
     fn of_stream(spec: JobSpec, rules: Rules) -> Result<Self, ClientError> {
-        let bad = |message: String| ClientError::new(ErrorKind::BadInput, message);
+        let bad = |message: String| ClientError::bad_input(message);
         if spec.job.is_load() || spec.job.part_kind().is_some() || spec.job.is_query() {
             return Err(bad(format!("{} is the id of a load, not of a stream", spec.job)));
         }
@@ -141,7 +141,7 @@ impl BoundPlan {
 
 /// Checks that exactly the loads of a table have its ids, and that the loads which a plan reads fit the job.
 fn check_stored(spec: &JobSpec, plan: &Plan) -> Result<(), ClientError> {
-    let refuse = |message: String| Err(ClientError::new(ErrorKind::BadInput, message));
+    let refuse = |message: String| Err(ClientError::bad_input(message));
     let JobSpec { job, plan_name, .. } = spec;
     let writer = plan.write().map(|write| write.writer.with(PartKind::Writer));
     if writer != Some(*job).filter(|job| job.is_writer()) {
@@ -175,7 +175,7 @@ fn check_stored(spec: &JobSpec, plan: &Plan) -> Result<(), ClientError> {
 
 /// Checks that the streams which a plan reads fit the job, and that it needs no pages of views.
 fn check_streams(spec: &JobSpec, plan: &Plan) -> Result<(), ClientError> {
-    let refuse = |message: String| Err(ClientError::new(ErrorKind::BadInput, message));
+    let refuse = |message: String| Err(ClientError::bad_input(message));
     if let Some(view) = plan.views().iter().find(|view| plan.key_range(&view.name).is_some()) {
         return refuse(format!(
             "a job gets the rows of the view '{}' as a file, and the plan names none",
@@ -270,7 +270,7 @@ pub(crate) fn dropped(job: JobId, reason: Reason) -> ClientError {
         message += ", by `cortado delete` or by a statement that has dropped, replaced or rewritten its \
                     table. A load that was unfinished then has stored nothing";
     }
-    ClientError::new(ErrorKind::NotFound, message)
+    ClientError::not_found(message)
 }
 
 /// A sign of life.
@@ -566,7 +566,7 @@ impl JobLog {
 
     /// Why no more batches are taken, if so.
     pub fn ended(&self) -> Option<ClientError> {
-        let ended = |message: &str| Some(ClientError::new(ErrorKind::Ended, message));
+        let ended = |message: &str| Some(ClientError::ended(message));
         match self.manifest() {
             Some(Manifest::Done { .. }) => ended(DONE),
             Some(Manifest::Failed { message }) => ended(message),

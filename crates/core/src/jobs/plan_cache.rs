@@ -13,7 +13,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_engine::Budget;
 use cortado_engine::view::EventColumn;
-use cortado_protocol::client::{ClientError, ErrorKind};
+use cortado_protocol::client::ClientError;
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::stream::SchemaFile;
 use cortado_protocol::{JobId, Rules};
@@ -109,7 +109,7 @@ impl PlanCache {
             let is_new = |key: &PlanKey| key.budget == Budget::NEW;
             if is_new(&key) && self.running.iter().copied().filter(is_new).count() >= NEW_TEXTS {
                 let message = "many statements are being planned: try again";
-                return Err(ClientError::new(ErrorKind::Unavailable, message).into());
+                return Err(ClientError::unavailable(message).into());
             }
             out.run(Task::Plan(planning), Purpose::Plan(key));
         }
@@ -145,6 +145,5 @@ impl PlanCache {
 }
 
 fn collision() -> NotReady {
-    ClientError::new(ErrorKind::Unavailable, "another text of the job has the same hash: try again")
-        .into()
+    ClientError::unavailable("another text of the job has the same hash: try again").into()
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cortado_protocol::JobId;
-use cortado_protocol::client::{ClientError, ErrorKind};
+use cortado_protocol::client::ClientError;
 use cortado_protocol::rights::{Caller, Right};
 
 use crate::facts::Facts;
@@ -35,10 +35,9 @@ pub(crate) fn check_new(
     let (count, bytes) =
         open.fold((0, plan.bytes), |(count, bytes), (_, log)| (count + 1, bytes + log.bytes()));
     if count >= OPEN || count > 0 && bytes > facts.config.memory.jobs / 4 {
-        return Err(ClientError::new(
-            ErrorKind::Unavailable,
-            format!("{count} queries wait at this coordinator: try again"),
-        ));
+        return Err(ClientError::unavailable(format!(
+            "{count} queries wait at this coordinator: try again"
+        )));
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ use cortado_catalog::Phase;
 use cortado_engine::mebi;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::Fate;
-use cortado_protocol::client::{ClientError, ErrorKind};
+use cortado_protocol::client::ClientError;
 
 use crate::facts::Facts;
 use crate::jobs::log::JobLog;
@@ -59,7 +59,7 @@ fn can_give_way(facts: &Facts, job: JobId, log: &JobLog) -> bool {
 
 /// Checks whether there is room for one more job of an owner, which takes so many bytes.
 pub(crate) fn check(facts: &Facts, owner: &str, bytes: usize) -> Result<(), ClientError> {
-    let refuse = |message: String| Err(ClientError::new(ErrorKind::BadInput, message));
+    let refuse = |message: String| Err(ClientError::bad_input(message));
     let (mut jobs, mut lasting) = (Share::default(), Share::default());
     let mut memory = Share { all: bytes, own: bytes };
     for (job, log, job_owner) in kept(facts) {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_engine::mebi;
-use cortado_protocol::client::{BatchOutcome, ClientError, ClientResponse, ErrorKind};
+use cortado_protocol::client::{BatchOutcome, ClientError, ClientResponse};
 use cortado_protocol::entry::{Entry, EntryHead};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::ENTRY_BYTES;
@@ -107,7 +107,7 @@ fn conflict(key: EntryKey) -> ClientError {
     } else {
         format!("batch {number} was recorded before with other content; did the dataset change?")
     };
-    ClientError::new(ErrorKind::Conflict, message)
+    ClientError::conflict(message)
 }
 
 impl Replicator {
@@ -238,14 +238,10 @@ impl Replicator {
                 outstanding.sent.remove(&from);
                 return None;
             }
-            NotStored::Forgotten => {
-                ClientError::new(ErrorKind::NotFound, format!("job {} is gone", key.job))
-            }
-            NotStored::Ended => ClientError::new(ErrorKind::Ended, DONE),
-            NotStored::Retired => {
-                ClientError::new(ErrorKind::Ended, "a window in it gets no revision any more")
-            }
-            NotStored::Frozen => ClientError::new(ErrorKind::Ended, SEALED),
+            NotStored::Forgotten => ClientError::not_found(format!("job {} is gone", key.job)),
+            NotStored::Ended => ClientError::ended(DONE),
+            NotStored::Retired => ClientError::ended("a window in it gets no revision any more"),
+            NotStored::Frozen => ClientError::ended(SEALED),
             NotStored::Conflict => conflict(key),
         };
         self.fail(out, key, error)
@@ -311,7 +307,7 @@ impl Replicator {
                 format!("waiting for replicas: {} of {needed}", outstanding.fewest_copies())
             }
         };
-        self.fail(out, key, ClientError::new(ErrorKind::Unavailable, reason))
+        self.fail(out, key, ClientError::unavailable(reason))
     }
 
     /// The members changed, so entries may have other owners.
@@ -381,12 +377,13 @@ fn check_size(entry: &Entry) -> Result<(), ClientError> {
         mebi(entry.head.source.bytes as usize),
         mebi(ENTRY_BYTES),
     );
-    Err(ClientError::new(ErrorKind::BadInput, message))
+    Err(ClientError::bad_input(message))
 }
 
 #[cfg(test)]
 mod tests {
     use cortado_protocol::Slot;
+    use cortado_protocol::client::ErrorKind;
     use cortado_protocol::entry::Source;
     use cortado_protocol::expiry::{Forgotten, Reason};
     use cortado_protocol::peer::RosterNews;

@@ -39,13 +39,13 @@ pub(crate) fn entry(
         || number >= BATCHES
         || !(1..=SLOTS).contains(&slots.into())
     {
-        return Err(ClientError::new(ErrorKind::BadInput, "this is no block of a part"));
+        return Err(ClientError::bad_input("this is no block of a part"));
     }
     if only_owner(caller).is_some_and(|own| Some(own) != owner) {
-        return Err(ClientError::new(ErrorKind::Forbidden, "the block belongs to another client"));
+        return Err(ClientError::forbidden("the block belongs to another client"));
     }
     if facts.catalog.state().is_none_or(|state| part.version() > state.version() + VERSIONS_AHEAD) {
-        return Err(ClientError::new(ErrorKind::Unavailable, "the catalog of this node is behind"));
+        return Err(ClientError::unavailable("the catalog of this node is behind"));
     }
     facts.replicas_suffice()?;
     Ok(block_entry(EntryKey { job: part, edge: Edge::table(0), number }, slots, bytes))

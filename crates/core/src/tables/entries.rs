@@ -6,7 +6,7 @@ use std::time::Duration;
 use cortado_engine::sql::SqlState;
 use cortado_protocol::backup::{Extent, Fragment};
 use cortado_protocol::catalog::NameId;
-use cortado_protocol::client::{ClientError, ErrorKind};
+use cortado_protocol::client::ClientError;
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::ENTRY_BYTES;
@@ -57,13 +57,13 @@ impl Reassembly {
         facts: &Facts,
         fragment: &Fragment,
     ) -> Result<Option<Entry>, ClientError> {
-        let unavailable = |why| ClientError::new(ErrorKind::Unavailable, why);
+        let unavailable = |why| ClientError::unavailable(why);
         let state = facts
             .catalog
             .state()
             .ok_or_else(|| unavailable("the catalog has not begun".to_owned()))?;
         facts.replicas_suffice()?;
-        let refused = || ClientError::new(ErrorKind::BadInput, "this is no entry of a restore");
+        let refused = || ClientError::bad_input("this is no entry of a restore");
         if fragment.len > ENTRY_BYTES {
             return Err(refused());
         }
@@ -76,8 +76,7 @@ impl Reassembly {
             .remove(&fragment.hash)
             .map_or_else(|| Vec::with_capacity(fragment.len), |(_, begun)| begun);
         let lacking = || {
-            ClientError::new(
-                ErrorKind::Conflict,
+            ClientError::conflict(
                 SqlState::SERIALIZATION.with("the node lacks the beginning of an entry"),
             )
         };

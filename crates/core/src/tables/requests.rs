@@ -11,7 +11,7 @@ use cortado_protocol::table::LoadId;
 /// The answer to a client that goes on without the catalog.
 pub(crate) fn outdated() -> ClientError {
     let message = "this cluster keeps its tables in a catalog: update the program cortado";
-    ClientError::new(ErrorKind::Conflict, message)
+    ClientError::conflict(message)
 }
 
 /// The change of a request that needs no read before it.
@@ -79,7 +79,7 @@ pub(crate) fn refusal(state: &State, change: &Change) -> Option<ClientError> {
                 "the view '{}' exists, and its definition has not reached this node",
                 name.bare()
             );
-            ClientError::new(ErrorKind::Unavailable, why)
+            ClientError::unavailable(why)
         }
         (conflict, _) => error_of(&conflict),
     })
@@ -89,7 +89,7 @@ pub(crate) fn error_of(conflict: &Conflict) -> ClientError {
     let kind = match conflict {
         Conflict::Exists(_) => {
             let message = SqlState::DUPLICATE_TABLE.with(conflict.to_string());
-            return ClientError::new(ErrorKind::Conflict, message);
+            return ClientError::conflict(message);
         }
         Conflict::Taken(_)
         | Conflict::OtherPlan(_)

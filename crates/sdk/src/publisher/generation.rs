@@ -87,7 +87,7 @@ pub(crate) async fn open_next(
                     "publisher '{name}' has a gap in its batches: start it again with the same options as \
                      before, or use another name"
                 );
-                return Err(NotOpened::Blocked(ClientError::new(ErrorKind::BadInput, message)));
+                return Err(NotOpened::Blocked(ClientError::bad_input(message)));
             }
             end_within(port, &before.publisher, ending).await.map_err(NotOpened::Blocked)?;
             continue;
@@ -173,7 +173,7 @@ pub(crate) fn stopped(Publisher { name, .. }: &Publisher) -> ClientError {
     let message = format!(
         "publisher '{name}' stood still for so long that it was ended, and the stream was stopped"
     );
-    ClientError::new(ErrorKind::Ended, message)
+    ClientError::ended(message)
 }
 
 /// Opens the next generation of a publisher, under the newest schema set; `None` if the stream is to end.
@@ -250,7 +250,7 @@ fn choose(
                      name",
                     if backfill { "without" } else { "with" }
                 );
-                return Err(ClientError::new(ErrorKind::BadInput, message));
+                return Err(ClientError::bad_input(message));
             }
             Ok((newest.publisher.clone(), sealed(earlier).0))
         }
@@ -279,7 +279,7 @@ pub(crate) fn next(
 ) -> Result<Publisher, ClientError> {
     let schema_set = status.schema_set.ok_or_else(|| {
         let message = "the stream has no schema set yet: cortado events reload";
-        ClientError::new(ErrorKind::BadInput, message)
+        ClientError::bad_input(message)
     })?;
     let (name, generation) = (name.to_owned(), status.next_generation(name));
     Ok(Publisher { name, generation, opened_ms: now_ms(), backfill, schema_set, skip: 0 })
@@ -328,7 +328,7 @@ async fn end_within(
             "the earlier run of publisher '{}' could not be ended: try again later, or use another name",
             publisher.name
         );
-        Err(ClientError::new(ErrorKind::Unavailable, message))
+        Err(ClientError::unavailable(message))
     })
 }
 

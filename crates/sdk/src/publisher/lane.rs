@@ -77,7 +77,7 @@ impl<P: Port> Lane<P> {
             if Instant::now() >= deadline {
                 let message =
                     "other statements keep changing the stream; nothing was stored, so try again";
-                return Err(ClientError::new(ErrorKind::Unavailable, message));
+                return Err(ClientError::unavailable(message));
             }
             sleep(PAUSE / 4).await;
         }
@@ -155,8 +155,7 @@ impl<P: Port> Lane<P> {
         let is_listed = status.publishers.iter().any(|listed| listed.publisher == self.publisher);
         match seal.filter(|_| is_listed) {
             Some(seal) => Ok(seal.end > 0),
-            None => Err(ClientError::new(
-                ErrorKind::Unavailable,
+            None => Err(ClientError::unavailable(
                 "the stream no longer knows the statement; see its output audit.statements",
             )),
         }
@@ -177,17 +176,14 @@ impl<P: Port> Lane<P> {
         let header = stamp.header(self.port.job(), &self.publisher, &payload);
         match self.port.send(header, payload).await? {
             Outcome::Durable { rejected: 0 } => Ok(true),
-            Outcome::Durable { .. } => Err(ClientError::new(
-                ErrorKind::BadInput,
-                "a node has refused an event, so nothing was stored",
-            )),
+            Outcome::Durable { .. } => {
+                Err(ClientError::bad_input("a node has refused an event, so nothing was stored"))
+            }
             Outcome::Closed => Ok(false),
             // An earlier attempt may have stored the commit, and lost its answer.
-            Outcome::Held(reason) if number == 0 => {
-                Err(ClientError::new(ErrorKind::Unavailable, reason))
-            }
+            Outcome::Held(reason) if number == 0 => Err(ClientError::unavailable(reason)),
             Outcome::Held(reason) => {
-                Err(ClientError::new(ErrorKind::Conflict, format!("{reason}; nothing was stored")))
+                Err(ClientError::conflict(format!("{reason}; nothing was stored")))
             }
         }
     }

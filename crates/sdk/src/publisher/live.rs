@@ -175,7 +175,7 @@ impl<P: Port> Live<P> {
         }
         let message = "publishers that were interrupted have to be sealed first: try again in a few minutes, or \
                        at another node";
-        Err(ClientError::new(ErrorKind::Unavailable, message))
+        Err(ClientError::unavailable(message))
     }
 
     /// Time until [`Live::look`] is due while there is nothing to send.
@@ -295,7 +295,7 @@ impl<P: Port> Live<P> {
                 Ok(Outcome::Closed) => continue,
                 Ok(Outcome::Held(reason)) => {
                     self.open = Some(open);
-                    return Err(ClientError::new(ErrorKind::Unavailable, reason));
+                    return Err(ClientError::unavailable(reason));
                 }
                 Err(error) => {
                     self.open = (error.kind != ErrorKind::Unavailable).then_some(open);

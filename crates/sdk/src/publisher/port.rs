@@ -82,5 +82,5 @@ pub(crate) fn status_in(answer: ClientResponse) -> Result<StreamStatus, ClientEr
 
 /// The error for an answer of the wrong kind.
 pub(crate) fn unexpected() -> ClientError {
-    ClientError::new(ErrorKind::Unavailable, "the node answered something else")
+    ClientError::unavailable("the node answered something else")
 }

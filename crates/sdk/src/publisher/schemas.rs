@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cortado_protocol::Rules;
-use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientError, ClientResponse};
 use cortado_protocol::stream::{Publisher, SchemaFile, StreamRequest, StreamResponse};
 use cortado_stream::{SchemaSet, StreamPlan};
 
@@ -32,7 +32,7 @@ impl Fetched {
             let message = format!(
                 "this program can't read the stream's schemas ({error}): use the version that the nodes run"
             );
-            ClientError::new(ErrorKind::BadInput, message)
+            ClientError::bad_input(message)
         })
     }
 }
@@ -43,7 +43,7 @@ pub(crate) async fn blocking<T: Send + 'static>(
 ) -> Result<T, ClientError> {
     tokio::task::spawn_blocking(work)
         .await
-        .map_err(|_| ClientError::new(ErrorKind::Unavailable, "the program stops"))
+        .map_err(|_| ClientError::unavailable("the program stops"))
 }
 
 /// The newest schema set, and its number.
@@ -68,7 +68,7 @@ pub async fn newest_rules(port: &impl Port) -> Result<Rules, ClientError> {
 /// does not validate may have begun the generation, and a batch must get the same head again.
 ///
 /// # Errors
-/// Those of the port; [`ErrorKind::BadInput`] if this program can't read the schemas.
+/// Those of the port; [`ClientError::bad_input`] if this program can't read the schemas.
 pub async fn repeatable_schemas(
     port: &impl Port,
     plan: &StreamPlan,

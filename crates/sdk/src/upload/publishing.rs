@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_dataset::Batch;
 use cortado_protocol::JobId;
-use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse};
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::stream::StreamRequest;
 use tokio::sync::{Mutex, mpsc};
@@ -89,7 +89,7 @@ impl publisher::Port for PublisherPort<'_> {
                     if is_statement && was_always_held {
                         return Ok(Outcome::Held(reason));
                     } else if is_statement && began.elapsed() >= self.patience() {
-                        return Err(ClientError::new(ErrorKind::Unavailable, reason));
+                        return Err(ClientError::unavailable(reason));
                     }
                     self.waits(&reason);
                 }
@@ -104,7 +104,7 @@ impl publisher::Port for PublisherPort<'_> {
         }
         match upload.task.join_next().await {
             Some(Ok(sent)) => Ok(sent.map(|_| Outcome::Closed)?),
-            _ => Err(ClientError::new(ErrorKind::Unavailable, "the upload has failed")),
+            _ => Err(ClientError::unavailable("the upload has failed")),
         }
     }
 

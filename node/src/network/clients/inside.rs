@@ -7,7 +7,7 @@ use bytes::Bytes;
 use cortado_core::Input;
 use cortado_protocol::JobId;
 use cortado_protocol::client::{
-    ANSWER_TIMEOUT, BatchOutcome, ClientError, ClientRequest, ClientResponse, ErrorKind,
+    ANSWER_TIMEOUT, BatchOutcome, ClientError, ClientRequest, ClientResponse,
 };
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::rights::Caller;
@@ -84,7 +84,7 @@ impl InsideGate {
     ) -> Result<T, ClientError> {
         lock(&self.shared.waiting).insert(ticket, waiting);
         let mut asked = Asked { shared: Arc::clone(&self.shared), ticket, is_over: false };
-        let unavailable = |message: &str| ClientError::new(ErrorKind::Unavailable, message);
+        let unavailable = |message: &str| ClientError::unavailable(message);
         report(&self.shared, event).await.map_err(|_| unavailable("the node stops"))?;
         match tokio::time::timeout(ANSWER_TIMEOUT, answered).await {
             Ok(Ok(answer)) => {

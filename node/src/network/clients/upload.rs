@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
-use cortado_protocol::client::{BatchOutcome, BatchReply, ClientError, ErrorKind};
+use cortado_protocol::client::{BatchOutcome, BatchReply, ClientError};
 use cortado_protocol::frame::encode;
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::limits::BATCH_BYTES;
@@ -104,7 +104,7 @@ fn refusal(header: &BatchHeader, payload: &Bytes) -> Option<BatchReply> {
     } else {
         return None;
     };
-    let outcome = BatchOutcome::Refused(ClientError::new(ErrorKind::BadInput, message));
+    let outcome = BatchOutcome::Refused(ClientError::bad_input(message));
     Some(BatchReply { table: header.table, number: header.number, outcome })
 }
 

@@ -1,7 +1,7 @@
 //! Reads a request, and answers a client whose version does not fit this node's.
 
 use bytes::Bytes;
-use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse};
 use cortado_protocol::frame::{self, FrameError};
 use cortado_protocol::stream::{Publisher, PublisherStatus, StreamResponse};
 use cortado_protocol::version::{OLDEST_CLIENT_PROTOCOL, Protocols};
@@ -14,7 +14,7 @@ pub(super) fn read(
     frame: &Bytes,
     speaks: Protocols,
 ) -> Result<Result<ClientRequest, ClientError>, FrameError> {
-    let refuse = |message: String| Ok(Err(ClientError::new(ErrorKind::BadInput, message)));
+    let refuse = |message: String| Ok(Err(ClientError::bad_input(message)));
     let (head, tail) = frame::split(frame)?;
     if tail.is_empty() {
         return refuse(format!(

@@ -189,9 +189,9 @@ pub(super) fn not_found(facts: &Facts, job: JobId) -> ClientError {
             }
             false => "see `cortado jobs`",
         };
-        ClientError::new(ErrorKind::NotFound, format!("there is no job {job}; {advice}"))
+        ClientError::not_found(format!("there is no job {job}; {advice}"))
     } else {
         let message = format!("no live node knows job {job}, and {away} nodes are away");
-        ClientError::new(ErrorKind::Unavailable, message)
+        ClientError::unavailable(message)
     }
 }

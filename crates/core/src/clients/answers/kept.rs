@@ -1,7 +1,7 @@
 //! Answers for a [kept result](cortado_protocol::kept) as for a job that has ended.
 
 use bytes::Bytes;
-use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobState, JobStatus, Manifest, TableFiles, TableStatus};
 use cortado_protocol::kept::KeptResult;
 use cortado_protocol::{EntryKey, JobId, META_SLOT, frame};
@@ -81,7 +81,7 @@ fn response(
         }
         (ClientRequest::Result { .. }, Some(Manifest::Done { chunks, .. })) => {
             let message = format!("the result has {chunks} chunks");
-            return Err(ClientError::new(ErrorKind::NotFound, message));
+            return Err(ClientError::not_found(message));
         }
         (
             ClientRequest::Status { .. }
@@ -92,13 +92,13 @@ fn response(
         (ClientRequest::Rules(_), _) => ClientResponse::Rules(kept.rules),
         (ClientRequest::Rejects { .. }, _) => ClientResponse::Rejects(Vec::new()),
         (ClientRequest::Stream(job, _), _) => {
-            return Err(ClientError::new(ErrorKind::BadInput, format!("job {job} is no stream")));
+            return Err(ClientError::bad_input(format!("job {job} is no stream")));
         }
-        (_, Some(Manifest::Done { .. })) => return Err(ClientError::new(ErrorKind::Ended, DONE)),
+        (_, Some(Manifest::Done { .. })) => return Err(ClientError::ended(DONE)),
         (_, Some(Manifest::Failed { message })) => {
-            return Err(ClientError::new(ErrorKind::Ended, message));
+            return Err(ClientError::ended(message));
         }
-        (_, None) => return Err(ClientError::new(ErrorKind::Ended, CANCELLED)),
+        (_, None) => return Err(ClientError::ended(CANCELLED)),
     };
     Ok((response, Bytes::new()))
 }

@@ -118,7 +118,7 @@ impl Answers {
         if job.keeps_nothing() && !facts.knows(job) {
             let message =
                 format!("there is no query {job}: it has ended, or its coordinator has changed");
-            return Err(ClientError::new(ErrorKind::NotFound, message));
+            return Err(ClientError::not_found(message));
         }
         if !searched && (self.may_be_stale(facts, job) || !facts.knows(job)) {
             return Ok(self.search(facts, out, request));
@@ -158,10 +158,7 @@ impl Answers {
             }
             ClientRequest::Profile(_) => Next::Profile(job, origin),
             ClientRequest::Stream(..) if !brief.is_stream => {
-                return Err(ClientError::new(
-                    ErrorKind::BadInput,
-                    format!("job {job} is no stream"),
-                ));
+                return Err(ClientError::bad_input(format!("job {job} is no stream")));
             }
             ClientRequest::Stream(..) if names::is_dropped(facts, NameId::of(job)) => {
                 return Err(dropped(job, Reason::Deleted));
@@ -173,7 +170,7 @@ impl Answers {
                     facts.away(),
                     facts.expected_members()
                 );
-                return Err(ClientError::new(ErrorKind::Unavailable, message));
+                return Err(ClientError::unavailable(message));
             }
             ClientRequest::Stream(_, wanted) => {
                 Next::Stream { origin, job, caller: request.asked.caller, request: wanted.into() }
@@ -254,7 +251,7 @@ impl Answers {
                 }
                 let Some(plan) = log.plan.clone() else {
                     let message = "this node can't read the job's plan";
-                    return Err(ClientError::new(ErrorKind::Unavailable, message));
+                    return Err(ClientError::unavailable(message));
                 };
                 if !plan.uploads() {
                     return Ok(respond(out, origin, ClientResponse::Rejects(Vec::new())));
@@ -370,7 +367,7 @@ const fn opens_stream(request: &ClientRequest) -> bool {
 }
 
 fn no_such_table() -> ClientError {
-    ClientError::new(ErrorKind::NotFound, "the plan has no such table")
+    ClientError::not_found("the plan has no such table")
 }
 
 /// Checks whether a table can end with so many batches.
@@ -380,13 +377,13 @@ fn ended(facts: &Facts, job: JobId, table: u16, batches: u64) -> Result<(), Clie
         _ if table >= ends.tables() => Err(no_such_table()),
         _ if batches > BATCHES => {
             let message = format!("a table has at most {BATCHES} batches");
-            Err(ClientError::new(ErrorKind::BadInput, message))
+            Err(ClientError::bad_input(message))
         }
         Some(before) if before != batches => {
             let message = format!(
                 "the table was declared to have {before} batches before, now {batches}: the dataset changed"
             );
-            Err(ClientError::new(ErrorKind::Conflict, message))
+            Err(ClientError::conflict(message))
         }
         _ => Ok(()),
     }
@@ -401,17 +398,17 @@ fn deletable(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Result<(), 
              members are away: {}",
             names_of(&away)
         );
-        return Err(ClientError::new(ErrorKind::Unavailable, message));
+        return Err(ClientError::unavailable(message));
     }
     if progress(job).is_some_and(|progress| progress.step == Step::Close) {
         // Another node may have reported the job as ended already.
         let message = "the job's end is being written to the replicas";
-        return Err(ClientError::new(ErrorKind::Unavailable, message));
+        return Err(ClientError::unavailable(message));
     }
     if facts.jobs.closed_by(job).is_some() {
         // Another coordinator knew that the job has ended.
         let message = "the job is being dropped";
-        return Err(ClientError::new(ErrorKind::Unavailable, message));
+        return Err(ClientError::unavailable(message));
     }
     if facts.jobs[job].ended().is_none() {
         // A coordinator that restarts reports a manifest that may be on its own disk only.
@@ -419,13 +416,13 @@ fn deletable(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Result<(), 
         if facts.misses_too_many() || may_have_finished {
             let message =
                 "members that are away, or have lost their logs, may know that the job has ended";
-            return Err(ClientError::new(ErrorKind::Unavailable, message));
+            return Err(ClientError::unavailable(message));
         }
         let message = format!(
             "job {job} has not ended, and only an ended one can be deleted: `cortado cancel {job}` \
              ends it"
         );
-        return Err(ClientError::new(ErrorKind::Conflict, message));
+        return Err(ClientError::conflict(message));
     }
     Ok(())
 }
@@ -434,16 +431,16 @@ fn deletable(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Result<(), 
 fn check_chunk(facts: &Facts, log: &JobLog, chunk: u64) -> Result<(), ClientError> {
     if log.may_end_otherwise() && !finds_all(facts) {
         let message = "members that are away, or have lost their logs, may have the job's result";
-        return Err(ClientError::new(ErrorKind::Unavailable, message));
+        return Err(ClientError::unavailable(message));
     }
     match log.manifest() {
         Some(Manifest::Done { chunks, .. }) if chunk < *chunks => Ok(()),
         Some(Manifest::Done { chunks, .. }) => {
-            Err(ClientError::new(ErrorKind::NotFound, format!("the result has {chunks} chunks")))
+            Err(ClientError::not_found(format!("the result has {chunks} chunks")))
         }
         _ => Err(log.ended().unwrap_or_else(|| {
             let message = "the job is not done yet; see `cortado status`";
-            ClientError::new(ErrorKind::Unavailable, message)
+            ClientError::unavailable(message)
         })),
     }
 }

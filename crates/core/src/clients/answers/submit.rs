@@ -160,7 +160,7 @@ fn owner_of(caller: &Caller, spec: &JobSpec) -> Result<String, ClientError> {
     let owner = if is_insert && !spec.owner.is_empty() { &spec.owner } else { &caller.name };
     if owner.len() > caller.name.len().max(NAME_BYTES) {
         let message = format!("the name of an owner has at most {NAME_BYTES} bytes");
-        return Err(ClientError::new(ErrorKind::BadInput, message));
+        return Err(ClientError::bad_input(message));
     }
     queries::check_own(caller, owner).map(|()| owner.clone())
 }

@@ -1,6 +1,6 @@
 //! The mapper alone: what a batch waits for, and that each one is answered.
 
-use cortado_protocol::client::BatchReply;
+use cortado_protocol::client::{BatchReply, ErrorKind};
 use cortado_protocol::expiry::Forgotten;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::rights::{Caller, Role};
@@ -131,7 +131,7 @@ fn batches_of_a_job_in_the_queue_come_again_later_and_those_of_an_ended_job_neve
     bench.hear(Admission::Queued { position: 1 }, &Bytes::new());
     bench.send(2);
     assert_eq!(bench.did(), [Did::Retry(1), Did::Ask]);
-    let error = ClientError::new(ErrorKind::Ended, "the job was cancelled");
+    let error = ClientError::ended("the job was cancelled");
     bench.hear(Admission::Ended(error), &Bytes::new());
     bench.send(3);
     assert_eq!(bench.did(), [2, 3].map(|ticket| Did::Refuse(ticket, ErrorKind::Ended)));

@@ -3,7 +3,6 @@
 
 use cortado_engine::Run;
 use cortado_engine::stages::Merged;
-use cortado_protocol::client::ErrorKind;
 use cortado_protocol::job::Manifest;
 use cortado_protocol::peer::{Admission, EdgeCoverage, PeerMessage};
 use cortado_protocol::{Coverage, Slot};
@@ -252,7 +251,7 @@ fn a_manifest_that_could_not_be_stored_is_written_again_unchanged_if_it_is_in_a_
         if is_known {
             bench.facts.jobs.apply(bench.job, bench.facts.now, 0, manifest.clone());
         }
-        let error = ClientError::new(ErrorKind::Unavailable, "too few replicas");
+        let error = ClientError::unavailable("too few replicas");
         let next = bench.coordination.entry_failed(&bench.facts, bench.manifest_key(), &error);
         if is_known {
             assert_eq!(job_entry(&replicated(next)[0]), Some(manifest));
@@ -268,7 +267,7 @@ fn a_job_ends_although_other_nodes_have_another_failure_of_it() {
     let mut bench = Bench::scanning();
     let written = replicated(bench.compute(TaskOutput::Failed("more than 64 MiB".to_owned())));
     bench.facts.jobs.apply(bench.job, bench.facts.now, 0, job_entry(&written[0]).unwrap());
-    let error = ClientError::new(ErrorKind::Conflict, "another entry has this number");
+    let error = ClientError::conflict("another entry has this number");
     let next = bench.coordination.entry_failed(&bench.facts, written[0].head.key, &error);
     assert!(matches!(next, Next::Nothing), "it is not written again");
     let _ = bench.drive();

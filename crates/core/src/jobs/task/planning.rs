@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cortado_engine::Budget;
 use cortado_engine::view::{EventColumn, View};
-use cortado_protocol::client::{ClientError, ErrorKind};
+use cortado_protocol::client::ClientError;
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::stream::SchemaFile;
 use cortado_protocol::{JobId, Rules, content_hash, frame};
@@ -90,5 +90,5 @@ impl Planning {
 }
 
 fn bad_input(why: impl ToString) -> ClientError {
-    ClientError::new(ErrorKind::BadInput, why.to_string())
+    ClientError::bad_input(why.to_string())
 }

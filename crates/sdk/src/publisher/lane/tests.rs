@@ -50,10 +50,10 @@ impl Port for &Mutex<Stream> {
         };
         let mut listed = PublisherStatus { publisher, ..Default::default() };
         let answer = match stream.openings.pop_front() {
-            Some(Opening::CutOff) => Err(ClientError::new(ErrorKind::Unavailable, "1 of 2")),
+            Some(Opening::CutOff) => Err(ClientError::unavailable("1 of 2")),
             Some(Opening::Overtaken) => {
                 (listed.publisher.skip, listed.ended) = (listed.publisher.skip + 1, true);
-                Err(ClientError::new(ErrorKind::Conflict, "other options"))
+                Err(ClientError::conflict("other options"))
             }
             None => {
                 stream.durable.push(listed.publisher.generation);
@@ -69,7 +69,7 @@ impl Port for &Mutex<Stream> {
         let mut stream = self.lock().unwrap();
         stream.sent.push((header.stream.unwrap().generation, header.number));
         match stream.unanswered.contains(&header.number) {
-            true => Err(ClientError::new(ErrorKind::Unavailable, "no answer")),
+            true => Err(ClientError::unavailable("no answer")),
             false if stream.held == Some(header.number) => Ok(Outcome::Held("full".into())),
             false => Ok(Outcome::Durable { rejected: 0 }),
         }

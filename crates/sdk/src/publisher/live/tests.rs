@@ -85,7 +85,7 @@ impl Port for &Mutex<Stream> {
             }
             Some(Fault::Unknown { gap }) => {
                 listed.beyond_gap = u64::from(gap);
-                Err(ClientError::new(ErrorKind::Unavailable, "no answer"))
+                Err(ClientError::unavailable("no answer"))
             }
             Some(Fault::Held) => Ok(Outcome::Held("full".into())),
             None => {
