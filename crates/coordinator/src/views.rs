@@ -161,8 +161,8 @@ impl Maintenance<'_> {
         if self.is_save_due() {
             return Ok(self.save(out));
         }
-        let turns =
-            [Self::fold, Self::compact, Self::fold, Self::sweep, Self::fold, Self::catch_up];
+        let either = Self::fold_or_catch_up;
+        let turns = [Self::fold, Self::compact, either, Self::sweep, either, Self::catch_up];
         for _ in turns {
             let work = turns[self.live.turn];
             self.live.turn = (self.live.turn + 1) % turns.len();
@@ -174,6 +174,12 @@ impl Maintenance<'_> {
             self.stream.advanced_at = self.facts.now;
         }
         Ok(false)
+    }
+
+    /// A statement and the stream's retention wait until the views have caught up. So a fold that nobody waits for gives
+    /// them its turn. Each fold also adds runs, whose merges and flushes would delay them further.
+    fn fold_or_catch_up(&mut self, out: &mut Outbox) -> bool {
+        !self.is_fold_awaited(&self.stream.state.cut()) && self.catch_up(out) || self.fold(out)
     }
 
     fn commit(&mut self, doing: Doing) -> Result<(), ViewsError> {

@@ -528,6 +528,11 @@ fn a_successor_inherits_although_small_merges_never_end() {
 }
 
 #[test]
+fn new_views_catch_up_under_load_on_slow_links_so_that_windows_are_retired() {
+    run(9_710_122, Scenario::with_views(9_710_122));
+}
+
+#[test]
 fn a_result_replaces_the_failure_of_protocol_22() {
     run(7_762_585, Scenario::drawn(7_762_585));
 }

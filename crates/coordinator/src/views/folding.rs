@@ -25,10 +25,7 @@ impl Maintenance<'_> {
     /// Sets the next target if the last one is complete, and passes batches without events.
     pub(super) fn plan_folds(&mut self) -> Result<(), ViewsError> {
         let read = self.stream.state.cut();
-        let is_wanted = self.facts.now >= self.live.fold_at
-            || self.is_hurried()
-            || self.stream.pace.presses(&read)
-            || self.stream.queries.need_only(&read);
+        let is_wanted = self.facts.now >= self.live.fold_at || self.is_fold_awaited(&read);
         if is_wanted && self.has_reached_target() && !self.live.manifest.is_repairing() {
             // Silent publishers close no window that is still running. This node's clock may be behind theirs.
             let clock_ms =
@@ -45,6 +42,11 @@ impl Maintenance<'_> {
         }
         self.complete_target();
         Ok(())
+    }
+
+    /// Whether a checkpoint, a publisher or a query waits for a fold of the batches that were read.
+    pub(super) fn is_fold_awaited(&self, read: &Cut) -> bool {
+        self.is_hurried() || self.stream.pace.presses(read) || self.stream.queries.need_only(read)
     }
 
     /// At the target, closes the windows that were complete there, and begins the repair of displaced events.
