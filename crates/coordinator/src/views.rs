@@ -176,8 +176,9 @@ impl Maintenance<'_> {
         Ok(false)
     }
 
-    /// A statement and the stream's retention wait until the views have caught up. So a fold that nobody waits for gives
-    /// them its turn. Each fold also adds runs, whose merges and flushes would delay them further.
+    /// A statement and the stream's retention wait until the views have caught up. So a fold that no query or publisher
+    /// waits for gives them its turn, and followers get their rows later. Each fold also adds runs, whose merges and flushes
+    /// would delay the views further.
     fn fold_or_catch_up(&mut self, out: &mut Outbox) -> bool {
         !self.is_fold_awaited(&self.stream.state.cut()) && self.catch_up(out) || self.fold(out)
     }

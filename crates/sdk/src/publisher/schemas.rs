@@ -68,7 +68,7 @@ pub async fn newest_rules(port: &impl Port) -> Result<Rules, ClientError> {
 /// does not validate may have begun the generation, and a batch must get the same head again.
 ///
 /// # Errors
-/// Those of the port; [`ClientError::bad_input`] if this program can't read the schemas.
+/// Those of the port; [bad input](cortado_protocol::client::ErrorKind::BadInput) if this program can't read the schemas.
 pub async fn repeatable_schemas(
     port: &impl Port,
     plan: &StreamPlan,
