@@ -17,7 +17,8 @@ tests::share_cluster!(
         parameters_and_results_keep_their_values,
         a_caller_reads_only_its_own_files_and_tables,
         a_result_of_many_chunks_arrives_whole_or_says_that_it_is_a_part,
-        an_error_has_its_place_its_statement_and_its_job
+        an_error_has_its_place_its_statement_and_its_job,
+        only_an_error_about_files_has_the_hint_for_their_options
     ]
 );
 
@@ -109,6 +110,16 @@ fn a_query_over_a_dataset_has_three_formats_and_a_receipt(cluster: Cluster) {
     let said = json!({ "sql": "SELECT sum(zip) FROM 'may/*.csv'", "types": types, "read": read });
     assert_eq!(alice.rows(&said.to_string()), json!([[14]]));
     assert_eq!(alice.put("may/sales.csv", SALES), Some(204), "no job holds the dataset");
+}
+
+fn only_an_error_about_files_has_the_hint_for_their_options(cluster: Cluster) {
+    let alice = alice(&cluster);
+    let hint = r#"over HTTP, --types and --read are "types" and "read" in a JSON body"#;
+    let unused = json!({ "sql": "SELECT 1", "types": { "zip": "text" } }).to_string();
+    assert_eq!(alice.refused(&unused, 400, "--types zip")["hint"], hint);
+    assert_eq!(alice.refused("SELECT zap FROM 'may/sales.csv'", 400, "zap")["hint"], hint);
+    let quoted = alice.refused(r#"SELECT "--types""#, 400, "--types").to_string();
+    assert!(!quoted.contains("over HTTP"), "{quoted}");
 }
 
 fn parameters_and_results_keep_their_values(cluster: Cluster) {

@@ -60,6 +60,8 @@ pub struct Reading {
 pub(crate) struct Seen {
     pub(crate) patterns: BTreeSet<String>,
     pub(crate) columns: BTreeSet<String>,
+    /// Whether a statement has named files, even if they could not be read.
+    pub(crate) has_files: bool,
 }
 
 impl Seen {

@@ -62,6 +62,10 @@ impl Planner {
         self.seen.columns.iter().chain(&self.stored_columns)
     }
 
+    pub(crate) const fn has_seen_files(&self) -> bool {
+        self.seen.has_files
+    }
+
     /// Whether it keeps a copy of a pipe or of a remote object.
     pub(crate) fn has_copies(&self) -> bool {
         !self.pipes.is_empty()
@@ -113,6 +117,7 @@ impl Planner {
                 Err(Unprepared::Wrong(error)) => break Err(cx.script.mistake(&error)),
                 Err(Unprepared::NeedsFiles(pattern) | Unprepared::NeedsAllRows(pattern)) => {
                     txn.enter_slow_queue().await?;
+                    self.seen.has_files = true;
                     let is_sampled = sources.catalog.sampled.contains(&pattern);
                     let depth = if is_sampled { Depth::AllRows } else { cx.depth };
                     let survey = Survey { depth, rules: txn.rules().await? };

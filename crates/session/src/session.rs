@@ -127,6 +127,12 @@ impl Session {
         &self.env.variables
     }
 
+    /// Whether a statement has named files, or the options say how to read files.
+    pub fn concerns_files(&mut self) -> bool {
+        let Options { types, read, .. } = &self.env.options;
+        self.runner.planner().has_seen_files() || !types.is_empty() || !read.is_empty()
+    }
+
     /// Sets the values of `$1`, `$2` and so on.
     pub fn bind(&mut self, parameters: Vec<Parameter>) {
         self.env.options.parameters = parameters;

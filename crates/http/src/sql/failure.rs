@@ -11,13 +11,17 @@ use cortado_sdk::Error;
 
 use crate::answer::{Refused, refusal};
 
+/// Errors about files name the options of the command line.
+pub(super) const FILE_OPTIONS: &str =
+    r#"over HTTP, --types and --read are "types" and "read" in a JSON body"#;
+
 /// Why a statement has failed.
 #[derive(Default, Serialize, ToSchema)]
 pub(crate) struct SqlProblem {
     #[serde(skip)]
     status: StatusCode,
     /// What happened and what to do, as a sentence.
-    error: String,
+    error: Box<str>,
     /// The SQLSTATE of a statement that has failed, such as `42P01`.
     #[serde(skip_serializing_if = "Option::is_none")]
     code: Option<Box<str>>,
@@ -32,18 +36,15 @@ pub(crate) struct SqlProblem {
     pub(crate) statement: Option<usize>,
     /// The statement's job, if the cluster has accepted one.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) job: Option<String>,
+    pub(crate) job: Option<Box<str>>,
+    /// For a request about files: where the options go that an error may name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) hint: Option<&'static str>,
 }
 
 impl From<Refused> for SqlProblem {
     fn from(refused: Refused) -> Self {
-        let (status, mut error) = (refused.status(), refused.into_message());
-        if error.contains("--types") || error.contains("--read") {
-            error.push_str(
-                r#" (over HTTP, --types and --read are "types" and "read" in a JSON body)"#,
-            );
-        }
-        Self { status, error, ..Self::default() }
+        Self { status: refused.status(), error: refused.into_message().into(), ..Self::default() }
     }
 }
 

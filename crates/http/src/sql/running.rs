@@ -15,7 +15,7 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
 use super::abandoned;
-use super::failure::SqlProblem;
+use super::failure::{FILE_OPTIONS, SqlProblem};
 use super::format::Format;
 use super::notes::Notes;
 use super::outcome::Outcome;
@@ -94,7 +94,9 @@ impl Running {
                     Error::Forbidden(_) if self.caller.name.is_empty() => needs_token().into(),
                     error => SqlProblem::from(error),
                 };
-                (problem.statement, problem.job) = (Some(at + 1), lock(&notes.remarks).job.take());
+                problem.statement = Some(at + 1);
+                problem.job = lock(&notes.remarks).job.take().map(Box::from);
+                problem.hint = session.concerns_files().then_some(FILE_OPTIONS);
                 problem
             })?;
             answer = answer.then(next);
