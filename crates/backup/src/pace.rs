@@ -1,10 +1,11 @@
 //! Lets a backup rest while streams take events, because both need the same disks.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cortado_protocol::JobId;
 use cortado_sdk::{Requests, streams};
 use futures_util::{StreamExt, stream};
+use tokio::time::Instant;
 
 use crate::repository::AT_ONCE;
 

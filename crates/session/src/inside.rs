@@ -4,7 +4,7 @@
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::JobId;
@@ -17,6 +17,7 @@ use cortado_sdk::upload::{self, Link, Members};
 use cortado_sdk::{Error, NoAnswer, requests};
 use futures_util::future::BoxFuture;
 use tokio::runtime::Builder;
+use tokio::time::Instant;
 
 use crate::{Observer, Options, OwnFiles, Port, Reply, Requests, Session};
 

@@ -6,7 +6,6 @@ mod transactions;
 
 use std::future::pending;
 use std::sync::Arc;
-use std::time::Instant;
 
 use cortado_dataset::Depth;
 use cortado_engine::sql::{
@@ -14,6 +13,7 @@ use cortado_engine::sql::{
 };
 use cortado_protocol::job::JobStatus;
 use cortado_sdk::{Error, Reply};
+use tokio::time::Instant;
 
 use self::block::Block;
 use crate::context::{Environment, StatementContext};

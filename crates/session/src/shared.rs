@@ -10,13 +10,14 @@ mod weighed;
 
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cortado_engine::sql::StoredTable;
 use cortado_protocol::JobId;
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::view::{Snapshot, ViewId};
 use cortado_sdk::Error;
+use tokio::time::Instant;
 
 pub use self::blocks::BlockCache;
 pub use self::listing::{Listed, Listing};

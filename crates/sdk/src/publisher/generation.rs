@@ -6,12 +6,13 @@
 //! | a newer schema set is in force | it opens the next generation, then ends this one | the next batch names the set |
 //! | it was silent, and was sealed | the next generation sends what does not count | the same |
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::Edge;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::stream::{Publisher, PublisherStatus, Seal, StreamRequest, StreamStatus};
+use tokio::time::Instant;
 use tokio::time::{sleep, timeout};
 
 use crate::publisher::header::{Stamp, now_ms};

@@ -3,13 +3,14 @@
 //! opens another one.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::Rules;
 use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::stream::{Place, Publisher, StreamRequest, StreamStatus};
 use cortado_stream::{SchemaSet, StreamPlan};
+use tokio::time::Instant;
 use tokio::time::timeout;
 
 use crate::publisher::events::{Events, Line};

@@ -1,12 +1,13 @@
 //! The way from a publisher to its stream.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::stream::{StreamRequest, StreamResponse, StreamStatus};
+use tokio::time::Instant;
 
 /// Pause between two attempts.
 pub(crate) const PAUSE: Duration = Duration::from_millis(100);

@@ -6,11 +6,12 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cortado_engine::sql::Diagnostic;
 use cortado_engine::{Block, Scratch, ScratchError, ScratchFile, Spool};
 use cortado_sdk::Error;
+use tokio::time::Instant;
 
 use crate::port::Port;
 use crate::temporary;

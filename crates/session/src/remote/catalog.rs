@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cortado_engine::sql::SqlState;
 use cortado_protocol::JobId;
@@ -10,6 +10,7 @@ use cortado_protocol::catalog::{CatalogRequest, Commit, Fate, Lease, Verdict};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_sdk::Error;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 use crate::port::Port;
 use crate::shared::{Listed, Shared, round_time};

@@ -1,6 +1,6 @@
 //! Submits the load that creates a table, or that adds to one, and reads what loads have stored.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cortado_engine::sql::{SqlState, StoredTable};
 use cortado_protocol::JobId;
@@ -8,6 +8,7 @@ use cortado_protocol::catalog::{CatalogRequest, Fate, Object};
 use cortado_protocol::job::{JobSpec, JobState};
 use cortado_sdk::{Error, requests};
 use futures_util::{StreamExt, TryStreamExt, stream};
+use tokio::time::Instant;
 
 use super::{Remote, new_load_id};
 use crate::job::{Job, loaded};

@@ -1,10 +1,10 @@
 //! The plans of recent queries. A plan is a function of its work and its catalog, so it is taken only if both are equal.
 
 use std::sync::Arc;
-use std::time::Instant;
 
 use cortado_engine::sql::{self, Catalog, Parameter, Prepared, Unprepared, Work};
 use cortado_sdk::Error;
+use tokio::time::Instant;
 
 use super::weighed::Weighed;
 use crate::Script;

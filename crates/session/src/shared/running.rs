@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
-use std::time::Instant;
 
 use cortado_protocol::JobId;
+use tokio::time::Instant;
 
 use crate::lock::lock;
 use crate::script::Script;

@@ -1,9 +1,8 @@
 //! Decides whether a transaction runs again after a conflict. From the third attempt on it reserves its tables, so that
 //! short ones can't starve it.
 
-use std::time::Instant;
-
 use cortado_sdk::Error;
+use tokio::time::Instant;
 
 use super::Transaction;
 
