@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use cortado_core::is_below_floors;
+
 use cortado_core::{Core, ENTRY_RECORD, Effect, Group, Input, Members, MovedRecord, RecordRef};
 use cortado_log::{Append, AppendError, Collected, CommitQueue, Committed, Moved, Purge};
 use cortado_membership::{Lead, MemberState, View};
@@ -177,7 +177,7 @@ impl Driver {
                 }
                 Some(ping) = inputs.pings.recv() => {
                     // The requester may have given up.
-                    let _ = ping.send(());
+                    let _ = ping.send(lock(&self.core).why_not_ready());
                 }
                 Some(wanted) = inputs.snapshots.recv() => {
                     // The requester may have given up.
@@ -281,14 +281,14 @@ impl Driver {
             }
             Effect::Forget(group) => self.forgotten.push_back(group),
             Effect::Release(segment) => self.released.push_back(segment),
-            Effect::Purge { ticket, job, floors } => {
+            Effect::Purge { ticket, records } => {
                 self.log.try_purge(Purge {
-                    unwanted: Box::new(move |head| is_below_floors(job, &floors, head)),
+                    unwanted: Box::new(move |head| records.has(head)),
                     tag: ticket,
                 });
             }
-            Effect::Save { ticket, file, bytes } => {
-                self.keeper.write(&file.name(), Some(ticket), bytes);
+            Effect::Save { ticket, file, offset, bytes } => {
+                self.keeper.write_from(&file.name(), Some(ticket), offset, bytes);
             }
             Effect::Run(id, task) => self.workers.run(id, *task),
             Effect::Deliver { ticket, job, target, key, body } => {

@@ -96,8 +96,8 @@ fn health(data: &Path, ready: bool) -> ExitCode {
     println!("{}", escaped(&health.to_string()));
     match health {
         Health::Ok => ExitCode::SUCCESS,
-        Health::Starting if !ready => ExitCode::SUCCESS,
-        Health::Starting | Health::Ill(_) => ExitCode::FAILURE,
+        Health::Starting | Health::NotReady(_) if !ready => ExitCode::SUCCESS,
+        Health::Starting | Health::NotReady(_) | Health::Ill(_) => ExitCode::FAILURE,
     }
 }
 

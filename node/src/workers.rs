@@ -81,6 +81,11 @@ impl Records for LogRecords {
     fn read(&self, record: RecordRef) -> Option<Bytes> {
         match self.log.read(record) {
             Ok((_, payload)) => Some(payload),
+            // The record was dropped while its task waited. If the index still has it, the core reports the loss.
+            Err(error @ cortado_log::ReadError::Deleted(_)) => {
+                tracing::debug!(%error, ?record, "can't read a record");
+                None
+            }
             Err(error) => {
                 tracing::error!(%error, ?record, "can't read a record");
                 None

@@ -173,6 +173,12 @@ fn loads_with_keys_and_joins_are_resumed_and_count_once() {
     run("UPDATE rates SET rate = 3").ok();
     resume(&job).exits(2, &["40001"]);
 
+    run("CREATE TABLE small (n bigint CHECK (n >= 0))").ok();
+    let (running, job) = held(&cluster, &data, "INSERT INTO small SELECT n FROM 'numbers.csv'");
+    running.kill();
+    run("ALTER TABLE small ADD CHECK (n < 10)").ok();
+    resume(&job).exits(2, &["40001"]);
+
     // The first client comes back after another one has finished its statement.
     let (running, job) =
         held(&cluster, &data, "INSERT INTO plain SELECT n * rate FROM 'numbers.csv', rates");

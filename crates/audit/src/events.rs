@@ -65,7 +65,7 @@ impl AuditFile {
                 NotValid { place, why: error.to_string() }
             })?;
             let number = adding.add(publisher, event, json, &mut known).map_err(failed)?;
-            if publisher.edge().is_correction() || event.terms.horizon_ms.is_some() {
+            if publisher.edge().corrects_at(event.position) || event.terms.horizon_ms.is_some() {
                 corrections::note(&transaction, publisher.edge(), event, Some(number))
                     .map_err(failed)?;
             }

@@ -1,4 +1,4 @@
-//! Lists what a cluster has now: its objects at one version of the catalog, and each stream at one cut.
+//! Lists what a cluster has now: its objects at one version of the catalog, and each stream at the cut that it had then.
 
 use cortado_protocol::backup::Image;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
@@ -13,6 +13,9 @@ use cortado_stream::{Cut, DEAD_PROCESSING};
 use crate::index::{File, Index, Stream};
 use crate::selection::{Item, Selection};
 
+/// How often a round lists the cluster while its tables change.
+const LISTINGS: usize = 8;
+
 /// The protocol in force. It only rises, so no entry that was read before needs a newer one.
 pub(crate) async fn protocol(cluster: &dyn Requests) -> Result<u32, Error> {
     cluster.cluster_view().await?.1.in_force.ok_or_else(|| {
@@ -22,6 +25,22 @@ pub(crate) async fn protocol(cluster: &dyn Requests) -> Result<u32, Error> {
 
 /// The index of a backup whose files are not written yet. Those of streams come first, because a compaction may end them.
 pub(crate) async fn list(
+    cluster: &dyn Requests,
+    session: &mut Session,
+    selection: &Selection,
+) -> Result<Index, Error> {
+    for _ in 0..LISTINGS {
+        let index = list_once(cluster, session, selection).await;
+        let has_moment = session.has_stood_still().await;
+        let index = index?;
+        if has_moment? || index.streams.is_empty() {
+            return Ok(index);
+        }
+    }
+    Err(Error::stale())
+}
+
+async fn list_once(
     cluster: &dyn Requests,
     session: &mut Session,
     selection: &Selection,
@@ -41,7 +60,11 @@ pub(crate) async fn list(
         index.objects.push(session.export(object).await?);
     }
     for (item, name) in Item::of_names(&names).filter(|(item, _)| selection.has(item)) {
-        let (stream, image) = match describe(cluster, item, name).await {
+        let described = match session.await_commits(item.id).await {
+            Ok(()) => describe(cluster, item, name).await,
+            Err(error) => Err(error),
+        };
+        let (stream, image) = match described {
             // It may just have been dropped.
             Err(Error::NotFound(_) | Error::Ended(_)) if session.pin().await?.1 != names => {
                 return Err(Error::stale());

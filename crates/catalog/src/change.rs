@@ -1,7 +1,9 @@
 //! The commands of the log.
 
 use cortado_protocol::JobId;
+use cortado_protocol::catalog::Transaction;
 use cortado_protocol::catalog::{Commit, Lease, Name};
+use cortado_protocol::outbox::Fence;
 use cortado_protocol::topology::MemberMap;
 use serde::{Deserialize, Serialize};
 
@@ -67,6 +69,22 @@ pub enum Change {
     },
     /// Replaces a map with a lower epoch. Of two successors of one map, only the first has an effect.
     Map(Box<MemberMap>),
+    /// A transaction over tables and streams ends. This change and the next ones need protocol 25.
+    Transact {
+        /// Its changes.
+        transaction: Box<Transaction>,
+        /// The only owner whose objects it may change; `None` for an admin.
+        client: Option<String>,
+    },
+    /// The coordinator of a stream raises the fence of its outbox.
+    Fence(JobId, Fence),
+    /// An admin gives up committed events that no disk has any more.
+    Skip {
+        /// Their stream.
+        stream: JobId,
+        /// Their part.
+        part: JobId,
+    },
 }
 
 /// Why a change has no effect.

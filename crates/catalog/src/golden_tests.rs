@@ -1,15 +1,18 @@
 //! The file and the messages of a replica keep their bytes (`tests/golden`).
 
 use cortado_protocol::catalog::{
-    Commit, Counters, Edit, Fate, Heading, Lease, Name, NameId, NameState, ObjectKind, Stripes,
-    Verdict,
+    Access, Commit, Counters, Edit, Fate, Heading, Keys, Lease, Name, NameId, NameState,
+    ObjectKind, StreamEdit, Stripes, Transaction, Verdict,
 };
+use cortado_protocol::outbox::{self, Fence, StoredEvents};
 use cortado_protocol::part::{Part, PartId, PartKind};
+use cortado_protocol::stream::Publisher;
 use cortado_protocol::topology::{MemberMap, Topology};
 use cortado_protocol::view::ViewId;
 use cortado_protocol::{JobId, frame};
 use golden::{Format, Golden};
 
+use crate::journal::Record;
 use crate::log::StoredLog;
 use crate::message::{
     Ballot, Entry, Envelope, Epoch, Founding, Held, Message, Position, Raft, Report, Snapshot,
@@ -168,6 +171,52 @@ fn details(golden: &mut Golden) {
     golden.value("State", &state);
 }
 
+/// The changes and the layout of protocol 25.
+fn outboxes(golden: &mut Golden) {
+    let (stream, edge) = (JobId(1), Publisher::of_outbox(None, 0).edge());
+    let part = PartId { version: 2, ..PartId::default() }.of_events();
+    let events = StoredEvents {
+        part,
+        slots: 3,
+        batches: 4,
+        schema_set: 5,
+        sent_at_ms: 6,
+        oldest_ms: 7,
+        newest_ms: Some(8),
+    };
+    let fence = Fence {
+        taken: Some(outbox::Position { edge, number: 1 }),
+        retired_ms: Some(-2),
+        retiring: Some((4, 3)),
+        checkpoint: Some(5),
+        schema_set: 2,
+        abandoned: Some(cortado_protocol::Edge(9)),
+        purged: Some(7),
+        is_stopped: true,
+    };
+    let edits = [
+        (StreamEdit::Open { edge, unused_at: 1, fence }, Keys::NONE),
+        (StreamEdit::Append(events), Keys::All),
+        (StreamEdit::Append(events), Keys::from_iter([9])),
+        (StreamEdit::Fence(fence), Keys::NONE),
+    ];
+    let transact = |(id, (edit, written))| {
+        let commit =
+            Commit { id, snapshot: id, session: 2, reserves: vec![stream], ..Commit::default() };
+        let keys = [(stream, Access { read: Keys::from_iter([3]), written })].into();
+        let transaction =
+            Transaction { commit, keys, streams: [(stream, edit)].into(), is_leased: true };
+        Change::Transact { transaction: transaction.into(), client: Some("ci".into()) }
+    };
+    let mut all = vec![Change::Report(names())];
+    all.extend((1..).zip(edits).map(transact));
+    all.extend([Change::Fence(stream, fence), Change::Skip { stream, part }]);
+    let mut state = State::default();
+    all.iter().for_each(|change| state.apply(change));
+    golden.value("Change", &all);
+    golden.value("State", &state);
+}
+
 fn entries() -> Vec<Entry> {
     changes()
         .into_iter()
@@ -187,7 +236,10 @@ fn the_file_keeps_its_bytes() {
     let log =
         StoredLog { term: 9, vote: Some(VoterId(2)), snapshot: snapshot(), entries: entries() };
     golden.value("catalog", &File { identity, log: Some((EPOCH, log)) });
+    let record = Record { term: 9, vote: Some(VoterId(2)), applied: 3, entries: entries() };
+    golden.value("record", &record);
     details(&mut golden);
+    outboxes(&mut golden);
     golden.check();
 }
 
@@ -261,6 +313,9 @@ fn messages_keep_their_bytes() {
         Message::Answer { id: 1, index: 2 },
         Message::Confirm { term: 9, round: 2 },
         Message::Confirmed { term: 9, round: 2 },
+        Message::Lag(Some(crate::Lag::Behind)),
+        Message::Lag(Some(crate::Lag::Diverged)),
+        Message::Lag(None),
     ] {
         golden.value(
             "Envelope",
@@ -268,6 +323,7 @@ fn messages_keep_their_bytes() {
         );
     }
     details(&mut golden);
+    outboxes(&mut golden);
     golden.check();
 }
 

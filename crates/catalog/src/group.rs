@@ -11,7 +11,7 @@ use noraft::Action;
 
 use crate::leader::Leader;
 use crate::log::Log;
-use crate::message::{Entry, Epoch, Held, Message, Outgoing, Position, Raft, Snapshot};
+use crate::message::{Epoch, Held, Lag, Message, Outgoing, Position, Raft, Snapshot};
 use crate::state::State;
 use crate::view::View;
 use crate::voter_id::{VoterId, hash};
@@ -40,6 +40,17 @@ pub(crate) struct Group {
     supporters: Option<BTreeSet<VoterId>>,
     /// The last voter id of each node that was heard.
     voter_ids: BTreeMap<NodeId, VoterId>,
+    /// What each node was last sent to catch up, and when.
+    repairs: BTreeMap<NodeId, (Repair, Duration)>,
+    /// The term whose leader has contradicted this log. The node takes no part until a later leader speaks.
+    diverged_in: Option<u64>,
+}
+
+/// What a node gets that has missed entries.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Repair {
+    Snapshot,
+    EntriesAfter(Position),
 }
 
 impl Group {
@@ -56,6 +67,8 @@ impl Group {
             timer,
             supporters,
             voter_ids,
+            repairs: BTreeMap::new(),
+            diverged_in: None,
         }
     }
 
@@ -64,17 +77,18 @@ impl Group {
         self.leading.as_ref().map(|_| self.me).or(followed)
     }
 
+    pub(crate) const fn has_diverged(&self) -> bool {
+        self.diverged_in.is_some()
+    }
+
+    pub(crate) fn lag(&self, now: Duration) -> Option<Lag> {
+        let is_behind = self.leader(now).is_some_and(|leader| leader != self.me)
+            && self.leaders_index > self.log.applied().position.index;
+        if self.has_diverged() { Some(Lag::Diverged) } else { is_behind.then_some(Lag::Behind) }
+    }
+
     pub(crate) fn held(&self) -> Held {
-        let applied = self.log.applied();
-        let later = self.log.after(applied.position).into_iter().filter_map(|entry| match entry {
-            Entry::Configuration(config) => Some(config),
-            Entry::Term(_) | Entry::Change(_) => None,
-        });
-        Held {
-            epoch: self.epoch,
-            last: self.log.last(),
-            configs: [applied.config.clone()].into_iter().chain(later).collect(),
-        }
+        Held { epoch: self.epoch, last: self.log.last(), configs: self.log.configs() }
     }
 
     /// The state after the entries that may have taken effect, if no majority can do without this node. A change takes
@@ -88,6 +102,25 @@ impl Group {
 
     pub(crate) fn snapshot(&self) -> Message {
         Message::Snapshot(Box::new(self.log.applied().clone()))
+    }
+
+    /// Sends a node the state, unless that is under way.
+    pub(crate) fn send_snapshot(&mut self, now: Duration, node: NodeId, out: &mut Outgoing) {
+        if !self.has_diverged() && self.begin_repair(now, node, Repair::Snapshot) {
+            out.push((node, self.snapshot()));
+        }
+    }
+
+    /// Returns `false` if the same has just been sent. A node that lags asks for it in its answer to every message.
+    fn begin_repair(&mut self, now: Duration, node: NodeId, repair: Repair) -> bool {
+        let is_due = self
+            .repairs
+            .get(&node)
+            .is_none_or(|(last, at)| *last != repair || now >= *at + HEARTBEAT);
+        if is_due {
+            self.repairs.insert(node, (repair, now));
+        }
+        is_due
     }
 
     /// Begins an election.
@@ -104,6 +137,12 @@ impl Group {
         message: Message,
         out: &mut Outgoing,
     ) {
+        if let Message::Raft(Raft::Append { term, .. }) = &message {
+            self.diverged_in.take_if(|diverged_in| *diverged_in < *term);
+        }
+        if self.has_diverged() {
+            return;
+        }
         self.voter_ids.insert(node, voter_id);
         match (message, &mut self.leading) {
             (Message::Raft(message), _) => self.on_raft(view.now, (node, voter_id), message),
@@ -114,7 +153,10 @@ impl Group {
                 out.extend(agrees.then_some((node, Message::WouldVote)));
             }
             (Message::WouldVote, None) => self.on_support(view.now, voter_id),
-            (Message::Ask { id, changes }, Some(leader)) => {
+            // A node that gets no answer asks again.
+            (Message::Ask { id, changes }, Some(leader))
+                if changes.is_empty() || self.log.has_room() =>
+            {
                 let before = self.log.last();
                 if !leader.has(node, id) {
                     changes.into_iter().for_each(|change| self.log.propose(change));
@@ -136,6 +178,9 @@ impl Group {
 
     /// Does what is due. The log is on this node's disk up to `durable`.
     pub(crate) fn advance(&mut self, view: &View, durable: Position, out: &mut Outgoing) {
+        if self.has_diverged() {
+            return;
+        }
         match self.log.raft.role().is_leader() {
             true => self.lead(view, durable),
             false => self.follow(view, out),
@@ -219,7 +264,12 @@ impl Group {
             }
             _ => {}
         }
-        self.log.receive(voter_id, message);
+        let senders_term = if let Raft::Append { term, .. } = message { term } else { before };
+        if self.log.receive(voter_id, message).is_err() {
+            tracing::error!(leader = %node, "this node serves no tables, because {}", Lag::Diverged);
+            (self.diverged_in, self.followed) = (Some(senders_term), None);
+            return;
+        }
         let (term, voted, _) = self.log.hard_state();
         if voted == Some(voter_id) && (term, voted) != (before, vote) {
             self.leading = None;
@@ -233,7 +283,7 @@ impl Group {
         }
     }
 
-    fn carry_out(&self, view: &View, action: Action, out: &mut Outgoing) {
+    fn carry_out(&mut self, view: &View, action: Action, out: &mut Outgoing) {
         let node_of = |id| {
             self.voter_ids.iter().find(|(_, voter_id)| voter_id.id() == id).map(|(node, _)| *node)
         };
@@ -244,12 +294,20 @@ impl Group {
                 out.extend(others.map(|node| (*node, message.clone())));
             }
             Action::SendMessage(to, message) => {
-                out.extend(node_of(to).map(|node| {
-                    (node, Message::Raft(self.log.encode(VoterId(to.get()), &message)))
-                }))
+                let Some(node) = node_of(to) else { return };
+                if let noraft::Message::AppendEntriesCall { entries, .. } = &message
+                    && !entries.is_empty()
+                    && let repair = Repair::EntriesAfter(entries.prev_position().into())
+                    && !self.begin_repair(view.now, node, repair)
+                {
+                    return;
+                }
+                out.push((node, Message::Raft(self.log.encode(VoterId(to.get()), &message))));
             }
             Action::InstallSnapshot(to) => {
-                out.extend(node_of(to).map(|node| (node, self.snapshot())))
+                if let Some(node) = node_of(to) {
+                    self.send_snapshot(view.now, node, out);
+                }
             }
             // The timers are this file's, and the replica stores every change of the log.
             Action::SetElectionTimeout

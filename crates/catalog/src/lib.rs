@@ -4,29 +4,35 @@
 //! | file | holds |
 //! |---|---|
 //! | `state`, `entry`, `change` | the objects, their parts and loads, the names of streams, and the changes to them |
+//! | `outbox`, `writes` | the commits that wait for a stream; the keys that commits have written |
 //! | `leases` | the versions that are still in use |
 //! | `adoption` | the first state, from the loads and streams of a released cluster |
 //! | `replica` | one node's inputs and outputs |
 //! | `requests` | the reads and changes that wait at this node |
-//! | `storage` | the file, and the messages that wait for it |
+//! | `journal`, `storage` | the file, and the messages that wait for it |
 //! | `founding`, `verdict` | how an epoch begins, and when it may |
 //! | `group` | the Raft group of one epoch: elections and replication |
 //! | `leader`, `voters` | confirmed reads, and the choice of voters |
+//! | `batch`, `lag` | the size of a message, and the replicas that have not caught up |
 //! | `log` | the log and the state that it gives |
 //!
 //! Up to five members vote, and the others learn. A change takes effect once a majority and W disks have it.
 
 mod adoption;
+mod batch;
 mod change;
 mod entry;
 mod founding;
 #[cfg(test)]
 mod golden_tests;
 mod group;
+mod journal;
+mod lag;
 mod leader;
 mod leases;
 mod log;
 mod message;
+mod outbox;
 mod replica;
 mod requests;
 mod state;
@@ -35,10 +41,14 @@ mod verdict;
 mod view;
 mod voter_id;
 mod voters;
+mod writes;
 
 pub use adoption::Released;
 pub use change::{Change, Conflict, Table};
+pub use journal::Journal;
 pub use leases::Leases;
+pub use message::Lag;
+pub use outbox::{Pending, StreamOutbox};
 pub use replica::{Output, Replica};
 pub use state::{Phase, State};
 pub use view::View;

@@ -7,13 +7,21 @@ use noraft::Message::{AppendEntriesCall, AppendEntriesReply, RequestVoteCall, Re
 use noraft::{ClusterConfig, LogEntries, LogEntry, LogIndex, LogPosition, Node, Term};
 use serde::{Deserialize, Serialize};
 
+use crate::batch::{BatchSize, encoded_len};
 use crate::change::Change;
 use crate::message::{Entry, Position, Raft, Snapshot};
 use crate::state::State;
 use crate::voter_id::{Configuration, VoterId};
 
 /// Applied entries that are kept for followers. One that is further behind gets a snapshot.
-const KEPT: u64 = 64;
+const KEPT: u64 = 1_024;
+/// Most bytes of these entries.
+const KEPT_BYTES: usize = 16 << 20;
+/// A leader takes no changes while it has so many bytes of them to apply. So its file has a bound.
+const BACKLOG_BYTES: usize = 8 << 20;
+
+/// The leader's log contradicts what this node has applied.
+pub(crate) struct Diverged;
 
 /// A log as it is stored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,23 +37,34 @@ impl StoredLog {
         Self { term: snapshot.position.term, vote: None, snapshot, entries: Vec::new() }
     }
 
-    /// The state after all entries, committed or not.
-    pub(crate) fn into_last_state(self) -> State {
-        let mut state = self.snapshot.state;
-        for entry in self.entries {
-            if let Entry::Change(change) = entry {
-                state.apply(&change);
+    /// Moves the entries up to an index into the snapshot.
+    pub(crate) fn apply(&mut self, index: u64) {
+        let Self { snapshot, entries, .. } = self;
+        let count = index.saturating_sub(snapshot.position.index).min(entries.len() as u64);
+        snapshot.position.index += count;
+        for entry in entries.drain(..count as usize) {
+            match entry {
+                Entry::Term(term) => snapshot.position.term = term,
+                Entry::Configuration(config) => snapshot.config = config,
+                Entry::Change(change) => snapshot.state.apply(&change),
             }
         }
-        state
+    }
+
+    /// The state after all entries, committed or not.
+    pub(crate) fn into_last_state(mut self) -> State {
+        self.apply(u64::MAX);
+        self.snapshot.state
     }
 }
 
 pub(crate) struct Log {
     pub(crate) raft: Node,
-    /// By index. An index that holds no command any more may have an old one.
-    changes: BTreeMap<u64, Change>,
+    /// By index, with their lengths. An index that holds no command any more may have an old one.
+    changes: BTreeMap<u64, (Change, usize)>,
     applied: Snapshot,
+    /// The bytes of the applied ones among these changes.
+    applied_bytes: usize,
 }
 
 impl Log {
@@ -56,7 +75,7 @@ impl Log {
         let log = noraft::Log::new((&snapshot.config).into(), places(snapshot.position, &entries));
         let raft = Node::restart(voter_id.id(), Term::new(term), vote.map(VoterId::id), log);
         let places = raft.log().entries().clone();
-        let mut log = Self { raft, changes: BTreeMap::new(), applied: snapshot };
+        let mut log = Self { raft, changes: BTreeMap::new(), applied: snapshot, applied_bytes: 0 };
         log.keep(&places, entries);
         log
     }
@@ -106,7 +125,21 @@ impl Log {
             .log()
             .entries()
             .since(position.into())
-            .map_or_else(Vec::new, |rest| self.entries(&rest))
+            .map_or_else(Vec::new, |rest| self.entries(&rest).collect())
+    }
+
+    /// The configuration at the last applied entry, and all later ones.
+    pub(crate) fn configs(&self) -> Vec<Configuration> {
+        let later = self.unapplied().filter_map(|index| match self.place(index)? {
+            LogEntry::ClusterConfig(config) => Some((&config).into()),
+            LogEntry::Term(_) | LogEntry::Command => None,
+        });
+        [self.applied.config.clone()].into_iter().chain(later).collect()
+    }
+
+    /// Whether a leader may append further changes.
+    pub(crate) fn has_room(&self) -> bool {
+        self.unapplied().map(|index| self.bytes_at(index)).sum::<usize>() < BACKLOG_BYTES
     }
 
     /// The state after all entries, but for those of the last term that are not applied.
@@ -119,7 +152,7 @@ impl Log {
 
     /// Whether the entry with this index changes the state.
     pub(crate) fn is_change(&self, index: u64) -> bool {
-        self.raft.log().entries().get_entry(LogIndex::new(index)) == Some(LogEntry::Command)
+        self.place(index) == Some(LogEntry::Command)
     }
 
     /// Whether the log has a position, and neither a new term nor a new configuration behind it.
@@ -131,33 +164,43 @@ impl Log {
     pub(crate) fn propose(&mut self, change: Change) {
         let position = self.raft.propose_command();
         if !position.is_invalid() {
-            self.changes.insert(position.index.get(), change);
+            self.insert(position, change);
         }
     }
 
     /// Applies the committed entries up to an index.
     pub(crate) fn apply(&mut self, index: u64) {
-        let count =
-            index.min(self.raft.commit_index().get()).saturating_sub(self.applied.position.index);
-        for entry in self.after(self.applied.position).into_iter().take(count as usize) {
+        while self.applied.position.index < index.min(self.raft.commit_index().get())
+            && let Some(place) = self.place(self.applied.position.index + 1)
+        {
             self.applied.position.index += 1;
-            match entry {
-                Entry::Term(term) => self.applied.position.term = term,
-                Entry::Configuration(config) => self.applied.config = config,
-                Entry::Change(change) => self.applied.state.apply(&change),
+            match place {
+                LogEntry::Term(term) => self.applied.position.term = term.get(),
+                LogEntry::ClusterConfig(config) => self.applied.config = (&config).into(),
+                LogEntry::Command => {
+                    let (change, bytes) = &self.changes[&self.applied.position.index];
+                    self.applied.state.apply(change);
+                    self.applied_bytes += bytes;
+                }
             }
         }
     }
 
     /// Forgets old entries. No message may wait in `raft`.
     pub(crate) fn compact(&mut self) {
-        let first = self.applied.position.index.saturating_sub(KEPT);
-        if first >= self.raft.log().snapshot_position().index.get() + KEPT
+        let before = self.raft.log().snapshot_position().index.get();
+        let (mut forgotten, mut bytes) = (before, self.applied_bytes);
+        while forgotten + KEPT < self.applied.position.index || bytes > KEPT_BYTES {
+            forgotten += 1;
+            bytes -= self.bytes_at(forgotten);
+        }
+        if forgotten > before
             && let Some((position, config)) =
-                self.raft.log().get_position_and_config(LogIndex::new(first))
+                self.raft.log().get_position_and_config(LogIndex::new(forgotten))
             && self.raft.handle_snapshot_installed(position, config.clone())
         {
-            self.changes = self.changes.split_off(&first);
+            self.changes.extract_if(..=forgotten, |_, _| true).for_each(drop);
+            self.applied_bytes = bytes;
         }
     }
 
@@ -170,27 +213,31 @@ impl Log {
         *self = Self::open(self.voter_id(), StoredLog { term, vote, snapshot, entries });
     }
 
-    pub(crate) fn receive(&mut self, from: VoterId, message: Raft) {
+    pub(crate) fn receive(&mut self, from: VoterId, message: Raft) -> Result<(), Diverged> {
         let from = from.id();
         match message {
             Raft::RequestVote { term, last } => {
                 let (term, last_position) = (Term::new(term), last.into());
-                self.handle(&RequestVoteCall { from, term, last_position });
+                self.handle(&RequestVoteCall { from, term, last_position })
             }
             Raft::Vote { term, candidate, is_granted } => {
                 let vote_granted = is_granted && candidate == self.voter_id();
-                self.handle(&RequestVoteReply { from, term: Term::new(term), vote_granted });
+                self.handle(&RequestVoteReply { from, term: Term::new(term), vote_granted })
             }
             Raft::Append { term, commit, after, entries } => {
                 let (places, commit_index) = (places(after, &entries), LogIndex::new(commit));
+                if term >= self.term() && self.is_contradicted_by(&places) {
+                    return Err(Diverged);
+                }
                 self.handle(&AppendEntriesCall {
                     from,
                     term: Term::new(term),
                     commit_index,
                     entries: places.clone(),
-                });
+                })?;
                 self.keep(&places, entries);
                 self.apply(commit);
+                Ok(())
             }
             Raft::Appended { term, last } => self.handle(&AppendEntriesReply {
                 from,
@@ -214,7 +261,7 @@ impl Log {
                 term,
                 commit: self.applied.position.index,
                 after: entries.prev_position().into(),
-                entries: self.entries(entries),
+                entries: self.first_batch(entries),
             },
             AppendEntriesReply { last_position, .. } => {
                 Raft::Appended { term, last: (*last_position).into() }
@@ -222,30 +269,61 @@ impl Log {
         }
     }
 
-    fn handle(&mut self, message: &noraft::Message) {
-        if let Err(error) = self.raft.handle_message(message) {
-            tracing::error!(%error, "the catalog of this node differs; give it an empty data folder");
-        }
+    fn handle(&mut self, message: &noraft::Message) -> Result<(), Diverged> {
+        self.raft.handle_message(message).map_err(|noraft::Error::LocalSnapshotMismatch| Diverged)
     }
 
-    /// Keeps the changes whose places the log has.
+    /// Whether another log differs at an applied entry. `raft` would replace that entry, and the state would keep it.
+    fn is_contradicted_by(&self, other: &LogEntries) -> bool {
+        let applied = LogPosition::from(self.applied.position);
+        let index = applied.index.min(other.last_position().index);
+        let own = self.raft.log().entries().get_term(index);
+        other.get_term(index).is_some_and(|term| own.map_or(term > applied.term, |own| own != term))
+    }
+
+    fn unapplied(&self) -> impl Iterator<Item = u64> {
+        self.applied.position.index + 1..=self.last().index
+    }
+
+    fn place(&self, index: u64) -> Option<LogEntry> {
+        self.raft.log().entries().get_entry(LogIndex::new(index))
+    }
+
+    fn bytes_at(&self, index: u64) -> usize {
+        self.changes.get(&index).filter(|_| self.is_change(index)).map_or(0, |(_, bytes)| *bytes)
+    }
+
+    fn insert(&mut self, position: LogPosition, change: Change) {
+        let bytes = encoded_len(&change);
+        self.changes.insert(position.index.get(), (change, bytes));
+    }
+
+    /// Keeps the unapplied changes whose places the log has.
     fn keep(&mut self, places: &LogEntries, entries: Vec<Entry>) {
         for ((position, _), entry) in places.iter_with_positions().zip(entries) {
             if let Entry::Change(change) = entry
+                && position.index.get() > self.applied.position.index
                 && self.contains(position.into())
             {
-                self.changes.insert(position.index.get(), change);
+                self.insert(position, change);
             }
         }
     }
 
-    fn entries(&self, places: &LogEntries) -> Vec<Entry> {
+    /// As many of these entries as one message takes. The follower's answer asks for the rest.
+    fn first_batch(&self, places: &LogEntries) -> Vec<Entry> {
+        let mut size = BatchSize::default();
+        let lengths = places.iter_with_positions().map(|(at, _)| self.bytes_at(at.index.get()));
+        self.entries(places).take(lengths.take_while(|bytes| size.admits(*bytes)).count()).collect()
+    }
+
+    fn entries(&self, places: &LogEntries) -> impl Iterator<Item = Entry> {
         let entry = |(position, place): (LogPosition, LogEntry)| match place {
             LogEntry::Term(term) => Entry::Term(term.get()),
             LogEntry::ClusterConfig(config) => Entry::Configuration((&config).into()),
-            LogEntry::Command => Entry::Change(self.changes[&position.index.get()].clone()),
+            LogEntry::Command => Entry::Change(self.changes[&position.index.get()].0.clone()),
         };
-        places.iter_with_positions().map(entry).collect()
+        places.iter_with_positions().map(entry)
     }
 }
 

@@ -84,6 +84,21 @@ pub(crate) enum Message {
         term: u64,
         round: u64,
     },
+    /// Whether the sender lags.
+    Lag(Option<Lag>),
+}
+
+/// Why a replica can't answer, although the catalog has a leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+pub enum Lag {
+    /// It lacks commits, and gets them.
+    #[error("it catches up with the catalog")]
+    Behind,
+    /// It has applied entries that the leader lacks, which happens only if disks forget what they have acknowledged.
+    #[error(
+        "its catalog contradicts the leader's: set its data folder aside, and start it with an empty one"
+    )]
+    Diverged,
 }
 
 /// The messages of Raft itself.

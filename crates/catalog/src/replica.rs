@@ -13,6 +13,8 @@ use cortado_protocol::frame::{self, FrameError};
 use crate::change::Change;
 use crate::founding::Founder;
 use crate::group::Group;
+use crate::journal::{self, Journal};
+use crate::lag::LagReports;
 use crate::log::{Log, StoredLog};
 use crate::message::{Envelope, Message, Outgoing, Position};
 use crate::requests::Requests;
@@ -26,7 +28,7 @@ use crate::voter_id::VoterId;
 pub enum Output {
     /// Send these bytes to [`Replica::receive`] of a peer.
     Send(NodeId, Bytes),
-    /// Store [`Replica::file`], and then call [`Replica::saved`].
+    /// Store [`Replica::next_write`], and then call [`Replica::saved`].
     Save,
     /// [`Replica::state`] includes the change with this ticket, and every change that had taken effect anywhere when
     /// the ticket was submitted.
@@ -42,6 +44,7 @@ pub struct Replica {
     founder: Founder,
     requests: Requests,
     storage: Storage,
+    lags: LagReports,
     /// Whether a peer has said that the catalog is in force.
     has_heard: bool,
     /// Whether this process has taken the voter id.
@@ -58,7 +61,7 @@ impl Replica {
     /// The replica of a node without a file.
     #[must_use]
     pub fn new(me: NodeId) -> Self {
-        let (identity, group, founder, requests, storage) = Default::default();
+        let (identity, group, founder, requests, storage, lags) = Default::default();
         let (has_heard, has_new_voter_id, owed, stranger, incoming, outgoing) = Default::default();
         Self {
             me,
@@ -67,6 +70,7 @@ impl Replica {
             founder,
             requests,
             storage,
+            lags,
             has_heard,
             has_new_voter_id,
             owed,
@@ -81,7 +85,7 @@ impl Replica {
     /// # Errors
     /// If the bytes are no such file.
     pub fn open(me: NodeId, file: &[u8]) -> Result<Self, FrameError> {
-        let File { identity, log } = frame::from_postcard(file)?;
+        let File { identity, log } = journal::replay(file)?;
         let group = log.map(|(epoch, log)| {
             Group::new(me, epoch, Log::open(identity.voter_id.unwrap_or_default(), log))
         });
@@ -90,11 +94,22 @@ impl Replica {
         Ok(replica)
     }
 
-    /// Its file.
+    /// Its whole file, as a checkpoint.
     #[must_use]
     pub fn file(&self) -> Bytes {
         let log = self.group.as_ref().map(|group| (group.epoch, group.log.stored()));
         frame::to_postcard(&File { identity: self.identity, log })
+    }
+
+    /// What brings a file up to date: an offset, and the bytes that replace its content from there on.
+    pub fn next_write(&self, journal: &mut Journal) -> (usize, Bytes) {
+        let record =
+            self.group.as_ref().and_then(|group| journal.append(self.version(), &group.log));
+        record.unwrap_or_else(|| {
+            let checkpoint = self.file();
+            *journal = Journal::at_checkpoint(self.version(), checkpoint.len());
+            (0, checkpoint)
+        })
     }
 
     /// The file that this process has read may be an older one. The replica keeps its log, and gives up its voter id.
@@ -105,10 +120,11 @@ impl Replica {
         had_voter_id
     }
 
-    /// The state as far as this node has applied it; `None` before it has joined an epoch.
+    /// The state as far as this node has applied it; `None` before it has joined an epoch, or if it has diverged.
     #[must_use]
     pub fn state(&self) -> Option<&State> {
-        self.group.as_ref().map(|group| &group.log.applied().state)
+        let group = self.group.as_ref().filter(|group| !group.has_diverged())?;
+        Some(&group.log.applied().state)
     }
 
     /// Begins a change, or without one a read. The outcome is [`Output::Ready`].
@@ -176,13 +192,16 @@ impl Replica {
             let on_disk =
                 if durable.epoch == group.epoch { durable.last } else { Position::default() };
             group.advance(view, on_disk, &mut self.outgoing);
-            ready = self.requests.take_ready(group.epoch, group.log.applied().position.index);
+            if !group.has_diverged() {
+                ready = self.requests.take_ready(group.epoch, group.log.applied().position.index);
+            }
             if let Some(leader) = group.leader(view.now).filter(|_| !is_mixed) {
                 self.requests.ask(view, leader, &mut self.outgoing);
                 self.founder.rest(view.now);
                 (self.founder.verdict, self.identity.is_copy) = (None, false);
             }
         }
+        self.lags.tell(view, self.lag_of(self.me, view.now), &mut self.outgoing);
         self.founder.advance(view, self.me, &mut self.outgoing);
         ready
     }

@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use cortado_protocol::NodeId;
 
+use crate::batch::{BatchSize, encoded_len};
 use crate::change::Change;
 use crate::message::{Epoch, Message, Outgoing};
 use crate::view::View;
@@ -72,9 +73,10 @@ impl Requests {
         if self.question.is_none() {
             // A change that can't reach W disks would hold up the reads behind it.
             let may_change = view.reachable.len() >= view.needed();
-            let batch = Batch::from_iter(
-                self.next.extract_if(.., |_, change| may_change || change.is_none()),
-            );
+            let mut size = BatchSize::default();
+            let batch = Batch::from_iter(self.next.extract_if(.., |_, change| {
+                change.as_ref().is_none_or(|change| may_change && size.admits(encoded_len(change)))
+            }));
             self.count += 1;
             let id = view.entropy.wrapping_add(self.count);
             self.question =

@@ -3,8 +3,10 @@
 //! Every change may be applied twice, and at any later time. So a node repeats a change until it hears the outcome,
 //! and reads the outcome from the state.
 
+mod encoding;
 mod loads;
 mod names;
+mod streams;
 #[cfg(test)]
 mod tests;
 mod transactions;
@@ -19,8 +21,10 @@ use cortado_protocol::topology::MemberMap;
 use serde::{Deserialize, Serialize};
 
 use crate::change::{Change, Conflict};
-use crate::entry::{Entry, NameEntry};
+use crate::entry::{Entry, NameEntry, Reservation};
 use crate::leases::{Leases, PERIODS};
+use crate::outbox::StreamOutbox;
+use crate::writes::Writes;
 
 /// The versions that a recovery leaves out.
 const SKIPPED: u64 = 1 << 32;
@@ -29,8 +33,17 @@ const LIST_BYTES: usize = 128 << 10;
 
 /// What exists.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub struct State {
+    /// `encoding` writes this field and the next three.
+    #[serde(skip)]
     version: u64,
+    #[serde(skip)]
+    outboxes: BTreeMap<JobId, StreamOutbox>,
+    #[serde(skip)]
+    writes: Writes,
+    #[serde(skip)]
+    purged: u64,
     objects: BTreeMap<JobId, Entry>,
     names: BTreeMap<NameId, NameEntry>,
     /// The last version that has created, renamed, redefined or dropped an object.
@@ -111,13 +124,17 @@ impl State {
             |phase| matches!(phase, Phase::Retired { since, .. } if self.leases.are_read(0..since));
         self.leases.are_held(0..u64::MAX)
             || self.objects.values().any(|entry| entry.reserved.is_some())
+            || self.outboxes.values().any(|outbox| outbox.reserved.is_some())
             || self.loads.values().any(|load| is_read(load.phase))
             || self.names.values().any(|entry| entry.periods_left > 0)
     }
 
-    /// The parts of all tables and snapshots.
+    /// The parts of all tables, snapshots and outboxes.
     pub fn parts(&self) -> impl Iterator<Item = JobId> {
-        self.objects.values().flat_map(|entry| &entry.content.parts).map(|part| part.id)
+        let pending = self.outboxes.values().flat_map(|outbox| &outbox.pending);
+        let of_objects =
+            self.objects.values().flat_map(|entry| &entry.content.parts).map(|part| part.id);
+        of_objects.chain(pending.map(|pending| pending.events.part))
     }
 
     /// Parts of versions before this one may be unlisted only because a recovery has lost their commits.
@@ -160,6 +177,9 @@ impl State {
             Change::Collected(load) => !self.garbage.contains(load),
             Change::Expire(load) => !matches!(self.phase(*load), Some(Phase::Retired { .. })),
             Change::Transaction { commit, .. } => self.verdict(commit).is_some(),
+            Change::Transact { transaction, .. } => self.verdict(&transaction.commit).is_some(),
+            Change::Fence(stream, fence) => self.has_fence(*stream, *fence),
+            Change::Skip { stream, part } => self.has_skipped(*stream, *part),
             Change::Hold(lease) => lease.version > self.version,
             Change::EndPeriod(period) => self.leases.period() != *period,
             Change::FreeUnlisted(version) => !(1..=*version).contains(&self.recovered),
@@ -188,7 +208,12 @@ impl State {
                 self.remove_load(*load, Fate::GivenUp)
             }
             Change::Collected(load) => _ = self.garbage.remove(load),
-            Change::Transaction { commit, client } => self.decide(commit, client.as_deref()),
+            Change::Transaction { commit, client } => {
+                self.decide(&(**commit).clone().into(), client.as_deref())
+            }
+            Change::Transact { transaction, client } => self.decide(transaction, client.as_deref()),
+            Change::Fence(stream, fence) => self.raise(*stream, *fence),
+            Change::Skip { stream, part } => self.skip(*stream, *part),
             Change::Hold(lease) => self.hold(*lease),
             Change::EndPeriod(_) => self.begin_period(),
             Change::FreeUnlisted(_) => self.recovered = 0,
@@ -205,6 +230,8 @@ impl State {
         self.leases = Leases::starting_at(self.version);
         // Their commits may be among the lost changes.
         self.writers.clear();
+        // Lost commits may have the next numbers.
+        self.outboxes.values_mut().for_each(|outbox| outbox.status.is_open = false);
         // Their reports may be among the lost changes.
         self.names.retain(|_, entry| entry.name.state != NameState::Reserved);
     }
@@ -219,14 +246,20 @@ impl State {
 
     fn drop_object(&mut self, id: JobId) {
         self.objects.remove(&id);
+        self.writes.forget(id);
         self.named = self.version;
         self.remove_loads_of(id, |_| true);
     }
 
+    fn reservations(&mut self) -> impl Iterator<Item = &mut Option<Reservation>> {
+        let of_streams = self.outboxes.values_mut().map(|outbox| &mut outbox.reserved);
+        self.objects.values_mut().map(|entry| &mut entry.reserved).chain(of_streams)
+    }
+
     fn hold(&mut self, Lease { version, session }: Lease) {
         self.leases.hold(version);
-        let reserved = self.objects.values_mut().filter_map(|entry| entry.reserved.as_mut());
-        reserved
+        self.reservations()
+            .flatten()
             .filter(|reservation| reservation.session == session)
             .for_each(|reservation| reservation.periods_left = PERIODS);
     }
@@ -236,8 +269,8 @@ impl State {
         self.names
             .values_mut()
             .for_each(|entry| entry.periods_left = entry.periods_left.saturating_sub(1));
-        for entry in self.objects.values_mut() {
-            entry.reserved.take_if(|reservation| {
+        for reserved in self.reservations() {
+            reserved.take_if(|reservation| {
                 reservation.periods_left -= 1;
                 reservation.periods_left == 0
             });

@@ -1,13 +1,12 @@
 //! The file of a replica. No message leaves before all that it may depend on is in that file.
 //!
-//! The file is written whole, and one version at a time. So the changes that arrive during a write share the next.
+//! The file is written one version at a time. So the changes that arrive during a write share the next.
 //!
 //! A leader sends changes while it writes them, since it applies only what its own disk has (D. Ongaro, "Consensus:
 //! Bridging Theory and Practice", 2014, section 10.2.1). Reads wait for no such write, either.
 //!
-//! The file has the state and the entries that are not applied yet. So its size does not depend on its age, and a
-//! damaged record of the node's log costs no vote. Its two halves take the writes in turns; after damage, the other
-//! half counts as an old copy. A lone node writes two such files.
+//! The file is no part of the node's log, so a damaged record there costs no vote. Its two halves take the writes in
+//! turns; after damage, the other half counts as an old copy. A lone node writes two such files.
 
 use cortado_protocol::NodeId;
 use serde::{Deserialize, Serialize};
@@ -19,6 +18,7 @@ use crate::voter_id::VoterId;
 /// Most messages that wait for the disk. Further ones are lost, as on a network.
 const WAITING: usize = 4_096;
 
+/// A checkpoint: the state, and the entries that are not applied yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct File {
     pub(crate) identity: Identity,
@@ -108,6 +108,7 @@ const fn vouches_for_no_change(message: &Message) -> bool {
     matches!(
         message,
         Message::Raft(Raft::Append { .. })
+            | Message::Lag(_)
             | Message::Ask { .. }
             | Message::Answer { .. }
             | Message::Confirm { .. }

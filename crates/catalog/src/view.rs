@@ -30,6 +30,8 @@ pub struct View {
     pub has_parts: bool,
     /// The disks that have a change before it takes effect (W).
     pub min_copies: usize,
+    /// The protocol in force.
+    pub protocol: u32,
 }
 
 impl View {

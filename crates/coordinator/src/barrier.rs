@@ -12,14 +12,16 @@ use std::ops::Range;
 use std::time::Duration;
 
 use cortado_core::PlantedBug;
+use cortado_core::coordinator::Pending;
 use cortado_core::coordinator::{Facts, Held, Origin, Outbox};
+use cortado_protocol::outbox::{Position, Probe};
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::view::ViewId;
 use cortado_protocol::{Edge, JobId, NodeId};
 use cortado_stream::Cut;
 
 /// Time after which a query is told what it waits for. Its entry node waits a little longer.
-const PATIENCE: Duration = Duration::from_millis(2_500);
+pub(super) const PATIENCE: Duration = Duration::from_millis(2_500);
 /// Time for which queries wait for a missing batch before its publisher is sealed.
 const GAP_PATIENCE: Duration = Duration::from_secs(2);
 /// How often the members are asked.
@@ -33,9 +35,40 @@ pub(super) struct Scope {
     pub(super) views: Vec<ViewId>,
     /// The times of its events.
     pub(super) times: Range<i64>,
+    pub(super) kind: Kind,
 }
 
-/// A request for a snapshot.
+/// What a query gets.
+#[derive(Default)]
+pub(super) enum Kind {
+    #[default]
+    Snapshot,
+    /// A snapshot that stays, with the outbox up to this place.
+    Pin(Option<Position>),
+    Search(Search),
+}
+
+/// What a transaction wants to know of the ids.
+pub(super) enum Search {
+    /// Which of them are taken, with the outbox up to this place.
+    Ids(Vec<Probe>, Position),
+    /// How many events of a commit do not count.
+    Repeats(Pending),
+}
+
+impl Kind {
+    /// The place of the outbox that it waits for, whatever the members hold behind it.
+    fn end(&self) -> Option<Position> {
+        match self {
+            Self::Snapshot => None,
+            Self::Pin(end) => *end,
+            Self::Search(Search::Ids(_, end)) => Some(*end),
+            Self::Search(Search::Repeats(commit)) => Some(commit.end()),
+        }
+    }
+}
+
+/// A request that waits at the barrier.
 pub(super) struct Query {
     pub(super) origin: Origin,
     id: u64,
@@ -110,7 +143,12 @@ impl Queries {
             out.send_to_all(facts.members.reachable.iter().copied(), &question);
         }
         self.gaps.retain(|edge, (number, _)| read.of(*edge) == *number);
-        for Held { ends, .. } in self.all.iter_mut().map(|query| &mut query.held) {
+        let committed = facts.applied_catalog().and_then(|catalog| catalog.outbox(job)?.status.end);
+        for Query { held: Held { ends, .. }, scope, rounds, .. } in &mut self.all {
+            // No member may have a batch of a commit whose session has died.
+            if let Some(end) = scope.kind.end().or(committed.filter(|_| *rounds == 0)) {
+                ends.include(end.edge, end.number);
+            }
             let counting = |(edge, end): (Edge, u64)| {
                 (edge, facts.seal(job, edge).map_or(end, |seal| seal.end.min(end)))
             };
@@ -134,10 +172,21 @@ impl Queries {
         self.answered.insert(from);
         let is_enough = facts.are_read_quorum(&self.answered);
         for query in self.all.iter_mut().filter(|query| query.is_in_round) {
-            query.held.ends.join(&held.ends);
+            let fixed = query.scope.kind.end().map(|end| end.edge);
+            query
+                .held
+                .ends
+                .join(&held.ends.edges().filter(|(edge, _)| Some(*edge) != fixed).collect());
             query.held.retired_ms = query.held.retired_ms.max(held.retired_ms);
             (query.rounds, query.is_in_round) = (query.rounds + u8::from(is_enough), !is_enough);
         }
+    }
+
+    /// The places of the outbox at which transactions want their cuts.
+    pub(super) fn stops(&self) -> impl Iterator<Item = Position> {
+        self.all
+            .iter()
+            .filter_map(|query| if let Kind::Pin(end) = query.scope.kind { end } else { None })
     }
 
     /// Whether some query waits for no batch beyond this cut.

@@ -54,7 +54,7 @@ impl Committed {
     }
 
     /// The part of some batches that is not known to be committed.
-    fn lacks(&self, state: &State, edge: Edge, batches: &Coverage) -> Coverage {
+    pub(super) fn lacks(&self, state: &State, edge: Edge, batches: &Coverage) -> Coverage {
         let batches = batches.minus(&Coverage::range(0, state.included().of(edge)));
         self.known.get(&edge).map_or_else(|| batches.clone(), |known| batches.minus(known))
     }

@@ -6,6 +6,7 @@ use cortado_core::task::Task;
 use cortado_protocol::JobId;
 use cortado_protocol::crash::Crash;
 use cortado_protocol::job::JobEntry;
+use cortado_protocol::outbox::Position;
 
 use super::events::Reads;
 use super::reading;
@@ -104,7 +105,18 @@ impl Stream {
             return None;
         }
         let mut is_unchecked = false;
+        // What an output includes is read in any case.
+        let stops = self.queries.stops().chain(self.moments.stops());
+        let stop = stops
+            .filter(|stop| {
+                stop.number
+                    >= self.state.read_of(stop.edge).max(self.state.included().of(stop.edge))
+            })
+            .min();
         let may_read = |edge, number| {
+            if stop == Some(Position { edge, number }) {
+                return false;
+            }
             let counts =
                 facts.seal(job, edge).is_some() || self.committed.has(&self.state, edge, number);
             let is_checked = self.comparison.has_checked(facts, edge, number);

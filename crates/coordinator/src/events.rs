@@ -8,6 +8,7 @@ use bytes::Bytes;
 use cortado_core::coordinator::{Facts, Origin, Outbox};
 use cortado_protocol::client::{ClientResponse, ErrorKind, TableCoverage};
 use cortado_protocol::limits::CLIENT_FRAME_BYTES;
+use cortado_protocol::outbox::Found;
 use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::stream::{StoredEvent, StreamResponse};
 use cortado_protocol::{Coverage, Edge, JobId, META_SLOT, NodeId, PartOf, Slot, SlotSet, frame};
@@ -19,6 +20,8 @@ use crate::slot_round::SlotRound;
 const BATCHES: u16 = 64;
 /// Most clients that are served at the same time.
 const CLIENTS: usize = 16;
+/// Most searches at the same time.
+const SEARCHES: usize = 1_024;
 /// Time after which the client has to ask again.
 const PATIENCE: Duration = Duration::from_secs(20);
 
@@ -38,6 +41,8 @@ enum RequestKind {
     /// The events of the batches from `from` up to `next`. Slots that no owner could complete are left out: a
     /// batch that was not acknowledged may be missing there.
     Events { from: u64, next: u64, prefix: u64, gone: u64, left_out: SlotSet },
+    /// A search of ids.
+    Search,
     /// One slot of a part.
     Part,
     /// The batches that are complete in all slots, on W nodes each: the nodes that confirmed that, and the
@@ -123,6 +128,24 @@ impl Reads {
         self.ask(facts, out, origin, Read::whole_of(facts, (job, edge), there))
     }
 
+    /// A transaction searches ids.
+    pub(super) fn search(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (origin, job): (Origin, JobId),
+        slots: SlotRound,
+    ) {
+        if let Some(refusal) = self.ask(
+            facts,
+            out,
+            origin,
+            Read::new(facts, job, Edge::JOB, slots, RequestKind::Search),
+        ) {
+            out.answer(origin, refusal, Bytes::new());
+        }
+    }
+
     /// Checks for a stream's coordinator which batches are complete in all slots.
     pub(super) fn check_for_stream(
         &mut self,
@@ -154,7 +177,9 @@ impl Reads {
         origin: Origin,
         mut read: Read,
     ) -> Option<ClientResponse> {
-        if self.all.len() >= CLIENTS {
+        let is_search = |read: &Read| matches!(read.wanted, RequestKind::Search);
+        let alike = self.all.values().filter(|other| is_search(other) == is_search(&read)).count();
+        if alike >= if is_search(&read) { SEARCHES } else { CLIENTS } {
             let message = "many clients read events: try again";
             return Some(ClientResponse::error(ErrorKind::Unavailable, message));
         }
@@ -224,7 +249,7 @@ impl Reads {
             let Some(lacking) = read.slots.pass_on(attempt, lacks) else { continue };
             match &mut read.wanted {
                 // The client asks again, and then learns if the part is gone.
-                RequestKind::Part => {
+                RequestKind::Part | RequestKind::Search => {
                     read.since = read.since.min(facts.now.saturating_sub(PATIENCE / 2))
                 }
                 // A slot is left out once all its owners were asked.
@@ -332,6 +357,28 @@ impl Read {
 
     fn finish(self, facts: &Facts, out: &mut Outbox, origin: Origin) {
         match self.wanted {
+            RequestKind::Search => {
+                let all = self.slots.done.values().try_fold(Found::default(), |all, answer| {
+                    let Found { taken, repeats } = frame::from_postcard(answer).ok()?;
+                    Some(Found {
+                        taken: [all.taken, taken].concat(),
+                        repeats: all.repeats + repeats,
+                    })
+                });
+                match all.filter(|_| self.slots.open.is_empty()) {
+                    Some(all) => out.answer(
+                        origin,
+                        ClientResponse::Stream(StreamResponse::Found(all)),
+                        Bytes::new(),
+                    ),
+                    None => refuse(
+                        out,
+                        origin,
+                        ErrorKind::Unavailable,
+                        "a slot's ids could not be read: try again",
+                    ),
+                }
+            }
             RequestKind::Part => {
                 let delta = self.slots.done.into_values().next().unwrap_or_default();
                 out.answer(origin, ClientResponse::Stream(StreamResponse::Part), delta);

@@ -57,17 +57,21 @@ mod gaps;
 mod gate;
 mod gathering;
 mod late;
+mod moments;
 mod new_views;
+mod outbox;
 mod pace;
 mod promises;
 mod reading;
 mod refusals;
+mod relay;
 mod requests;
 mod retiring;
 mod round_pacer;
 mod rounds;
 mod routing;
 mod sealing;
+mod searches;
 mod slot_round;
 mod snapshots;
 mod state;
@@ -120,14 +124,16 @@ impl Streams {
         let suspension = log.blame().and_then(Blame::suspension);
         stream.gate.update(facts, log.stream(), &stream.plan, &stream.state, suspension);
         let is_suspended = stream.is_suspended();
-        stream.answer_queries(facts, out, job, &mut self.pins);
+        stream.moments.expire(now);
+        stream.serve_outbox(facts, out, job);
+        stream.answer_queries(facts, out, job, &mut self.pins, &mut self.reads);
         if let Some(manifest) = stream.state.manifest() {
             stream.pace.go_on(facts, out, job, &manifest.cut);
         }
         if now < stream.resume_at {
             return Next::Nothing;
         }
-        stream.vacuums.purge(facts, out, job, &stream.state);
+        stream.vacuums.purge(facts, out, job, &stream.state, stream.relay.stored());
         stream.give_up_frozen(facts, out, job);
         stream.give_up_dropped(log.stream());
         stream.deliver(facts, out, job);
@@ -135,7 +141,7 @@ impl Streams {
             Step::Idle => {
                 let next = stream.go_on(facts, out, (job, log), &mut self.reads);
                 // Batches without events are folded without a step.
-                stream.answer_queries(facts, out, job, &mut self.pins);
+                stream.answer_queries(facts, out, job, &mut self.pins, &mut self.reads);
                 return next;
             }
             Step::Fold { slots, .. } if !is_suspended => {
@@ -176,7 +182,7 @@ impl Streams {
             stream.gathering.progressed(facts.now);
             // Nothing of a statement is read before its end, but it is alive.
             if let Some(source) = stream.state.sources.get_mut(&key.edge)
-                && key.edge.is_statement()
+                && key.edge.is_lane()
             {
                 source.heard_at = facts.now;
             }

@@ -116,12 +116,11 @@ pub(super) fn gaps(
     let gap = |edge: Edge| {
         let read = state.read_of(edge);
         let last = facts.ledger.edge(job, edge).map_or(0, |index| index.meta().end());
-        let last =
-            match state.sources.get(&edge).filter(|source| edge.is_statement() && !source.ended) {
-                Some(_) if read == 0 => 0,
-                Some(_) => last.max(read + 1),
-                None => last,
-            };
+        let last = match state.sources.get(&edge).filter(|source| edge.is_lane() && !source.ended) {
+            Some(_) if read == 0 => 0,
+            Some(_) => last.max(read + 1),
+            None => last,
+        };
         let last = facts.seal(job, edge).map_or(last.max(wanted.of(edge)), |seal| seal.end);
         let end = last.max(state.included().of(edge));
         let wanted = facts.not_void(job, edge, Coverage::range(read.min(end), end));

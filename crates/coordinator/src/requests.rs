@@ -23,12 +23,14 @@ use super::state::State;
 use super::status::{live_status, summaries};
 use super::stream::Stream;
 use super::{Streams, reading};
+use crate::outbox;
 
 mod answer;
 mod changes;
 mod checks;
 mod followers;
 mod image;
+mod transactions;
 mod views;
 
 pub(crate) use answer::refused;
@@ -73,6 +75,9 @@ impl Streams {
             StreamRequest::View(request) => {
                 self.on_view_request(facts, out, (origin, job), request)?
             }
+            StreamRequest::Outbox(request) => {
+                self.on_outbox_request(facts, out, (origin, job), request)?
+            }
             StreamRequest::Resume
                 if log.stream().is_paused()
                     && log.blame().and_then(Blame::suspension).is_none() =>
@@ -81,7 +86,10 @@ impl Streams {
             }
             StreamRequest::Image => image::answer(facts, job, stream)?,
             StreamRequest::Resume => {
-                record(self.forced_verdicts(job).map_or_else(|| pardon(log), Ok)?)
+                match stream.and_then(|stream| stream.give_up_lost(facts, job)) {
+                    Some(change) => Answer::Catalog(change.into()),
+                    None => record(self.forced_verdicts(job).map_or_else(|| pardon(log), Ok)?),
+                }
             }
             StreamRequest::Rename(name) => record(changes::rename(facts, log, name)?),
             // The floors have to be those of the checkpoint by which this coordinator lists publishers.
@@ -307,6 +315,10 @@ fn may_open(
     if log.stream().stopping {
         return Err(is_to_end());
     }
+    outbox::check_opening(facts, job, state, publisher)?;
+    if publisher.edge().is_outbox() {
+        return Ok(());
+    }
     let newest = log.stream().newest_of(name);
     // A publisher that goes on under newer schemas opens the next generation first, so that no window is closed
     // in between.
@@ -319,7 +331,7 @@ fn may_open(
         return Err(ClientError::unavailable(message));
     }
     let next = newest.map_or(0, |newest| newest.generation + 1).max(lowest);
-    if next >= Edge::GENERATIONS {
+    if next >= Edge::FIRST_OUTBOX {
         let message = "the stream has had too many generations of publishers: start another one";
         return Err(ClientError::bad_input(message));
     }

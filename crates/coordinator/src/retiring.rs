@@ -1,5 +1,6 @@
 //! The coordinator's part of retention; the members' part is in `crates/core/src/streams/retention.rs`.
 
+use cortado_core::PlantedBug;
 use cortado_core::coordinator::{Facts, JobLog, Outbox, StreamLog};
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::{Floors, Publisher};
@@ -11,6 +12,7 @@ use cortado_views::{Manifest, Stage};
 use super::promises::Retiring;
 use super::reading;
 use super::stream::{Step, Stream, new_edge};
+use crate::outbox;
 
 impl Stream {
     /// Continues the retirement of windows, if any are due; returns whether a step was taken.
@@ -25,7 +27,9 @@ impl Stream {
         // A backfill or a statement may have opened since the attempt began. The promises name them all.
         let is_held = self.retiring.is_some()
             && self.has_free_ballots()
-            && self.state.retirement_hold(log.stream(), &self.plan, facts.now).is_some();
+            && facts.config.planted != Some(PlantedBug::RetireUnderStatement)
+            && (self.state.retirement_hold(log.stream(), &self.plan, facts.now).is_some()
+                || lacks_catalog(facts, log.stream()));
         let Some(retiring) = &mut self.retiring else { return false };
         if is_held {
             retiring.retired_ms = Floors::NOTHING_RETIRED.start;
@@ -39,6 +43,8 @@ impl Stream {
         }
         let lacks = retiring.lacks_entries(facts, job, &self.state);
         let is_ready = !lacks && facts.retention.promised(job) <= Some(before_ms);
+        let is_ready = is_ready && self.fence_retirement(facts, out, job);
+        let Some(retiring) = &mut self.retiring else { return false };
         retiring.waits_for_views = is_ready && self.state.manifest().is_some();
         let is_ready = is_ready && has_views;
         // Events that these windows do not include get their rows first.
@@ -117,10 +123,11 @@ impl Stream {
                 && Floors::NOTHING_RETIRED.contains(&own.retired_ms)
         });
         let is_open = |publisher: &Publisher| {
-            publisher.edge().is_statement() && !self.state.has_ended(publisher)
+            outbox::is_unfenced(facts, job, publisher.edge()) && !self.state.has_ended(publisher)
         };
         promised > gone
             && !only_compacts
+            && facts.config.planted != Some(PlantedBug::RetireUnderStatement)
             && self.state.publishers(facts.jobs[job].stream()).any(is_open)
     }
 
@@ -128,6 +135,7 @@ impl Stream {
     fn due_retirement(&mut self, facts: &Facts, log: &StreamLog) -> Option<i64> {
         // A retirement would make the compaction void, so both share a checkpoint.
         if log.stopping
+            || lacks_catalog(facts, log)
             || self.state.manifest().is_some_and(Manifest::is_filling)
             || self.state.compacting().is_some_and(|compacting| !compacting.is_complete)
         {
@@ -221,4 +229,9 @@ impl Stream {
             self.edge = new_edge(facts, out, job);
         }
     }
+}
+
+/// Whether a retirement would have to raise a fence, and can't.
+fn lacks_catalog(facts: &Facts, log: &StreamLog) -> bool {
+    outbox::exists(log) && !facts.catalog_takes_changes()
 }

@@ -26,6 +26,14 @@ impl StreamCoordinator for Streams {
                 }
                 return self.drive(facts, out, job);
             }
+            Event::RelaySent(ticket, outcome) => {
+                let durable = self.all.iter_mut().find_map(|(job, stream)| {
+                    Some((*job, stream.relay.on_sent(facts.now, ticket, &outcome)?))
+                });
+                let Some((job, at)) = durable else { return Next::Nothing };
+                let batches = [(at.edge, [at.number].into_iter().collect())].into();
+                return self.handle(facts, out, Event::Committed { job, batches });
+            }
             Event::EntryDurable(key) => return self.entry_durable(facts, out, key),
             Event::TaskDone(job, output) => return self.on_task(facts, out, job, output),
             Event::Output { job, attempt, slot, part, bytes } => {
@@ -69,6 +77,11 @@ impl StreamCoordinator for Streams {
             Event::Forgotten(job) => {
                 self.all.remove(&job);
                 self.reads.forget(out, job);
+            }
+            Event::RelayRead(ticket, pieces) => {
+                for (job, stream) in &mut self.all {
+                    stream.relay.on_read(facts, out, *job, ticket, &pieces);
+                }
             }
             Event::Restarted(peer) => self.after_restart(peer),
             Event::CountAgain => self.count_again(facts),

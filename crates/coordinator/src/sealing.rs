@@ -24,6 +24,7 @@ use super::promises::Sealing;
 use super::reading;
 use super::state::State;
 use super::stream::{Step, Stream};
+use crate::outbox;
 
 /// A statement that has been silent for so long is taken back. Other corrections wait for it meanwhile.
 const STATEMENT_SILENCE_MS: u64 = 15_000;
@@ -94,8 +95,17 @@ impl Stream {
             (None, Some(before)) => {
                 whole.union(&before);
                 // Without its first batch, nothing of a statement counts.
-                if edge.is_statement() && !whole.contains(0) && self.state.read_of(edge) == 0 {
+                if edge.is_lane() && !whole.contains(0) && self.state.read_of(edge) == 0 {
                     whole = Coverage::default();
+                }
+                // The same holds for the commits that a recovery of the catalog has lost.
+                if edge.is_outbox() {
+                    let known = outbox::end(facts, job)
+                        .filter(|end| end.edge == edge)
+                        .map_or(0, |end| end.number);
+                    let unknown = Coverage::range(known.max(self.state.read_of(edge)), NUMBERS);
+                    let gap = unknown.minus(&whole).iter().next().unwrap_or(NUMBERS);
+                    whole = whole.and(&Coverage::range(0, gap));
                 }
                 Sealing { whole: Some(whole), ..next }
             }
@@ -154,6 +164,10 @@ impl Stream {
         if log.stream().seals.contains_key(&edge) || !log.stream().publishers.contains_key(&edge) {
             return false;
         }
+        if edge.is_outbox() {
+            return facts.retention.is_frozen(job, edge)
+                || outbox::is_finished(facts, job, &log.stream().publishers[&edge]);
+        }
         let holds_up_queries = self.queries.are_held_up(facts.now, edge, source.read)
             && !self.committed.has(&self.state, edge, source.read);
         let is_cut_off = log.stream().is_halted && !source.ended;
@@ -161,7 +175,7 @@ impl Stream {
             return true;
         }
         let silent_ms = (facts.now.saturating_sub(source.heard_at)).as_millis() as u64;
-        if edge.is_statement() && !source.ended && source.read == 0 {
+        if edge.is_lane() && !source.ended && source.read == 0 {
             let batches = facts.ledger.edge(job, edge);
             let is_withdrawn = batches.is_some_and(|batches| batches.meta().contains(WITHDRAWAL));
             return is_withdrawn || silent_ms >= STATEMENT_SILENCE_MS;

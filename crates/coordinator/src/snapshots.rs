@@ -7,17 +7,19 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_core::coordinator::{Facts, Origin, Outbox, StreamLog};
-use cortado_protocol::client::{ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::stream::StreamResponse;
 use cortado_protocol::view::{Snapshot, ViewId, ViewResponse, ViewStatus};
 use cortado_protocol::{JobId, frame};
 use cortado_stream::{Cut, StreamPlan};
 use cortado_views::{Manifest, Pinned, Readable};
 
-use super::barrier::Query;
+use super::barrier::{Kind, Query, Scope};
 use super::gaps::hide_acknowledged;
 use super::state::State;
 use super::stream::Stream;
+use crate::events::Reads;
+use crate::moments::Moment;
 
 /// How long a snapshot is kept after its last use.
 const PINNED_FOR: Duration = Duration::from_secs(15);
@@ -26,12 +28,14 @@ const IN_USE_FOR: Duration = Duration::from_secs(1);
 /// Most snapshots that are kept.
 const PINS: usize = 1_024;
 
+const UNCOUNTED: &str = "not all acknowledged events are counted yet: see `cortado events status`";
+
 /// The snapshots of which pages can be read, with the time of their last use.
 #[derive(Default)]
 pub(super) struct Pins(BTreeMap<(JobId, u64), (Duration, BTreeMap<ViewId, Readable>)>);
 
 impl Pins {
-    /// Sends a snapshot to clients, and keeps its views.
+    /// Sends a snapshot to clients, and keeps its views. Returns its id.
     pub(super) fn answer(
         &mut self,
         facts: &Facts,
@@ -39,8 +43,9 @@ impl Pins {
         job: JobId,
         pinned: Pinned,
         origins: &[Origin],
-    ) {
-        let mut snapshot = Box::new(Snapshot { id: out.fresh_id(), ..pinned.snapshot });
+    ) -> u64 {
+        let id = out.fresh_id();
+        let mut snapshot = Box::new(Snapshot { id, ..pinned.snapshot });
         if let Some(log) = facts.jobs.get(job) {
             hide_acknowledged(log.stream(), &mut snapshot);
         }
@@ -49,6 +54,12 @@ impl Pins {
         let response =
             ClientResponse::Stream(StreamResponse::View(ViewResponse::Snapshot(snapshot)));
         origins.iter().for_each(|origin| out.answer(*origin, response.clone(), tail.clone()));
+        id
+    }
+
+    /// Keeps a snapshot for longer.
+    pub(super) fn renew(&mut self, now: Duration, job: JobId, snapshot: u64) {
+        self.0.entry((job, snapshot)).and_modify(|(used, _)| *used = now);
     }
 
     /// Keeps the views of the snapshot with this id.
@@ -118,9 +129,12 @@ fn obstacle(
     if !has_begun || state.gone_before() < held.retired_ms {
         return Some("the stream's coordinator has just begun");
     }
+    if matches!(query.scope.kind, Kind::Search(_)) {
+        return (!state.cut().reaches(&held.ends)).then_some(UNCOUNTED);
+    }
     let is_whole = |cut: &Cut| cut.reaches(&held.ends) && !state.is_torn(cut);
     if !manifest.map_or_else(|| is_whole(&state.cut()), |manifest| is_whole(&manifest.cut)) {
-        return Some("not all acknowledged events are counted yet: see `cortado events status`");
+        return Some(UNCOUNTED);
     }
     let manifest = manifest?;
     let is_missing =
@@ -146,30 +160,96 @@ impl Stream {
         out: &mut Outbox,
         job: JobId,
         pins: &mut Pins,
+        reads: &mut Reads,
     ) {
         if self.queries.is_empty() {
             return;
         }
         let (log, read) = (facts.jobs[job].stream(), self.state.cut());
         let for_all = self.obstacle_for_all(facts, job);
-        let ready = self.queries.take(|query| {
+        let mut ready = Vec::new();
+        for query in self.queries.take(|query| {
             for_all.is_none() && obstacle(&self.state, &self.plan, log, query).is_none()
-        });
+        }) {
+            match query.scope.kind {
+                Kind::Search(search) => {
+                    reads.search(facts, out, (query.origin, job), self.search(log, search))
+                }
+                _ => ready.push(query),
+            }
+        }
         for alike in ready.chunk_by(|a, b| a.scope.times == b.scope.times) {
             let is_wanted = |view| alike.iter().any(|query| query.scope.views.contains(&view));
             if let Some(pinned) = self.snapshot(log, &alike[0].scope.times, is_wanted) {
                 let origins: Vec<_> = alike.iter().map(|query| query.origin).collect();
-                pins.answer(facts, out, job, pinned, &origins);
+                let is_pinned = alike.iter().any(|query| matches!(query.scope.kind, Kind::Pin(_)));
+                let moment = is_pinned.then(|| self.moment(&pinned));
+                let id = pins.answer(facts, out, job, pinned, &origins);
+                moment.into_iter().for_each(|moment| self.moments.keep(facts.now, id, moment));
             }
         }
         for query in self.queries.take(|query| query.is_overdue(facts.now)) {
-            let why = for_all.as_deref().or(obstacle(&self.state, &self.plan, log, &query));
+            let failure = self.relay.failure(facts.now).filter(|_| query.needs().is_some());
+            let why = for_all.as_deref().or(failure.as_deref()).or(obstacle(
+                &self.state,
+                &self.plan,
+                log,
+                &query,
+            ));
             let message = format!("there is no exact answer yet: {}", why.unwrap_or_default());
             let refusal = ClientResponse::error(ErrorKind::Unavailable, message);
             out.answer(query.origin, refusal, Bytes::new());
             self.queries.keep(query, &read);
         }
         self.queries.go_on(facts, out, job, &read);
+    }
+
+    /// Lets a query wait at the barrier.
+    pub(super) fn begin_query(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (origin, job): (Origin, JobId),
+        id: u64,
+        scope: Scope,
+    ) -> Result<(), ClientError> {
+        if !self.queries.add(facts, origin, id, scope) {
+            return Err(ClientError::unavailable("many queries wait: try again"));
+        }
+        self.pace.queried(facts.now);
+        self.queries.go_on(facts, out, job, &self.state.cut());
+        Ok(())
+    }
+
+    /// What [`Stream::narrow`] needs of a snapshot that was just taken.
+    fn moment(&self, Pinned { snapshot, cut, .. }: &Pinned) -> Moment {
+        let panes = self.state.manifest().into_iter().flat_map(|manifest| &manifest.panes);
+        let counted = panes.map(|(start, pane)| (*start, pane.counted.unsigned_abs())).collect();
+        Moment {
+            cut: cut.clone(),
+            checkpoint: self.state.gone_before(),
+            from_ms: snapshot.from_ms,
+            counted,
+        }
+    }
+
+    /// The events of some times at the cut of a pinned snapshot.
+    pub(super) fn narrow(
+        &self,
+        log: &StreamLog,
+        snapshot: u64,
+        times: &Range<i64>,
+    ) -> Option<Snapshot> {
+        let moment = self.moments.get(snapshot).filter(|moment| {
+            moment.checkpoint == self.state.gone_before() && self.state.cut().contains(&moment.cut)
+        })?;
+        let events = self.events_snapshot(log, &moment.cut, times, moment.from_ms);
+        let counted = if self.plan.has_columns() {
+            moment.counted_in(&events.times)
+        } else {
+            self.state.index.valid_in(&events.times)
+        };
+        Some(Snapshot { counted, ..events })
     }
 
     /// What all queries wait for, if anything.
@@ -203,6 +283,7 @@ impl Stream {
             views: Vec::new(),
             late: self.state.late_times(&self.plan),
             unknown: BTreeMap::new(),
+            outbox: None,
         }
     }
 

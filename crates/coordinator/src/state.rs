@@ -329,7 +329,10 @@ impl State {
     pub(super) fn is_torn(&self, cut: &Cut) -> bool {
         let is_whole = |edge, end| {
             self.is_over(edge)
-                || self.sources.get(&edge).is_some_and(|source| source.ended && end >= source.read)
+                || self.sources.get(&edge).is_some_and(|source| {
+                    source.ended && end >= source.read
+                        || Edge::is_outbox(edge) && !source.continued.contains(end - 1)
+                })
         };
         cut.edges().any(|(edge, end)| edge.is_statement() && end > 0 && !is_whole(edge, end))
     }

@@ -28,6 +28,8 @@ use super::round_pacer::RoundPacer;
 use super::state::State;
 use super::state::rounds::Round;
 use super::vacuum::Vacuums;
+use crate::moments::Moments;
+use crate::relay::Relay;
 use crate::slot_round::SlotRound;
 
 /// One stream.
@@ -68,6 +70,8 @@ pub(super) struct Stream {
     pub(super) own_checkpoint_ms: Option<i64>,
     /// The requests for snapshots.
     pub(super) queries: Queries,
+    pub(super) moments: Moments,
+    pub(super) relay: Relay,
     pub(super) pace: Pace,
     /// The entries that are missing here.
     pub(super) gathering: Gathering,
@@ -218,6 +222,8 @@ impl Stream {
             retiring: None,
             own_checkpoint_ms: None,
             queries: Queries::default(),
+            moments: Moments::default(),
+            relay: Relay::default(),
             pace: Pace::default(),
             set: None,
             parts_written: 0,

@@ -8,7 +8,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use cortado_core::coordinator::{Facts, Outbox, StreamLog};
+use cortado_core::coordinator::{Facts, Outbox, Relayed, StreamLog};
+use cortado_protocol::outbox::{Fence, Position};
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::{Vacuum, Vacuumed};
 use cortado_protocol::{JobId, NodeId};
@@ -104,8 +105,15 @@ impl Vacuums {
         }
     }
 
-    /// Asks the members to purge their logs, and ends the vacuum when they have.
-    pub(super) fn purge(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, state: &State) {
+    /// Asks the members to purge their logs, and ends the vacuum when they have. The stream has its outbox up to `taken`.
+    pub(super) fn purge(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        state: &State,
+        taken: Option<Position>,
+    ) {
         let Some(Running { request, phase: Phase::Purging(before_ms, asked), outcome, .. }) =
             &mut self.running
         else {
@@ -113,6 +121,14 @@ impl Vacuums {
         };
         let floors = facts.retention.floors(job).filter(|floors| floors.before_ms >= *before_ms);
         let Some(floors) = floors else { return };
+        // The members also purge the parts that have brought the events of commits.
+        let purged = Some(floors.before_ms);
+        let outbox = facts.applied_catalog().and_then(|catalog| catalog.outbox(job));
+        if outbox.is_some_and(|outbox| {
+            outbox.status.end.is_some() && outbox.status.fence.purged < purged
+        }) {
+            return out.relay(job, Relayed::Raise(Fence { purged, taken, ..Fence::default() }));
+        }
         if asked.open(facts).iter().any(|node| facts.members.is_reachable(*node))
             && asked.age(facts) < PURGE_PATIENCE
         {

@@ -133,11 +133,15 @@ pub enum PlantedBug {
     EarlyOut,
     /// Read a stream's batches without comparing the members' copies.
     TrustOwnCopy,
+    /// Use a lane that the coordinator lists, although its opening is not durable.
+    TrustListedLane,
+    /// Finish a retirement that has begun, although a statement has opened a lane since.
+    RetireUnderStatement,
 }
 
 impl PlantedBug {
     /// All planted faults.
-    pub const ALL: [Self; 23] = [
+    pub const ALL: [Self; 25] = [
         Self::AcknowledgeBeforeFsync,
         Self::SkipDuplicateCheck,
         Self::ForgetHandoff,
@@ -161,5 +165,7 @@ impl PlantedBug {
         Self::JoinEarlierRound,
         Self::EarlyOut,
         Self::TrustOwnCopy,
+        Self::TrustListedLane,
+        Self::RetireUnderStatement,
     ];
 }

@@ -7,6 +7,7 @@
 mod contract;
 
 pub use contract::{Answer, Event, Next, StreamCoordinator};
+pub use cortado_catalog::{Change as CatalogChange, Pending, State as Catalog, StreamOutbox};
 
 pub use crate::cluster::roster::Roster;
 pub use crate::facts::Facts;
@@ -17,7 +18,7 @@ pub use crate::jobs::purpose::{Follower, Origin, Purpose};
 pub use crate::jobs::registry::Jobs;
 pub use crate::jobs::slow;
 pub use crate::jobs::task::READ_STREAM;
-pub use crate::outbox::Outbox;
+pub use crate::outbox::{Outbox, Relayed};
 pub use crate::storage::ledger::Ledger;
 pub use crate::storage::ledger::index::EdgeIndex;
 pub use crate::streams::definition::DefinitionError;

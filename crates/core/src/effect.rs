@@ -6,12 +6,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_protocol::access::Access;
 use cortado_protocol::client::{BatchReply, ClientResponse};
-use cortado_protocol::stream::Floors;
 use cortado_protocol::{JobId, NodeId};
 use cortado_stream::Webhook;
 
 use crate::jobs::task::Task;
 use crate::storage::record::Group;
+use crate::streams::purge::Purged;
 
 /// An action that the core requests. The shell carries effects out in order; their results arrive
 /// later, as inputs.
@@ -47,7 +47,10 @@ pub enum Effect {
         ticket: u64,
         /// Which file.
         file: StateFile,
-        /// All of it.
+        /// So many bytes of its content stay before the new ones. It is 0, except for a file of the catalog whose last
+        /// write has ended.
+        offset: usize,
+        /// The rest of its content.
         bytes: Bytes,
     },
     /// Send a row to a webhook, and answer [`crate::Input::Delivered`].
@@ -91,15 +94,13 @@ pub enum Effect {
         /// Whether this node is the one that is cut off.
         cut_off: bool,
     },
-    /// Remove from the disk all records that are [below the floors](crate::is_below_floors) of a stream. Answered by
+    /// Remove from the disk the records that a vacuum has made needless. Answered by
     /// [`crate::Input::Purged`], unless that can't be done now.
     Purge {
         /// Names the answer.
         ticket: u64,
-        /// The stream.
-        job: JobId,
-        /// Its floors.
-        floors: Box<Floors>,
+        /// The records that go.
+        records: Box<Purged>,
     },
 }
 

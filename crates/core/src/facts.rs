@@ -402,6 +402,16 @@ impl Facts {
         self.protocol() >= 25
     }
 
+    /// The catalog as far as this node has applied it.
+    pub fn applied_catalog(&self) -> Option<&State> {
+        self.catalog.state()
+    }
+
+    /// Whether a change of the catalog can take effect now.
+    pub fn catalog_takes_changes(&self) -> bool {
+        self.catalog.leader(self.now).is_some() && self.replicas_suffice().is_ok()
+    }
+
     /// The jobs of which this node holds anything. Written parts and kept results are no jobs, and too many to visit.
     pub(crate) fn held_jobs(&self) -> impl Iterator<Item = JobId> {
         let ids = JobId::query(0, false, 0)..PartId::default().job();

@@ -30,6 +30,7 @@
 //! | `expiry` | when a job is over |
 //! | `completion` | whose coordinator is asked whether a job is done, so that its batches can be dropped |
 //! | `crashes` | which ends of this node's processes are written into jobs' logs |
+//! | `storage::copied_segments` | when the log may delete a segment that it has copied |
 //! | `storage::state_files` | which files beside the log have changed, and what waits for them |
 //! | `cluster::metadata_quorum` | when enough members have written down what a client waits for |
 //! | `cluster::refill` | when a recovering member has the proofs of all members |
@@ -95,7 +96,6 @@ pub use jobs::task;
 pub use memory::Budget;
 pub use metrics::{DURATION_CLASSES_MS, Durations, Metrics, StreamMetrics};
 pub use router::Core;
-pub use storage::record::{
-    ENTRY_RECORD, Group, Located, MovedRecord, RecordRef, head_len, is_below_floors,
-};
+pub use storage::record::{ENTRY_RECORD, Group, Located, MovedRecord, RecordRef, head_len};
 pub use streams::log::{StoredSet, StoredSets};
+pub use streams::purge::Purged;

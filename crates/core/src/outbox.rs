@@ -4,8 +4,13 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
+use cortado_protocol::JobId;
 use cortado_protocol::client::{BatchOutcome, BatchReply, ClientError, ClientResponse, ErrorKind};
+use cortado_protocol::job::BatchHeader;
+use cortado_protocol::outbox::Fence;
+use cortado_protocol::part::Wanted;
 use cortado_protocol::peer::PeerMessage;
+use cortado_protocol::rights::Caller;
 use cortado_protocol::{EntryKey, NodeId};
 
 use crate::effect::Effect;
@@ -24,6 +29,21 @@ pub enum Out {
     Run(u64, Box<Task>, Purpose),
     /// Return an effect to the shell.
     Effect(Effect),
+    /// Act for the coordinator of a stream, as its client would. The router does so before the input ends.
+    Relay(JobId, Box<Relayed>),
+}
+
+/// Set in the tickets of [`Relayed`] requests, and in none of a client.
+pub(crate) const RELAY_TICKET: u64 = 1 << 63;
+
+/// What the coordinator of a stream does to take commits from the catalog into the stream.
+pub enum Relayed {
+    /// Reads blocks as this caller, under a [ticket](Outbox::relay_ticket).
+    Read(u64, Caller, Wanted),
+    /// Sends a batch as this caller, under such a ticket.
+    Send(u64, Caller, BatchHeader, Bytes),
+    /// Proposes a fence, unless a change for the stream is under way.
+    Raise(Fence),
 }
 
 /// The requests in order, and the last number.
@@ -107,6 +127,16 @@ impl Outbox {
     pub fn run(&mut self, task: Task, purpose: Purpose) {
         let id = self.fresh_id();
         self.items.push_back(Out::Run(id, Box::new(task), purpose));
+    }
+
+    /// A ticket whose answer goes to the coordinator of streams.
+    pub fn relay_ticket(&mut self) -> u64 {
+        self.fresh_id() | RELAY_TICKET
+    }
+
+    /// Acts for the coordinator of a stream.
+    pub fn relay(&mut self, stream: JobId, request: Relayed) {
+        self.items.push_back(Out::Relay(stream, request.into()));
     }
 
     /// Requests an effect.

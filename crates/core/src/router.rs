@@ -40,7 +40,9 @@ use crate::jobs::kept::KeptResults;
 use crate::jobs::notices::Notices;
 use crate::jobs::purpose::{Asked, Batch, Purpose};
 use crate::jobs::slot_tasks::SlotTasks;
+use crate::outbox::Out;
 use crate::outbox::Outbox;
+use crate::storage::copied_segments::CopiedSegments;
 use crate::storage::handoff::Handoff;
 use crate::storage::replicate::Replicator;
 use crate::storage::state_files::StateFiles;
@@ -73,6 +75,7 @@ mod planning;
 mod queries;
 mod recovering;
 mod refilling;
+mod relaying;
 mod remapping;
 mod restore;
 mod restoring;
@@ -99,6 +102,7 @@ pub struct Core {
     replicator: Replicator,
     handoff: Handoff,
     transfers: Transfers,
+    copied_segments: CopiedSegments,
     slot_tasks: SlotTasks,
     coordination: Coordination,
     streams: Box<dyn StreamCoordinator>,
@@ -129,6 +133,10 @@ pub struct Core {
     out: Outbox,
     /// Messages from this node to itself, or answers in place of a peer.
     local: VecDeque<(NodeId, PeerMessage, Bytes)>,
+    /// The requests of the coordinator of streams to this node, and their answers.
+    relayed: VecDeque<Out>,
+    /// The last version of the catalog that this coordinator was told of.
+    followed: u64,
     effects: Vec<Effect>,
 }
 
@@ -149,6 +157,7 @@ impl Core {
             replicator: Replicator::default(),
             handoff: Handoff::default(),
             transfers: Transfers::default(),
+            copied_segments: CopiedSegments::default(),
             slot_tasks: SlotTasks::default(),
             coordination: Coordination::default(),
             streams: Box::new(streams),
@@ -175,6 +184,8 @@ impl Core {
             tasks: BTreeMap::new(),
             out: Outbox::new(config.boot),
             local: VecDeque::new(),
+            relayed: VecDeque::new(),
+            followed: 0,
             effects: Vec::new(),
             facts: Facts::new(config),
         }
@@ -207,11 +218,7 @@ impl Core {
         }
         self.facts.wall_ms = wall_ms;
         self.on_input(input);
-        self.carry_out();
-        while let Some((from, message, tail)) = self.local.pop_front() {
-            self.on_message(from, message, tail);
-            self.carry_out();
-        }
+        self.carry_out_all();
         self.flush_state();
         self.carry_out();
         out.append(&mut self.effects);

@@ -1,5 +1,6 @@
 //! Entries in logs: this node's own, their copies on other nodes, and the state files beside them.
 
+pub(crate) mod copied_segments;
 pub(crate) mod excerpt;
 pub(crate) mod handoff;
 pub(crate) mod intake;

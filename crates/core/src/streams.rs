@@ -3,6 +3,7 @@
 pub(crate) mod definition;
 pub(crate) mod holdings;
 pub(crate) mod log;
+pub(crate) mod purge;
 pub(crate) mod retention;
 pub(crate) mod task;
 pub(crate) mod view_log;

@@ -13,6 +13,7 @@
 //! call waits, unless the caller lends its own stack.
 
 pub mod blocks;
+mod checks;
 mod completion;
 pub mod csv;
 mod delta;
@@ -59,6 +60,7 @@ pub use cortado_types::{
     postgres, respelled, unit, zoned,
 };
 
+pub use self::checks::Checks;
 pub use self::map::{Mapped, map_batch, map_within};
 pub use self::names::RECEIPT_FILE;
 pub use self::plan::Plan;

@@ -10,17 +10,18 @@ pub use cortado_expr::suggestion::nearest;
 pub use cortado_expr::{Declared, identifier};
 pub use cortado_formats::schema::FileTable;
 pub use cortado_logical::{
-    Constraints, Duplicates, HIDDEN, LOAD_COLUMN, Load, Loaded, Misfit, ROW_COLUMN, StoredColumn,
-    StoredTable, StreamCut, StreamTable, ViewTable, key_of,
+    Check, Constraints, Duplicates, HIDDEN, LOAD_COLUMN, Load, Loaded, Misfit, ROW_COLUMN,
+    StoredColumn, StoredTable, StreamCut, StreamTable, ViewTable, key_of,
 };
 
 pub use cortado_sql::{
-    Assigned, Assignment, AtSnapshot, Catalog, Change, CopyFormat, CopyOptions, Description,
-    Discarded, INPUT, Insert, Lifetime, NamedQuery, NewStream, NewTable, NewView, OUTLINE_BYTES,
-    OnCommit, OnConflict, Origin, PUBLIC, Parameter, Place, Query, RESULT_FILE, Returning, Setting,
-    Shown, SqlError, Statement, StreamChange, StreamColumn, StreamTarget, TABLE_FILE, TEMPORARY,
-    TableChange, Target, TargetColumn, Unprepared, Variables, ViewChange, Work, Write,
-    bytes_beside_rows, describe, function_names, outline, parameters_in, parse, quoted,
+    Assigned, Assignment, AtSnapshot, CHANGED_BY, Catalog, Change, CopyFormat, CopyOptions,
+    Description, Discarded, INPUT, Insert, Lifetime, NamedQuery, NewStream, NewTable, NewView,
+    OUTLINE_BYTES, OnCommit, OnConflict, Origin, PUBLIC, Parameter, Place, Query, RESULT_FILE,
+    Returning, Setting, Shown, SqlError, Statement, StreamChange, StreamColumn, StreamTarget,
+    TABLE_FILE, TEMPORARY, TableChange, Target, TargetColumn, Unprepared, Variables, ViewChange,
+    With, WithPart, Work, Write, add_check, bytes_beside_rows, describe, function_names, outline,
+    parameters_in, parse, quoted, respelled,
 };
 pub use cortado_types::{Choice, Context, Diagnostic, Language, Settings, SqlState};
 

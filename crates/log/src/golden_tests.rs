@@ -74,6 +74,9 @@ fn an_alternating_file_has_its_released_bytes() {
     file.write(b"old").unwrap();
     file.write(&[7; 600]).unwrap();
     golden.bytes("state-sample", &content(&*storage, "state-sample"));
+    file.write_from(600, b"one").unwrap();
+    file.write_from(603, b"two").unwrap();
+    golden.bytes("state-sample with appends", &content(&*storage, "state-sample"));
     golden.check();
 }
 

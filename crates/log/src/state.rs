@@ -68,7 +68,7 @@ impl StateFiles {
     }
 }
 
-pub(crate) fn check_len(content: &[u8]) -> io::Result<()> {
+fn check_len(content: &[u8]) -> io::Result<()> {
     if content.len() > STATE_BYTES { Err(io::ErrorKind::FileTooLarge.into()) } else { Ok(()) }
 }
 

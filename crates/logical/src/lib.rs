@@ -6,6 +6,7 @@
 
 #![expect(missing_docs, reason = "inside the engine, an item whose name says it all has none")]
 
+mod check;
 mod expansion;
 mod order;
 mod packing;
@@ -17,6 +18,7 @@ mod streams;
 mod table;
 mod window;
 
+pub use self::check::Check;
 pub use self::expansion::{Expansion, Set};
 pub use self::order::SortKey;
 pub use self::packing::{Duplicates, Packing};

@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::check::Check;
+
 /// What is checked and stored of an output. Columns are places among the selected ones.
 #[derive(Clone, Debug)]
 pub struct Packing {
@@ -13,6 +15,8 @@ pub struct Packing {
     pub stored: usize,
     /// The columns that take no null.
     pub required: Vec<usize>,
+    /// The last columns are the conditions of these.
+    pub checks: Vec<Check>,
     /// The columns with which the order begins.
     pub key: Vec<usize>,
     pub duplicates: Duplicates,

@@ -60,6 +60,10 @@ pub struct StreamCut {
     pub counted: u64,
     /// See [`Snapshot::schema_set`].
     pub schema_set: u32,
+    /// The payloads of the batches that the query's transaction has not committed yet. With these, `counted` is only an
+    /// upper bound.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub uncommitted: Vec<String>,
 }
 
 impl StreamCut {
@@ -84,6 +88,7 @@ impl From<&Snapshot> for StreamCut {
             times: snapshot.times.clone(),
             counted,
             schema_set,
+            uncommitted: Vec::new(),
         }
     }
 }

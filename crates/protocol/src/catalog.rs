@@ -3,12 +3,18 @@
 mod commit;
 mod name;
 mod object;
+mod transaction;
+
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 pub use self::commit::{Commit, Edit, Fate, Heading, Verdict};
 pub use self::name::{Name, NameId, NameState};
 pub use self::object::{Content, Counters, Object, ObjectKind, Stripes};
+#[doc(hidden)]
+pub use self::transaction::{Access, Keys, StreamEdit, Transaction};
+use crate::outbox::OutboxStatus;
 use crate::version::Versions;
 use crate::{JobId, NodeId, frame};
 
@@ -37,6 +43,17 @@ pub enum CatalogRequest {
     /// Asks what has become of a load or a resumable statement. Answered by
     /// [`ClientResponse::Fate`](crate::client::ClientResponse::Fate).
     Fate(JobId),
+    /// Like [`CatalogRequest::List`], but answered by [`ClientResponse::Listing`](crate::client::ClientResponse::Listing).
+    #[doc(hidden)]
+    Read {
+        /// See [`CatalogRequest::List`].
+        wanted: Vec<JobId>,
+        /// See [`CatalogRequest::List`].
+        known: Option<u64>,
+    },
+    /// Ends a transaction. Answered by [`ClientResponse::Decided`](crate::client::ClientResponse::Decided).
+    #[doc(hidden)]
+    Transact(Box<Transaction>),
 }
 
 impl CatalogRequest {
@@ -64,6 +81,18 @@ pub struct Objects {
     pub names: Vec<Name>,
     /// Whether they come from a node without a leader. Other changes may then get the same version.
     pub is_provisional: bool,
+}
+
+/// The objects and the outboxes at one moment.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Listing {
+    /// The objects.
+    pub objects: Objects,
+    /// The outboxes, by their streams.
+    pub outboxes: BTreeMap<JobId, OutboxStatus>,
+    /// Whether it has only the objects that may differ from those of the caller's version, and no names.
+    pub is_partial: bool,
 }
 
 /// The catalog as one node knows it.

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::{AccessRequest, Token};
 use crate::backup::{EntryRequest, Heritage};
-use crate::catalog::{CatalogRequest, Fate, Objects, Verdict};
+use crate::catalog::{CatalogRequest, Fate, Listing, Objects, Verdict};
 use crate::chaos;
 use crate::event::Event;
 use crate::job::{JobSpec, JobStatus, ListedJob};
@@ -182,7 +182,9 @@ impl ClientRequest {
                     | ViewRequest::PageOfColumns(..)
                     | ViewRequest::UnfilteredPageOfColumns(..),
                 ),
-            ) => 25,
+            )
+            | Self::Stream(_, StreamRequest::Outbox(_))
+            | Self::Catalog(CatalogRequest::Read { .. } | CatalogRequest::Transact(_)) => 25,
             Self::Catalog(_)
             | Self::Blocks(_)
             | Self::Keep(_)
@@ -307,6 +309,12 @@ pub enum ClientResponse {
     Verdict(Verdict),
     /// To [`CatalogRequest::Fate`].
     Fate(Fate),
+    /// The catalog at one moment.
+    #[doc(hidden)]
+    Listing(Listing),
+    /// What has become of a transaction, and a version of the catalog that includes it.
+    #[doc(hidden)]
+    Decided(Verdict, u64),
 }
 
 /// What one stage of a job has done.

@@ -91,13 +91,40 @@ impl Edge {
         format!("{}{lane}{}", LANE_NAME.0, LANE_NAME.1)
     }
 
-    /// Whether it is the edge of a SQL statement. Its batch 0 is sent last, and commits the others.
+    /// From this generation on, the last lane has the edges of the outbox. So they outrank all other edges.
+    #[doc(hidden)]
+    pub const FIRST_OUTBOX: u32 = Self::GENERATIONS - (1 << 16);
+
+    /// Whether it is an edge of a stream's [outbox](crate::outbox).
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_outbox(self) -> bool {
+        self.is_publisher()
+            && self.0 & ((1 << NAME_BITS) - 1) == Self::LANES - 1
+            && matches!(self.generation(), Some(Self::FIRST_OUTBOX..))
+    }
+
+    /// Whether it is the edge of one SQL statement under protocol 24. Its batch 0 is sent last, and commits the others.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_lane(self) -> bool {
+        self.is_statement() && !self.is_outbox()
+    }
+
+    /// Whether the lines at this position of its batches are corrections. In an outbox, the odd lines are.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn corrects_at(self, position: u32) -> bool {
+        self.is_correction() || self.is_outbox() && position % 2 == 1
+    }
+
+    /// Whether its batches come from SQL statements.
     #[must_use]
     pub const fn is_statement(self) -> bool {
         self.is_publisher() && self.0 & ((1 << NAME_BITS) - 1) < Self::LANES
     }
 
-    /// Whether it is the edge of an `UPDATE` or a `DELETE`.
+    /// Whether it is the lane of an `UPDATE` or a `DELETE`.
     #[must_use]
     pub const fn is_correction(self) -> bool {
         self.is_publisher() && self.0 & ((1 << NAME_BITS) - 1) == 0

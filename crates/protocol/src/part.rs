@@ -71,6 +71,13 @@ impl PartId {
         let low = self.random % CREATES + u64::from(self.creates) * CREATES;
         JobId(high ^ (kind as u128) << KIND_SHIFT | u128::from(low))
     }
+
+    /// The id for the events of a commit, which wait in an outbox. No mask has it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_events(self) -> JobId {
+        Self { creates: true, ..self }.with(PartKind::Mask)
+    }
 }
 
 impl JobId {
@@ -120,6 +127,13 @@ impl JobId {
     #[must_use]
     pub fn is_part(self) -> bool {
         self.is_load() || self.is_written()
+    }
+
+    /// Whether it is the id of a part with [events](PartId::of_events).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_events(self) -> bool {
+        PartId::of(self).is_some_and(|id| id.of_events() == self)
     }
 }
 

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::catalog::CatalogRequest;
 use crate::client::{ClientError, ClientRequest};
+use crate::outbox::OutboxRequest;
 use crate::part::BlockRequest;
 use crate::stream::StreamRequest;
 use crate::view::ViewRequest;
@@ -139,9 +140,14 @@ impl ClientRequest {
             }
             Self::Entries(_) | Self::Restore(..) => Right::Operate,
             Self::Drain(_) | Self::Forget(_) | Self::Chaos(_) | Self::Access(_) => Right::Operate,
-            Self::Catalog(CatalogRequest::List { .. } | CatalogRequest::Hold(_)) => Right::Any,
             Self::Catalog(
-                CatalogRequest::Abort(_) | CatalogRequest::Commit(_) | CatalogRequest::Fate(_),
+                CatalogRequest::List { .. } | CatalogRequest::Hold(_) | CatalogRequest::Read { .. },
+            ) => Right::Any,
+            Self::Catalog(
+                CatalogRequest::Abort(_)
+                | CatalogRequest::Commit(_)
+                | CatalogRequest::Transact(_)
+                | CatalogRequest::Fate(_),
             ) => Right::Change,
             Self::Catalog(CatalogRequest::Recover | CatalogRequest::FreeUnlisted) => Right::Operate,
             Self::Blocks(BlockRequest::Put { .. }) | Self::Keep(_) | Self::Discard(_) => {
@@ -150,6 +156,17 @@ impl ClientRequest {
             Self::Blocks(BlockRequest::Read(_)) => Right::Look,
             Self::Stream(_, request) => match request {
                 StreamRequest::Image => Right::Operate,
+                StreamRequest::Outbox(
+                    OutboxRequest::Pause { .. }
+                    | OutboxRequest::Pin { .. }
+                    | OutboxRequest::Narrow { .. }
+                    | OutboxRequest::Await(_),
+                ) => Right::Look,
+                StreamRequest::Outbox(
+                    OutboxRequest::Admit(_)
+                    | OutboxRequest::Find { .. }
+                    | OutboxRequest::Repeats { .. },
+                ) => Right::Change,
                 StreamRequest::Status
                 | StreamRequest::Schemas
                 | StreamRequest::SchemaSet(_)

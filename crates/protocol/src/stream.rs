@@ -7,6 +7,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::outbox::{Found, OutboxRequest};
 use crate::view::{ViewRequest, ViewResponse};
 use crate::{Coverage, Edge, NodeId, PartOf, Rules, Slot, frame};
 
@@ -76,6 +77,16 @@ impl Publisher {
     #[must_use]
     pub fn edge(&self) -> Edge {
         Edge::publisher(&self.name, self.generation)
+    }
+
+    /// The publisher of a stream's outbox that follows the one with this generation. No catalog has used its edge at this
+    /// version, which it keeps as its `skip`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_outbox(after: Option<u32>, unused_at: u64) -> Self {
+        let generation = after.map_or(Edge::FIRST_OUTBOX, |after| after.saturating_add(1));
+        let name = Edge::name_of_lane(Edge::LANES - 1);
+        Self { name, generation, backfill: true, skip: unused_at, ..Self::default() }
     }
 }
 
@@ -181,6 +192,9 @@ pub enum StreamRequest {
     /// Answered by [`ClientResponse::Chunk`](crate::client::ClientResponse::Chunk), with an
     /// [`Image`](crate::backup::Image) as tail.
     Image,
+    /// A request of a transaction.
+    #[doc(hidden)]
+    Outbox(OutboxRequest),
 }
 
 impl StreamRequest {
@@ -260,6 +274,9 @@ pub enum StreamResponse {
     Part,
     /// To [`StreamRequest::Vacuum`]; `None` while it runs.
     Vacuumed(Option<Vacuumed>),
+    /// The answer to a search of ids.
+    #[doc(hidden)]
+    Found(Found),
 }
 
 /// A valid event, as an owner of its slot keeps it.

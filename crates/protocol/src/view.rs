@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::gaps::{LateGaps, ViewGaps};
 use crate::late_times::LateTimes;
+use crate::outbox::Position;
 use crate::{Coverage, Edge};
 
 /// Most views of one stream.
@@ -264,4 +265,8 @@ pub struct Snapshot {
     /// The columns that views can't compute for all rows. They travel in the tail, too.
     #[serde(skip)]
     pub unknown: BTreeMap<ViewId, Vec<UnknownColumns>>,
+    /// Where the cut ends in the outbox. The reader takes it from the cut.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub outbox: Option<Position>,
 }

@@ -6,12 +6,13 @@
 //! | [`terms`] | the id, the slots and the rules of new work |
 //! | [`upload`] | sends batches until each is durable |
 //! | [`publisher`] | cuts input into events, and sends them in numbered batches |
+//! | [`ambient`] | the wall clock, randomness and blocking work, which a simulator replaces |
 //! | [`Error`] | why a call has failed, by what the caller can do |
 //!
 //! This crate opens no socket. Everything leaves through a trait that the caller implements: the client over QUIC,
 //! and a node inside its own process.
 
-mod blocking;
+pub mod ambient;
 mod causes;
 mod chunks;
 mod error;
@@ -23,7 +24,7 @@ pub mod terms;
 pub mod upload;
 pub mod views;
 
-pub use self::blocking::blocking;
+pub use self::ambient::blocking;
 pub use self::causes::{Causes, NoAnswer};
 pub use self::chunks::Chunks;
 pub use self::error::Error;

@@ -13,7 +13,7 @@ use cortado_protocol::stream::{LateTimes, LetterFilter, Vacuum, Vacuumed};
 use cortado_protocol::stream::{SchemaFile, StreamRequest, StreamResponse, StreamStatus};
 use cortado_protocol::view::{Acknowledgement, ViewId, ViewRequest, ViewResponse};
 use cortado_report::newest;
-use cortado_stream::slots_of_stream;
+use cortado_stream::{StreamPlan, slots_of_stream};
 use tokio::time::Instant;
 
 use crate::requests::{self, Requests, status_after};
@@ -64,6 +64,11 @@ pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started
         return adopt(cluster, job, new).await;
     }
     let (view, rules) = cluster.terms().await?;
+    let has_checks = |plan: StreamPlan| !plan.columns().checks().is_empty();
+    if StreamPlan::parse(new.text).is_ok_and(has_checks) && !has_protocol_25(cluster).await? {
+        let message = "CHECK needs protocol 25: upgrade all nodes first; see `cortado nodes`";
+        return Err(Error::coded(SqlState::UNSUPPORTED, message));
+    }
     let slots = slots_of_stream(view.members.len(), view.slots);
     let job = terms::new_job_id();
     let spec = JobSpec {

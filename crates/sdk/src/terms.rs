@@ -1,11 +1,10 @@
 //! What a new job gets: its id, its slots and its rules.
 
-use std::time::Duration;
-
 use cortado_engine::{Durability, Plan};
 use cortado_protocol::content_hash;
 use cortado_protocol::{JobId, Rules};
 
+pub use crate::ambient::{new_job_id, now};
 pub use crate::publisher::now_ms;
 
 /// What a cluster gives new work.
@@ -17,12 +16,6 @@ pub struct Terms {
     pub rules: Rules,
     /// The copies that the cluster makes.
     pub durability: Durability,
-}
-
-/// A new job's id: a UUIDv7 (RFC 9562 §5.7), so that ids sort by time.
-#[must_use]
-pub fn new_job_id() -> JobId {
-    JobId(uuid::Uuid::now_v7().as_u128())
 }
 
 /// The id of a transient query that begins now.
@@ -42,10 +35,4 @@ pub fn slots_for(plan: &Plan, usual: u8) -> u8 {
 #[must_use]
 pub fn random() -> u64 {
     content_hash(&new_job_id().0.to_le_bytes())
-}
-
-/// The time since the Unix epoch.
-#[must_use]
-pub fn now() -> Duration {
-    std::time::UNIX_EPOCH.elapsed().unwrap_or_default()
 }

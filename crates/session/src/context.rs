@@ -15,6 +15,8 @@ use crate::Script;
 use crate::files::Options;
 use crate::input::Input;
 use crate::listener::{Event, Listener};
+use crate::tables::Table;
+use crate::with_scope::WithScope;
 
 /// What the caller has given a session. Statements only read it.
 #[derive(Default)]
@@ -52,6 +54,8 @@ pub(crate) struct StatementContext<'a> {
     pub(crate) alias: Option<(&'a str, &'a str)>,
     /// Those of its text, if they are not the session's.
     pub(crate) settings: Option<&'a Settings>,
+    /// The part that runs, if it is a [`Statement::With`].
+    pub(crate) with: Option<&'a WithScope<'a>>,
 }
 
 /// What a statement does with its staged rows.
@@ -77,11 +81,18 @@ impl<'a> StatementContext<'a> {
             only_binds: false,
             alias: None,
             settings: None,
+            with: None,
         }
     }
 
+    /// The statement, or the part of it that runs.
     pub(crate) fn statement(self) -> Option<&'a Statement> {
-        self.script.statements().get(self.at)
+        self.with.map(|with| &with.part.statement).or(self.script.statements().get(self.at))
+    }
+
+    /// A table as it was before the statement, if an earlier part of that has changed it.
+    pub(crate) fn original(self, table: JobId) -> Option<&'a Table> {
+        self.with?.earlier.originals.get(&table)
     }
 
     /// The context of a step that the user has not asked for, and hears nothing of.
@@ -96,7 +107,16 @@ impl<'a> StatementContext<'a> {
 
     /// Whether the statement commits by itself, and with nothing else.
     pub(crate) const fn is_alone(self) -> bool {
-        !self.is_in_block && self.env.idempotency_key.is_none()
+        !self.is_in_block && self.env.idempotency_key.is_none() && self.with.is_none()
+    }
+
+    /// Whether it reads streams at a cut that holds for all of its transaction, and that its commit depends on.
+    pub(crate) fn needs_one_moment(self) -> bool {
+        let changes_rows = matches!(
+            self.statement(),
+            Some(Statement::Insert(_) | Statement::Change(_) | Statement::CreateTable(_))
+        );
+        self.is_in_block || self.with.is_some() || changes_rows
     }
 
     pub(crate) fn note(self, note: &str) {
@@ -114,15 +134,12 @@ impl<'a> StatementContext<'a> {
     /// Checks that nothing expects a change of a stream or of its views to be part of a transaction.
     pub(crate) fn check_outside_of_transactions(self) -> Result<(), Error> {
         if self.is_in_block {
-            let message = "ROLLBACK could not take a change of a stream back; run it outside of the transaction";
+            let message =
+                "ROLLBACK could not take this change back; run it outside of the transaction";
             return Err(Error::coded(SqlState::IN_TRANSACTION, message));
         }
-        self.check_direct()
-    }
-
-    pub(crate) fn check_direct(self) -> Result<(), Error> {
         if self.env.idempotency_key.is_some() || self.env.options.detach {
-            let message = "a change of a stream takes no idempotency key and no --detach; an event with a key counts once anyway";
+            let message = "this change takes no idempotency key and no --detach; run it without";
             return Err(Error::coded(SqlState::UNSUPPORTED, message));
         }
         Ok(())

@@ -48,11 +48,11 @@ pub(crate) fn check_repeatable(cx: StatementContext<'_>) -> Result<(), Error> {
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
     }
     if statements.iter().any(Statement::changes_streams) {
-        let message = "an idempotency key covers tables and plain views; send statements about streams without one";
+        let message = "an idempotency key covers rows, events, tables and plain views; send other statements about streams without one";
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
     }
     let is_forgotten = |statement: &Statement| {
-        statement.returning().is_some()
+        statement.is_change() && statement.has_rows()
             || matches!(statement, Statement::CreateTable(new) if new.temporary.is_some())
     };
     if statements.iter().any(is_forgotten) {
@@ -105,6 +105,7 @@ pub(crate) async fn recall(
             "this idempotency key was used for other statements or parameters; choose a new key",
         ));
     }
+    run.txn.await_earlier_commit().await?;
     run.cx.note("an earlier request with this idempotency key has made the change; its files are not read again, and \
          queries see the tables as they are now");
     job.parse().into_iter().for_each(|job| run.cx.listener.tell(Event::Submitted(job)));

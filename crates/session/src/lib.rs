@@ -52,6 +52,7 @@ pub mod tables;
 mod temporary;
 mod transaction;
 mod views;
+mod with_scope;
 mod work;
 
 // These are part of this crate's signatures, and released programs name some of them by it.

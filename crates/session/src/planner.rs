@@ -87,13 +87,17 @@ impl Planner {
         prepare: impl Fn(&Catalog) -> Result<T, Unprepared>,
     ) -> Result<Option<(T, Sources)>, Error> {
         let (options, finder) = (&cx.env.options, Arc::clone(&self.finder));
-        let catalog = Catalog {
+        let mut catalog = Catalog {
             parameters: options.parameters.clone(),
             settings: cx.settings.cloned().unwrap_or_else(|| cx.env.variables.settings()),
             stored: cx.sources.cloned().unwrap_or_default(),
             temporary: hiding_names(txn, cx),
             ..Catalog::default()
         };
+        if let Some(with) = cx.with {
+            catalog.with.clone_from(&with.part.clause);
+            catalog.stored.extend(with.earlier.changed.clone());
+        }
         let mut sources = Sources { catalog, ..Sources::default() };
         let mut files = Files::new(options, &*finder);
         let is_query = !options.detach && matches!(cx.statement(), Some(Statement::Query(_)));
@@ -138,7 +142,8 @@ impl Planner {
         // How the files were read may explain a mistake.
         files.tell(&mut self.seen, cx.listener);
         let planned = planned?;
-        match self.seen.unused(options).filter(|_| !cx.is_aside) {
+        let is_last_part = cx.with.is_none_or(|with| with.changed.is_none());
+        match self.seen.unused(options).filter(|_| !cx.is_aside && is_last_part) {
             Some(unused) if self.is_open_ended && !files.is_empty() => {
                 cx.warn(&unused);
             }

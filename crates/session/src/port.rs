@@ -58,6 +58,11 @@ pub trait Port: Requests {
         false
     }
 
+    /// Whether the nodes are to compute the next plan, however small it is. The simulator has no large ones.
+    fn prefers_nodes(&self) -> bool {
+        false
+    }
+
     /// Says that the statement is not brief, and waits until another such statement may run.
     fn enter_slow_queue(&self) -> Reply<'_, ()> {
         Box::pin(async { Ok(()) })

@@ -89,6 +89,7 @@ impl Remote {
     pub(crate) async fn begin(&mut self) -> Result<Listed, Error> {
         // A cluster that can't take new work says so first.
         self.terms().await?;
+        self.catalog.has_outboxes = self.catalog.learn_protocol().await?;
         let listed = self.catalog.list().await?;
         self.learn(Arc::clone(&listed.names));
         self.catalog.begin_lease(listed.version);

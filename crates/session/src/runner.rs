@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cortado_engine::sql::{
-    self, Catalog, Description, Prepared, Query, SqlState, StoredTable, Unprepared, Work,
+    self, Catalog, Description, Prepared, Query, StoredTable, Unprepared, Work,
 };
 use cortado_engine::{Receipt, Type};
 use cortado_protocol::job::JobSpec;
@@ -25,7 +25,6 @@ use self::ready::Ready;
 use crate::planner::{Lookup, Planner};
 use crate::shared::Plans;
 use crate::sources::Sources;
-use crate::views::named::NamedStream;
 use crate::work::{PLAN, columns_of, not_planned, prepare_again, unrounded, work_of};
 use crate::{Answer, Rows, StatementContext, Transaction};
 
@@ -167,22 +166,13 @@ impl Run<'_> {
             let Some(port) = self.txn.port().filter(|_| !sources.all_streams().is_empty()) else {
                 return Ok(Ready { prepared, work, sources, pages: BTreeMap::new() });
             };
-            let is_read = |stream: &&NamedStream| sources.all_streams().contains_key(&stream.job());
-            if let Some(pending) = self.txn.pending_stream().filter(is_read) {
-                let message = format!(
-                    "a query would lack the events that this transaction has inserted into '{}'; COMMIT first",
-                    pending.name
-                );
-                return Err(Error::coded(SqlState::UNSUPPORTED, message));
-            }
             if sources.needs_job() {
                 port.caller().may(Right::Submit).map_err(|refusal| {
                     Error::forbidden(format!("a query over files or events is a job: {refusal}"))
                 })?;
                 port.enter_slow_queue().await?;
             }
-            let read =
-                sources.read(&port, &shared, &prepared.plan, self.cx.folder(), self.cx.listener);
+            let read = sources.read(self.txn, self.cx, &prepared.plan);
             if let Some(pages) = read.await? {
                 let prepared = match work {
                     Work::Reports(_) if !sources.needs_job() => prepared,
@@ -191,6 +181,10 @@ impl Run<'_> {
                 self.warn_of_views(&sources.views).await?;
                 self.warn_of_misfits(&sources, &prepared.plan).await?;
                 return Ok(Ready { prepared, work, sources, pages });
+            }
+            // A pinned cut stays as it is.
+            if attempt > 0 && self.txn.has_streams() {
+                return Err(Error::stale());
             }
             self.txn.remote()?.forget_streams();
         }

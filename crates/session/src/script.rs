@@ -98,7 +98,7 @@ impl Script {
             | Statement::Explain { query, .. }
             | Statement::CreateTable(NewTable { query, .. })
             | Statement::Insert(Insert { query: Some(query), .. }) => query.text.contains('\''),
-            Statement::Change(_) => true,
+            Statement::Change(_) | Statement::With(_) => true,
             _ => false,
         })
     }

@@ -13,6 +13,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use cortado_engine::sql::StoredTable;
+use cortado_protocol::Edge;
 use cortado_protocol::JobId;
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::view::{Snapshot, ViewId};
@@ -20,6 +21,7 @@ use cortado_sdk::Error;
 use tokio::time::Instant;
 
 pub use self::blocks::BlockCache;
+pub(crate) use self::listing::is_running;
 pub use self::listing::{Listed, Listing};
 pub(crate) use self::plans::Plans;
 pub use self::rounds::Rounds;
@@ -27,6 +29,7 @@ use self::running::Running;
 use self::weighed::Weighed;
 use crate::Script;
 use crate::lock::lock;
+use crate::streams::events::Validator;
 use crate::system::{Known, Shapes};
 use crate::terms::Terms;
 use crate::views::cache::ViewCache;
@@ -45,6 +48,8 @@ pub struct Shared {
     pub(crate) blocks: BlockCache,
     /// What loads say about themselves.
     pub(crate) descriptions: Weighed<JobId, StoredTable>,
+    /// What has last checked the events of each stream, with the publisher of its outbox then.
+    pub(crate) validators: Weighed<JobId, (Edge, Arc<Validator>)>,
     pub(crate) running: Running,
     /// What system relations are made of, by the name of a caller and whether that is an admin.
     pub(crate) inventories: Weighed<(String, bool), (Arc<Known>, Arc<Shapes>)>,
@@ -87,12 +92,19 @@ impl Shared {
             plans: Plans::within(bytes / 4),
             blocks: BlockCache::within(bytes / 16 * 10),
             descriptions: Weighed::within(bytes / 16),
+            validators: Weighed::within(bytes / 16),
             running: Running::default(),
             inventories: Weighed::within(INVENTORY_BYTES),
             listings: Weighed::within(bytes / 16),
             snapshots: Weighed::within(1 << 20),
             terms: Mutex::default(),
         }
+    }
+
+    /// Plants a bug in the rounds of a caller, which the simulator has to find.
+    #[doc(hidden)]
+    pub fn join_earlier_rounds(&self, caller: &Caller) {
+        self.weigh_listing(caller, Arc::new(Listing::joining_earlier_rounds()), 0);
     }
 
     /// Like [`Script::parse`], which a short text needs only once.

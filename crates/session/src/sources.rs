@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use cortado_engine::Plan;
@@ -14,12 +14,11 @@ use cortado_protocol::view::{KeyRange, PageRequest, Snapshot};
 use cortado_sdk::Error;
 
 use crate::listener::{Event, Listener};
-use crate::port::Port;
-use crate::shared::Shared;
 use crate::system::Known;
 use crate::views::named::{NamedStream, OpenView};
 use crate::views::pages::Pages;
-use crate::views::{gaps, late, snapshots};
+use crate::views::{gaps, late};
+use crate::{StatementContext, Transaction};
 
 /// Before the name of a stream, this names its events with their hidden columns.
 pub(crate) const EVENTS_OF: &str = "#events of ";
@@ -91,18 +90,20 @@ impl Sources {
     /// of each view. Returns `None` if the statement has to begin again.
     pub(crate) async fn read(
         &mut self,
-        port: &Arc<dyn Port>,
-        shared: &Shared,
+        txn: &mut Transaction,
+        cx: StatementContext<'_>,
         plan: &Plan,
-        folder: &Path,
-        listener: &dyn Listener,
     ) -> Result<Option<BTreeMap<String, Pages>>, Error> {
+        let (port, folder, listener) = (&Arc::clone(&txn.remote()?.port), cx.folder(), cx.listener);
+        self.views.values().try_for_each(|view| txn.check_views_of(view.stream.job()))?;
+        if cx.needs_one_moment() {
+            txn.pin(&self.all_streams()).await?;
+        }
         let (mut pages, mut taken) = (BTreeMap::new(), Vec::new());
         for (job, stream) in self.all_streams() {
             let wanted: Vec<_> = self.views_of(job).map(|(_, view)| view.id).collect();
             let times = self.times_of(job, plan);
-            let snapshot =
-                snapshots::take(&**port, shared, &stream, &wanted, &times, listener).await?;
+            let snapshot = txn.cut(&stream, &wanted, &times, listener).await?;
             let Some(snapshot) = snapshot.filter(|snapshot| self.fits(job, snapshot)) else {
                 return Ok(None);
             };
@@ -124,10 +125,19 @@ impl Sources {
             }
             taken.push((stream, snapshot));
         }
+        let is_simple =
+            !cx.needs_one_moment() && taken.len() == 1 && self.catalog.stored.is_empty();
+        if !txn.is_moment(&taken, is_simple).await? {
+            return Ok(None);
+        }
         for (stream, snapshot) in &taken {
             self.set_cut(stream.job(), snapshot);
             self.tell(stream, snapshot, plan, listener);
         }
+        self.catalog
+            .streams
+            .values_mut()
+            .try_for_each(|table| txn.add_own_events(table.job, &mut table.cut))?;
         Ok(Some(pages))
     }
 

@@ -1,6 +1,7 @@
 //! The statements, by their subjects. Each is a function of its [`Run`]. None has state of its own, and none can change
 //! its session.
 
+mod checks;
 mod dependents;
 pub(crate) mod description;
 mod indexes;
@@ -12,10 +13,11 @@ mod streams;
 pub(crate) mod tables;
 pub(crate) mod vacuum;
 mod views;
+mod with;
 
 use cortado_engine::sql::{SqlState, Statement};
 use cortado_protocol::catalog::ObjectKind;
-use cortado_sdk::Error;
+use cortado_sdk::{Error, Reply};
 
 use self::indexes::{analyze, create_index, drop_index};
 use self::plain_views::{create_plain_view, drop_objects};
@@ -24,7 +26,9 @@ use self::show::activity::show_queries;
 use self::show::create::show_create;
 use self::show::{show_tables, show_variables};
 use self::snapshots::{create_snapshot, drop_snapshot, show_snapshots};
-use self::streams::events::{changed_stream, correct_events, insert_events};
+use self::streams::changed::changed_stream;
+use self::streams::correct::correct_events;
+use self::streams::insert::insert_events;
 use self::streams::warnings::{acknowledge_stream, acknowledge_view};
 use self::streams::{alter_stream, create_stream, drop_stream, show_streams};
 use self::tables::alter::alter_table;
@@ -34,6 +38,7 @@ use self::tables::update::{change_rows, truncate};
 use self::views::alter::{alter_view, forget_rows};
 use self::views::successors::changed_view;
 use self::views::{create_view, drop_view, show_views};
+use self::with::run_with;
 use crate::names::make_room;
 use crate::{Answer, Run};
 
@@ -88,7 +93,6 @@ pub(crate) async fn execute(run: &mut Run<'_>) -> Result<Answer, Error> {
         }
         Statement::Change(change) => {
             if let Some(stream) = changed_stream(run, &change.name).await? {
-                refuse_returning(run.cx, "for a stream")?;
                 Box::pin(correct_events(run, stream, change)).await
             } else if let Some(view) = changed_view(run, &change.name).await? {
                 refuse_returning(run.cx, "for a materialized view")?;
@@ -97,6 +101,7 @@ pub(crate) async fn execute(run: &mut Run<'_>) -> Result<Answer, Error> {
                 change_rows(run, change).await
             }
         }
+        Statement::With(with) => Box::pin(run_with(run, with, execute_part)).await,
         Statement::Truncate(names) => truncate(run, names).await,
 
         Statement::CreateTable(new) => create_table(run, new).await,
@@ -146,4 +151,9 @@ pub(crate) async fn execute(run: &mut Run<'_>) -> Result<Answer, Error> {
         Statement::ShowViews => show_views(run, true).await,
         Statement::ShowMaterializedViews => show_views(run, false).await,
     }
+}
+
+/// Runs a part of a statement like a whole one.
+fn execute_part<'a>(run: &'a mut Run<'_>) -> Reply<'a, Answer> {
+    Box::pin(execute(run))
 }

@@ -1,7 +1,10 @@
 //! What a statement sends to a stream.
 
+pub(crate) mod events;
 pub(crate) mod lines;
+pub(crate) mod outbox;
 pub(crate) mod port;
+pub(crate) mod typed;
 
 pub(crate) use cortado_sdk::streams::{
     NewStream, Started, gaps, left_by, put_schemas, schemas, start, status, vacuum,

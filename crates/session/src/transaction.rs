@@ -6,10 +6,13 @@ mod commit;
 mod entries;
 mod events;
 mod lanes;
+mod moment;
 mod names;
 mod private;
 mod snapshots;
+mod standstill;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,12 +22,14 @@ use cortado_protocol::catalog::{Object, Objects, Stripes};
 use cortado_protocol::client::MemberState;
 use cortado_protocol::job::JobStatus;
 use cortado_protocol::part::{PartId, PartKind};
+use cortado_protocol::stream::StreamStatus;
 use cortado_protocol::view::Snapshot;
 use cortado_protocol::{JobId, Rules};
 use cortado_sdk::Error;
 use cortado_sdk::publisher::Withdrawal;
 
 use crate::remote::Remote;
+use crate::shared::Listed;
 use crate::streams::lines::Lines;
 use crate::streams::port::StreamPort;
 use crate::tables::{CatalogTransaction, Table, TemporaryTables, definition_of};
@@ -49,8 +54,17 @@ pub(crate) struct Transaction {
     private: Blocks,
     /// What it has read and changed of the catalog.
     catalog: Option<CatalogTransaction>,
-    /// What it has inserted into a stream.
-    events: Option<NewEvents>,
+    /// What it has written to each stream, and had before the present statement.
+    events: BTreeMap<JobId, NewEvents>,
+    visible: BTreeMap<JobId, NewEvents>,
+    /// The events of the last commit that do not count.
+    repeats: u64,
+    /// The cuts at which it reads streams.
+    pins: BTreeMap<JobId, Arc<Snapshot>>,
+    /// The streams that were ahead of an earlier attempt.
+    contended: BTreeMap<JobId, NamedStream>,
+    /// Whether commits have spoiled an earlier standstill.
+    is_restless: bool,
     /// Frees the lane of the present statement, if that is given up.
     withdrawal: Option<Withdrawal<StreamPort>>,
     /// The value of `now()`, since the Unix epoch.
@@ -62,24 +76,44 @@ pub(crate) struct Transaction {
 pub(crate) struct NewEvents {
     pub(crate) stream: NamedStream,
     /// The schema set that has checked them.
-    pub(crate) set: Option<u32>,
+    pub(crate) set: u32,
+    /// The clock of that check, in milliseconds since the Unix epoch.
+    pub(crate) checked_at_ms: i64,
     pub(crate) lines: Lines,
 }
 
 /// A transaction with its blocks and its events, as it was at a savepoint.
 #[derive(Clone)]
-pub(crate) struct Saved(CatalogTransaction, [Blocks; 2], Option<NewEvents>);
+pub(crate) struct Saved(CatalogTransaction, [Blocks; 2], BTreeMap<JobId, NewEvents>);
 
 impl Transaction {
     pub(crate) fn new(remote: Option<Remote>, shared: Arc<Shared>) -> Self {
         let (kept, blocks, temporary, private, catalog, events, withdrawal, now) =
             Default::default();
-        Self { remote, shared, kept, blocks, temporary, private, catalog, events, withdrawal, now }
+        let (visible, repeats, pins, contended, is_restless) = Default::default();
+        Self {
+            visible,
+            repeats,
+            pins,
+            contended,
+            is_restless,
+            remote,
+            shared,
+            kept,
+            blocks,
+            temporary,
+            private,
+            catalog,
+            events,
+            withdrawal,
+            now,
+        }
     }
 
     /// Forgets the transaction, and takes the time of the next one.
     pub(crate) fn begin_next(&mut self) {
         self.end();
+        (self.contended, self.is_restless) = Default::default();
         self.now = terms::now();
     }
 
@@ -89,6 +123,7 @@ impl Transaction {
 
     /// Forgets what an earlier statement has seen of the cluster.
     pub(crate) fn begin_statement(&mut self) {
+        self.visible.clone_from(&self.events);
         self.remote.iter_mut().for_each(Remote::begin_statement);
     }
 
@@ -147,6 +182,21 @@ impl Transaction {
         crate::views::snapshots::take(&**port, shared, stream, &[], &(0..0), listener).await
     }
 
+    /// Waits at a stream's read barrier. Returns the time before which its events are retired, and its status.
+    async fn after_barrier(
+        &mut self,
+        stream: &NamedStream,
+    ) -> Result<(Option<i64>, StreamStatus), Error> {
+        let from_ms = self.barrier(stream, &()).await?.and_then(|snapshot| snapshot.from_ms);
+        let status = cortado_sdk::streams::status(&*self.remote()?.port, stream.job()).await?;
+        Ok((from_ms.max(status.retired_ms()), status))
+    }
+
+    /// Whether its statements on streams commit in the catalog. That is known once it has listed the catalog.
+    pub(crate) fn has_outboxes(&self) -> bool {
+        self.remote.as_ref().is_some_and(|remote| remote.catalog.has_outboxes)
+    }
+
     /// The owner of what the session creates.
     pub(crate) fn me(&self) -> String {
         self.remote.as_ref().map_or(local::OWNER, |remote| &remote.port.caller().name).to_owned()
@@ -166,14 +216,18 @@ impl Transaction {
 
     /// Its version of the catalog, which the first call lists.
     pub(crate) async fn catalog(&mut self) -> Result<&mut CatalogTransaction, Error> {
-        let listed = match (self.catalog.take(), &mut self.remote) {
-            (Some(transaction), _) => return Ok(self.catalog.insert(transaction)),
-            (None, Some(remote)) => remote.begin().await?,
-            (None, None) => Objects { objects: self.kept.clone(), ..Objects::default() }.into(),
-        };
-        let mut transaction = CatalogTransaction::new(listed);
-        transaction.temporary = self.temporary.clone();
-        Ok(self.catalog.insert(transaction))
+        match (&self.catalog, &self.remote) {
+            (Some(_), _) => {}
+            (None, Some(_)) => Box::pin(self.begin_moment()).await?,
+            (None, None) => {
+                self.begin_at(Objects { objects: self.kept.clone(), ..Objects::default() }.into())
+            }
+        }
+        Ok(self.catalog.get_or_insert_default())
+    }
+
+    fn begin_at(&mut self, listed: Listed) {
+        self.catalog.insert(CatalogTransaction::new(listed)).temporary = self.temporary.clone();
     }
 
     pub(crate) async fn save(&mut self) -> Result<Saved, Error> {

@@ -12,6 +12,8 @@ use serde::{Deserialize, Serialize};
 pub const TABLE_FILE: &str = "table.json";
 /// The name of the rows that a client has sent with `COPY`.
 pub const INPUT: &str = "#input";
+/// Before the name of a change inside `WITH`, this names the rows that it has changed.
+pub const CHANGED_BY: &str = "\0changed by ";
 /// How the key of a temporary table begins.
 pub const TEMPORARY: &str = "pg_temp.";
 /// A name of a statement that begins like this means no temporary table.
@@ -38,6 +40,9 @@ pub struct Catalog {
     /// The names of the session's temporary tables, which hide all others.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub temporary: BTreeSet<String>,
+    /// A `WITH` clause that stands before each query. Nodes know it from protocol 25 on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub with: Option<String>,
     /// The values of `$1`, `$2` and so on.
     pub parameters: Vec<Parameter>,
     /// The dialect and the zone.

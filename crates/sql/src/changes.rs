@@ -1,6 +1,6 @@
 //! What the statements say that change tables. Expressions are texts whose syntax is checked.
 
-use cortado_logical::Constraints;
+use cortado_logical::{Check, Constraints};
 use serde::{Deserialize, Serialize};
 
 use crate::query::{Query, quoted};
@@ -18,6 +18,8 @@ pub struct NewTable {
     pub query: Query,
     /// Those of each column in such a list.
     pub constraints: Vec<Constraints>,
+    /// The `CHECK` constraints in that list.
+    pub checks: Vec<Check>,
     /// `None` unless the table is temporary.
     pub temporary: Option<OnCommit>,
 }
@@ -40,21 +42,28 @@ pub struct Returning {
     pub(crate) items: String,
     /// The expressions in that list that may call a function.
     pub(crate) calls: Vec<String>,
+    /// The name of the table in that list.
+    pub(crate) alias: String,
+    /// Whether it has more than columns, so that a row may fail.
+    pub computes: bool,
 }
 
 impl Returning {
     /// Its query over the changed rows, which are a table or a subquery.
     #[must_use]
-    pub fn query(&self, rows: &str, alias: &str) -> Query {
-        Query::generated(format!("SELECT {} FROM {rows} AS {}", self.items, quoted(alias)))
+    pub fn query(&self, rows: &str) -> Query {
+        Query::generated(format!("SELECT {} FROM {rows} AS {}", self.items, quoted(&self.alias)))
     }
 
     /// A query with its calls in `WHERE`, which takes no aggregate and no window function either.
     #[must_use]
-    pub fn probe(&self, rows: &str, alias: &str) -> Option<Query> {
+    pub fn probe(&self, rows: &str) -> Option<Query> {
         let tests = self.calls.iter().map(|call| format!("({call}) IS NULL"));
         let all = tests.reduce(|all, test| format!("{all} OR {test}"))?;
-        Some(Query::generated(format!("SELECT 1 FROM {rows} AS {} WHERE {all}", quoted(alias))))
+        Some(Query::generated(format!(
+            "SELECT 1 FROM {rows} AS {} WHERE {all}",
+            quoted(&self.alias)
+        )))
     }
 }
 
@@ -152,6 +161,8 @@ pub enum TableChange {
         query: Query,
         /// Those of the column.
         constraints: Constraints,
+        /// Its `CHECK` constraints.
+        checks: Vec<Check>,
         /// Whether a column of this name is left as it is.
         if_not_exists: bool,
     },
@@ -173,6 +184,15 @@ pub enum TableChange {
     Rename(String),
     /// `ADD PRIMARY KEY`, with its columns.
     AddKey(Vec<String>),
+    /// `ADD CHECK`.
+    AddCheck(Check),
+    /// `DROP CONSTRAINT`.
+    DropCheck {
+        /// The constraint.
+        name: String,
+        /// Whether it may be missing.
+        if_exists: bool,
+    },
     /// `ALTER COLUMN … SET DEFAULT`, or without a value `DROP DEFAULT`.
     Default(Assignment),
     /// `ALTER COLUMN … SET NOT NULL` or `DROP NOT NULL`.

@@ -1,5 +1,7 @@
 //! What the statements about streams and views say.
 
+use cortado_logical::Check;
+
 use crate::catalog::Parameter;
 use crate::error::Place;
 use crate::query::Query;
@@ -15,6 +17,8 @@ pub struct NewStream {
     pub columns: Vec<StreamColumn>,
     /// The columns that make two events one, as `columns` spells them; empty without `PRIMARY KEY`.
     pub primary_key: Vec<String>,
+    /// Its `CHECK` constraints.
+    pub checks: Vec<Check>,
     /// What `WITH` says.
     pub options: Vec<Setting>,
 }
@@ -56,6 +60,8 @@ pub enum StreamChange {
     },
     /// `ALTER COLUMN column DROP NOT NULL`.
     AllowNull(String),
+    /// `DROP CONSTRAINT`.
+    DropCheck(String),
     /// `SET (options)`.
     Set(Vec<Setting>),
     /// `RENAME TO`.

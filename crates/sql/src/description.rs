@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cortado_expr::Declared;
 use cortado_expr::fuel::{self, Budget};
-use cortado_logical::Logical;
+use cortado_logical::{Logical, StoredColumn};
 use cortado_types::Type;
 
 use crate::binder::bind;
@@ -22,6 +22,18 @@ pub struct Description {
     pub columns: Vec<(String, Type)>,
     /// By their places, the digits or the length of the columns that pass on those of a table.
     pub declared: BTreeMap<usize, Declared>,
+}
+
+impl Description {
+    /// Its columns, as a table would have them.
+    #[must_use]
+    pub fn stored_columns(&self) -> Vec<StoredColumn> {
+        let column = |(at, (name, ty)): (usize, &(String, Type))| StoredColumn {
+            declared: self.declared.get(&at).copied(),
+            ..StoredColumn::new(name, *ty)
+        };
+        self.columns.iter().enumerate().map(column).collect()
+    }
 }
 
 /// Describes the query of some work.

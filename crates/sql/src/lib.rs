@@ -6,6 +6,7 @@
 pub mod binder;
 mod catalog;
 mod changes;
+mod checks;
 mod definitions;
 mod description;
 mod error;
@@ -21,14 +22,17 @@ mod tokens;
 mod values;
 mod variables;
 
+pub use self::binder::checks::{BoundCheck, bind_check};
 pub use self::binder::window::function_names;
 pub use self::catalog::{
-    AtSnapshot, Catalog, INPUT, NamedQuery, PUBLIC, Parameter, RESULT_FILE, TABLE_FILE, TEMPORARY,
+    AtSnapshot, CHANGED_BY, Catalog, INPUT, NamedQuery, PUBLIC, Parameter, RESULT_FILE, TABLE_FILE,
+    TEMPORARY,
 };
 pub use self::changes::{
     Assignment, Change, CopyFormat, CopyOptions, Discarded, Insert, NewTable, OnCommit, OnConflict,
     Returning, TableChange, WholeRows,
 };
+pub use self::checks::{add_check, respelled};
 pub use self::definitions::{
     NewStream, NewView, Setting, Shown, StreamChange, StreamColumn, ViewChange,
 };
@@ -37,6 +41,6 @@ pub use self::error::{Place, SqlError, Unprepared};
 pub use self::outline::{OUTLINE_BYTES, outline};
 pub use self::query::{Query, quoted};
 pub use self::spec::{Origin, StreamTarget, Target, TargetColumn, Work, Write};
-pub use self::statement::{Statement, parse};
+pub use self::statement::{Statement, With, WithPart, parse};
 pub use self::values::{bytes_beside_rows, parameters_in};
 pub use self::variables::{Assigned, Lifetime, Variables};

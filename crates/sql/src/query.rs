@@ -31,9 +31,10 @@ impl Query {
         self.text.get(.."VALUES".len()).is_some_and(|word| word.eq_ignore_ascii_case("VALUES"))
     }
 
-    /// An error in its text, as one in its script.
+    /// An error in its text, as one in its script. One behind its last line gets no place.
     pub fn placed(&self, error: SqlError) -> SqlError {
-        SqlError { place: error.place.zip(self.place).map(|(at, start)| at.behind(start)), ..error }
+        let own = error.place.filter(|at| at.line <= self.text.split('\n').count());
+        SqlError { place: own.zip(self.place).map(|(at, start)| at.behind(start)), ..error }
     }
 }
 

@@ -1,6 +1,6 @@
 //! What a job does with its queries.
 
-use cortado_logical::{Duplicates, StoredColumn};
+use cortado_logical::{Check, Duplicates, StoredColumn};
 use cortado_protocol::part::{PartId, PartKind};
 use cortado_types::Type;
 use serde::{Deserialize, Serialize};
@@ -50,6 +50,9 @@ pub struct Target {
     /// Whether it was created without rows. Of a table of rules 2, only this tells that its types were declared.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub began_empty: bool,
+    /// What each row of a [`Write`] has to fulfil. Nodes know these from protocol 25 on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub checks: Vec<Check>,
     /// The stream that gets the rows in the end. It only settles how files are read, which a plan has anyway.
     #[serde(skip)]
     pub stream: StreamTarget,

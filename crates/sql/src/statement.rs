@@ -9,6 +9,7 @@ mod streams;
 mod tables;
 mod tuning;
 mod unheeded;
+mod with;
 
 use cortado_expr::Metered;
 use cortado_expr::fuel::{self, Budget};
@@ -59,6 +60,8 @@ pub enum Statement {
     Insert(Insert),
     /// `UPDATE` or `DELETE`.
     Change(Change),
+    /// A statement with changes inside its `WITH`, or a change behind `WITH`.
+    With(Box<With>),
     /// `TRUNCATE` of these tables.
     Truncate(Vec<String>),
     /// `ALTER TABLE name …`.
@@ -210,19 +213,84 @@ pub enum Statement {
     ShowSnapshots,
 }
 
+/// The parts of a [`Statement::With`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct With {
+    /// The changes inside `WITH`, as they are written, with their names in lower case.
+    pub changes: Vec<(String, WithPart)>,
+    /// What follows `WITH`.
+    pub main: WithPart,
+}
+
+impl With {
+    /// All its parts, in the order in which they run.
+    pub fn parts(&self) -> impl Iterator<Item = &WithPart> + Send {
+        self.changes.iter().map(|(_, part)| part).chain([&self.main])
+    }
+}
+
+/// One of these parts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WithPart {
+    /// A query, `INSERT`, `UPDATE` or `DELETE`.
+    pub statement: Statement,
+    /// What it can name, as [`Catalog::with`](crate::Catalog::with) takes it.
+    pub clause: Option<String>,
+}
+
 impl Statement {
+    /// The part that gives its answer.
+    pub const fn main(&self) -> &Self {
+        if let Self::With(with) = self { &with.main.statement } else { self }
+    }
+
+    /// The name of what it changes, if it is `INSERT`, `UPDATE` or `DELETE`.
+    pub fn target(&self) -> Option<&str> {
+        match self {
+            Self::Insert(Insert { name, .. }) | Self::Change(Change { name, .. }) => Some(name),
+            _ => None,
+        }
+    }
+
     /// Whether its answer has rows to show.
     pub const fn has_rows(&self) -> bool {
-        self.only_shows() || self.returning().is_some()
+        self.main().only_shows() || self.returning().is_some()
     }
 
     /// Its `RETURNING`.
     pub const fn returning(&self) -> Option<&Returning> {
-        match self {
+        match self.main() {
             Self::Insert(Insert { returning, .. }) | Self::Change(Change { returning, .. }) => {
                 returning.as_ref()
             }
             _ => None,
+        }
+    }
+
+    /// Whether it says `FOR UPDATE` or `FOR SHARE`, and so takes turns with others. With `NOWAIT` it never waits, and
+    /// only its commit finds a conflict.
+    pub fn locks_rows(&self) -> bool {
+        let locks = |text: &String| values::waits_for_locks(text);
+        match self {
+            Self::Query(query)
+            | Self::Declare(_, query)
+            | Self::CopyOut(query, _)
+            | Self::Copy { query, .. }
+            | Self::CreateTable(NewTable { query, .. }) => locks(&query.text),
+            Self::Insert(insert) => {
+                insert.pieces.is_empty() && insert.query.iter().any(|query| locks(&query.text))
+            }
+            Self::Change(Change { assignments, others, condition, .. }) => assignments
+                .iter()
+                .map(|set| &set.value)
+                .chain([others, condition])
+                .flatten()
+                .any(locks),
+            Self::With(with) => {
+                with.main.clause.iter().any(locks)
+                    || with.parts().any(|part| part.statement.locks_rows())
+            }
+            _ => false,
         }
     }
 
@@ -350,29 +418,32 @@ impl Script<'_> {
             );
             return Err(SqlError::new(message, Place::of(first.span.start)));
         }
-        let statement = self.read(tokens, end, pieces)?;
-        unheeded::check_changes(tokens, |others| self.read(others, end, pieces).is_ok())?;
+        let (statement, inner_changes) = self.read(tokens, end, pieces)?;
+        unheeded::check_changes(tokens, &inner_changes, |others| {
+            self.read(others, end, pieces).is_ok()
+        })?;
         unheeded::check_clauses(tokens)?;
         Ok(Some(statement))
     }
 
-    /// Reads a statement that has this `end`, and out of which these `pieces` were cut.
+    /// Reads a statement that has this `end`, and out of which these `pieces` were cut. Also returns its [`Reader::inner_changes`].
     fn read(
         &self,
         tokens: &[TokenWithSpan],
         end: Location,
         pieces: &[Query],
-    ) -> Result<Statement, SqlError> {
+    ) -> Result<(Statement, Vec<Location>), SqlError> {
         let dialect = Metered::new(tokens, Language::default());
         let mut reader = Reader {
             script: self,
             parser: syntax::parser(&dialect, tokens.to_vec())?,
             end,
             pieces,
+            inner_changes: Vec::new(),
         };
         let statement = reader.statement().and_then(|statement| {
             syntax::expect_end(&reader.parser)?;
-            Ok(statement)
+            Ok((statement, reader.inner_changes))
         });
         statement.map_err(|problem| match problem {
             Problem::Syntax(error) => syntax::error(error, Place::of(end)),
@@ -404,6 +475,8 @@ struct Reader<'s> {
     end: Location,
     /// The rows that were cut out of it.
     pieces: &'s [Query],
+    /// Where the changes inside its `WITH` begin.
+    inner_changes: Vec<Location>,
 }
 
 impl<'s> Reader<'s> {
@@ -412,8 +485,8 @@ impl<'s> Reader<'s> {
     }
 
     fn statement(&mut self) -> Result<Statement, Problem> {
-        Ok(if let Some(insert) = self.insert_behind_with()? {
-            Statement::Insert(insert)
+        Ok(if let Some(statement) = self.changing_with()? {
+            statement
         } else if self.is_at_query() {
             Statement::Query(self.query()?)
         } else if self.takes(&[Keyword::EXPLAIN]) {
@@ -459,6 +532,12 @@ impl<'s> Reader<'s> {
             }
             _ => self.name(kind),
         }
+    }
+
+    /// A name, which is in lower case unless it has quotes.
+    fn folded_name(&mut self) -> Result<String, Problem> {
+        let name = self.parser.parse_identifier()?;
+        Ok(if name.quote_style.is_some() { name.value } else { name.value.to_lowercase() })
     }
 
     /// Reads a list in parentheses.

@@ -6,6 +6,7 @@ use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use crate::error::{Place, SqlError};
+use crate::keywords::keyword_of;
 
 /// Makes plain literals of `1_000`, `0b11`, `0o17`, `0x1F`, and of a text that goes on in the next line.
 pub(crate) fn join_literals(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>, SqlError> {
@@ -30,6 +31,10 @@ pub(crate) fn join_literals(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithS
             {
                 drop_hint(&mut joined)
             }
+            Token::Word(word) if matches!(word.keyword, Keyword::UPDATE | Keyword::SHARE) => {
+                drop_lock_strength(&mut joined)
+            }
+            Token::Comma if repeat_lock(&mut joined) => continue,
             Token::RParen if take_qualified_operator(&mut joined) => continue,
             // `X'1F'` is longer by a character.
             Token::HexStringLiteral(digits)
@@ -134,6 +139,37 @@ fn drop_hint(before: &mut Vec<TokenWithSpan>) {
     {
         before.drain(start + 1..end);
     }
+}
+
+/// Where these keywords begin, if the tokens end with them.
+fn start_of_last(tokens: &[TokenWithSpan], words: &[Keyword]) -> Option<usize> {
+    words.iter().try_rfold(tokens.len(), |end, word| {
+        let last = without_last_blanks(&tokens[..end]).checked_sub(1)?;
+        (keyword_of(&tokens[last].token) == *word).then_some(last)
+    })
+}
+
+/// Makes `FOR` of `FOR NO KEY` and `FOR KEY`. All locks are alike.
+fn drop_lock_strength(before: &mut Vec<TokenWithSpan>) {
+    use Keyword::{FOR, KEY, NO};
+    if let Some(start) =
+        start_of_last(before, &[FOR, NO, KEY]).or_else(|| start_of_last(before, &[FOR, KEY]))
+    {
+        before.truncate(start + 1);
+    }
+}
+
+/// Begins another clause for the next table of `FOR UPDATE OF a, b`. The parser takes only one.
+fn repeat_lock(before: &mut Vec<TokenWithSpan>) -> bool {
+    use Keyword::{FOR, OF, SHARE, UPDATE};
+    let name = without_last_blanks(before).saturating_sub(1);
+    let start = [UPDATE, SHARE]
+        .into_iter()
+        .find_map(|lock| start_of_last(&before[..name], &[FOR, lock, OF]));
+    let Some(start) = start else { return false };
+    let words = before[start..name].iter().filter(|word| matches!(word.token, Token::Word(_)));
+    before.append(&mut words.cloned().collect());
+    true
 }
 
 /// Makes `~` of `OPERATOR(pg_catalog.~`.

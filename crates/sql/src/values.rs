@@ -172,6 +172,19 @@ fn escaped(bytes: &[u8]) -> usize {
     }
 }
 
+/// Whether a text has `FOR UPDATE` or its kin, and no `NOWAIT` behind that.
+pub(crate) fn waits_for_locks(text: &str) -> bool {
+    let mut lexemes = Lexemes { text, at: 0, tokens: 0 };
+    while lexemes.any(|next| text[next].eq_ignore_ascii_case("for")) {
+        lexemes.takes("no");
+        lexemes.takes("key");
+        if lexemes.takes("update") || lexemes.takes("share") {
+            return !lexemes.any(|next| text[next].eq_ignore_ascii_case("nowait"));
+        }
+    }
+    false
+}
+
 /// The pieces of each long list.
 fn long_lists(script: &str) -> Vec<Vec<Range<usize>>> {
     let (mut lexemes, mut lists) = (Lexemes { text: script, at: 0, tokens: 0 }, Vec::new());

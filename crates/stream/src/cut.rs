@@ -13,6 +13,7 @@
 //! over, so it does not change when they are removed.
 
 use cortado_protocol::limits::NUMBERS;
+use cortado_protocol::outbox::Position;
 use cortado_protocol::{Edge, content_hash, frame};
 use serde::{Deserialize, Serialize};
 
@@ -119,6 +120,15 @@ impl Cut {
     #[must_use]
     pub fn batches(&self) -> u64 {
         self.over + self.edges.iter().map(|(_, batches)| batches).sum::<u64>()
+    }
+
+    /// The place behind the last batch that it has of the stream's outbox.
+    #[must_use]
+    pub fn outbox(&self) -> Option<Position> {
+        self.edges
+            .iter()
+            .rfind(|(edge, _)| edge.is_outbox())
+            .map(|&(edge, number)| Position { edge, number })
     }
 
     /// A hash, by which readers compare cuts.

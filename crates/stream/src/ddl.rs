@@ -1,7 +1,9 @@
 //! What `CREATE STREAM` and `ALTER STREAM` make: a plan, and the files of a schema set. And the way back.
 
 use cortado_engine::CompileError;
-use cortado_engine::sql::{NewStream, Parameter, Setting, StreamChange, StreamColumn, quoted};
+use cortado_engine::sql::{
+    Check, NewStream, Parameter, Setting, StreamChange, StreamColumn, add_check, quoted,
+};
 use cortado_engine::view::EventColumn;
 use cortado_protocol::stream::SchemaFile;
 use serde::Serialize;
@@ -30,6 +32,17 @@ struct Written<'w> {
     name: &'w str,
     stream: Table,
     columns: Vec<ColumnTable>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    checks: Vec<Check>,
+}
+
+impl Written<'_> {
+    /// Its text, and the plan that nodes read from that.
+    fn checked(&self) -> Result<(String, StreamPlan), CompileError> {
+        let text = toml::to_string(self).map_err(|error| error.to_string())?;
+        let plan = StreamPlan::parse(&text).map_err(|error| error.message)?;
+        Ok((text, plan))
+    }
 }
 
 /// The plan of a new stream.
@@ -71,10 +84,12 @@ pub fn plan_of(new: &NewStream) -> Result<String, CompileError> {
     }
     let id = if new.primary_key.is_empty() { false.into() } else { new.primary_key.clone().into() };
     stream.extend([("id".to_owned(), id), ("time".to_owned(), Value::Table(time))]);
-    let text = toml::to_string(&Written { name: &new.name, stream, columns });
-    let text = text.map_err(|error| error.to_string())?;
-    StreamPlan::parse(&text).map_err(|error| error.message)?;
-    Ok(text)
+    let mut written = Written { name: &new.name, stream, columns, checks: Vec::new() };
+    let typed = written.checked()?.1.columns().typed();
+    for check in &new.checks {
+        add_check(&mut written.checks, check, &new.name, &typed).map_err(|error| error.message)?;
+    }
+    Ok(written.checked()?.0)
 }
 
 /// The `CREATE STREAM` that gives the text of a plan again, with the columns that the stream has now. `None` if only a
@@ -87,7 +102,8 @@ pub fn statement_of(name: &str, plan: &str, columns: &Columns) -> Option<String>
     let id = options.remove("id")?;
     file.options.iter().for_each(|changed| changed.apply(&mut options));
     let is_option = |key: &String| TEXTS.contains(&&**key) || SIZES.contains(&&**key);
-    if plan.keys().any(|key| key != "name" && key != "columns") || !options.keys().all(is_option) {
+    let is_part = |key: &String| ["name", "columns", "checks"].contains(&&**key);
+    if !plan.keys().all(is_part) || !options.keys().all(is_option) {
         return None;
     }
     let items = columns.iter().zip(&file.columns);
@@ -100,6 +116,7 @@ pub fn statement_of(name: &str, plan: &str, columns: &Columns) -> Option<String>
         let key = key.iter().map(|name| place_of(&file.columns, name).ok().map(|_| quoted(name)));
         items.push(format!("PRIMARY KEY ({})", key.collect::<Option<Vec<_>>>()?.join(", ")));
     }
+    items.extend(file.checks.iter().map(Check::to_string));
     options.extend(time.into_iter().map(|(key, value)| (key.replace("field", "time"), value)));
     options.extend(
         file.quota_bytes.map(|bytes| ("quota_bytes".to_owned(), bytes.cast_signed().into())),
@@ -156,6 +173,7 @@ pub fn alter(
         StreamChange::Add(column) => tables.push(table_of(column)),
         StreamChange::Drop(name) => {
             let dropped = tables.remove(place_of(tables, name)?);
+            file.checks.retain(|check| !check.columns.contains(&dropped.name));
             let path = dropped.path.unwrap_or(dropped.name);
             if plan.id_fields().iter().any(|field| field.name() == path) {
                 return Err(
@@ -171,6 +189,12 @@ pub fn alter(
         StreamChange::AllowNull(name) => {
             let at = place_of(tables, name)?;
             tables[at].required = false;
+        }
+        StreamChange::DropCheck(name) => {
+            let at = file.checks.iter().position(|check| check.name == *name);
+            let missing =
+                || format!("the stream has no constraint '{name}'; SHOW CREATE STREAM names them");
+            file.checks.remove(at.ok_or_else(missing)?);
         }
         StreamChange::Set(options) => {
             for Setting { key, value, .. } in options {

@@ -6,7 +6,8 @@ use cortado_json::{Document, Node};
 use cortado_protocol::{content_hash, frame};
 
 use crate::event::Fact;
-use crate::plan::{Column, Columns, StreamPlan};
+use crate::plan::{Column, Columns, StreamPlan, time_of};
+use crate::statement::Target;
 
 /// How the name of a [`misfit_marker`] begins.
 const MARKER: &str = "misfit of ";
@@ -199,16 +200,16 @@ impl<'c> Decoder<'c> {
     pub fn take_with_misfits(&mut self) -> (EventChunk, Vec<Misfit<'c>>) {
         (self.rows.take(), std::mem::take(&mut self.misfits))
     }
-}
 
-/// The event's time, with the digits below a millisecond that its field has.
-fn time_of(field: Value<'_>, at_ms: i64) -> Value<'_> {
-    match (field, Value::of_unix_ms(at_ms), Value::of_unix_ms(at_ms.saturating_add(1))) {
-        (Value::Number(exact), Value::Number(from), Value::Number(to))
-            if (from..to).contains(&exact) =>
-        {
-            Value::Number(exact)
-        }
-        (_, time, _) => time,
+    /// Adds an event of a statement.
+    ///
+    /// # Errors
+    /// If the line is no JSON.
+    pub fn push_target(&mut self, target: &Target, line: &[u8]) -> Result<(), DeltaError> {
+        self.push_fact(
+            0,
+            &Fact { horizon_ms: target.horizon_ms, ..Fact::new(&target.id, target.at_ms, 0, 0) },
+            line,
+        )
     }
 }

@@ -103,4 +103,11 @@ pub enum Defect {
         /// Its type.
         ty: String,
     },
+    /// The event violates a `CHECK` constraint. Streams have these from protocol 25 on.
+    Check {
+        /// The beginning of the constraint's name.
+        constraint: String,
+        /// The path of its column, if it reads only one.
+        path: Vec<String>,
+    },
 }

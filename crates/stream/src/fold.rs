@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_engine::{FinalError, Scratch};
+use cortado_protocol::outbox::Probe;
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Slot, SlotSet};
 
@@ -79,6 +80,11 @@ pub trait Sink {
     /// What it keeps of one slot.
     type State: Default;
 
+    /// The ids whose histories it wants, beside those of the folded events.
+    fn probes(&self) -> &[Probe] {
+        &[]
+    }
+
     /// Adds a delta to the group; returns the bytes of memory that this takes.
     fn add(
         &self,
@@ -141,6 +147,7 @@ impl<'w> Worker<'w> {
                     bytes += dedup.add(batch, &facts.facts) + sink.add(state, stored, &facts)?;
                 }
             }
+            dedups.iter_mut().for_each(|dedup| dedup.seek(sink.probes()));
             self.search(&mut dedups, input.near)?;
             for (mut dedup, state) in dedups.into_iter().zip(&mut states) {
                 dedup.sort();

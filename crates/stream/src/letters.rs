@@ -173,6 +173,9 @@ pub(crate) fn explain(defect: &Defect, line: &[u8], schemas: &SchemaSet) -> Inva
         Defect::Value { column, path, ty } => {
             at(&pointer(path), format!("the value does not fit the column '{column}' of type {ty}"))
         }
+        Defect::Check { constraint, path } => {
+            at(&pointer(path), format!("the event violates the CHECK constraint '{constraint}'"))
+        }
         Defect::NoTime { path } => at(
             &pointer(path),
             format!("{NO_TIME}: send it, or say time = {{ arrival = true }} in the plan"),

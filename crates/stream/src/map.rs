@@ -8,9 +8,10 @@ use bytes::Bytes;
 use cortado_engine::{MapError, Mapped, slot_of};
 use cortado_json::Document;
 use cortado_protocol::limits::{ENTRY_BYTES, EVENT_BYTES, EVENTS_PER_BATCH, SLOTS};
-use cortado_protocol::stream::{EventTerms, Place, StoredEvent, StreamHeader};
+use cortado_protocol::stream::{EventTerms, Place, Publisher, StoredEvent, StreamHeader};
 use cortado_protocol::{Edge, META_SLOT, Rules, Slot};
 
+use crate::batch_set::Batch;
 use crate::counting::Counting;
 use crate::defect::Defect;
 use crate::delta::{self, Encoded};
@@ -48,8 +49,12 @@ pub fn map_events(
     let is_statement = edge.is_statement() && plan.has_columns();
     let sent = Sent { edge, batch: number, at_ms: header.sent_at_ms, is_statement };
     let mut reader = Reader::new(plan, schemas, sent);
-    let commits = sent.is_statement && number == 0;
-    for (position, line) in lines_of(payload).filter(|_| !commits) {
+    let (events, record) = match is_statement {
+        true if edge.is_outbox() => Record::split(payload),
+        true if number == 0 => (&[][..], Record::decode(payload)),
+        _ => (payload, None),
+    };
+    for (position, line) in lines_of(events) {
         match reader.read(position, line) {
             Ok(event) => {
                 // A tombstone is no event, but its window has to know its batch.
@@ -68,8 +73,7 @@ pub fn map_events(
     let (rejected, dead) = (dead.len() as u32, DeadLetters::new(dead, schemas));
     let windows = windows.into_iter().map(|(key, events)| WindowCount { key, events }).collect();
     let bytes = u32::try_from(payload.len()).unwrap_or(u32::MAX);
-    let (received, record) =
-        (valid + rejected, Record::decode(if commits { payload } else { &[] }));
+    let received = valid + rejected;
     let summary = Summary { header: header.clone(), received, valid, bytes, windows, dead, record };
     let (encoded, summary) = (reader.deltas(&of_slots), summary.encode());
     // Whether a batch fits must not depend on the compressor.
@@ -101,7 +105,7 @@ pub fn dead_letters(
     lines_of(payload).filter_map(dead).collect()
 }
 
-/// Why a line of an `INSERT` that is sent at this time is not valid, or else the time of its event.
+/// Why a line of an `INSERT` that is sent at this time is not valid, or else its event.
 ///
 /// # Errors
 /// The dead letter that it would be.
@@ -110,13 +114,42 @@ pub fn check_inserted(
     schemas: &SchemaSet,
     sent_at_ms: i64,
     line: &[u8],
-) -> Result<i64, DeadLetter> {
+) -> Result<Target, CodedLetter> {
     let mut reader =
         Reader::new(plan, schemas, Sent { is_statement: true, ..Sent::at(sent_at_ms) });
     reader
         .read(0, line)
-        .map(|event| event.at_ms)
-        .map_err(|(line, defect)| dead_letter(0, line, defect).explain(schemas))
+        .map(|Event { at_ms, horizon_ms, .. }| Target { at_ms, id: reader.ids, horizon_ms })
+        .map_err(|(line, defect)| dead_letter(0, line, defect))
+}
+
+/// The deltas of batches that a transaction has not committed yet. Their places follow those of all stored events.
+///
+/// # Errors
+/// Like [`map_events`].
+pub fn map_uncommitted(
+    plan: &StreamPlan,
+    schemas: &SchemaSet,
+    slots: usize,
+    payloads: &[String],
+) -> Result<Vec<(Batch, Mapped)>, MapError> {
+    let Publisher { name: publisher, generation, .. } =
+        Publisher::of_outbox(Some(Edge::GENERATIONS), 0);
+    let header = StreamHeader {
+        publisher,
+        generation,
+        schema_set: 0,
+        low_watermark_ms: i64::MIN,
+        sent_at_ms: i64::MAX,
+        last: false,
+    };
+    let map = |(number, payload): (u64, &String)| {
+        Ok((
+            (header.edge(), number),
+            map_events(plan, schemas, slots, &header, number, payload.as_bytes())?,
+        ))
+    };
+    (0..).zip(payloads).map(map).collect()
 }
 
 /// Whether a line is a valid event of a batch that is sent at this time.
@@ -254,7 +287,7 @@ impl<'b> Reader<'b> {
             Some((target, event)) => (Some(target), event),
             None => (None, line),
         };
-        if self.sent.is_statement && self.sent.edge.is_correction() {
+        if self.sent.is_statement && self.sent.edge.corrects_at(position) {
             let target = target.ok_or((line, Defect::NotJson))?;
             return self.read_correction(&target, line).map_err(|defect| (line, defect));
         }
@@ -321,7 +354,7 @@ impl<'b> Reader<'b> {
             };
             return Err(Defect::Future { field, sent_at_ms });
         }
-        columns.check(event, text)?;
+        columns.check(event, at_ms, text)?;
         let counted = counting.of(event)?;
         let content = plan.event_id().content(event, rules, text);
         let horizon_ms = columns.horizon_ms(at_ms);

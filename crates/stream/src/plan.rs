@@ -27,8 +27,8 @@ use cortado_protocol::Rules;
 use check::{
     Outputs, WINDOWS, check_alert, check_columns, check_rollup, check_webhook, check_window, pieces,
 };
-pub(crate) use columns::ColumnTable;
 pub use columns::{Column, Columns};
+pub(crate) use columns::{ColumnTable, time_of};
 use document::{AuditTable, Document, SchemasTable};
 use event_time::EventTime;
 use field::Reading;
@@ -144,8 +144,18 @@ impl StreamPlan {
         let document: Document = toml::from_str(text).map_err(|error| {
             at(error.span().map_or(0, |span| span.start), error.message().to_owned())
         })?;
-        let Document { name, stream, schemas, columns, windows, rollups, alerts, audit, webhooks } =
-            document;
+        let Document {
+            name,
+            stream,
+            schemas,
+            columns,
+            checks,
+            windows,
+            rollups,
+            alerts,
+            audit,
+            webhooks,
+        } = document;
         let place = |span: Range<usize>| move |error: CompileError| at(span.start, error.message);
         let here = place(stream.span());
         let stream = stream.into_inner();
@@ -162,7 +172,8 @@ impl StreamPlan {
             .map_err(place(stream.time.span()))?;
         let id =
             EventId::new(stream.id.get_ref(), &columns, rules).map_err(place(stream.id.span()))?;
-        let columns = Columns::new(columns, time_column).map_err(here)?;
+        let columns = Columns::new(columns, time_column).and_then(|all| all.with_checks(checks));
+        let columns = columns.map_err(here)?;
         columns.check_rules(rules).map_err(here)?;
         let events_at = stream.events_at.as_deref().map(|name| match rules {
             Rules::V1 => Err(identity::needs_upgrade("'events_at'").into()),

@@ -61,7 +61,10 @@ impl Reason {
             Defect::Id { .. } | Defect::IdField { .. } => Self::Id,
             Defect::Time { .. } | Defect::NoTime { .. } | Defect::TimeFormat { .. } => Self::Time,
             Defect::Future { .. } => Self::Future,
-            Defect::Field { .. } | Defect::NoValue { .. } | Defect::Value { .. } => Self::Field,
+            Defect::Field { .. }
+            | Defect::NoValue { .. }
+            | Defect::Value { .. }
+            | Defect::Check { .. } => Self::Field,
         }
     }
 

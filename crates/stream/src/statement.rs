@@ -1,21 +1,27 @@
 //! The batches of `INSERT`, `UPDATE` and `DELETE`.
 //!
-//! A statement is a generation of the publisher of a [lane](cortado_protocol::Edge::LANES). Its batches from 1 on have
-//! the events. Batch 0 has its [`Record`] and is sent last: nothing behind a gap is read, so that batch commits all.
-//! A statement that gives up sends the batch [`WITHDRAWAL`] instead.
+//! A line may begin with a [`Target`] between two marks. A *correction* always does: the new event follows, or nothing
+//! for a *tombstone*.
 //!
-//! A line may begin with a [`Target`] between two marks. In lane 0 each line does, and is a *correction* of that event:
-//! the new event follows, or nothing for a *tombstone*.
+//! In a batch of the [outbox](cortado_protocol::outbox), the odd lines are corrections and the even ones are inserted
+//! events, so the place of an event tells its kind. Blank lines fill the gaps. The last batch of a commit ends with its
+//! [`Record`]. The first one is sent last: nothing behind a gap is read, so all of a commit is there or nothing.
 //!
-//! A seal takes a silent or withdrawn statement back. An open statement holds retirement up: the promises of a
-//! retirement name the statements that opened before them. A later statement waits at the read barrier until those
-//! promises have their checkpoint, and so learns what is retired.
+//! Under protocol 24, a statement is a generation of the publisher of a [lane](cortado_protocol::Edge::LANES), and lane 0
+//! has the corrections. Batch 0 has only the record. A statement that gives up sends the batch [`WITHDRAWAL`] instead,
+//! and a seal takes it back. An open lane holds retirement up.
+//!
+//! The promises of a retirement name the lanes and outboxes that opened before them. A later one waits at the read
+//! barrier until those promises have their checkpoint, and so learns what is retired.
 
 use cortado_protocol::limits::NUMBERS;
 use serde::{Deserialize, Serialize};
 
 /// No JSON has this byte.
 const MARK: u8 = 0x1e;
+/// The first byte of a line with a record.
+const RECORD_MARK: u8 = 0x1c;
+
 /// The content of a tombstone.
 pub const TOMBSTONE: u64 = 0;
 /// The output with a row for each statement.
@@ -23,7 +29,7 @@ pub const STATEMENTS: &str = "audit.statements";
 /// The number of the empty batch that asks the coordinator to seal a statement now. No other batch can have it.
 pub const WITHDRAWAL: u64 = NUMBERS - 1;
 /// Most bytes of a record.
-const RECORD_BYTES: usize = 1 << 10;
+pub const RECORD_BYTES: usize = 1 << 10;
 
 /// What a statement says about an event, beside its line.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,7 +65,7 @@ impl Target {
 /// Who has written how many events, and when.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
-    /// `INSERT`, `UPDATE` or `DELETE`.
+    /// `INSERT`, `UPDATE` or `DELETE`, or several of them with commas.
     pub statement: String,
     /// The name of the caller.
     pub by: String,
@@ -70,7 +76,22 @@ pub struct Record {
 }
 
 impl Record {
-    /// The payload of batch 0.
+    /// Appends it to the lines of an outbox's batch.
+    pub fn write(&self, to: &mut String) {
+        to.push(RECORD_MARK.into());
+        to.push_str(&String::from_utf8_lossy(&self.encode()));
+    }
+
+    /// The lines of an outbox's batch, and the record behind them.
+    pub(crate) fn split(payload: &[u8]) -> (&[u8], Option<Self>) {
+        let (lines, last) =
+            payload.split_at(memchr::memrchr(b'\n', payload).map_or(0, |at| at + 1));
+        last.strip_prefix(&[RECORD_MARK])
+            .and_then(Self::decode)
+            .map_or((payload, None), |record| (lines, Some(record)))
+    }
+
+    /// The payload of a lane's batch 0.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         serde_json::to_vec(self).unwrap_or_default()

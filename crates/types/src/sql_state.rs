@@ -28,6 +28,7 @@ impl SqlState {
     pub const WRONG_GUESS: Self = Self(*b"22P04");
     pub const NOT_NULL: Self = Self(*b"23502");
     pub const UNIQUE: Self = Self(*b"23505");
+    pub const CHECK: Self = Self(*b"23514");
     pub const IN_TRANSACTION: Self = Self(*b"25001");
     pub const READ_ONLY: Self = Self(*b"25006");
     pub const NO_TRANSACTION: Self = Self(*b"25P01");
@@ -48,6 +49,7 @@ impl SqlState {
     pub const AMBIGUOUS_COLUMN: Self = Self(*b"42702");
     pub const UNDEFINED_COLUMN: Self = Self(*b"42703");
     pub const UNDEFINED_OBJECT: Self = Self(*b"42704");
+    pub const DUPLICATE_OBJECT: Self = Self(*b"42710");
     pub const GROUPING: Self = Self(*b"42803");
     pub const TYPE_MISMATCH: Self = Self(*b"42804");
     pub const WRONG_KIND: Self = Self(*b"42809");

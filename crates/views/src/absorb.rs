@@ -25,7 +25,8 @@ pub struct Absorbed {
     pub displaced: BTreeSet<i64>,
     pub(crate) views: BTreeMap<ViewId, Added>,
     conflicts: Vec<Conflict>,
-    pub(crate) statements: StatementCounts,
+    /// What SQL statements have done.
+    pub statements: StatementCounts,
 }
 
 /// What a fold adds to one view.

@@ -13,6 +13,7 @@ use cortado_stream::batch_set::contains;
 use cortado_stream::compaction::pack_events;
 use cortado_stream::{
     Columns, Decoder, Dedup, Delta, Facts, Input, Misfit, Role, Sighting, Sink, StreamPlan, Worker,
+    count_repeats, find_ids,
 };
 
 use crate::{FoldRequest, Folded, FoldedView, Scope};
@@ -34,7 +35,7 @@ pub fn fold_views(
     let (FoldRequest { batches, scope, .. }, near) = (request, &request.near_batches());
     let role = |event: &Sighting| {
         let is_in_scope = match scope {
-            Scope::New { .. } | Scope::Compact(_) => true,
+            Scope::New { .. } | Scope::Compact(_) | Scope::Find(..) | Scope::Repeats => true,
             Scope::Panes(panes) => panes.contains(&plan.window_start(event.at_ms)),
         };
         match event.batch() {
@@ -46,8 +47,11 @@ pub fn fold_views(
     let has_one_horizon = columns.horizon_ms(i64::MAX).is_none();
     let input =
         Input { batches, near, role: &role, horizon_ms: plan.horizon_ms(), has_one_horizon };
-    if let Scope::Compact(terms) = scope {
-        return pack_events(plan, columns, terms, &input, worker);
+    match scope {
+        Scope::Compact(terms) => return pack_events(plan, columns, terms, &input, worker),
+        Scope::Find(probes, end) => return find_ids(columns, probes, *end, &input, worker),
+        Scope::Repeats => return count_repeats(&input, worker),
+        Scope::New { .. } | Scope::Panes(_) => {}
     }
     let mut read = Vec::new();
     for input in views.iter().flat_map(|view| view.inputs()) {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use cortado_protocol::Edge;
+use cortado_protocol::outbox::{Position, Probe};
 use cortado_protocol::view::{BatchSet, MIXED_KEYS, ViewId};
 use cortado_stream::compaction::PartTerms;
 use cortado_stream::{Conflict, Cut};
@@ -55,6 +56,10 @@ pub enum Scope {
     Panes(BTreeSet<i64>),
     /// All events. The answer has them as blocks, and no views.
     Compact(PartTerms),
+    /// No events: the ids of these new ones are looked up, before a place of the outbox. It needs protocol 25.
+    Find(Vec<Probe>, Position),
+    /// All of them, and those that do not count are counted. It needs protocol 25.
+    Repeats,
 }
 
 /// The answer of one slot.

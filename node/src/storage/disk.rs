@@ -121,12 +121,12 @@ pub struct Disk {
 }
 
 impl Files for Disk {
-    fn write(&self, name: &str, bytes: &[u8]) -> Result<(), StateError> {
+    fn write(&self, name: &str, offset: usize, bytes: &[u8]) -> Result<(), StateError> {
         if name == StateFile::Marks.name() {
             self.original.renew()?;
         }
         match self.catalogs.get(name) {
-            Some(file) => lock(file).write(bytes),
+            Some(file) => lock(file).write_from(offset, bytes),
             None => self.state.0.write(name, bytes),
         }
     }
@@ -231,7 +231,7 @@ impl Disk {
     pub fn notice_copy(&self, is_restored: bool, core: &mut Core) -> anyhow::Result<()> {
         if is_restored || self.original.is_copy().context("can't read the file 'original'")? {
             let (file, bytes) = core.went_backwards();
-            self.write(&file.name(), &bytes)?;
+            self.write(&file.name(), 0, &bytes)?;
             self.note_loss(core)?;
             tracing::warn!(
                 "the data folder is a copy: this node counts for no quorum until it is refilled"

@@ -18,18 +18,18 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 
 /// Storage for the files.
 pub trait Files: Send + 'static {
-    /// Writes a file whole and syncs it.
+    /// Replaces the content of a file from an offset on, and syncs it.
     ///
     /// # Errors
     /// If the disk fails or is full.
-    fn write(&self, name: &str, bytes: &[u8]) -> Result<(), StateError>;
+    fn write(&self, name: &str, offset: usize, bytes: &[u8]) -> Result<(), StateError>;
 }
 
 /// Files that wait to be written.
 #[derive(Default)]
 struct Slots {
-    /// By name: the newest content, and its ticket.
-    files: BTreeMap<String, (Option<u64>, Bytes)>,
+    /// By name: the ticket, the offset and the bytes of the newest write.
+    files: BTreeMap<String, (Option<u64>, usize, Bytes)>,
     closed: bool,
 }
 
@@ -65,7 +65,12 @@ impl Keeper {
     /// Queues a file. It replaces a waiting file of the same name; then the newer ticket stands for
     /// both.
     pub fn write(&self, name: &str, ticket: Option<u64>, bytes: Bytes) {
-        lock(&self.0.slots).files.insert(name.to_owned(), (ticket, bytes));
+        self.write_from(name, ticket, 0, bytes);
+    }
+
+    /// Queues the content of a file from an offset on. The bytes before it must be on disk.
+    pub fn write_from(&self, name: &str, ticket: Option<u64>, offset: usize, bytes: Bytes) {
+        lock(&self.0.slots).files.insert(name.to_owned(), (ticket, offset, bytes));
         self.0.news.notify_one();
     }
 }
@@ -92,7 +97,7 @@ fn run(shared: &Shared, files: &impl Files, saved: &UnboundedSender<u64>) {
     let mut pause = FIRST_PAUSE;
     loop {
         let mut slots = lock(&shared.slots);
-        let (name, (ticket, bytes)) = loop {
+        let (name, (ticket, offset, bytes)) = loop {
             if let Some(next) = slots.files.pop_first() {
                 break next;
             }
@@ -102,7 +107,7 @@ fn run(shared: &Shared, files: &impl Files, saved: &UnboundedSender<u64>) {
             slots = shared.news.wait(slots).unwrap_or_else(PoisonError::into_inner);
         };
         drop(slots);
-        match files.write(&name, &bytes) {
+        match files.write(&name, offset, &bytes) {
             Ok(()) => {
                 pause = FIRST_PAUSE;
                 if let Some(ticket) = ticket {
@@ -116,7 +121,7 @@ fn run(shared: &Shared, files: &impl Files, saved: &UnboundedSender<u64>) {
                 if slots.closed {
                     return;
                 }
-                slots.files.entry(name).or_insert((ticket, bytes));
+                slots.files.entry(name).or_insert((ticket, offset, bytes));
                 // A newer content waits as well, because it goes to the same disk.
                 let end = |slots: &mut Slots| !slots.closed;
                 drop(shared.news.wait_timeout_while(slots, pause, end));
@@ -141,7 +146,7 @@ mod tests {
     }
 
     impl Files for Stubborn {
-        fn write(&self, name: &str, bytes: &[u8]) -> Result<(), StateError> {
+        fn write(&self, name: &str, _: usize, bytes: &[u8]) -> Result<(), StateError> {
             if self.words.lock().unwrap().recv().unwrap() {
                 self.written.send((name.to_owned(), bytes.to_vec())).unwrap();
                 return Ok(());

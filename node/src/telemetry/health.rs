@@ -2,8 +2,8 @@
 //! peers, so a cut network makes no node ill.
 //!
 //! The node answers on a socket in its data folder. A client of the socket (`cortado-node health`,
-//! a container's health check, a peer that considers a restart) gets one line: `ok`, `starting`, or
-//! what is wrong. A paused or hung process does not answer, which counts as ill.
+//! a container's health check, a peer that considers a restart) gets one line: `ok`, `starting`,
+//! `not ready`, or what is wrong. A paused or hung process does not answer, which counts as ill.
 
 use std::fmt;
 use std::io::{self, Read};
@@ -29,13 +29,15 @@ const SOCKET: &str = "health.sock";
 const LIMIT: Duration = Duration::from_secs(1);
 /// Time limit for the whole answer. No answer within it counts as ill.
 pub const PATIENCE: Duration = Duration::from_millis(2500);
+/// How the answer of [`Health::NotReady`] begins.
+const NOT_READY: &str = "not ready: ";
 /// Longest answer.
 const ANSWER_BYTES: u64 = 4096;
 /// Connections served at a time; more wait in the socket's queue.
 const ASKERS: usize = 8;
 
-/// The node's loop answers it, which shows that the loop runs.
-pub type Ping = oneshot::Sender<()>;
+/// The node's loop answers it, which shows that the loop runs. The answer says why the node is not ready.
+pub type Ping = oneshot::Sender<Option<String>>;
 
 /// A node's health.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,6 +46,8 @@ pub enum Health {
     Ok,
     /// It reads its log.
     Starting,
+    /// Clients should use other nodes, and a restart would not help; the sentence says why.
+    NotReady(String),
     /// It does not work; the sentence says why.
     Ill(String),
 }
@@ -53,6 +57,7 @@ impl fmt::Display for Health {
         match self {
             Self::Ok => f.write_str("ok"),
             Self::Starting => f.write_str("starting"),
+            Self::NotReady(why) => write!(f, "{NOT_READY}{why}"),
             Self::Ill(why) => f.write_str(why),
         }
     }
@@ -137,7 +142,10 @@ pub fn check(data: &Path) -> Health {
             "ok" => Health::Ok,
             "starting" => Health::Starting,
             "" => Health::Ill("it ended while it was asked".into()),
-            other => Health::Ill(other.into()),
+            other => match other.strip_prefix(NOT_READY) {
+                Some(why) => Health::NotReady(why.into()),
+                None => Health::Ill(other.into()),
+            },
         },
         Err(error) => match error.kind() {
             io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut => {
@@ -184,15 +192,18 @@ async fn answer(mut stream: UnixStream, doctor: Doctor) {
 
 async fn examine(pings: &mpsc::Sender<Ping>, state: Arc<Mutex<NodeState>>) -> Health {
     let (pong, ponged) = oneshot::channel();
-    let turn = async { pings.send(pong).await.is_ok() && ponged.await.is_ok() };
-    match tokio::time::timeout(LIMIT, turn).await {
-        Ok(true) => {}
-        Ok(false) => return Health::Ill("the node is stopping".into()),
+    let turn = async {
+        pings.send(pong).await.ok()?;
+        ponged.await.ok()
+    };
+    let why_not_ready = match tokio::time::timeout(LIMIT, turn).await {
+        Ok(Some(answer)) => answer,
+        Ok(None) => return Health::Ill("the node is stopping".into()),
         Err(_) => return Health::Ill("the node's loop is stalled".into()),
-    }
+    };
     let written = tokio::task::spawn_blocking(move || lock(&state).probe());
     match tokio::time::timeout(LIMIT, written).await {
-        Ok(Ok(Ok(()))) => Health::Ok,
+        Ok(Ok(Ok(()))) => why_not_ready.map_or(Health::Ok, Health::NotReady),
         Ok(Ok(Err(error))) => Health::Ill(format!("the disk can't be written: {error}")),
         Ok(Err(_)) => Health::Ill("the disk can't be written".into()),
         Err(_) => Health::Ill("the disk does not answer".into()),
@@ -232,10 +243,12 @@ mod tests {
 
         let mut pings = port.started();
         let turning = tokio::spawn(async move {
+            let mut why = Some("it lags".to_owned());
             while let Some(ping) = pings.recv().await {
-                let _ = ping.send(());
+                let _ = ping.send(why.take());
             }
         });
+        assert_eq!(ask(&data).await, Health::NotReady("it lags".into()));
         assert_eq!(ask(&data).await, Health::Ok);
         turning.abort();
         let _ = turning.await;

@@ -17,6 +17,7 @@ pub const VERSIONS: &[Version] = &[
     Version { format: Format::State, number: 2, release: Some("10ae1ea") },
     Version { format: Format::State, number: 3, release: Some("302e073") },
     Version { format: Format::State, number: 4, release: Some("e6832cd") },
+    Version { format: Format::State, number: 5, release: None },
     Version { format: Format::Audit, number: 3, release: Some("10ae1ea") },
     Version { format: Format::Rules, number: 0, release: Some("302e073") },
     Version { format: Format::Rules, number: 1, release: Some("10ae1ea") },

@@ -4,6 +4,7 @@
 
 mod changes;
 mod tables;
+mod transactions;
 mod variants;
 mod views;
 
@@ -549,6 +550,7 @@ pub fn requests() -> Vec<ClientRequest> {
     .chain(stream_requests())
     .chain(tables::requests())
     .chain(changes::requests())
+    .chain(transactions::requests())
     .chain(variants::orders().map(ClientRequest::Chaos))
     .collect()
 }
@@ -678,6 +680,7 @@ pub fn responses() -> Vec<ClientResponse> {
     .chain(variants::responses(JOB))
     .chain(tables::responses())
     .chain(changes::responses())
+    .chain(transactions::responses())
     .chain(
         views::responses().map(|response| ClientResponse::Stream(StreamResponse::View(response))),
     )

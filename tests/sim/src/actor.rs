@@ -1,4 +1,4 @@
-//! The clients of the simulated cluster: one with a job, a session of SQL, a writer of tables, the owner of a stream, a
+//! The clients of the simulated cluster: one with a job, a session of SQL, a hosted program, the owner of a stream, a
 //! publisher, an analyst of views.
 
 use std::time::Duration;
@@ -11,14 +11,15 @@ use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::{Edge, JobId, NodeId};
 
 use crate::client::{Sent, SimClient};
-use crate::sql::{OWNER, Session, Writer};
+use crate::hosted::Hosted;
+use crate::sql::Session;
 use crate::stream::{Analyst, Journal, SimPublisher, StreamOwner};
 
 /// A client of the simulated cluster.
 pub(crate) enum Actor {
     Job(Box<SimClient>),
     Session(Box<Session>),
-    Writer(Box<Writer>),
+    Hosted(Box<Hosted>),
     Owner(Box<StreamOwner>),
     Publisher(Box<SimPublisher>),
     Analyst(Box<Analyst>),
@@ -39,7 +40,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.data.spec.job,
             Self::Session(session) => session.jobs.last().copied().unwrap_or_default(),
-            Self::Writer(writer) => writer.jobs.last().copied().unwrap_or_default(),
+            Self::Hosted(hosted) => hosted.jobs.last().copied().unwrap_or_default(),
             Self::Owner(owner) => owner.job(),
             Self::Analyst(analyst) => analyst.job,
             Self::Publisher(publisher) => publisher.job(),
@@ -50,7 +51,7 @@ impl Actor {
     pub(crate) fn jobs(&self) -> Vec<JobId> {
         match self {
             Self::Session(session) => session.jobs.clone(),
-            Self::Writer(writer) => writer.jobs.clone(),
+            Self::Hosted(hosted) => hosted.jobs.clone(),
             _ => vec![self.job()],
         }
     }
@@ -60,8 +61,7 @@ impl Actor {
         match self {
             Self::Job(client) => Some(client),
             Self::Session(session) => session.client(),
-            Self::Writer(writer) => writer.client(),
-            Self::Owner(_) | Self::Publisher(_) | Self::Analyst(_) => None,
+            Self::Hosted(_) | Self::Owner(_) | Self::Publisher(_) | Self::Analyst(_) => None,
         }
     }
 
@@ -77,7 +77,6 @@ impl Actor {
     pub(crate) fn caller(&self) -> Caller {
         match self {
             Self::Session(session) => session.caller.clone(),
-            Self::Writer(_) => Caller::new(OWNER, Role::Client),
             _ => Caller::new(format!("owner of {}", self.job()), Role::Client),
         }
     }
@@ -87,8 +86,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.life,
             Self::Session(session) => session.life,
-            Self::Writer(writer) => writer.life,
-            Self::Owner(_) | Self::Analyst(_) => 0,
+            Self::Hosted(_) | Self::Owner(_) | Self::Analyst(_) => 0,
             Self::Publisher(publisher) => publisher.life,
         }
     }
@@ -98,7 +96,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.acknowledged.len(),
             Self::Session(session) => session.acknowledged,
-            Self::Writer(_) | Self::Owner(_) | Self::Analyst(_) => 0,
+            Self::Hosted(_) | Self::Owner(_) | Self::Analyst(_) => 0,
             Self::Publisher(publisher) => publisher.acknowledged(),
         }
     }
@@ -108,7 +106,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.poll(now, live),
             Self::Session(session) => session.poll(now, live),
-            Self::Writer(writer) => writer.poll(now, live),
+            Self::Hosted(_) => Vec::new(),
             Self::Owner(owner) => owner.poll(now),
             Self::Analyst(analyst) => analyst.poll(now, live),
             Self::Publisher(publisher) => publisher.poll(now, live),
@@ -119,7 +117,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.on_response(now, response, tail),
             Self::Session(session) => session.on_response(now, response, tail),
-            Self::Writer(writer) => writer.on_response(now, response, tail),
+            Self::Hosted(_) => {}
             Self::Owner(owner) => owner.on_response(now, response, &tail),
             Self::Analyst(analyst) => analyst.on_response(now, response, tail),
             Self::Publisher(publisher) => publisher.on_response(now, response, &tail),
@@ -130,8 +128,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.on_batch_reply(now, reply),
             Self::Session(session) => session.on_batch_reply(now, reply),
-            Self::Writer(writer) => writer.on_batch_reply(now, reply),
-            Self::Owner(_) | Self::Analyst(_) => {}
+            Self::Hosted(_) | Self::Owner(_) | Self::Analyst(_) => {}
             Self::Publisher(publisher) => publisher.on_batch_reply(now, reply),
         }
     }
@@ -156,6 +153,7 @@ impl Actor {
     pub(crate) fn publishers(&self) -> Vec<Edge> {
         match self {
             Self::Publisher(publisher) => publisher.edges(),
+            Self::Hosted(hosted) => hosted.publishers.iter().copied().collect(),
             _ => Vec::new(),
         }
     }
@@ -170,7 +168,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.is_over(),
             Self::Session(session) => session.is_over(),
-            Self::Writer(writer) => writer.is_over(),
+            Self::Hosted(hosted) => hosted.is_over(),
             Self::Owner(owner) => owner.is_over(),
             Self::Analyst(analyst) => analyst.is_over(),
             Self::Publisher(publisher) => publisher.is_over(),
@@ -181,7 +179,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.failure(),
             Self::Session(session) => session.failed.as_deref(),
-            Self::Writer(writer) => writer.failed.as_deref(),
+            Self::Hosted(hosted) => hosted.failure(),
             Self::Owner(owner) => owner.failed.as_deref(),
             Self::Analyst(analyst) => analyst.failed.as_deref(),
             Self::Publisher(publisher) => publisher.failed.as_deref(),
@@ -193,7 +191,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.resume(),
             Self::Session(session) => session.resume(),
-            Self::Writer(writer) => writer.resume(),
+            Self::Hosted(hosted) => hosted.kill(),
             Self::Owner(_) | Self::Analyst(_) => false,
             Self::Publisher(publisher) => publisher.resume(),
         }
@@ -204,7 +202,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.took(),
             Self::Session(_)
-            | Self::Writer(_)
+            | Self::Hosted(_)
             | Self::Owner(_)
             | Self::Publisher(_)
             | Self::Analyst(_) => Duration::ZERO,
@@ -216,7 +214,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.result().is_some(),
             Self::Owner(owner) => owner.is_over(),
-            Self::Session(_) | Self::Writer(_) | Self::Publisher(_) | Self::Analyst(_) => false,
+            Self::Session(_) | Self::Hosted(_) | Self::Publisher(_) | Self::Analyst(_) => false,
         }
     }
 
@@ -235,7 +233,7 @@ impl Actor {
         match self {
             Self::Job(client) => client.describe(),
             Self::Session(session) => session.describe(),
-            Self::Writer(writer) => writer.describe(),
+            Self::Hosted(hosted) => hosted.describe(),
             Self::Owner(owner) => owner.describe(),
             Self::Analyst(analyst) => analyst.describe(),
             Self::Publisher(publisher) => publisher.describe(),
@@ -255,7 +253,7 @@ impl Actor {
         let client = match self {
             Self::Job(client) => client,
             Self::Owner(owner) => return owner.compare(),
-            Self::Session(_) | Self::Writer(_) | Self::Publisher(_) | Self::Analyst(_) => {
+            Self::Session(_) | Self::Hosted(_) | Self::Publisher(_) | Self::Analyst(_) => {
                 return Ok(());
             }
         };

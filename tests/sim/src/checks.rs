@@ -218,7 +218,7 @@ impl World {
         Ok(Outcome {
             aborted: self.clients.iter().filter(is_aborted).count(),
             statements: self.history.borrow().statements,
-            changes: self.journal.borrow().compare()?,
+            changes: self.journal.borrow().compare(self.scenario.metering)?,
             views,
             trace: self.trace.finish(),
             took: self.now,

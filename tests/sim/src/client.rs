@@ -29,15 +29,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Clone, Debug)]
 pub(crate) enum Sent {
     Request(ClientRequest),
-    /// A request that arrives within some time, even if its client dies. Nobody waits for its answer.
-    Aside {
-        request: ClientRequest,
-        within: Duration,
-    },
-    Batch {
-        table: usize,
-        number: u64,
-    },
+    Batch { table: usize, number: u64 },
 }
 
 enum Step {

@@ -140,12 +140,11 @@ impl Copies {
             .find(|key| key.job.is_part() && key.edge.is_upload() && Group::of(key) == group)
     }
 
-    /// The transient query whose kept result has this group.
+    /// The transient query or the small insert whose kept result has this group.
     pub(crate) fn query_of(&self, group: Group) -> Option<JobId> {
-        self.held
-            .keys()
-            .find(|key| key.job.is_query() && Group::of(key) == group)
-            .map(|key| key.job)
+        let is_kept =
+            |key: &EntryKey| key.job.is_query() || EntryKey::of_kept(key.job).contains(key);
+        self.held.keys().find(|key| is_kept(key) && Group::of(key) == group).map(|key| key.job)
     }
 
     pub(crate) fn is_retired(&self, key: &EntryKey) -> bool {

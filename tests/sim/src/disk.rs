@@ -6,7 +6,6 @@ use bytes::Bytes;
 use cortado_core::{Group, Input, MovedRecord, RecordRef, StateFile};
 use cortado_log::AppendError;
 use cortado_protocol::job::JobEntry;
-use cortado_protocol::stream::Floors;
 use cortado_protocol::{Edge, EntryKey, JobId, Slot, SlotSet};
 use rand::RngExt;
 
@@ -101,15 +100,14 @@ impl World {
     }
 
     /// Removes the records below the floors of a stream, as the log's thread does.
-    pub(crate) fn purge(&mut self, node: usize, ticket: u64, job: JobId, floors: Floors) {
+    pub(crate) fn purge(&mut self, node: usize, ticket: u64, records: cortado_core::Purged) {
         self.sync(node);
         let Some(process) =
             self.nodes[node].process.as_mut().filter(|process| process.unsynced.is_empty())
         else {
             return;
         };
-        let unwanted =
-            Box::new(move |head: &[u8]| cortado_core::is_below_floors(job, &floors, head));
+        let unwanted = Box::new(move |head: &[u8]| records.has(head));
         let Ok(mut purging) = process.log.begin_purge(unwanted) else { return self.abort(node) };
         let mut inputs = Vec::new();
         while let Some(process) = &mut self.nodes[node].process {
@@ -146,9 +144,10 @@ impl World {
 
     /// A state file is on the node's disk.
     pub(crate) fn saved(&mut self, node: usize, ticket: u64, file: StateFile, bytes: Bytes) {
+        let is_catalog = self.nodes[node].catalog.finish(file, ticket);
         // The shell writes the versions of a file in order.
         let files = &mut self.nodes[node].files;
-        if files.get(&file).is_none_or(|(written, _)| *written < ticket) {
+        if !is_catalog && files.get(&file).is_none_or(|(written, _)| *written < ticket) {
             files.insert(file, (ticket, bytes));
         }
         self.input(node, Input::Saved(ticket));

@@ -11,6 +11,7 @@ use cortado_protocol::version::Terms;
 use cortado_protocol::{JobId, frame};
 
 use crate::client::Sent;
+use crate::hosted::{Call, Returned};
 use crate::scenario::Fault;
 
 /// Large contents are boxed, since events are moved often.
@@ -135,6 +136,18 @@ pub(crate) enum Event {
     Upgrade(Duration),
     /// The step of a loss with this number.
     Step(usize),
+    /// The timers of hosted clients fire.
+    HostTick,
+    Call {
+        client: usize,
+        node: usize,
+        call: Box<Call>,
+    },
+    Return {
+        client: usize,
+        call: Box<Call>,
+        returned: Returned,
+    },
 }
 
 impl Event {
@@ -167,6 +180,16 @@ impl Event {
             Self::Ask { client, node, sent, .. } => {
                 format!("client {client} asks node-{}: {:.100}", node + 1, format!("{sent:?}"))
             }
+            Self::Call { client, node, call } => {
+                format!(
+                    "client {client} calls node-{}: {:.200}",
+                    node + 1,
+                    format!("{:?}", call.message)
+                )
+            }
+            Self::Return { client, returned, .. } => {
+                format!("answer to client {client}: {:.300}", format!("{returned:?}"))
+            }
             _ => String::new(),
         }
     }
@@ -181,6 +204,7 @@ impl Event {
             | Self::Delivered { node, .. }
             | Self::Saved { node, .. }
             | Self::Task { node, .. }
+            | Self::Call { node, .. }
             | Self::Ask { node, .. } => Some(*node),
             Self::Datagram { to, .. } | Self::Hello { to, .. } | Self::Frame { to, .. } => {
                 Some(*to)

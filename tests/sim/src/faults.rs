@@ -66,6 +66,9 @@ impl World {
                 let side: Vec<bool> = self.nodes.iter().map(|_| self.rng.random()).collect();
                 self.cut_if(|from, to| side[from] != side[to])
             }
+            Fault::CutOff => self
+                .some_running()
+                .is_some_and(|node| self.cut_if(|from, to| (from == node) != (to == node))),
             Fault::OneWay => {
                 let count = self.nodes.len();
                 let (one, other) =
@@ -111,15 +114,19 @@ impl World {
         }
     }
 
-    /// A task with this name begins at a node: plans the faults that wait for it.
-    pub(crate) fn strike(&mut self, node: usize, task: &str) {
+    /// Counts a task with this name, and takes the strikes that have waited for it.
+    pub(crate) fn due_strikes(&mut self, task: &str) -> Vec<Strike> {
         let is_due = |strike: &mut Strike| {
             let is_due = strike.stage == task && strike.after == 0;
             strike.after = strike.after.saturating_sub(u32::from(strike.stage == task));
             is_due
         };
-        let due: Vec<_> = self.scenario.strikes.extract_if(.., is_due).collect();
-        for Strike { fault, .. } in due {
+        self.scenario.strikes.extract_if(.., is_due).collect()
+    }
+
+    /// A task with this name begins at a node: plans the faults that wait for it.
+    pub(crate) fn strike(&mut self, node: usize, task: &str) {
+        for Strike { fault, .. } in self.due_strikes(task) {
             let (delay, aim) = (self.delay(0, 40_000), self.rng.random_bool(0.7).then_some(node));
             self.plan(delay, Event::Fault(fault, aim));
         }
@@ -149,7 +156,7 @@ impl World {
         }
     }
 
-    fn running(&self) -> Vec<usize> {
+    pub(crate) fn running(&self) -> Vec<usize> {
         (0..self.nodes.len()).filter(|node| self.nodes[*node].process.is_some()).collect()
     }
 
@@ -261,6 +268,7 @@ impl World {
     /// The process is gone: its links are, too.
     fn gone(&mut self, node: usize) {
         self.paused.remove(&node);
+        self.calls.retain(|(at, _), _| *at != node);
         self.net.unnoticed.retain(|(from, _)| *from != node);
         let links = self.net.links.keys().copied();
         let touching: Vec<_> = links.filter(|(from, to)| *from == node || *to == node).collect();

@@ -58,9 +58,16 @@ impl World {
         (0..self.nodes.len()).find(is_it)
     }
 
+    fn travel(&mut self) -> Duration {
+        match self.scenario.round_trip {
+            Some(time) => time / 2,
+            None => self.delay(200, self.scenario.travel_us),
+        }
+    }
+
     /// When the next frame arrives at the listener.
     pub(crate) fn forward(&mut self, from: usize, to: usize) -> Duration {
-        let at = self.now + self.delay(200, self.scenario.travel_us);
+        let at = self.now + self.travel();
         let at = at.max(self.net.data_passes_at(from, to));
         let Some(link) = self.net.links.get_mut(&(from, to)) else { return at };
         link.forward = link.forward.max(at);
@@ -69,7 +76,7 @@ impl World {
 
     /// When the next frame arrives at the dialler.
     pub(crate) fn backward(&mut self, from: usize, to: usize) -> Duration {
-        let at = self.now + self.delay(200, self.scenario.travel_us);
+        let at = self.now + self.travel();
         let at = at.max(self.net.data_passes_at(to, from));
         let Some(link) = self.net.links.get_mut(&(from, to)) else { return at };
         link.backward = link.backward.max(at);

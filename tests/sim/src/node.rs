@@ -20,6 +20,7 @@ use cortado_protocol::{LogId, NodeId};
 use rand::RngExt;
 use rand::rngs::StdRng;
 
+use crate::catalog_files::CatalogFiles;
 use crate::copies::{Copy, copy_of};
 use crate::scratch::{self, BadScratch};
 
@@ -52,7 +53,8 @@ pub(crate) struct SimNode {
     pub(crate) boot: u64,
     pub(crate) generation: Option<u64>,
     pub(crate) known: Vec<KnownPeer>,
-    /// The state files on its disk, each with the ticket of its write.
+    pub(crate) catalog: CatalogFiles,
+    /// The other state files on its disk, each with the ticket of its write.
     pub(crate) files: BTreeMap<StateFile, (u64, Bytes)>,
     /// Whether its next start is told that its disk is an old copy.
     pub(crate) is_restored: bool,
@@ -68,6 +70,7 @@ pub(crate) struct SimNode {
 /// A copy of all that a node has on its disk.
 pub(crate) struct DiskCopy {
     storage: MemStorage,
+    catalog: CatalogFiles,
     files: BTreeMap<StateFile, (u64, Bytes)>,
     generation: Option<u64>,
     known: Vec<KnownPeer>,
@@ -134,6 +137,7 @@ impl SimNode {
             boot: 0,
             generation: None,
             known: Vec::new(),
+            catalog: CatalogFiles::default(),
             files: BTreeMap::new(),
             is_restored: false,
             log_id: None,
@@ -164,6 +168,9 @@ impl SimNode {
         for (file, (_, bytes)) in &self.files {
             core.restore_state(*file, bytes).expect("a file is as it was saved");
         }
+        for (file, bytes) in self.catalog.open() {
+            core.restore_state(file, &bytes).expect("a file is as it was saved");
+        }
         let log_config = log_config(reserve_bytes);
         let mut copies = Vec::new();
         let mut deliver = |record: RecordRef, meta: &cortado_log::RecordMeta, head: &[u8]| {
@@ -176,7 +183,8 @@ impl SimNode {
         core.set_log(LogId(recovery.log_id));
         if self.is_restored {
             let (file, bytes) = core.went_backwards();
-            self.files.insert(file, (0, bytes));
+            self.catalog.begin(file, 0, 0, &bytes);
+            self.catalog.finish(file, 0);
         }
         if std::mem::take(&mut self.is_restored) || recovery.report.has_lost_records() {
             let (file, bytes) = core.has_lost_data();
@@ -240,23 +248,32 @@ impl SimNode {
         let (files, known) = (self.files.clone(), self.known.clone());
         let storage = self.storage.crash(|_| Fate::Kept);
         storage.set_capacity(None);
-        DiskCopy { storage, files, generation: self.generation, known }
+        DiskCopy {
+            storage,
+            catalog: self.catalog.copy(),
+            files,
+            generation: self.generation,
+            known,
+        }
     }
 
     pub(crate) fn put_back(&mut self, copy: DiskCopy, is_declared: bool) {
         (self.storage, self.files) = (Arc::new(copy.storage), copy.files);
         (self.generation, self.known) = (copy.generation, copy.known);
+        self.catalog = copy.catalog;
         self.is_restored = is_declared;
     }
 
     /// Ends the process at once. The machine continues, with everything that was written.
     pub(crate) fn kill(&mut self) {
         self.process = None;
+        self.catalog.close();
         self.boot += 1;
     }
 
     /// Ends process and machine; the disk keeps any part of what was not synced.
     pub(crate) fn cut_power(&mut self, rng: &mut StdRng) {
+        self.catalog.tear();
         self.kill();
         let crashed = self.storage.crash(|pending| match rng.random_range(0..3) {
             0 => Fate::Lost,

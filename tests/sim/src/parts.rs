@@ -11,11 +11,10 @@ impl World {
     /// Writers have heard that parts are stored. From now on these must survive, also before their commits.
     pub(crate) fn promise_parts(&mut self) {
         let stored = std::mem::take(&mut self.journal.borrow_mut().unchecked);
-        for (job, blocks) in stored {
-            for key in (0..blocks).map(|number| EntryKey { job, edge: Edge::table(0), number }) {
-                self.copies.promised.insert(key);
-                self.expect_copies(key, self.copies.homes_ever(key), "it was acknowledged");
-            }
+        for (job, number) in stored {
+            let key = EntryKey { job, edge: Edge::table(0), number };
+            self.copies.promised.insert(key);
+            self.expect_copies(key, self.copies.homes_ever(key), "it was acknowledged");
         }
     }
 

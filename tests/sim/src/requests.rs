@@ -21,6 +21,7 @@ impl World {
     }
 
     pub(crate) fn client(&mut self, client: usize) {
+        self.start_program(client);
         let running: Vec<_> =
             (0..self.nodes.len()).filter(|n| self.nodes[*n].process.is_some()).collect();
         let awake = |node: &&usize| !self.scenario.quick || self.is_awake(**node);
@@ -59,7 +60,6 @@ impl World {
                 let request = self.name_rules(request);
                 Input::Request { ticket, caller, request }
             }
-            Sent::Aside { request, .. } => Input::Request { ticket, caller, request },
             Sent::Batch { table, number } => {
                 let actor = &self.clients[client];
                 let Some((header, payload)) = actor.batch(table, number) else { return };
@@ -118,10 +118,7 @@ impl World {
             let sent = Box::new(Sent::Batch { table, number });
             self.plan(delay, Event::Ask { client, life, node, sent });
         }
-        let delay = match *sent {
-            Sent::Aside { within, .. } => self.delay(100, within.as_micros() as u64),
-            _ => self.delay(100, 2_000),
-        };
+        let delay = self.delay(100, 2_000);
         self.plan(delay, Event::Ask { client, life, node, sent });
     }
 

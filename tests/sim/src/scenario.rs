@@ -15,7 +15,7 @@ use crate::checked::Checked;
 use crate::loss::{self, Loss, Step};
 use crate::outage::Outage;
 use crate::scratch::BadScratch;
-use crate::sql::{Changes, Statements};
+use crate::sql::{Changes, Metering, Scope, Statements};
 use crate::versions::Upgraded;
 
 /// How a stream forgets.
@@ -86,6 +86,8 @@ pub enum Fault {
     /// A node dies, and comes back with other contents under the numbers of a stream's batches. Only some scenarios can
     /// bear that: a twin must not reach W disks, and is no copy.
     Twins,
+    /// A cut with one node alone on its side. Only strikes have it.
+    CutOff,
 }
 
 impl Fault {
@@ -138,7 +140,7 @@ pub struct Views {
 /// A fault that comes during a task of a stage, or right after it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Strike {
-    /// One of [`Strike::STAGES`], `window`, or a task of views.
+    /// One of [`Strike::STAGES`], `window`, a task of views, or `open`: a client at the node opens the lane of corrections.
     pub stage: &'static str,
     /// So many such tasks begin first.
     pub after: u32,
@@ -176,6 +178,8 @@ pub struct Scenario {
     pub sessions: usize,
     /// How many of them are writers, which change rows in transactions. The others load whole files.
     pub writers: usize,
+    /// Whether the writers change streams, too.
+    pub metering: Option<Metering>,
     /// Up to so long, each writer may wait once between storing its parts and committing them.
     pub hesitation: Option<Duration>,
     /// When clients begin.
@@ -220,8 +224,12 @@ pub struct Scenario {
     pub datagram_loss: f64,
     /// Share of datagrams, frames and batches that arrive a second time, later.
     pub repeats: f64,
+    /// Whether the calls of writers are doubled, lose their answers, and outlive their processes.
+    pub bad_calls: bool,
     /// Longest time a frame travels, in virtual microseconds.
     pub travel_us: u64,
+    /// To count round trips: frames take exactly half of this, and state files take no time.
+    pub round_trip: Option<Duration>,
     /// Longest time a sync of a disk takes, in virtual milliseconds.
     pub sync_ms: u64,
     /// What goes wrong, and when.
@@ -264,6 +272,8 @@ pub struct Scenario {
     pub idle_logs: f64,
     /// When a rolling upgrade begins, and the time between two nodes. Without one, all nodes are new.
     pub upgrade: Option<(Duration, Duration)>,
+    /// Whether all nodes are old, although there is no upgrade.
+    pub stays_old: bool,
     /// The rules of the jobs and schema sets that begin before its end. They stand for the work of earlier releases.
     pub old_rules: Rules,
     /// A fault of the program itself, to see whether it is found.
@@ -280,6 +290,7 @@ impl Scenario {
             clients,
             sessions: 0,
             writers: 0,
+            metering: None,
             hesitation: None,
             begin: Duration::from_millis(50)..Duration::from_millis(1_500),
             quick: false,
@@ -301,7 +312,9 @@ impl Scenario {
             absence: false,
             datagram_loss: 0.0,
             repeats: 0.0,
+            bad_calls: true,
             travel_us: 3_000,
+            round_trip: None,
             sync_ms: 15,
             faults: Vec::new(),
             steps: Vec::new(),
@@ -322,6 +335,7 @@ impl Scenario {
             index: 1 << 26,
             idle_logs: 0.0,
             upgrade: None,
+            stays_old: false,
             old_rules: Rules::V1,
             planted: None,
         }
@@ -377,11 +391,37 @@ impl Scenario {
     #[must_use]
     pub fn of_seed(seed: u64) -> Self {
         let drawn = Self::drawn(seed);
-        if seed % 17 == 12 {
+        let drawn = if seed % 17 == 12 {
             Self::with_outage(seed)
         } else {
             Self { zones: zones(seed, drawn.nodes), ..drawn }.with_twins(seed)
+        };
+        if drawn.writers > 0 && seed % 5 < 2 { drawn.metered(seed) } else { drawn }
+    }
+
+    /// The cluster and the faults of a seed, and writers of tables and streams as the only work.
+    #[must_use]
+    pub fn with_metering(seed: u64) -> Self {
+        let writers = 2 + seed as usize % 3;
+        Self { sessions: writers, writers, clients: 0, publishers: 0, ..Self::base(seed) }
+            .metered(seed)
+    }
+
+    /// The same with streams for its writers.
+    fn metered(mut self, seed: u64) -> Self {
+        let rng = &mut StdRng::seed_from_u64(seed ^ 0x3e_7e12);
+        let (retires, transactions) = (rng.random(), rng.random_range(4..=8));
+        if self.steps.is_empty() {
+            // The streams are created first.
+            let later = Duration::from_millis(rng.random_range(0..8_000));
+            let times = self.faults.iter_mut().map(|(at, _)| at);
+            times.chain(self.upgrade.as_mut().map(|(at, _)| at)).for_each(|at| *at += later);
+            self.stays_old = self.upgrade.is_none() && rng.random_bool(0.15);
+            let cut = Strike { stage: "open", after: rng.random_range(0..4), fault: Fault::CutOff };
+            self.strikes.extend(rng.random_bool(0.5).then_some(cut));
         }
+        let metering = Some(Metering { retires, scope: Scope::DRAWN, transactions });
+        Self { metering, bad_calls: rng.random_bool(0.6), job_ttl: None, ..self }
     }
 
     /// The same with twins, if it has a stream on three nodes that lose no copies.

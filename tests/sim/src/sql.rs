@@ -9,5 +9,5 @@ mod writing;
 pub(crate) use history::History;
 pub use history::Statements;
 pub(crate) use session::Session;
-pub use writing::Changes;
-pub(crate) use writing::{Journal, OWNER, Writer};
+pub use writing::{Changes, Metering, Scope};
+pub(crate) use writing::{Journal, writer};

@@ -35,6 +35,16 @@ impl World {
         self.plan(pause, Event::Upgrade(pause));
     }
 
+    /// Tells the writers when all running nodes have protocol 25 in force.
+    pub(crate) fn watch_protocol(&self) {
+        let since = &mut self.journal.borrow_mut().protocol_25_since;
+        let running = self.nodes.iter().filter_map(|node| node.process.as_ref());
+        let in_force = running.map(|process| process.core.versions().in_force);
+        if since.is_none() && in_force.min().flatten() >= Some(25) {
+            *since = Some(self.now);
+        }
+    }
+
     /// A batch of this edge was acknowledged.
     pub(crate) fn count_during_upgrade(&mut self, edge: Edge) {
         let is_mixed = self.upgraded.nodes > 0 && self.protocols_of_new_node() == OLD;

@@ -8,6 +8,7 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use cortado_core::Core;
 use cortado_core::task::execute;
 use cortado_core::{Budget, Config, Effect, Input};
@@ -20,15 +21,16 @@ use rand::{RngExt, SeedableRng};
 
 use crate::actor::Actor;
 use crate::agenda::Agenda;
-use crate::client::{Sent, SimClient};
+use crate::client::SimClient;
 use crate::copies::Copies;
 use crate::data::{Dataset, SLOTS};
 use crate::event::Event;
+use crate::hosted::{Call, Host, Returned, START_MS};
 use crate::loss;
 use crate::net::Net;
 use crate::node::{DiskCopy, SimNode, SimRecords};
 use crate::scenario::{Fault, Outcome, Scenario, Spilling};
-use crate::sql::{History, Journal, Session, Writer};
+use crate::sql::{History, Journal, Session, writer};
 use crate::stream::{Analyst, Clock, Feed, Progress, SimPublisher, StreamOwner, Webhook};
 use crate::versions::{OLD, Upgraded};
 
@@ -66,6 +68,11 @@ pub struct World {
     pub(crate) map: MemberMap,
     pub(crate) net: Net,
     pub(crate) clients: Vec<Actor>,
+    pub(crate) host: Host,
+    /// The calls that nodes have not answered, by node and ticket, each with its client.
+    pub(crate) calls: BTreeMap<(usize, u64), (usize, Box<Call>)>,
+    /// The batches that hosted clients have sent.
+    pub(crate) contents: BTreeMap<EntryKey, Bytes>,
     pub(crate) copies: Copies,
     /// What the sessions of SQL were told.
     pub(crate) history: Rc<RefCell<History>>,
@@ -93,7 +100,6 @@ pub struct World {
 const RESERVE_BYTES: u64 = 6 << 10;
 /// A run of a few minutes has some ten thousand events; many more are a storm of messages.
 const MOST_EVENTS: u64 = 2_000_000;
-const START_MS: u64 = 1_700_000_000_000;
 /// Publishers that are short begin so long after each other.
 const SHORT: Duration = Duration::from_millis(500);
 /// No entry and no message of the simulated jobs has more bytes: a queue below its limit takes one more.
@@ -220,15 +226,14 @@ impl World {
             true => {
                 Actor::Session(Box::new(Session::new(seed, number, &scenario, Rc::clone(&history))))
             }
-            false => {
-                Actor::Writer(Box::new(Writer::new(seed, number, &scenario, Rc::clone(&journal))))
-            }
+            false => Actor::Hosted(Box::new(writer(seed, number, &scenario, Rc::clone(&journal)))),
         };
         clients.extend((0..scenario.sessions).map(session));
         if scenario.publishers > 0 {
             clients.extend(of_stream(seed, &scenario, job(clients.len())));
         }
-        let protocols = if scenario.upgrade.is_some() { OLD } else { Protocols::ALL };
+        let protocols =
+            if scenario.upgrade.is_some() || scenario.stays_old { OLD } else { Protocols::ALL };
         Self {
             now: Duration::ZERO,
             rng,
@@ -240,6 +245,9 @@ impl World {
             map: MemberMap::default(),
             net: Net::default(),
             clients,
+            host: Host::new(seed),
+            calls: BTreeMap::new(),
+            contents: BTreeMap::new(),
             copies: Copies::default(),
             history,
             journal,
@@ -454,6 +462,9 @@ impl World {
                 let delay = self.delay(50_000, 300_000);
                 self.plan(delay, Event::Dial { from, to, boot });
             }
+            Event::HostTick => self.tick_host(),
+            Event::Call { client, node, call } => self.call(client, node, call),
+            Event::Return { call, returned, .. } => self.return_call(*call, returned),
             Event::Client(client) => self.client(client),
             Event::ClientTick(client) => {
                 self.client(client);
@@ -461,9 +472,7 @@ impl World {
                     self.plan(Duration::from_millis(100), Event::ClientTick(client));
                 }
             }
-            Event::Ask { client, life, node, sent }
-                if self.lives(client, life) || matches!(*sent, Sent::Aside { .. }) =>
-            {
+            Event::Ask { client, life, node, sent } if self.lives(client, life) => {
                 self.ask(client, node, *sent);
             }
             Event::Answer { client, life, ticket, response, tail }
@@ -472,7 +481,6 @@ impl World {
                 self.follow_advice(&response);
                 self.clients[client].on_response(self.now, *response, tail);
                 self.promise_loads();
-                self.promise_parts();
                 self.client_soon(client);
             }
             Event::BatchAnswer { client, life, reply } if self.lives(client, life) => {
@@ -563,8 +571,8 @@ impl World {
             Effect::Append { ticket, group, reserved, bytes, head } => {
                 (ticket, group, reserved, bytes, head).hash(&mut self.trace);
             }
-            Effect::Save { ticket, file, bytes } => {
-                (ticket, bytes).hash(&mut self.trace);
+            Effect::Save { ticket, file, offset, bytes } => {
+                (ticket, offset, bytes).hash(&mut self.trace);
                 std::mem::discriminant(file).hash(&mut self.trace);
             }
             Effect::Reply(ticket, response, tail) => {
@@ -601,10 +609,15 @@ impl World {
                 self.append(node, ticket, group, reserved, (&bytes, head));
             }
             Effect::Forget(group) => self.forget(node, group),
-            Effect::Purge { ticket, job, floors } => self.purge(node, ticket, job, *floors),
+            Effect::Purge { ticket, records } => self.purge(node, ticket, *records),
             Effect::Release(segment) => self.release(node, segment),
-            Effect::Save { ticket, file, bytes } => {
-                let delay = self.delay(100, 20_000);
+            Effect::Save { ticket, file, offset, bytes } => {
+                assert!(
+                    offset == 0 || self.nodes[node].protocols.newest > 24,
+                    "0.2.0 reads no appends"
+                );
+                self.nodes[node].catalog.begin(file, ticket, offset, &bytes);
+                let delay = self.delay(100, self.scenario.round_trip.map_or(20_000, |_| 0));
                 self.plan(delay, Event::Saved { node, boot, ticket, file, bytes });
             }
             Effect::Deliver { ticket, job, key, body, .. } => {
@@ -635,11 +648,15 @@ impl World {
                 if let Some((client, life)) = self.asker(ticket) {
                     let delay = self.delay(100, 2_000);
                     self.plan(delay, Event::Answer { client, life, ticket, response, tail });
+                } else {
+                    self.answer_call(node, ticket, Returned::Response(response, tail));
                 }
             }
             Effect::BatchReply(ticket, reply) => {
                 if let Some((client, _)) = self.asker(ticket) {
                     self.batch_answer(node, client, reply);
+                } else {
+                    self.answer_call(node, ticket, Returned::Batch(reply.outcome));
                 }
             }
             Effect::Unreached { nodes, cut_off } => self.unreached(node, nodes, cut_off),

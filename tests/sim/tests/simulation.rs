@@ -473,6 +473,20 @@ fn transactions_are_serializable_while_links_disks_and_voters_change() {
 }
 
 #[test]
+fn statements_on_streams_are_serializable_under_mixed_faults() {
+    let mut all = Changes::default();
+    for seed in 0..20 {
+        all += run(seed, Scenario::with_metering(seed)).changes;
+    }
+    // Few drawn runs last long enough for an event to come too late.
+    for seed in 0..4 {
+        all += run(seed, aimed_at(PlantedBug::RetireUnderStatement, seed)).changes;
+    }
+    assert!(all.on_streams > 100 && all.too_late > 0 && all.unknown > 5, "{all:?}");
+    assert_eq!(run(7, Scenario::with_metering(7)), run(7, Scenario::with_metering(7)));
+}
+
+#[test]
 fn a_part_is_whole_although_its_disks_are_replaced_in_turn_before_its_commit() {
     let rehoused = |seed| {
         let (losing, hesitation) =

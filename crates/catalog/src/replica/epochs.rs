@@ -51,9 +51,12 @@ impl Replica {
         let later = epoch.filter(|other| epoch > own && other.ballot >= promised);
         match (message, later, self.group.as_mut().filter(|group| group.epoch.ballot >= promised)) {
             (Message::Founding(step), ..) => self.on_founding(view, from, step),
+            (Message::Lag(lag), ..) => self.lags.hear(view.now, from, lag),
             (Message::Snapshot(snapshot), Some(epoch), _) => _ = self.join(epoch, *snapshot),
             (_, Some(_), _) => self.outgoing.push((from, Message::Hello)),
-            (_, None, Some(group)) if epoch != own => self.outgoing.push((from, group.snapshot())),
+            (_, None, Some(group)) if epoch != own => {
+                group.send_snapshot(view.now, from, &mut self.outgoing)
+            }
             (Message::Answer { id, index }, None, Some(group)) => {
                 self.requests.on_answer(id, (group.epoch, index))
             }

@@ -7,6 +7,7 @@ use cortado_protocol::catalog::CatalogStatus;
 
 use super::Replica;
 use crate::group::Group;
+use crate::message::Lag;
 use crate::state::State;
 use crate::verdict::Verdict;
 use crate::view::View;
@@ -20,6 +21,12 @@ impl Replica {
     #[must_use]
     pub fn leader(&self, now: Duration) -> Option<NodeId> {
         self.running()?.leader(now)
+    }
+
+    /// Why the replica of a member can't answer, as far as this node knows.
+    #[must_use]
+    pub fn lag_of(&self, node: NodeId, now: Duration) -> Option<Lag> {
+        if node == self.me { self.group.as_ref()?.lag(now) } else { self.lags.of(node, now) }
     }
 
     /// A state with every change that has taken effect, if no majority can do without this node, as of two voters. No
@@ -97,6 +104,7 @@ impl Replica {
     pub fn status(&self, view: &View) -> Option<CatalogStatus> {
         let (group, leader) = (self.group.as_ref(), self.leader(view.now));
         let is_hindered = leader.is_none()
+            || self.lag_of(self.me, view.now).is_some()
             || self.stranger(view).is_some()
             || view.reachable.len() < view.needed();
         self.is_in_force().then(|| CatalogStatus {
@@ -121,6 +129,9 @@ impl Replica {
                 self.me,
                 self.state().map_or(0, |state| state.list(|_| true, &[]).len())
             );
+        }
+        if let Some(lag) = self.lag_of(self.me, view.now) {
+            return format!("use another node than {}, because {lag}", self.me);
         }
         if self.founder.verdict == Some(Verdict::Partial) {
             return "one of the cluster's first nodes does not answer, and may have the catalog: start it. If \
@@ -163,9 +174,11 @@ impl Replica {
         self.stranger.filter(|(_, at)| view.now < *at + MIXED_FOR).map(|(node, _)| node)
     }
 
-    /// The group, unless this node has promised a later one.
+    /// The group, unless this node has promised a later one, or has diverged.
     fn running(&self) -> Option<&Group> {
-        self.group.as_ref().filter(|group| group.epoch.ballot >= self.identity.promised)
+        self.group
+            .as_ref()
+            .filter(|group| group.epoch.ballot >= self.identity.promised && !group.has_diverged())
     }
 
     /// An earlier voter id of this node is left out.

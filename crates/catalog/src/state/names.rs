@@ -136,6 +136,10 @@ impl State {
         };
         if name.id.view.is_none() && !name.state.has_data() {
             self.names.retain(|id, _| id.stream != name.id.stream);
+            self.writes.forget(name.id.stream);
+        }
+        if name.id.view.is_none() && name.state != NameState::Live {
+            self.outboxes.remove(&name.id.stream);
         }
         self.named = self.version;
         self.put_name(NameEntry { name, changed: self.version, is_of_sql: false, periods_left: 0 });

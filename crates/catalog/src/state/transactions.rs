@@ -1,17 +1,20 @@
 //! Optimistic transactions: a commit takes effect if all that its transaction has read is unchanged. So the order of the
 //! log is a serial order (H. T. Kung, J. T. Robinson, ACM TODS 6(2), 1981).
 //!
-//! A commit names the tables that it has read. An insert reads only the *stripes* of its keys, which are 64 classes of
-//! their hashes. After two conflicts, a transaction reserves its tables. A commit names no disks: handoff and refills
-//! cover each block from its acknowledgement on, listed or not.
+//! A commit names the tables and streams that it has read and written, with the hashes of their keys where it went by
+//! key. Under protocol 24 it names only *stripes*, which are 64 classes of those hashes. A transaction that keeps losing
+//! reserves its objects. A commit names no disks: handoff and refills cover each block from its acknowledgement on,
+//! listed or not.
 
 use std::collections::BTreeSet;
 
+use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Commit, Edit, Fate, Heading, ObjectKind, Stripes, Verdict};
+use cortado_protocol::catalog::{Keys, NameId, StreamEdit, Transaction};
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::part::Part;
 
-use super::{Decided, Phase, State};
+use super::{Decided, Phase, State, streams};
 use crate::change::Table;
 use crate::entry::{Entry, Reservation};
 use crate::leases::PERIODS;
@@ -43,73 +46,148 @@ impl State {
     }
 
     /// A refusal is remembered, too, so that no late copy of the commit takes effect.
-    pub(super) fn decide(&mut self, commit: &Commit, client: Option<&str>) {
-        let verdict = self.judge(commit, client);
+    pub(super) fn decide(&mut self, transaction: &Transaction, client: Option<&str>) {
+        let (commit, verdict) = (&transaction.commit, self.judge(transaction, client));
         self.decided.push_back(Decided { commit: commit.id, version: self.version, verdict });
         if self.decided.len() > VERDICTS
             && let Some(oldest) = self.decided.pop_front()
         {
             self.forgotten = self.forgotten.max(oldest.version);
         }
-        for (id, entry) in &mut self.objects {
-            entry.reserved.take_if(|reservation| reservation.session == commit.session);
-            if verdict == Verdict::Committed && commit.reserves.contains(id) {
-                entry.reserved =
-                    Some(Reservation { session: commit.session, periods_left: PERIODS });
-            }
+        for reserved in self.reservations() {
+            reserved.take_if(|reservation| reservation.session == commit.session);
         }
-        if verdict == Verdict::Committed {
-            commit.drops.iter().for_each(|id| self.drop_object(*id));
-            commit.edits.iter().for_each(|edit| self.edit(edit));
-            commit.closes.into_iter().for_each(|writer| self.close(writer, Fate::Committed));
+        if verdict != Verdict::Committed {
+            return;
+        }
+        let reservation = Some(Reservation { session: commit.session, periods_left: PERIODS });
+        for id in &commit.reserves {
+            self.objects.entry(*id).and_modify(|entry| entry.reserved = reservation);
+            self.outboxes.entry(*id).and_modify(|outbox| outbox.reserved = reservation);
+        }
+        self.note_writes(transaction);
+        commit.drops.iter().for_each(|id| self.drop_object(*id));
+        commit.edits.iter().for_each(|edit| self.edit(edit));
+        commit.closes.into_iter().for_each(|writer| self.close(writer, Fate::Committed));
+        for (stream, edit) in &transaction.streams {
+            self.outboxes.entry(*stream).or_default().edit(self.version, *edit);
         }
     }
 
-    fn judge(&self, commit: &Commit, client: Option<&str>) -> Verdict {
-        let Commit { snapshot, reads, drops, edits, reserves, closes, .. } = commit;
-        let entries = |which: fn(&&Edit) -> bool| {
-            let edited = edits.iter().filter(which).map(|edit| &edit.object);
-            edited.chain(drops).chain(reserves).filter_map(|id| self.objects.get(id))
-        };
-        let headings = edits.iter().filter_map(|edit| edit.heading.as_ref());
-        let mut owners = entries(|_| true)
-            .map(|entry| &entry.named.owner)
-            .chain(headings.map(|heading| &heading.owner))
-            .chain(closes.and_then(|writer| self.writers.get(&writer)));
-        let mut reserved = entries(|edit| edit.written != Stripes::NONE || edit.heading.is_some())
-            .flat_map(|entry| entry.reserved);
-        let is_current = || {
-            *snapshot >= self.recovered
-                && reads.iter().all(|(id, read)| {
-                    self.objects.get(id).is_some_and(|entry| entry.is_as_of(*snapshot, *read))
-                })
-                && !(commit.reads_names && self.named > *snapshot)
-                && closes.is_none_or(|writer| self.writers.contains_key(&writer))
-                && edits.iter().all(|edit| self.fits(edit))
-                && self.has_free_names(commit)
-        };
-        if client.is_some_and(|client| owners.any(|owner| owner != client))
-            || !edits.iter().all(is_well_formed)
+    fn note_writes(&mut self, transaction: &Transaction) {
+        let written = |id| transaction.keys.get(&id).map(|access| &access.written);
+        for id in transaction
+            .commit
+            .edits
+            .iter()
+            .filter(|edit| edit.written != Stripes::NONE)
+            .map(|edit| edit.object)
+        {
+            let Some((entry, keys)) = self.objects.get(&id).zip(written(id)) else { continue };
+            // Loads and older clients name no keys.
+            if entry.changed() > self.writes.last(id) {
+                self.writes.note(entry.changed(), id, &Keys::All);
+            }
+            self.writes.note(self.version, id, keys);
+        }
+        for stream in appended(transaction) {
+            self.writes.note(self.version, stream, written(stream).unwrap_or(&Keys::All));
+        }
+    }
+
+    fn judge(&self, transaction: &Transaction, client: Option<&str>) -> Verdict {
+        let Transaction { commit, streams, .. } = transaction;
+        if client.is_some_and(|client| self.owners(transaction).any(|owner| owner != client))
+            || !commit.edits.iter().all(is_well_formed)
+            || !streams.values().all(streams::is_well_formed)
         {
             Verdict::Forbidden
-        } else if !is_current() {
+        } else if !self.is_current(transaction) {
             Verdict::Stale
-        } else if reserved.any(|reservation| reservation.session != commit.session) {
+        } else if self.must_wait(transaction) {
             Verdict::Busy
-        } else if !self.has_room(edits) {
+        } else if !self.has_room(&commit.edits) {
             Verdict::Full
         } else {
             Verdict::Committed
         }
     }
 
+    /// The owners of all that a transaction changes or reserves.
+    fn owners<'s>(&'s self, transaction: &'s Transaction) -> impl Iterator<Item = &'s String> {
+        let Commit { drops, edits, reserves, closes, .. } = &transaction.commit;
+        let objects = edits.iter().map(|edit| &edit.object).chain(drops).chain(reserves);
+        let streams = transaction.streams.keys().chain(reserves);
+        objects
+            .filter_map(|id| Some(&self.objects.get(id)?.named.owner))
+            .chain(
+                streams
+                    .filter_map(|id| self.name(NameId::of(*id)))
+                    .filter(|name| name.state.has_data())
+                    .map(|name| &name.owner),
+            )
+            .chain(edits.iter().flat_map(|edit| &edit.heading).map(|heading| &heading.owner))
+            .chain(closes.and_then(|writer| self.writers.get(&writer)))
+    }
+
+    /// Whether all that a transaction has read is unchanged, and all that it writes still fits.
+    fn is_current(&self, Transaction { commit, keys, streams, is_leased }: &Transaction) -> bool {
+        let snapshot = commit.snapshot;
+        let has_same_keys = |id: &JobId| {
+            keys.get(id).is_some_and(|access| self.writes.are_as_of(snapshot, *id, &access.read))
+        };
+        let is_same_table = |(id, read): &(JobId, Stripes)| {
+            self.objects.get(id).is_some_and(|entry| {
+                let by_key = || entry.changed() == self.writes.last(*id) && has_same_keys(id);
+                entry.is_as_of(snapshot, *read)
+                    || entry.is_as_of(snapshot, Stripes::NONE) && by_key()
+            })
+        };
+        let is_same_stream = |id: &JobId| {
+            self.name(NameId::of(*id)).is_some_and(|name| name.state.has_data())
+                && has_same_keys(id)
+        };
+        snapshot >= self.recovered
+            && commit.reads.iter().all(is_same_table)
+            && keys.keys().filter(|id| !self.objects.contains_key(id)).all(is_same_stream)
+            && !(commit.reads_names && self.named > snapshot)
+            && commit.closes.is_none_or(|writer| self.writers.contains_key(&writer))
+            && commit.edits.iter().all(|edit| self.fits(edit, is_leased.then_some(snapshot)))
+            && streams.iter().all(|(stream, edit)| self.takes(*stream, edit))
+            && self.has_free_names(commit)
+    }
+
+    /// Whether another session has reserved what a transaction changes, or a stream is behind.
+    fn must_wait(&self, transaction: &Transaction) -> bool {
+        let Commit { drops, edits, reserves, session, .. } = &transaction.commit;
+        let edited =
+            edits.iter().filter(|edit| edit.written != Stripes::NONE || edit.heading.is_some());
+        let changed = edited.map(|edit| &edit.object).chain(drops).chain(reserves).copied();
+        let reservation = |id| {
+            self.objects.get(&id).map_or_else(|| self.outbox(id)?.reserved, |entry| entry.reserved)
+        };
+        changed
+            .chain(appended(transaction))
+            .filter_map(reservation)
+            .any(|reserved| reserved.session != *session)
+            || appended(transaction).any(|stream| self.is_behind(stream))
+    }
+
     /// Whether the parts of an edit are where it expects them.
-    fn fits(&self, edit: &Edit) -> bool {
+    fn fits(&self, edit: &Edit, leased: Option<u64>) -> bool {
         let entry = self.objects.get(&edit.object);
         let mut shared = BTreeSet::new();
         if edit.creates && is_of_snapshot(edit) {
             let loads = self.objects.values().flat_map(|entry| &entry.content.loads);
             shared.extend(loads.copied().chain(self.parts()));
+            let leased = leased.filter(|version| {
+                self.leases.are_held(*version..version.saturating_add(1))
+                    && self.leases.is_open(*version)
+            });
+            let is_leased = |id: &JobId| {
+                Some(id.version()) <= leased && (id.is_written() || self.loads.contains_key(id))
+            };
+            shared.extend(edit.added.iter().map(|part| part.id).filter(is_leased));
         }
         let is_kept = |Part { id, .. }: &Part| match id.is_written() {
             true => self.is_open(*id),
@@ -127,6 +205,9 @@ impl State {
             };
             Some((&edit.object, edit.heading.as_ref().filter(|new| !had(new))?))
         }));
+        if renamed.is_empty() {
+            return true;
+        }
         let leaving = BTreeSet::from_iter(renamed.iter().map(|(id, _)| *id).chain(drops));
         let names = BTreeSet::from_iter(renamed.iter().map(|(_, new)| (&new.owner, &new.name)));
         let mut staying = self.objects.iter().filter(|(id, _)| !leaving.contains(id));
@@ -190,6 +271,13 @@ impl State {
             self.remove_loads_of(edit.object, |phase| phase == Phase::Pending);
         }
     }
+}
+
+/// The streams that get events.
+fn appended(transaction: &Transaction) -> impl Iterator<Item = JobId> {
+    let appends =
+        transaction.streams.iter().filter(|(_, edit)| matches!(edit, StreamEdit::Append(_)));
+    appends.map(|(stream, _)| *stream)
 }
 
 fn is_of_snapshot(edit: &Edit) -> bool {

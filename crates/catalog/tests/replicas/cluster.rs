@@ -4,12 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_catalog::{Change, Output, Released, Replica, State, Table, View};
+use cortado_catalog::{Change, Journal, Lag, Output, Released, Replica, State, Table, View};
 use cortado_protocol::catalog::CatalogStatus;
 use cortado_protocol::part::PartId;
-use cortado_protocol::{JobId, NodeId};
+use cortado_protocol::{JobId, NodeId, PROTOCOL_VERSION};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
+
+pub(crate) const SOON: u64 = 3_000;
+pub(crate) const EVER: u64 = 40_000;
 
 #[derive(Default)]
 pub(crate) struct Node {
@@ -18,6 +21,9 @@ pub(crate) struct Node {
     pub(crate) has_left: bool,
     pub(crate) drains: bool,
     pub(crate) made_for: usize,
+    /// The bytes of all its writes.
+    pub(crate) written: usize,
+    journal: Journal,
     boot: u64,
 }
 
@@ -38,6 +44,10 @@ pub(crate) struct Cluster {
     pub(crate) reuses_voter_ids: bool,
     /// The tables that any answer has shown.
     pub(crate) shown: BTreeSet<JobId>,
+    /// The length of the names of the owners of new tables.
+    pub(crate) padding: usize,
+    /// The receivers and the lengths of all messages.
+    pub(crate) sent: Vec<(usize, usize)>,
     ms: u64,
     count: u64,
     events: BTreeMap<(u64, u64), (usize, Event)>,
@@ -51,6 +61,13 @@ pub(crate) fn name(node: usize) -> NodeId {
     format!("n{node}").parse().unwrap()
 }
 
+pub(crate) fn running(seed: u64, size: usize) -> Cluster {
+    let mut cluster = Cluster::new(seed, size);
+    assert!(cluster.answers(0, true, SOON));
+    cluster.run(SOON);
+    cluster
+}
+
 impl Cluster {
     pub(crate) fn new(seed: u64, size: usize) -> Self {
         let (nodes, cut, shown, events, open, states) = Default::default();
@@ -62,6 +79,8 @@ impl Cluster {
             min_copies: 2,
             reuses_voter_ids: false,
             shown,
+            padding: 0,
+            sent: Vec::new(),
             ms: 0,
             count: 0,
             events,
@@ -80,7 +99,8 @@ impl Cluster {
     }
 
     pub(crate) fn start(&mut self, node: usize) {
-        let Node { replica, file, boot, .. } = &mut self.nodes[node];
+        let Node { replica, file, boot, journal, .. } = &mut self.nodes[node];
+        *journal = Journal::default();
         let opened = file.as_ref().map(|file| Replica::open(name(node), file).unwrap());
         (*replica, *boot) =
             (Some(opened.unwrap_or_else(|| Replica::new(name(node)))), self.rng.random());
@@ -101,6 +121,17 @@ impl Cluster {
 
     pub(crate) fn status(&self, node: usize) -> Option<CatalogStatus> {
         self.nodes[node].replica.as_ref()?.status(&self.view(node))
+    }
+
+    /// What each running node says about the replica of this one.
+    pub(crate) fn lags_of(&self, node: usize) -> Vec<Option<Lag>> {
+        let replicas = self.nodes.iter().flat_map(|node| &node.replica);
+        replicas.map(|replica| replica.lag_of(name(node), Duration::from_millis(self.ms))).collect()
+    }
+
+    /// Expects no answer to agree with the earlier ones.
+    pub(crate) fn forget_history(&mut self) {
+        (self.shown, self.states) = Default::default();
     }
 
     /// The tables that a node shows without a leader.
@@ -128,7 +159,7 @@ impl Cluster {
         let load = PartId { version, creates: true, random: ticket, ..PartId::default() }.job();
         let change = Change::Begin {
             load,
-            table: Table { name: ticket.to_string(), owner: String::new() },
+            table: Table { name: ticket.to_string(), owner: "x".repeat(self.padding) },
             spec: 0,
         };
         self.open
@@ -199,6 +230,7 @@ impl Cluster {
             zones: Default::default(),
             has_parts: !self.shown.is_empty(),
             min_copies: self.min_copies,
+            protocol: PROTOCOL_VERSION,
         }
     }
 
@@ -214,19 +246,30 @@ impl Cluster {
                 Output::Send(to, bytes) => {
                     self.send(node, to.to_string()[1..].parse().unwrap(), &bytes)
                 }
-                Output::Save => {
-                    self.plan(20, node, Event::Written(self.nodes[node].boot, replica.file()))
-                }
+                Output::Save => self.save(node, &replica),
                 Output::Ready(ticket) => self.check(ticket, replica.state().unwrap()),
             }
         }
         self.nodes[node].replica = Some(replica);
     }
 
+    fn save(&mut self, node: usize, replica: &Replica) {
+        let Node { file, journal, written, .. } = &mut self.nodes[node];
+        let (offset, bytes) = replica.next_write(journal);
+        *written += bytes.len();
+        let file = [&file.as_deref().unwrap_or_default()[..offset], &bytes].concat();
+        if self.count.is_multiple_of(16) {
+            let replayed = Replica::open(name(node), &file).unwrap();
+            assert!(replayed.file() == replica.file(), "the records give another replica");
+        }
+        self.plan(20, node, Event::Written(self.nodes[node].boot, file.into()));
+    }
+
     fn send(&mut self, from: usize, to: usize, bytes: &Bytes) {
         if self.cut.contains(&(from, to)) {
             return;
         }
+        self.sent.push((to, bytes.len()));
         for (chance, within) in [(1.0 - self.loss, 10), (self.loss, 5_000)] {
             if self.rng.random_bool(chance) {
                 self.plan(within, to, Event::Message(from, bytes.clone()));

@@ -2,21 +2,13 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod catching_up;
 mod cluster;
 
+use cortado_catalog::Lag;
 use rand::RngExt;
 
-use self::cluster::{Cluster, name};
-
-const SOON: u64 = 3_000;
-const EVER: u64 = 40_000;
-
-fn running(seed: u64, size: usize) -> Cluster {
-    let mut cluster = Cluster::new(seed, size);
-    assert!(cluster.answers(0, true, SOON));
-    cluster.run(SOON);
-    cluster
-}
+use self::cluster::{Cluster, EVER, SOON, name, running};
 
 /// One disk is lost at a time, and everything else goes wrong at any time.
 fn storm(seed: u64) {
@@ -47,6 +39,7 @@ fn storm(seed: u64) {
         }
         let pause = [5, 50, 1_000][cluster.rng.random_range(0..3)];
         cluster.run(pause);
+        assert!(!cluster.lags_of(node).contains(&Some(Lag::Diverged)));
         let alone = cluster.read_alone(node).filter(|_| lost.is_none());
         assert!(alone.is_none_or(|tables| tables.is_superset(&cluster.shown)));
     }
@@ -261,4 +254,22 @@ fn added_nodes_begin_no_catalog_in_the_place_of_a_first_member() {
     cluster.add();
     cluster.nodes[3].made_for = 2;
     assert!(cluster.answers(0, true, EVER));
+}
+
+#[test]
+fn a_commit_writes_little_of_a_large_state_and_the_file_does_not_grow_with_age() {
+    const COMMITS: usize = 500;
+    let mut cluster = running(1, 3);
+    cluster.padding = 200_000;
+    assert!(cluster.answers(0, true, SOON));
+    cluster.run(SOON);
+    cluster.padding = 0;
+    cluster.nodes.iter_mut().for_each(|node| node.written = 0);
+    assert!((0..COMMITS).all(|_| cluster.answers(0, true, SOON)));
+    for node in &cluster.nodes {
+        // The lower bound shows that checkpoints have replaced the records.
+        assert!((400_000..COMMITS * 1_500).contains(&node.written), "{} bytes", node.written);
+    }
+    (0..3).for_each(|node| cluster.start(node));
+    assert!(cluster.answers(0, false, EVER));
 }

@@ -79,7 +79,13 @@ impl Planner<'_> {
     fn is_ready(&self, vacuumed: Option<&Cut>) -> bool {
         let state = &self.stream.state;
         // A second count needs the values of deleted events until the rows without them are published.
-        let corrections = self.cut.edges().filter(|(edge, _)| edge.is_correction());
+        let deleting = state
+            .views
+            .live
+            .iter()
+            .flat_map(|live| live.deleting.edges())
+            .filter(|(edge, _)| edge.is_outbox());
+        let corrections = self.cut.edges().filter(|(edge, _)| edge.is_correction()).chain(deleting);
         let needed = Cut::from_iter(corrections.chain(vacuumed.into_iter().flat_map(Cut::edges)));
         let has_letters = vacuumed.is_some() && (state.has_letters() || state.has_late());
         !state.is_torn(&self.cut)
@@ -120,7 +126,9 @@ impl Planner<'_> {
         let ended = state
             .sources
             .iter()
-            .filter(|(edge, source)| source.ended && edge.generation() >= promised)
+            .filter(|(edge, source)| {
+                source.ended && !edge.is_outbox() && edge.generation() >= promised
+            })
             .count() as u64;
         let is_quiet = self.is_quiet();
         let is_crowded = self.facts.ledger.bytes().0 > memory.index / 2;

@@ -114,12 +114,8 @@ impl Streams {
             }
             ViewRequest::Snapshot { query, mut views, times } => {
                 views.truncate(VIEWS);
-                let stream = self.running(log, job)?;
-                if !stream.queries.add(facts, origin, query, Scope { views, times }) {
-                    return Err(ClientError::unavailable("many queries wait: try again"));
-                }
-                stream.pace.queried(facts.now);
-                stream.queries.go_on(facts, out, job, &stream.state.cut());
+                let scope = Scope { views, times, ..Scope::default() };
+                self.running(log, job)?.begin_query(facts, out, (origin, job), query, scope)?;
                 Answer::Later
             }
             ViewRequest::Create(spec) => {
@@ -154,7 +150,7 @@ impl Streams {
         Ok(ClientResponse::Stream(StreamResponse::Vacuumed(outcome)))
     }
 
-    fn running(&mut self, log: &JobLog, job: JobId) -> Result<&mut Stream, ClientError> {
+    pub(super) fn running(&mut self, log: &JobLog, job: JobId) -> Result<&mut Stream, ClientError> {
         not_ended(log)?;
         self.all.get_mut(&job).ok_or_else(just_begun)
     }

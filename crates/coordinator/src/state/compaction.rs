@@ -33,7 +33,8 @@ impl State {
     }
 
     pub(super) fn has_corrections(&self) -> bool {
-        self.compacted().has_corrections || self.sources.keys().any(|edge| edge.is_correction())
+        self.compacted().has_corrections
+            || self.sources.keys().any(|edge| edge.is_correction() || edge.is_outbox())
     }
 
     /// The newest schema set that a batch has named. It may have the longest horizon.

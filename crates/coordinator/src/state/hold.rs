@@ -27,7 +27,10 @@ impl State {
         let patience =
             Duration::from_millis(plan.seal_ms().max(plan.idle_ms()).unsigned_abs()) * SEALS;
         let (mut names, mut longest) = (BTreeSet::new(), Duration::ZERO);
-        for publisher in self.publishers(log).filter(|publisher| publisher.backfill) {
+        for publisher in self
+            .publishers(log)
+            .filter(|publisher| publisher.backfill && !publisher.edge().is_outbox())
+        {
             let heard_at =
                 self.sources.get(&publisher.edge()).map_or(now, |source| source.heard_at);
             let left = (heard_at + patience).saturating_sub(now);

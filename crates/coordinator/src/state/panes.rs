@@ -35,7 +35,7 @@ impl State {
         self.settle(&manifest, [])?;
         // It has counted on the runs of another manifest.
         self.compacting = None;
-        Ok(Some(Box::new(Live { manifest, ..Live::default() })))
+        Ok(Some(Box::new(Live { deleting: manifest.cut.clone(), manifest, ..Live::default() })))
     }
 
     /// The latest time on the clocks of the publishers.

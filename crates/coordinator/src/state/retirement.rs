@@ -54,7 +54,7 @@ impl State {
 
     /// The lowest generation for new publishers. Because of it, publishers that have ended can be dropped.
     pub(crate) fn next_generation(&self) -> u32 {
-        let ended = self.sources.iter().filter(|(_, source)| source.ended);
+        let ended = self.sources.iter().filter(|(edge, source)| source.ended && !edge.is_outbox());
         let next = ended.filter_map(|(edge, _)| Some(edge.generation()? + 1)).max();
         // Past coordinators, and parts that were written in vain, go with their generation.
         let has_parts = self.compacting().is_some() || *self.compacted() != Compacted::default();

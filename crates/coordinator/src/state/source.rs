@@ -42,6 +42,8 @@ pub(crate) struct Source {
     pub(super) until_ms: i64,
     /// The batches that name each schema set.
     pub(super) sets: BTreeMap<u32, Coverage>,
+    /// Those batches of an outbox that do not end their commits.
+    pub(super) continued: Coverage,
     /// How old its batches are.
     pub(super) age: Age,
 }
@@ -66,6 +68,11 @@ impl Source {
         self.read += batches;
         self.sets.entry(brief.schema_set).or_default().insert(brief.number);
         self.ended = last;
+        if brief.edge.is_outbox() && low_watermark_ms == i64::MIN {
+            self.continued =
+                self.continued.minus(&Coverage::range(0, self.age.floor.saturating_sub(1)));
+            self.continued.insert(brief.number);
+        }
         self.received += received;
         self.dead += dead;
         (self.heard_at, self.sent_at_ms) = (now, sent_at_ms);

@@ -89,6 +89,8 @@ pub(crate) struct Live {
     pub(crate) is_ending: bool,
     /// Whether a compaction waits for rows, so that sweeps take no pauses.
     pub(crate) is_awaited: bool,
+    /// No fold behind this cut has deleted an event.
+    pub(crate) deleting: Cut,
 }
 
 /// A step of the views.

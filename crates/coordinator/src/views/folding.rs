@@ -149,6 +149,9 @@ impl Maintenance<'_> {
             absorbed.displaced.clear();
         }
         let changed: Vec<_> = absorbed.counts.keys().copied().collect();
+        if absorbed.statements.deleted > 0 && !absorbed.displaced.is_empty() {
+            self.live.deleting = fold.cut.clone();
+        }
         self.live.manifest.folded(fold.cut, absorbed);
         self.live.fold_at = self.facts.now + FOLD_EVERY;
         self.complete_target();

@@ -404,7 +404,7 @@ fn map_events(facts: &Facts, out: &mut Outbox, known: &Known, batch: Batch) {
         Some(format!("a batch of events has at most {} bytes", limits::EVENTS_BATCH_BYTES))
     } else if head.publisher.is_empty() || head.publisher.len() > limits::NAME_BYTES {
         Some(format!("the name of a publisher has 1 to {} bytes", limits::NAME_BYTES))
-    } else if ahead_ms > stream.skew_ms() {
+    } else if ahead_ms > stream.skew_ms() && !head.edge().is_outbox() {
         Some(format!(
             "the publisher's clock is {ahead_ms} ms ahead of this node's, and {} ms are allowed: set it \
              right and start the publisher again",
@@ -427,7 +427,8 @@ fn map_events(facts: &Facts, out: &mut Outbox, known: &Known, batch: Batch) {
         return out.answer_batch(&batch, BatchOutcome::Refused(error));
     }
     // The last batch of a publisher passes, so that the stream can end. So does a correction, since a DELETE makes room.
-    let passes = payload.is_empty() || edge.is_correction();
+    // What is committed counts in any case.
+    let passes = payload.is_empty() || edge.is_correction() || edge.is_outbox();
     if let Some(reason) = known.held.clone().filter(|_| !passes) {
         return out.answer_batch(&batch, BatchOutcome::Retry { reason });
     }

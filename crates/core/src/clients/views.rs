@@ -44,6 +44,12 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>, awaited: &[NodeId]) -> Cl
                 .reason
                 .get_or_insert_with(|| "takes no roles until the catalog has let it in".to_owned());
         }
+        if member.state == MemberState::Alive
+            && member.reason.is_none()
+            && let Some(lag) = facts.catalog.lag_of(member.id, facts.now)
+        {
+            (member.state, member.reason) = (MemberState::Ill, Some(lag.to_string()));
+        }
     }
     // The first members prove to each other that they have nothing. Until then none of them may fail.
     let is_forming =

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use cortado_catalog::Change;
-use cortado_protocol::client::{ClientError, ClientResponse};
+use cortado_protocol::client::{BatchOutcome, ClientError, ClientResponse};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::{EdgeCoverage, NotStored, StreamNeeds};
@@ -126,6 +126,10 @@ pub enum Event<'e> {
     RowAgain { origin: Origin, job: JobId, output: TaskOutput },
     /// An attempt to deliver a row has ended.
     Delivered { job: JobId, ticket: u64, result: Result<(), NotTaken> },
+    /// The answer to a [read of blocks](crate::coordinator::Relayed::Read) with this ticket: its pieces, or why there are none.
+    RelayRead(u64, Result<Bytes, ClientError>),
+    /// What has become of the [relayed batch](crate::coordinator::Relayed::Send) with this ticket.
+    RelaySent(u64, BatchOutcome),
 }
 
 /// What the router has to do next.

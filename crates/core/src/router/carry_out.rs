@@ -11,12 +11,31 @@ use crate::cluster::undeliverable;
 use crate::effect::Effect;
 use crate::jobs::purpose::Purpose;
 use crate::outbox::Out;
+use crate::outbox::RELAY_TICKET;
 
 impl Core {
+    /// Empties the outbox, and handles what this node asks of itself, until nothing is left.
+    pub(super) fn carry_out_all(&mut self) {
+        loop {
+            self.carry_out();
+            if let Some((from, message, tail)) = self.local.pop_front() {
+                self.on_message(from, message, tail);
+            } else if let Some(relayed) = self.relayed.pop_front() {
+                self.on_relayed(relayed);
+            } else if !self.follow_outboxes() {
+                return;
+            }
+        }
+    }
+
     /// Empties the outbox.
     pub(super) fn carry_out(&mut self) {
         while let Some(out) = self.out.next() {
             match out {
+                Out::Relay(..)
+                | Out::Effect(
+                    Effect::Reply(RELAY_TICKET.., ..) | Effect::BatchReply(RELAY_TICKET.., _),
+                ) => self.relayed.push_back(out),
                 Out::Send(to, message, tail) => self.post(to, message, tail),
                 Out::Run(.., Purpose::Plan(key)) if !self.facts.plans.begin(key) => {}
                 Out::Run(id, task, purpose) => {

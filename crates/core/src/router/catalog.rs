@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use cortado_catalog::{Change, Output, Replica};
 use cortado_protocol::catalog::{CatalogRequest, CatalogStatus, NameId};
-use cortado_protocol::client::{ClientResponse, ErrorKind};
+use cortado_protocol::client::ClientResponse;
 use cortado_protocol::frame::FrameError;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::rights::Caller;
@@ -24,6 +24,12 @@ impl Core {
     #[must_use]
     pub fn catalog(&self) -> Option<CatalogStatus> {
         self.facts.catalog.status(&surroundings::view(&self.facts))
+    }
+
+    /// Why clients should use other nodes for now.
+    #[must_use]
+    pub fn why_not_ready(&self) -> Option<String> {
+        self.facts.catalog.lag_of(self.facts.config.node, self.facts.now).map(|lag| lag.to_string())
     }
 
     /// The folder is an older copy. Call this like [`Core::has_lost_data`], and before it. Returns the state file that
@@ -74,12 +80,14 @@ impl Core {
         self.fix_protocol();
         let is_wanted = self.facts.catalog.is_in_force() || surroundings::may_found(&self.facts);
         match request {
-            CatalogRequest::List { .. } if self.reads_stale() => {
+            CatalogRequest::Transact(_) if !self.facts.has_protocol_25() => {
+                return self.out.reply(ticket, requests::not_upgraded());
+            }
+            CatalogRequest::List { .. } | CatalogRequest::Read { .. } if self.reads_stale() => {
                 return self.on_catalog_ready(Waiter::Client(ticket, caller, request));
             }
             CatalogRequest::Recover if !is_wanted => {
-                let message = "the catalog has not begun, so there is nothing to recover";
-                return self.out.reply(ticket, ClientResponse::error(ErrorKind::BadInput, message));
+                return self.out.reply(ticket, requests::not_begun());
             }
             CatalogRequest::Recover => self.facts.catalog.recover(&surroundings::view(&self.facts)),
             _ => {}

@@ -12,7 +12,7 @@ use cortado_protocol::{Coverage, Edge, EntryKey, JobId, LogId, NodeId, SlotSet};
 use super::Core;
 use crate::clients::mapper;
 use crate::coordinator::Event;
-use crate::effect::{Effect, StateFile};
+use crate::effect::StateFile;
 use crate::facts::Facts;
 use crate::jobs::log::{drops_batches, job_entry};
 use crate::jobs::purpose::{Mapping, Purpose};
@@ -146,11 +146,12 @@ impl Core {
             }
         }
         self.state_files.save(StateFile::Expiry, None);
-        self.out.effect(Effect::Release(segment));
+        self.copied_segments.add(&mut self.out, segment, self.tasks.keys().next_back().copied());
     }
 
     /// The disk is at its reserve: nothing was written.
     pub(super) fn on_append_refused(&mut self, ticket: u64) {
+        self.copied_segments.release_all(&mut self.out);
         let Some(key) = self.facts.ledger.refused(&mut self.out, ticket) else { return };
         if !key.edge.is_upload() {
             self.answers.without_room(key.job);

@@ -1,5 +1,6 @@
 //! The batches of clients, on their way to the mapper.
 
+use cortado_protocol::client::{BatchOutcome, ClientError};
 use cortado_protocol::{Edge, JobId};
 
 use super::Core;
@@ -7,6 +8,11 @@ use crate::jobs::purpose::Batch;
 
 impl Core {
     pub(super) fn on_batch(&mut self, batch: Batch) {
+        if batch.header.stream.as_ref().is_some_and(|head| head.edge().is_outbox()) {
+            let refused =
+                ClientError::bad_input("only a commit sends the batches of SQL statements");
+            return self.out.answer_batch(&batch, BatchOutcome::Refused(refused));
+        }
         if let Some(batch) = self.pacing.admit(&self.facts, batch) {
             self.mapper.on_batch(&self.facts, &mut self.out, batch);
         }

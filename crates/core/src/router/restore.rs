@@ -14,6 +14,7 @@ use super::restoring::{ExpiryFile, Restoring};
 use crate::cluster::disk_status::DiskStatuses;
 use crate::cluster::peers::Peers;
 use crate::cluster::roster::Roster;
+use crate::config::Config;
 use crate::effect::{Effect, StateFile};
 use crate::jobs::log::{JobLog, drops_batches, job_entry};
 use crate::storage::intake;
@@ -191,11 +192,19 @@ impl Core {
         if self.facts.peers.take_changed() {
             self.state_files.save(StateFile::Peers, None);
         }
-        let (facts, expiry) = (&self.facts, &self.expiry);
-        let (coordination, streams) = (&self.coordination, &self.streams);
-        let (crashes, disk_statuses) = (&self.crashes, &self.disk_statuses);
+        for file in self.state_files.take_due() {
+            let (offset, bytes) = match takes_appends(&self.facts.config, file) {
+                true => self.facts.catalog.next_write(self.state_files.journal(file)),
+                false => (0, self.encode_state(file)),
+            };
+            self.state_files.write(&mut self.out, file, offset, bytes);
+        }
+    }
+
+    fn encode_state(&self, file: StateFile) -> Bytes {
+        let Self { facts, expiry, coordination, streams, crashes, disk_statuses, .. } = self;
         let works = |job| coordination.works(job) || streams.works(job);
-        let bytes = |file| match file {
+        match file {
             StateFile::Tombstones(_) => {
                 let forgotten = facts.ledger.tombstones().chain(expiry.decided());
                 let part = forgotten.filter(|(job, _)| StateFile::of_tombstone(*job) == file);
@@ -211,7 +220,11 @@ impl Core {
             StateFile::Access => frame::to_postcard(&facts.access),
             StateFile::Crashes => frame::to_postcard(&crashes.open()),
             StateFile::Protocol => frame::to_postcard(&facts.protocol()),
-        };
-        self.state_files.flush(&mut self.out, bytes);
+        }
     }
+}
+
+/// A node that is held at protocol 24 may go back to a release that reads only checkpoints of the catalog.
+fn takes_appends(config: &Config, file: StateFile) -> bool {
+    matches!(file, StateFile::Catalog | StateFile::CatalogCopy) && config.protocols.newest > 24
 }

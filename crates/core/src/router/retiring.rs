@@ -1,6 +1,8 @@
 //! Retention: this node's promises to the coordinators of streams, and what is dropped once windows
 //! are retired.
 
+use std::time::Duration;
+
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::Floors;
 use cortado_protocol::{JobId, NodeId, frame};
@@ -11,9 +13,13 @@ use crate::effect::Effect;
 use crate::effect::StateFile;
 use crate::facts::Facts;
 use crate::storage::state_files::{Question, Then};
+use crate::streams::purge::Purged;
 
 /// With more publishers in its log, nothing of a stream stays for readers.
 const CROWD: usize = 4_096;
+
+/// For so much longer, replaced batches stay while a transaction has a lease. It may have pinned them.
+const LEASED: Duration = Duration::from_secs(600);
 
 impl Core {
     /// A coordinator wants windows to get no more revisions. This node stores none from now on, and
@@ -101,19 +107,25 @@ impl Core {
 
     pub(super) fn tick_streams(&mut self) {
         self.tick_pacing();
+        let is_leased =
+            self.facts.catalog.state().is_some_and(|state| state.leases().are_held(0..u64::MAX));
         let Facts { retention, ledger, config, jobs, now, .. } = &mut self.facts;
         let is_crowded = |job| {
             ledger.bytes().0 > config.memory.index / 2
                 || jobs.get(job).is_some_and(|log| log.stream().publishers.len() > CROWD)
         };
-        for (job, floors) in retention.take_lingering(*now, is_crowded) {
+        for (job, floors) in retention
+            .take_lingering(if is_leased { now.saturating_sub(LEASED) } else { *now }, is_crowded)
+        {
             self.drop_retired(job, &floors);
         }
     }
 
     /// A vacuum wants all that is below some floors to leave the disk.
     pub(super) fn on_purge(&mut self, from: NodeId, job: JobId, floors: Floors) {
-        if !self.notices(from, job).forgotten() {
+        if !self.notices(from, job).forgotten()
+            && Purged::is_known(self.facts.catalog.state(), job, &floors)
+        {
             self.facts.retention.retire(job, floors);
             self.state_files.save(StateFile::Retention, Some(Then::Purge(job, from)));
         }
@@ -127,10 +139,14 @@ impl Core {
             (coordinator, floors.before_ms),
             self.out.fresh_id(),
         );
-        self.out.effect(Effect::Purge { ticket, job, floors: Box::new(floors) });
+        let records = Box::new(Purged::new(self.facts.catalog.state(), job, floors));
+        self.collect(&self.facts.ledger.written().filter(|part| records.has_part(*part)).collect());
+        self.copied_segments.release_all(&mut self.out);
+        self.out.effect(Effect::Purge { ticket, records });
     }
 
     pub(super) fn on_purged(&mut self, ticket: u64) {
+        self.copied_segments.release_all(&mut self.out);
         if let Some((job, (to, before_ms))) = self.facts.retention.end_purge(ticket) {
             self.out.send(to, PeerMessage::Purged { job, before_ms });
         }

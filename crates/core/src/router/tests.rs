@@ -28,6 +28,7 @@ mod planning;
 mod promises;
 mod refilling;
 mod retiring;
+mod segments;
 mod versions;
 
 /// The client whose jobs these are.
@@ -65,6 +66,7 @@ struct Bench {
     /// Files to save.
     saves: Vec<(u64, crate::StateFile, Bytes)>,
     forgotten: Vec<crate::Group>,
+    released: Vec<u32>,
     drained: bool,
 }
 
@@ -89,6 +91,7 @@ impl Bench {
             plannings: None,
             saves,
             forgotten,
+            released: Vec::new(),
             drained,
         }
     }
@@ -135,12 +138,13 @@ impl Bench {
                 Effect::BatchReply(ticket, reply) => self.batches.push((ticket, reply.outcome)),
                 Effect::Welcome(conn, _) => self.welcomes.push(conn),
                 Effect::Ack(_, next) => self.acks.push(next),
-                Effect::Save { ticket, file, bytes } => self.saves.push((ticket, file, bytes)),
+                Effect::Save { ticket, file, bytes, .. } => self.saves.push((ticket, file, bytes)),
                 Effect::Forget(group) => self.forgotten.push(group),
                 Effect::Run(id, task) if matches!(*task, Task::Plan(_)) => {
                     self.plannings.as_mut().unwrap_or(&mut plannings).push((id, *task))
                 }
                 Effect::Run(id, _) => self.tasks.push(id),
+                Effect::Release(segment) => self.released.push(segment),
                 Effect::Drained => self.drained = true,
                 _ => {}
             }

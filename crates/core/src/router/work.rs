@@ -115,6 +115,7 @@ impl Core {
     /// count as missing from now on.
     pub(super) fn on_task_done(&mut self, id: u64, output: TaskOutput) {
         let Some(purpose) = self.tasks.remove(&id) else { return };
+        self.copied_segments.release_unread(&mut self.out, self.tasks.keys().next().copied());
         if let TaskOutput::Unreadable(entries) = &output
             && self.facts.ledger.unreadable(entries)
         {

@@ -4,11 +4,9 @@ use bytes::Bytes;
 use cortado_engine::whole;
 pub use cortado_protocol::RecordRef;
 use cortado_protocol::entry::Entry;
-use cortado_protocol::entry::EntryHead;
 use cortado_protocol::entry::Source;
 use cortado_protocol::home_slot;
 use cortado_protocol::job::JobEntry;
-use cortado_protocol::stream::Floors;
 use cortado_protocol::{Edge, EntryKey, JobId, SlotSet, wide_hash};
 
 /// Kind of the log's records that hold entries.
@@ -18,13 +16,6 @@ pub const ENTRY_RECORD: u8 = 1;
 #[must_use]
 pub fn head_len(key: &EntryKey, bytes: &[u8]) -> usize {
     if key.edge == Edge::JOB { bytes.len() } else { Entry::head_len(bytes) }
-}
-
-/// Whether the record with this head is of a stream, and below its floors.
-#[must_use]
-pub fn is_below_floors(job: JobId, floors: &Floors, head: &[u8]) -> bool {
-    EntryHead::decode(head)
-        .is_ok_and(|EntryHead { key, .. }| key.job == job && floors.is_gone(key.edge, key.number))
 }
 
 /// The entry of a block of a part with so many slots.

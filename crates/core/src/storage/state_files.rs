@@ -1,5 +1,5 @@
 //! State files: the small files beside the log that have changed. Each is written whole, and a newer version
-//! replaces an older one. The router calls it.
+//! replaces an older one; only the files of the catalog take appends. The router calls it.
 //!
 //! The consequences of a change wait until the file is on disk. The shell gets a file once for all
 //! changes of one input, so a burst of changes costs one write. A large file is not even encoded while its
@@ -12,6 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use cortado_catalog::Journal;
 use cortado_protocol::{Edge, JobId, NodeId};
 
 use crate::effect::{Effect, StateFile};
@@ -67,6 +68,8 @@ pub(crate) struct StateFiles {
     dirty: BTreeSet<StateFile>,
     next: BTreeMap<StateFile, Vec<Then>>,
     under_way: BTreeMap<u64, (StateFile, Vec<Then>)>,
+    /// What the files of the catalog have.
+    journals: BTreeMap<StateFile, Journal>,
 }
 
 impl StateFiles {
@@ -89,19 +92,32 @@ impl StateFiles {
         None
     }
 
-    /// Passes the changed files to the shell.
-    pub(crate) fn flush(&mut self, out: &mut Outbox, bytes: impl Fn(StateFile) -> Bytes) {
-        for file in std::mem::take(&mut self.dirty) {
-            if file.is_large() && self.under_way.values().any(|(other, _)| *other == file) {
-                self.dirty.insert(file);
-                continue;
-            }
-            let bytes = bytes(file);
-            let ticket = out.fresh_id();
-            let thens = self.next.remove(&file).unwrap_or_default();
-            self.under_way.insert(ticket, (file, thens));
-            out.effect(Effect::Save { ticket, file, bytes });
+    /// The changed files that are to be written now.
+    pub(crate) fn take_due(&mut self) -> BTreeSet<StateFile> {
+        let changed = std::mem::take(&mut self.dirty).into_iter();
+        let (later, due) = changed.partition(|file| file.is_large() && self.is_under_way(*file));
+        self.dirty = later;
+        due
+    }
+
+    /// What the next write of a file of the catalog may build on. The shell may skip a write that is under way.
+    pub(crate) fn journal(&mut self, file: StateFile) -> &mut Journal {
+        if self.is_under_way(file) {
+            self.journals.remove(&file);
         }
+        self.journals.entry(file).or_default()
+    }
+
+    /// Passes a file that is due to the shell.
+    pub(crate) fn write(&mut self, out: &mut Outbox, file: StateFile, offset: usize, bytes: Bytes) {
+        let ticket = out.fresh_id();
+        let thens = self.next.remove(&file).unwrap_or_default();
+        self.under_way.insert(ticket, (file, thens));
+        out.effect(Effect::Save { ticket, file, offset, bytes });
+    }
+
+    fn is_under_way(&self, file: StateFile) -> bool {
+        self.under_way.values().any(|(other, _)| *other == file)
     }
 
     /// The version of a file with this ticket, or a newer one, is on disk: returns the actions that
@@ -119,7 +135,9 @@ mod tests {
     use crate::outbox::Out;
 
     fn flush(state_files: &mut StateFiles, out: &mut Outbox) -> Vec<(u64, StateFile)> {
-        state_files.flush(out, |_| Bytes::new());
+        for file in state_files.take_due() {
+            state_files.write(out, file, 0, Bytes::new());
+        }
         let saved = |out| match out {
             Out::Effect(Effect::Save { ticket, file, .. }) => Some((ticket, file)),
             _ => None,

@@ -76,19 +76,15 @@ fn needed(facts: &Facts, change: Change) -> Option<Change> {
 /// changes.
 pub(crate) fn report(facts: &Facts, job: JobId, must: bool) -> Option<Change> {
     let names = unreported(facts, job);
-    if names.is_empty() || !(must || takes_changes(facts)) {
+    if names.is_empty() || !(must || facts.catalog_takes_changes()) {
         return None;
     }
     needed(facts, Change::Report(names))
 }
 
-fn takes_changes(facts: &Facts) -> bool {
-    facts.catalog.leader(facts.now).is_some() && facts.replicas_suffice().is_ok()
-}
-
 /// Takes the name from a stream that a caller deletes.
 pub(crate) fn removal(facts: &Facts, caller: &Caller, job: JobId) -> Option<Change> {
-    let name = listed(facts, NameId::of(job)).filter(|_| takes_changes(facts))?;
+    let name = listed(facts, NameId::of(job)).filter(|_| facts.catalog_takes_changes())?;
     caller.may_with(Right::Change, &name.owner).ok()?;
     needed(facts, Change::Report(vec![dropped(name)]))
 }

@@ -3,7 +3,7 @@
 use cortado_catalog::{Change, Conflict, State};
 use cortado_engine::sql::SqlState;
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{CatalogRequest, Objects, Verdict};
+use cortado_protocol::catalog::{CatalogRequest, Listing, NameId, Objects, Verdict};
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_protocol::table::LoadId;
@@ -14,12 +14,31 @@ pub(crate) fn outdated() -> ClientError {
     ClientError::conflict(message)
 }
 
+/// The answer to a transaction that some member may not be able to read.
+pub(crate) fn not_upgraded() -> ClientResponse {
+    ClientResponse::error(
+        ErrorKind::Unavailable,
+        "this node has not heard yet that all nodes are upgraded",
+    )
+}
+
+/// The answer to a recovery that comes too early.
+pub(crate) fn not_begun() -> ClientResponse {
+    ClientResponse::error(
+        ErrorKind::BadInput,
+        "the catalog has not begun, so there is nothing to recover",
+    )
+}
+
 /// The change of a request that needs no read before it.
 pub(crate) fn change(caller: &Caller, request: &CatalogRequest) -> Option<Change> {
     let client = (caller.role != Role::Admin).then(|| caller.name.clone());
     match request {
         CatalogRequest::Commit(commit) => {
             Some(Change::Transaction { commit: commit.clone(), client })
+        }
+        CatalogRequest::Transact(transaction) => {
+            Some(Change::Transact { transaction: transaction.clone(), client })
         }
         CatalogRequest::Hold(lease) => Some(Change::Hold(*lease)),
         _ => None,
@@ -33,7 +52,9 @@ pub(crate) fn answer(
     request: &CatalogRequest,
 ) -> Result<ClientResponse, Change> {
     let change = match request {
-        CatalogRequest::List { known, .. } if *known == Some(state.version()) => {
+        CatalogRequest::List { known, .. } | CatalogRequest::Read { known, .. }
+            if *known == Some(state.version()) =>
+        {
             return Ok(ClientResponse::Accepted);
         }
         CatalogRequest::List { wanted, .. } => {
@@ -41,6 +62,13 @@ pub(crate) fn answer(
         }
         CatalogRequest::Commit(commit) => {
             return Ok(ClientResponse::Verdict(state.verdict(commit).unwrap_or(Verdict::Unknown)));
+        }
+        CatalogRequest::Read { wanted, .. } => {
+            return Ok(with_outboxes(state, caller, list(state, caller, wanted)));
+        }
+        CatalogRequest::Transact(transaction) => {
+            let verdict = state.verdict(&transaction.commit).unwrap_or(Verdict::Unknown);
+            return Ok(ClientResponse::Decided(verdict, state.version()));
         }
         CatalogRequest::Recover | CatalogRequest::Hold(_) => return Ok(ClientResponse::Accepted),
         CatalogRequest::Fate(job) => return Ok(ClientResponse::Fate(state.fate(*job))),
@@ -55,7 +83,33 @@ pub(crate) fn answer(
     if state.has(&change) == Ok(true) { Ok(ClientResponse::Accepted) } else { Err(change) }
 }
 
-pub(crate) fn list(state: &State, caller: &Caller, wanted: &[JobId]) -> Objects {
+/// The answer to a read from a state that no leader has confirmed; `None` for any other request.
+pub(crate) fn provisional(
+    state: impl FnOnce() -> Option<State>,
+    caller: &Caller,
+    request: &CatalogRequest,
+) -> Option<ClientResponse> {
+    let (CatalogRequest::List { wanted, .. } | CatalogRequest::Read { wanted, .. }) = request
+    else {
+        return None;
+    };
+    let state = state()?;
+    let objects = Objects { is_provisional: true, ..list(&state, caller, wanted) };
+    Some(match request {
+        CatalogRequest::List { .. } => ClientResponse::Objects(Some(objects)),
+        _ => with_outboxes(&state, caller, objects),
+    })
+}
+
+fn with_outboxes(state: &State, caller: &Caller, objects: Objects) -> ClientResponse {
+    let is_seen =
+        |stream| state.name(NameId::of(stream)).is_some_and(|name| caller.sees(&name.owner));
+    let seen = state.outboxes().filter(|(stream, _)| is_seen(*stream));
+    let outboxes = seen.map(|(stream, outbox)| (stream, outbox.status)).collect();
+    ClientResponse::Listing(Listing { objects, outboxes, is_partial: false })
+}
+
+fn list(state: &State, caller: &Caller, wanted: &[JobId]) -> Objects {
     Objects {
         version: state.version(),
         objects: state.list(|owner| caller.sees(owner), wanted),

@@ -28,6 +28,7 @@ pub(crate) fn view(facts: &Facts) -> View {
         },
         has_parts: first_part.is_some_and(|(job, _)| job.part_kind().is_some()),
         min_copies: config.min_copies.into(),
+        protocol: facts.protocol(),
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_catalog::Change;
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{CatalogRequest, NameId, Objects};
+use cortado_protocol::catalog::{CatalogRequest, NameId};
 use cortado_protocol::client::{ClientResponse, ErrorKind};
 use cortado_protocol::rights::Caller;
 
@@ -72,18 +72,15 @@ impl Waiters {
         let mut tickets = Vec::new();
         for (ticket, (waiter, _)) in self.0.extract_if(.., is_over) {
             match waiter {
-                Waiter::Client(client, caller, CatalogRequest::List { wanted, .. }) => {
-                    let state = facts.catalog.state_without_leader(&surroundings::view(facts));
-                    let listed = state.map(|state| {
-                        let listed = requests::list(&state, &caller, &wanted);
-                        ClientResponse::Objects(Some(Objects { is_provisional: true, ..listed }))
-                    });
+                Waiter::Client(client, caller, request) => {
+                    let state = || facts.catalog.state_without_leader(&surroundings::view(facts));
+                    let listed = requests::provisional(state, &caller, &request);
                     out.reply(client, listed.unwrap_or_else(unavailable))
                 }
                 Waiter::Recorded(_, origins, _) => origins
                     .into_iter()
                     .for_each(|origin| out.answer(origin, unavailable(), Bytes::new())),
-                Waiter::Client(client, ..) => out.reply(client, unavailable()),
+
                 Waiter::Coordinator(origin, ..) => out.answer(origin, unavailable(), Bytes::new()),
                 Waiter::Upkeep(_) | Waiter::Map => {}
             }

@@ -144,8 +144,8 @@ fn scanned(stages: &Stages, by_scan: &[Option<Tally>]) -> Result<Vec<Tally>, Fin
                 (Source::Stream(at), _) => {
                     let stream = &stages.plan.streams()[*at];
                     let counted = stream.cut.counted;
-                    stored.entries =
-                        if stream.has_windows { counted.min(read.entries) } else { counted };
+                    let is_bound = stream.has_windows || !stream.cut.uncommitted.is_empty();
+                    stored.entries = if is_bound { counted.min(read.entries) } else { counted };
                     if read != stored {
                         return Err(FinalError::Events {
                             stream: scan.table.clone(),

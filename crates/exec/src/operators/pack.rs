@@ -91,6 +91,7 @@ impl Packer<'_> {
 
     fn add(&mut self, chunk: Chunk, space: &Space<'_>) -> Result<(), FinalError> {
         self.check_nulls(&chunk)?;
+        self.check_conditions(&chunk)?;
         let chunk = self.unique(chunk)?;
         if chunk.rows == 0 {
             return Ok(());
@@ -164,6 +165,22 @@ impl Packer<'_> {
                     "the column '{name}' of the table '{table}' is NOT NULL, and has no value{row}"
                 );
                 return Err(refusal(SqlState::NOT_NULL, &message));
+            }
+        }
+        Ok(())
+    }
+
+    fn check_conditions(&self, chunk: &Chunk) -> Result<(), FinalError> {
+        let Packing { table, checks, key, stored, .. } = self.packing;
+        for (check, holds) in checks.iter().zip(&chunk.vectors[self.fields.len() - checks.len()..])
+        {
+            if let Some(row) = (0..chunk.rows).find(|row| holds.cell(*row) == Some(Cell::Number(0)))
+            {
+                let is_shown =
+                    |at: &usize| key.contains(at) || check.columns.contains(&self.fields[*at].name);
+                let row = self.example(chunk, row, (0..*stored).filter(is_shown));
+                let message = format!("the table '{table}' has {check}, which is false{row}");
+                return Err(refusal(SqlState::CHECK, &message));
             }
         }
         Ok(())

@@ -41,9 +41,13 @@ fn any_part_of_the_sectors_of_a_write_leaves_the_old_content() {
     let storage = Arc::new(MemStorage::new());
     let (mut file, mut old) = (file_in(&storage), vec![0; 700]);
     file.write(&old).unwrap();
-    for (byte, len) in (1..).zip([1_900, 600, 1_000, 1_900]) {
-        let (before, new) = (crashed(&storage), vec![byte; len]);
-        file.write(&new).unwrap();
+    let whole = [1_900, 600, 1_000, 1_900, 100].map(|len| (false, len));
+    let mixed = [(true, 9), (true, 600), (true, 1), (false, 2_400), (true, 5), (true, 700)];
+    for (byte, (appends, len)) in (1..).zip(whole.into_iter().chain(mixed)) {
+        let offset = if appends { old.len() } else { 0 };
+        let (before, new) = (crashed(&storage), [&old[..offset], &vec![byte; len]].concat());
+        file.write_from(offset, &new[offset..]).unwrap();
+        assert_eq!(file_in(&crashed(&storage)).read().unwrap().as_ref(), Some(&new));
         let (from, to) = (image(&before), image(&storage));
         let differs = |at: &usize| from[*at..][..SECTOR] != to[*at..][..SECTOR];
         let changed = Vec::from_iter((0..to.len()).step_by(SECTOR).filter(differs));
@@ -74,5 +78,44 @@ fn after_damage_only_a_salvage_gives_the_older_content() {
     for len in [half + SECTOR, half, 7, 0] {
         storage.resize(FILE, len as u64).unwrap();
         assert!(matches!(file.read(), Err(StateError::Damaged(_))), "{len} bytes");
+    }
+}
+
+#[test]
+fn an_append_takes_one_sector_and_no_free_space_and_damage_costs_at_most_the_last() {
+    let storage = Arc::new(MemStorage::new());
+    let (mut file, mut content) = (file_in(&storage), vec![0; 63_000]);
+    file.write(&content).unwrap();
+    storage.set_capacity(Some(storage.used_bytes()));
+    for byte in 1..=100 {
+        let before = image(&storage);
+        file.write_from(content.len(), &[byte; 200]).unwrap();
+        content.extend([byte; 200]);
+        let after = image(&storage);
+        let sectors = before.chunks(SECTOR).zip(after.chunks(SECTOR));
+        assert_eq!(sectors.filter(|(old, new)| old != new).count(), 1);
+    }
+    let half = image(&storage).len() / 2;
+    for (at, lost) in [(0, 200), (70_000, 200), (half, 0), (half + 70_000, 0)] {
+        storage.flip_bit(FILE, at, 0);
+        assert!(matches!(file.read(), Err(StateError::Damaged(_))), "byte {at}");
+        assert_eq!(file.salvage().unwrap(), content[..content.len() - lost]);
+        storage.flip_bit(FILE, at, 0);
+    }
+}
+
+#[test]
+fn appends_outlast_failed_syncs_and_the_end_of_a_half() {
+    let storage = Arc::new(MemStorage::new());
+    let (mut file, mut content) = (file_in(&storage), Vec::new());
+    file.write_from(1, b"behind a gap").unwrap_err();
+    for byte in 0..30 {
+        if byte == 3 {
+            storage.fail_syncs(1);
+            file.write_from(content.len(), &[byte; 5_000]).unwrap_err();
+        }
+        file.write_from(content.len(), &[byte; 5_000]).unwrap();
+        content.extend([byte; 5_000]);
+        assert_eq!(file_in(&crashed(&storage)).read().unwrap().as_ref(), Some(&content));
     }
 }

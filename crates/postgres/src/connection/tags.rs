@@ -17,7 +17,7 @@ pub(super) fn of_answer(statement: &Statement, answer: &Answer) -> String {
 }
 
 pub(super) fn with_rows(statement: &Statement, rows: u64) -> String {
-    let words = match statement {
+    let words = match statement.main() {
         Statement::Insert(_) => return format!("INSERT 0 {rows}"),
         Statement::Change(change) if change.assignments.is_empty() => {
             return format!("DELETE {rows}");

@@ -33,4 +33,11 @@ impl Place {
         let known = edge.is_publisher() || edge.is_output();
         (numbers.next().is_none() && known).then_some(place)
     }
+
+    /// Whether it is the place of a correction.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_correction(self) -> bool {
+        self.edge.corrects_at(self.position)
+    }
 }

@@ -1,7 +1,5 @@
 //! The heads of batches.
 
-use std::time::UNIX_EPOCH;
-
 use cortado_protocol::job::{BatchHeader, trace_id};
 use cortado_protocol::stream::{Publisher, StreamHeader};
 use cortado_protocol::{JobId, content_hash};
@@ -46,5 +44,5 @@ impl Stamp {
 /// Milliseconds since the Unix epoch.
 #[must_use]
 pub fn now_ms() -> i64 {
-    UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as i64)
+    crate::ambient::now().as_millis() as i64
 }

@@ -41,9 +41,7 @@ impl Fetched {
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, ClientError> {
-    tokio::task::spawn_blocking(work)
-        .await
-        .map_err(|_| ClientError::unavailable("the program stops"))
+    crate::blocking(|| Ok(work())).await.map_err(|_| ClientError::unavailable("the program stops"))
 }
 
 /// The newest schema set, and its number.

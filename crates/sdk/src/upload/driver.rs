@@ -169,15 +169,17 @@ impl<'a> Driver<'a> {
             let has_room = self.schedule.has_room() && self.batches.len() < most_batches;
             let pause = self.pause();
             tokio::select! {
-                read = reads.next(), if is_reading && has_room => match read {
-                    Some(read) => self.on_read(read)?,
-                    None => is_reading = false,
-                },
+                // Replies come first: there are only as many as batches, while a reader may always be ready.
+                biased;
                 Some(event) = self.events.recv() => self.on_event(event)?,
                 Some(declared) = self.declarations.join_next() => {
                     self.hear();
                     declared.map_err(|error| Error::unreachable(error.to_string()))??;
                 }
+                read = reads.next(), if is_reading && has_room => match read {
+                    Some(read) => self.on_read(read)?,
+                    None => is_reading = false,
+                },
                 () = sleep(pause) => {}
             }
         }

@@ -9,7 +9,7 @@
 //!
 //! Invariant: every added batch is either waiting, in flight at one or two nodes, or done.
 
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use cortado_membership::ring::{batch_key, owners, slot_key};
@@ -61,7 +61,7 @@ pub(super) struct Schedule {
     /// all clients and nodes get the same one.
     members: Vec<NodeId>,
     waiting: VecDeque<Waiting>,
-    flying: HashMap<Key, Flying>,
+    flying: BTreeMap<Key, Flying>,
     bytes: usize,
 }
 
@@ -69,7 +69,7 @@ pub(super) struct Schedule {
 struct Node {
     /// Batches that it has not answered, and since when. They may be durable by another node's
     /// answer.
-    owes: HashMap<Key, Instant>,
+    owes: BTreeMap<Key, Instant>,
     /// How long a batch usually takes until this node reports it durable.
     usual: Option<Duration>,
     /// When it last reported a batch durable.
@@ -138,9 +138,7 @@ impl Schedule {
     /// before all others.
     pub(super) fn node_down(&mut self, node: NodeId) {
         let Some(gone) = self.nodes.remove(&node) else { return };
-        let mut lost: Vec<_> = gone.owes.into_keys().collect();
-        lost.sort_unstable_by(|a, b| b.cmp(a));
-        for key in lost {
+        for key in gone.owes.into_keys().rev() {
             if let Some(flying) = self.lost(node, key) {
                 self.waiting.push_front(flying.back(key, None));
             }

@@ -5,7 +5,7 @@ use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use cortado_engine::sql::{
-    AtSnapshot, INPUT, SqlState, StoredColumn, StreamCut, StreamTable, TEMPORARY,
+    AtSnapshot, CHANGED_BY, INPUT, SqlState, StoredColumn, StreamCut, StreamTable, TEMPORARY,
 };
 use cortado_protocol::catalog::{NameId, ObjectKind, Stripes};
 use cortado_protocol::part::{Part, PartKind};
@@ -41,6 +41,12 @@ impl Planner {
             }
             None => {}
         }
+        if let Some(change) = name.strip_prefix(CHANGED_BY) {
+            let message = format!(
+                "the WITH query '{change}' has no rows to read; a change needs RETURNING, and must stand before the changes that read it"
+            );
+            return Err(Error::coded(SqlState::UNSUPPORTED, message));
+        }
         // Only what the caller owns hides a system relation.
         if let Some(layout) = Layout::named(name)
             && (name.contains('.') || txn.kind_of(&format!("{}:{name}", txn.me())).await?.is_none())
@@ -62,7 +68,8 @@ impl Planner {
         if name.starts_with(TEMPORARY)
             && let Some(table) = txn.temporary().named(name)
         {
-            sources.add_private(name, Table::of(table, &[])?.stored());
+            let table = Table::of(table, &[])?;
+            sources.add_private(name, cx.original(table.id).unwrap_or(&table).stored());
             return Ok(true);
         }
         let alias = cx.alias.filter(|(alias, _)| *alias == name).map(|(_, stream)| stream);
@@ -75,7 +82,8 @@ impl Planner {
         if let Some(object) = txn.resolve_public(name).await?.filter(|object| object.exists) {
             match object.kind {
                 ObjectKind::Table => {
-                    let table = txn.table(object.id, Stripes::ALL).await?.stored();
+                    let table = txn.table(object.id, Stripes::ALL).await?;
+                    let table = cx.original(table.id).unwrap_or(&table).stored();
                     sources.catalog.stored.insert(name.to_owned(), table);
                 }
                 ObjectKind::Snapshot => return Ok(false),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cortado_engine::sql::{Context, Description, StoredColumn};
+use cortado_engine::sql::{Context, Description};
 use cortado_protocol::rights::Role;
 use cortado_sdk::{Error, Reply, blocking};
 
@@ -91,21 +91,13 @@ impl Planner {
                     continue;
                 }
                 let all = work_of(&all_of(&view.name));
-                let Description { columns, declared, .. } =
-                    match self.describe_work(txn, cx, &all).await {
-                        Err(Error::Mistake { .. } | Error::BadInput(_) | Error::Incomplete(_)) => {
-                            Description::default()
-                        }
-                        described => described?,
-                    };
-                Arc::make_mut(&mut view.shape).columns = columns
-                    .into_iter()
-                    .enumerate()
-                    .map(|(at, (name, ty))| StoredColumn {
-                        declared: declared.get(&at).copied(),
-                        ..StoredColumn::new(name, ty)
-                    })
-                    .collect();
+                let described = match self.describe_work(txn, cx, &all).await {
+                    Err(Error::Mistake { .. } | Error::BadInput(_) | Error::Incomplete(_)) => {
+                        Description::default()
+                    }
+                    described => described?,
+                };
+                Arc::make_mut(&mut view.shape).columns = described.stored_columns();
             }
             *txn.catalog().await? = before;
             Ok(inventory)

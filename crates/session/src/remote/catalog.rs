@@ -7,8 +7,10 @@ use std::time::Duration;
 use cortado_engine::sql::SqlState;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{CatalogRequest, Commit, Fate, Lease, Verdict};
+use cortado_protocol::catalog::{StreamEdit, Transaction};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_sdk::Error;
+use cortado_sdk::views::has_protocol_25;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -32,6 +34,8 @@ pub(crate) struct CatalogClient {
     /// Renews the lease of the transaction.
     lease: JoinSet<()>,
     has_reserved: bool,
+    /// Whether protocol 25 was in force when the transaction began.
+    pub(crate) has_outboxes: bool,
     /// Whether a commit of the present statement may have taken effect.
     pub(crate) has_sent: bool,
 }
@@ -39,7 +43,16 @@ pub(crate) struct CatalogClient {
 impl CatalogClient {
     pub(super) fn new(port: Arc<dyn Port>, shared: Arc<Shared>) -> Self {
         let (seen, lease, has_reserved, has_sent) = Default::default();
-        Self { port, shared, session: terms::random(), seen, lease, has_reserved, has_sent }
+        Self {
+            port,
+            shared,
+            session: terms::random(),
+            seen,
+            lease,
+            has_reserved,
+            has_outboxes: false,
+            has_sent,
+        }
     }
 
     pub(crate) async fn ask(&self, request: CatalogRequest) -> Result<ClientResponse, Error> {
@@ -53,8 +66,15 @@ impl CatalogClient {
         }
     }
 
+    /// Whether protocol 25 is in force now.
+    pub(crate) async fn learn_protocol(&self) -> Result<bool, Error> {
+        Ok(self.has_outboxes
+            || self.shared.listing(self.port.caller()).has_outboxes()
+            || has_protocol_25(&*self.port).await?)
+    }
+
     /// The objects that the caller may see.
-    pub(super) async fn list(&mut self) -> Result<Listed, Error> {
+    pub(crate) async fn list(&mut self) -> Result<Listed, Error> {
         self.list_for(None).await
     }
 
@@ -65,6 +85,9 @@ impl CatalogClient {
 
     async fn list_for(&mut self, object: Option<JobId>) -> Result<Listed, Error> {
         let (began, listing) = (Instant::now(), self.shared.listing(self.port.caller()));
+        if self.has_outboxes {
+            listing.ask_for_outboxes();
+        }
         loop {
             let is_new = AtomicBool::new(false);
             let ask = |request| async {
@@ -95,13 +118,20 @@ impl CatalogClient {
 
     /// Keeps a version until [`CatalogClient::end_lease`].
     pub(super) fn begin_lease(&mut self, version: u64) {
+        self.renew(ClientRequest::Catalog(CatalogRequest::Hold(Lease {
+            version,
+            session: self.session,
+        })));
+    }
+
+    /// Repeats a request until [`CatalogClient::end_lease`].
+    pub(crate) fn renew(&mut self, request: ClientRequest) {
         let port = Arc::clone(&self.port);
-        let hold = CatalogRequest::Hold(Lease { version, session: self.session });
         self.lease.spawn(async move {
             loop {
                 tokio::time::sleep(RENEW_EVERY).await;
                 // A transaction whose lease ends begins again.
-                let _ = port.ask(ClientRequest::Catalog(hold.clone())).await;
+                let _ = port.ask(request.clone()).await;
             }
         });
     }
@@ -116,10 +146,17 @@ impl CatalogClient {
         else {
             return Ok(());
         };
-        self.commit(Commit { snapshot, reserves: tables, ..Commit::default() }).await
+        self.commit(Commit { snapshot, reserves: tables, ..Commit::default() }.into())
+            .await
+            .map(drop)
     }
 
-    pub(crate) async fn commit(&mut self, commit: Commit) -> Result<(), Error> {
+    /// Returns a version that includes the commit; 0 before protocol 25.
+    pub(crate) async fn commit(&mut self, transaction: Transaction) -> Result<u64, Error> {
+        let Transaction { commit, streams, .. } = &transaction;
+        let changes_rows = !commit.edits.is_empty()
+            || !commit.drops.is_empty()
+            || streams.values().any(|edit| matches!(edit, StreamEdit::Append(_)));
         let (began, had_sent) = (Instant::now(), self.has_sent);
         loop {
             if self.seen.is_none_or(|(_, at)| at.elapsed() > FRESH_FOR) {
@@ -127,20 +164,26 @@ impl CatalogClient {
             }
             let (id, sent_after) = (terms::random(), self.seen.map_or(0, |(version, _)| version));
             let named = Commit { id, session: self.session, sent_after, ..commit.clone() };
-            let request = CatalogRequest::Commit(Box::new(named));
-            (self.has_sent, self.has_reserved) = (had_sent || commit.reserves.is_empty(), false);
-            let verdict = match self.ask(request).await {
-                Ok(ClientResponse::Verdict(verdict)) => verdict,
+            let request = match self.has_outboxes {
+                true => CatalogRequest::Transact(Box::new(Transaction {
+                    commit: named,
+                    ..transaction.clone()
+                })),
+                false => CatalogRequest::Commit(Box::new(named)),
+            };
+            (self.has_sent, self.has_reserved) = (had_sent || changes_rows, false);
+            let (verdict, version) = match self.ask(request).await {
+                Ok(ClientResponse::Verdict(verdict)) => (verdict, 0),
+                Ok(ClientResponse::Decided(verdict, version)) => (verdict, version),
                 Ok(_) => return Err(Error::unexpected()),
-                // A reservation changes no table.
-                Err(Error::Unreachable(why)) if commit.reserves.is_empty() => {
+                Err(Error::Unreachable(why)) if changes_rows => {
                     return Err(unknown_outcome(&why.message));
                 }
                 Err(refused) => return Err(refused),
             };
             if verdict == Verdict::Committed {
                 self.has_reserved = !commit.reserves.is_empty();
-                return Ok(());
+                return Ok(version);
             }
             self.has_sent = had_sent;
             if verdict != Verdict::Busy || began.elapsed() >= self.port.patience() {
@@ -156,7 +199,7 @@ fn refusal(verdict: Verdict) -> Error {
     match verdict {
         Verdict::Committed | Verdict::Stale => Error::stale(),
         Verdict::Busy => Error::Conflict(SqlState::LOCKED.with(
-            "a long transaction is changing the table; nothing was stored, so try again later",
+            "a long transaction is changing the table or the stream, or the stream is behind; nothing was stored, so try again later",
         )),
         Verdict::Forbidden => {
             Error::forbidden("the table belongs to another client: this takes the role admin")

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cortado_engine::sql::{self, FileTable, Prepared, Query, StoredColumn, ViewTable};
+use cortado_engine::sql::{FileTable, Prepared, StoredColumn, ViewTable};
 use cortado_engine::view::pack_pages;
 use cortado_engine::{Block, FinalError, Spool, Tally};
 use cortado_protocol::client_key;
@@ -19,7 +19,7 @@ use crate::sources::Sources;
 use crate::staging::{self, Staging};
 use crate::tables::Table;
 use crate::views::pages::Pages;
-use crate::work::{PLAN, columns_of, prepare_again, unrounded};
+use crate::work::{PLAN, all_of, columns_of, prepare_again, unrounded};
 use crate::{Run, local};
 
 /// The name under which the user's files appear beside the rows of views.
@@ -40,8 +40,7 @@ impl Run<'_> {
             table.pattern = format!("{FILES}/{}", table.pattern);
         }
         for (number, (view, pages)) in pages.into_iter().enumerate() {
-            let all = Query::generated(format!("FROM {}", sql::quoted(&view)));
-            let all = prepare_again(self.cx, PLAN, &unrounded(all), &catalog)?;
+            let all = prepare_again(self.cx, PLAN, &unrounded(all_of(&view)), &catalog)?;
             let (columns, pages) = (columns_of(&all), [(view.clone(), pages)].into());
             let (own, options) = (Default::default(), &self.cx.env.options);
             let rows = local::in_place(Arc::clone(&port), all, pages, own, options)

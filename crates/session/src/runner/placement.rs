@@ -13,9 +13,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_engine::Plan;
-use cortado_engine::sql::{Prepared, Statement};
+use cortado_engine::sql::{Prepared, SqlState, Statement};
 use cortado_protocol::rights::Role;
 use cortado_sdk::Error;
+use cortado_sdk::views::has_protocol_25;
 
 use super::copies::copy_views;
 use super::jobs::run_job;
@@ -43,6 +44,9 @@ impl Run<'_> {
             ready.name_cuts(&mut done.receipt);
             return Ok((ready.prepared, done));
         }
+        if ready.sources.catalog.with.is_some() {
+            self.require_protocol_25("a change of many rows with WITH").await?;
+        }
         if self.txn.port().is_some() && self.txn.copy_private(&mut ready.sources.catalog).await? {
             ready.prepare_again(self.cx)?;
         }
@@ -62,6 +66,17 @@ impl Run<'_> {
         Ok((job.prepared.clone(), run_job(self, job, purpose).await?))
     }
 
+    /// Fails while a node may take a plan, and ignore this part of it.
+    pub(crate) async fn require_protocol_25(&mut self, what: &str) -> Result<(), Error> {
+        match self.txn.port() {
+            Some(port) if !has_protocol_25(&*port).await? => Err(Error::coded(
+                SqlState::UNSUPPORTED,
+                format!("{what} needs protocol 25: upgrade all nodes first; see `cortado nodes`"),
+            )),
+            _ => Ok(()),
+        }
+    }
+
     /// Whether the cluster is to answer for a query under an id.
     fn keeps_result(&self, ready: &Ready) -> bool {
         let is_query = matches!(
@@ -74,6 +89,7 @@ impl Run<'_> {
             && may_own
             && !self.cx.is_aside
             && !self.cx.is_in_block
+            && self.cx.with.is_none()
             && ready.pages.is_empty()
             && !ready.sources.has_private
     }
@@ -99,7 +115,7 @@ async fn in_place(run: &mut Run<'_>, ready: &Ready, keeps: bool) -> Result<Optio
     if sources.needs_job() || writes && run.cx.env.options.detach && !run.cx.is_aside {
         return Ok(None);
     }
-    if !sources.has_only_views() && port.caller().name.is_empty() {
+    if !sources.has_only_views() && (port.caller().name.is_empty() || port.prefers_nodes()) {
         return Ok(None);
     }
     let of_views: u64 = pages.values().map(|view| view.bytes).sum();

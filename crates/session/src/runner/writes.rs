@@ -34,6 +34,8 @@ impl Run<'_> {
         Step { mut write, sources }: Step,
     ) -> Result<Written, Error> {
         let first = match write.origin {
+            // No id stands for the rows of several changes.
+            _ if self.cx.with.is_some() => None,
             Origin::New(load) if !self.cx.is_aside && self.runner.intake.load.is_none() => {
                 Some(*self.runner.intake.load.insert(load))
             }

@@ -70,9 +70,19 @@ impl Block {
         Self { is_read_only, at: cx.at, recalled, variables, ..Self::default() }
     }
 
-    /// What stands in for a block while it commits, in case its caller gives that up.
-    pub(super) fn failed() -> Self {
-        Self { has_failed: true, ..Self::default() }
+    /// What stands in for it while it commits or runs again, in case its caller gives that up.
+    pub(super) fn stand_in(&self) -> Self {
+        Self {
+            has_failed: true,
+            is_read_only: self.is_read_only,
+            variables: self.variables.clone(),
+            ..Self::default()
+        }
+    }
+
+    /// Takes the savepoints that its statements have made when they ran again.
+    pub(super) fn take_savepoints(&mut self, stand_in: Self) {
+        self.savepoints = stand_in.savepoints;
     }
 
     /// The block that a statement about savepoints needs.

@@ -8,6 +8,7 @@ use cortado_engine::sql::{Description, Statement, Write};
 use cortado_engine::{Plan, Type};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Name, Object, ObjectKind, Stripes};
+use cortado_protocol::outbox::OutboxRequest;
 use cortado_protocol::part::PartId;
 use cortado_sdk::Error;
 
@@ -20,6 +21,8 @@ use crate::statements::queries::{Planned, plan_reports};
 use crate::statements::tables::compaction::{compact, due_tables};
 use crate::statements::tables::job_rows::{delete_job, table_of_job};
 use crate::statements::tables::resume::{resumable, resume};
+use crate::streams::outbox;
+use crate::transaction::attempts::Attempts;
 use crate::{Answer, Listener, Script, losses};
 
 /// About the most bytes of one commit of an import.
@@ -63,7 +66,16 @@ impl Session {
     ) -> Result<Planned, Error> {
         self.end_unless_in_block();
         let at = script.statements().len().saturating_sub(1);
-        plan_reports(&mut self.lend(Call { script, at, listener, depth }), name).await
+        let mut attempts = Attempts::new(false);
+        loop {
+            let planned =
+                plan_reports(&mut self.lend(Call { script, at, listener, depth }), name).await;
+            let stale =
+                planned.as_ref().err().filter(|error| error.is_stale() && self.block.is_none());
+            if stale.is_none() || !attempts.again(&mut self.txn, stale).await? {
+                return planned;
+            }
+        }
     }
 
     /// Describes a statement, and changes nothing. The columns of `COPY` are those that it carries.
@@ -176,11 +188,32 @@ impl Session {
     /// # Errors
     /// If the catalog has not begun; otherwise like [`Requests::ask`](crate::Requests::ask).
     pub async fn pin(&mut self) -> Result<(Vec<Object>, Vec<Name>), Error> {
-        self.txn.end();
-        self.txn.begin_statement();
+        self.txn.begin_standstill().await?;
         let objects = self.txn.catalog().await?.objects();
         let objects = objects.map(|object| Object { content: None, ..object.clone() }).collect();
         Ok((objects, self.txn.streams().await?.1.names.to_vec()))
+    }
+
+    /// Waits until a stream has the commits of that version.
+    ///
+    /// # Errors
+    /// Like [`Requests::ask`](crate::Requests::ask).
+    pub async fn await_commits(&mut self, stream: JobId) -> Result<(), Error> {
+        let catalog = self.txn.catalog().await?;
+        if catalog.streams_behind().contains(&stream) {
+            let stored = outbox::request(stream, OutboxRequest::Await(catalog.version()));
+            self.txn.remote()?.port.ask(stored).await?;
+        }
+        Ok(())
+    }
+
+    /// Whether no row and no event was committed since [`Session::pin`]. If one was, the next pin holds commits back until
+    /// this is called.
+    ///
+    /// # Errors
+    /// Like [`Requests::ask`](crate::Requests::ask).
+    pub async fn has_stood_still(&mut self) -> Result<bool, Error> {
+        self.txn.end_standstill().await
     }
 
     /// An object of that version with its content, in which all loads are parts.

@@ -113,11 +113,16 @@ impl Session {
                     call.listener.tell(Event::Note("the statement has stored none of these rows"));
                 }
                 let (answer, crowded) = outcome?;
-                compact_crowded(&mut self.lend(call), crowded).await;
+                self.after_commit(call, crowded).await;
                 return Ok(answer);
             }
             call.listener.tell(Event::Again);
         }
+    }
+
+    async fn after_commit(&mut self, call: Call<'_>, crowded: Vec<JobId>) {
+        self.txn.take_note().iter().for_each(|note| call.listener.tell(Event::Note(note)));
+        compact_crowded(&mut self.lend(call), crowded).await;
     }
 
     /// Also returns the tables whose compaction is behind.
@@ -157,7 +162,12 @@ impl Session {
         self.runner.begin_statement(Intake::default());
         let answer = match recalled {
             Some(answer) => answer,
-            None => self.run(call).await?,
+            None => match self.run(call).await {
+                Err(error) if error.is_stale() && self.txn.has_streams() => {
+                    Box::pin(self.run_at_later_moment(call)).await?
+                }
+                answer => answer?,
+            },
         };
         self.txn.drop_unlisted();
         self.txn.check_atomic()?;
@@ -166,23 +176,49 @@ impl Session {
         Ok(answer)
     }
 
+    /// Moves a block whose cuts are gone or ahead of it to a new moment, and runs its next statement there.
+    async fn run_at_later_moment(&mut self, call: Call<'_>) -> Result<Answer, Error> {
+        let (mut block, mut attempts) =
+            (self.block.take().unwrap_or_default(), Attempts::new(false));
+        let given = (
+            self.env.options.parameters.clone(),
+            self.env.variables.clone(),
+            self.env.input.clone(),
+        );
+        let mut outcome = Err(Error::stale());
+        self.block = Some(block.stand_in());
+        while outcome.as_ref().is_err_and(Error::is_stale)
+            && attempts.again(&mut self.txn, outcome.as_ref().err()).await?
+        {
+            let is_same = if block.is_recalled() { Ok(true) } else { self.replay(&block).await };
+            (self.env.options.parameters, self.env.variables, self.env.input) = given.clone();
+            self.runner.begin_statement(Intake::default());
+            outcome = match is_same {
+                Ok(true) => self.run(call).await,
+                Err(error) if error.is_stale() => Err(error),
+                other => {
+                    self.block = Some(block.stand_in());
+                    return Err(other.err().unwrap_or_else(Error::stale));
+                }
+            };
+        }
+        // The savepoints of a moment that is given up are no place to return to.
+        let replayed = self.block.take().filter(|_| !outcome.as_ref().is_err_and(Error::is_stale));
+        block.take_savepoints(replayed.unwrap_or_default());
+        self.block = Some(block);
+        outcome
+    }
+
     async fn commit(&mut self, call: Call<'_>) -> Result<Answer, Error> {
-        let block = self.block.replace(Block::failed()).unwrap_or_default();
+        let block = self.block.take().unwrap_or_default();
+        self.block = Some(block.stand_in());
         let variables = self.env.variables.clone();
-        let Run { txn, cx, .. } = self.lend(call);
-        let crowded = match txn.take_events() {
-            Some(events) => match txn.store_events(cx, events).await {
-                // Beside events, a transaction can have changed only temporary tables.
-                Ok(()) => txn.commit().await,
-                Err(error) => Err(error),
-            },
-            None => self.commit_block(call, &block).await,
-        };
+        let crowded = self.commit_block(call, &block).await;
         self.block = None;
         self.env.variables = if crowded.is_ok() { variables } else { block.variables };
         self.env.variables.end(Lifetime::Transaction);
         self.txn.end();
-        compact_crowded(&mut self.lend(call), crowded?).await;
+        self.after_commit(call, crowded?).await;
         Ok(Answer::Committed)
     }
 
@@ -217,7 +253,7 @@ impl Session {
     /// Runs the statements of a block again. Returns whether each gives the answer that the caller has seen.
     async fn replay(&mut self, block: &Block) -> Result<bool, Error> {
         let Some(statements) = block.repeatable() else { return Ok(false) };
-        self.block = Some(Block::failed());
+        self.block = Some(block.stand_in());
         for ran in statements {
             self.runner.begin_statement(Intake { files: 0, ..ran.intake });
             (self.env.options.parameters, self.env.variables, self.env.input) =

@@ -1,11 +1,14 @@
 //! The list of the catalog that some callers see. A round fetches it only if it has changed.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{CatalogRequest, Name, Object, Objects};
+use cortado_protocol::catalog::{NameId, NameState};
 use cortado_protocol::client::ClientResponse;
+use cortado_protocol::outbox::OutboxStatus;
 use cortado_sdk::Error;
 
 use super::rounds::Rounds;
@@ -23,6 +26,8 @@ pub struct Listed {
     pub objects: Arc<BTreeMap<JobId, Object>>,
     /// Its streams and their views.
     pub names: Arc<[Name]>,
+    /// The outboxes of those streams.
+    pub outboxes: Arc<BTreeMap<JobId, OutboxStatus>>,
     /// See [`Objects::is_provisional`].
     pub is_provisional: bool,
 }
@@ -30,7 +35,7 @@ pub struct Listed {
 impl From<Objects> for Listed {
     fn from(Objects { version, objects, names, is_provisional }: Objects) -> Self {
         let objects = Arc::new(objects.into_iter().map(|object| (object.id, object)).collect());
-        Self { version, objects, names: names.into(), is_provisional }
+        Self { version, objects, names: names.into(), outboxes: Arc::default(), is_provisional }
     }
 }
 
@@ -47,14 +52,23 @@ impl Listed {
     }
 }
 
+/// Whether the names of a list have a stream that takes events.
+pub(crate) fn is_running(names: &[Name], stream: JobId) -> bool {
+    names
+        .binary_search_by_key(&NameId::of(stream), |name| name.id)
+        .is_ok_and(|at| names[at].state == NameState::Live)
+}
+
 /// The latest list of the catalog, and the rounds in which statements confirm it.
 #[derive(Default)]
 pub struct Listing {
     rounds: Rounds<Option<Listed>>,
+    /// Whether the cluster is known to have protocol 25 in force. Every list that begins later has the outboxes.
+    has_outboxes: AtomicBool,
     /// The objects whose contents a list has lacked.
     wanted: Mutex<Vec<JobId>>,
     /// The last list, and what it was asked for.
-    last: Mutex<Option<(Listed, Vec<JobId>)>>,
+    last: Mutex<Option<(Listed, CatalogRequest)>>,
 }
 
 impl Listing {
@@ -63,6 +77,15 @@ impl Listing {
     #[must_use]
     pub fn joining_earlier_rounds() -> Self {
         Self { rounds: Rounds::closing_late(), ..Self::default() }
+    }
+
+    pub(crate) fn has_outboxes(&self) -> bool {
+        self.has_outboxes.load(Ordering::SeqCst)
+    }
+
+    /// The cluster has protocol 25 in force.
+    pub(crate) fn ask_for_outboxes(&self) {
+        self.has_outboxes.store(true, Ordering::SeqCst);
     }
 
     /// A list with all that was committed before this call; `None` from a node that knows of no catalog. See
@@ -104,20 +127,25 @@ impl Listing {
         wanted: Vec<JobId>,
         ask: impl FnOnce(CatalogRequest) -> F,
     ) -> Result<Option<Listed>, E> {
+        let has_outboxes = self.has_outboxes();
+        let request = |known| match has_outboxes {
+            true => CatalogRequest::Read { wanted: wanted.clone(), known },
+            false => CatalogRequest::List { wanted: wanted.clone(), known },
+        };
         let last = lock(&self.last)
             .as_ref()
-            .filter(|(_, asked)| *asked == wanted)
+            .filter(|(_, asked)| *asked == request(None))
             .map(|(listed, _)| listed.clone());
-        let known = last.as_ref().map(|listed| listed.version);
-        match ask(CatalogRequest::List { wanted: wanted.clone(), known }).await? {
-            ClientResponse::Accepted if last.is_some() => Ok(last),
-            ClientResponse::Objects(None) => Ok(None),
-            ClientResponse::Objects(Some(objects)) => {
-                let listed = Listed::from(objects);
-                *lock(&self.last) = (!listed.is_provisional).then(|| (listed.clone(), wanted));
-                Ok(Some(listed))
+        let listed = match ask(request(last.as_ref().map(|listed| listed.version))).await? {
+            ClientResponse::Accepted if last.is_some() => return Ok(last),
+            ClientResponse::Objects(None) => return Ok(None),
+            ClientResponse::Objects(Some(objects)) => Listed::from(objects),
+            ClientResponse::Listing(listing) => {
+                Listed { outboxes: Arc::new(listing.outboxes), ..listing.objects.into() }
             }
-            _ => Err(Error::unexpected().into()),
-        }
+            _ => return Err(Error::unexpected().into()),
+        };
+        *lock(&self.last) = (!listed.is_provisional).then(|| (listed.clone(), request(None)));
+        Ok(Some(listed))
     }
 }

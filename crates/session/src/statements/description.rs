@@ -2,8 +2,8 @@
 
 use cortado_engine::Type;
 use cortado_engine::sql::{
-    self, Change, Constraints, Description, Insert, Parameter, Query, SqlState, Statement,
-    StoredColumn, Target, Work, quoted,
+    self, CHANGED_BY, Change, Constraints, Description, Insert, Parameter, Query, SqlState,
+    Statement, StoredColumn, StoredTable, Target, With, WithPart, Work, quoted,
 };
 use cortado_engine::view::ValueReader;
 use cortado_protocol::catalog::Stripes;
@@ -18,8 +18,12 @@ use crate::local::scratch::TemporaryFiles;
 use crate::names::target_table;
 use crate::rows::RowsWriter;
 use crate::tables::clauses_of;
+use crate::with_scope::{EarlierParts, WithScope};
 use crate::work::work_of;
-use crate::{Kind, Run, Transaction};
+use crate::{Kind, Run, StatementContext, Transaction};
+
+/// The name under which the queries of a change read its table or its stream.
+const TARGET: &str = "\0target";
 
 /// For each column of a `COPY` into a stream, what reads its times by its format and its zone.
 async fn time_readers(
@@ -75,10 +79,11 @@ pub(crate) async fn describe_statement(run: &mut Run<'_>) -> Result<Description,
         Some(Statement::CopyIn(insert, _)) => all.columns = copied_columns(run, insert).await?,
         Some(Statement::Declare(_, query)) if is_open => works.push(work_of(query)),
         Some(Statement::CreateTable(new)) if is_open => works.push(work_of(&new.query)),
-        Some(Statement::Insert(insert)) if is_open => works = works_of_insert(run, insert).await?,
-        Some(Statement::Change(change)) if is_open => {
-            works.push(work_of_change(any_target(run, &change.name).await?, change))
-        }
+        Some(
+            change @ (Statement::Insert(Insert { name, .. })
+            | Statement::Change(Change { name, .. })),
+        ) if is_open || change.has_rows() => return describe_change(run, change, name).await,
+        Some(Statement::With(with)) => return describe_with(run, with).await,
         Some(shown) if shown.has_rows() && !shown.is_change() => {
             if let Answer::Rows(rows) = (Box::pin(execute(run)) as Reply<'_, Answer>).await? {
                 all.columns = rows.columns;
@@ -86,37 +91,89 @@ pub(crate) async fn describe_statement(run: &mut Run<'_>) -> Result<Description,
         }
         _ => {}
     }
-    if let Some(
-        Statement::Insert(Insert { returning: Some(returning), name, alias, .. })
-        | Statement::Change(Change { returning: Some(returning), name, alias, .. }),
-    ) = run.cx.statement()
-    {
-        all = run.describe_work(&work_of(&returning.query(&quoted(name), alias))).await?;
-    }
+    with_parameters(run, all, &works).await
+}
+
+/// Adds the types that some works give to parameters. The first use of each decides.
+async fn with_parameters(
+    run: &mut Run<'_>,
+    mut all: Description,
+    works: &[Work],
+) -> Result<Description, Error> {
     for work in works.iter().rev() {
         all.parameters.extend(run.describe_work(work).await?.parameters);
     }
     Ok(all)
 }
 
-async fn columns_named(run: &mut Run<'_>, name: &str) -> Result<Vec<(String, Type)>, Error> {
-    let all = work_of(&Query::generated(format!("FROM {}", quoted(name))));
-    Ok(run.describe_work(&all).await?.columns)
+fn describe_with<'a>(run: &'a mut Run<'_>, with: &'a With) -> Reply<'a, Description> {
+    Box::pin(async move {
+        let (mut earlier, mut all) = (EarlierParts::default(), Description::default());
+        for (name, WithPart { statement, .. }) in &with.changes {
+            if let Some(target) = statement.target().filter(|_| statement.has_rows()) {
+                earlier
+                    .changed
+                    .insert(format!("{CHANGED_BY}{name}"), empty_like(run, target).await?);
+            }
+        }
+        for part in with.parts() {
+            let scope = WithScope { part, earlier: &earlier, changed: None };
+            let cx = StatementContext { with: Some(&scope), ..run.cx };
+            let parameters = all.parameters;
+            all = describe_statement(&mut run.with(cx)).await?;
+            all.parameters.extend(parameters);
+        }
+        Ok(all)
+    })
 }
 
-/// A table or a stream as a target of which any column may be left out.
-async fn any_target(run: &mut Run<'_>, name: &str) -> Result<Target, Error> {
-    let column = |(name, ty)| StoredColumn {
+/// Describes an `INSERT`, an `UPDATE` or a `DELETE` of what has this name.
+async fn describe_change(
+    run: &mut Run<'_>,
+    statement: &Statement,
+    name: &str,
+) -> Result<Description, Error> {
+    let table = empty_like(run, name).await?;
+    let works = match statement {
+        _ if !run.cx.env.options.parameters.contains(&Parameter::Open) => Vec::new(),
+        Statement::Insert(insert) => works_of_insert(any_target(&table), insert),
+        Statement::Change(change) => vec![work_of_change(any_target(&table), change)],
+        _ => Vec::new(),
+    };
+    let sources = [(TARGET.to_owned(), table)].into();
+    let run = &mut run.reading(&sources);
+    let returned = match statement.returning() {
+        Some(returning) => run.describe_work(&work_of(&returning.query(&quoted(TARGET)))).await?,
+        None => Description::default(),
+    };
+    with_parameters(run, returned, &works).await
+}
+
+/// The columns of a table or a stream, also if a `WITH` query has its name.
+async fn describe_named(run: &mut Run<'_>, name: &str) -> Result<Description, Error> {
+    let all = work_of(&Query::generated(format!("FROM {}", quoted(name))));
+    run.with(StatementContext { with: None, ..run.cx }).describe_work(&all).await
+}
+
+/// A table with these columns, and without rows.
+async fn empty_like(run: &mut Run<'_>, name: &str) -> Result<StoredTable, Error> {
+    let columns = describe_named(run, name).await?.stored_columns();
+    Ok(StoredTable { name: name.to_owned(), columns, ..StoredTable::default() })
+}
+
+/// A table as a target of which any column may be left out.
+fn any_target(table: &StoredTable) -> Target {
+    let column = |column: &StoredColumn| StoredColumn {
         constraints: Constraints { default: Some("NULL".to_owned()), ..Constraints::default() },
         declared: Some(sql::Declared::Type),
-        ..StoredColumn::new(name, ty)
+        ..column.clone()
     };
-    let columns = columns_named(run, name).await?.into_iter().map(column).collect();
-    Ok(Target { name: name.to_owned(), columns, ..Target::default() })
+    let columns = table.columns.iter().map(column).collect();
+    Target { name: table.name.clone(), columns, ..Target::default() }
 }
 
 async fn copied_columns(run: &mut Run<'_>, insert: &Insert) -> Result<Vec<(String, Type)>, Error> {
-    let all = columns_named(run, &insert.name).await?;
+    let all = describe_named(run, &insert.name).await?.columns;
     let find = |name: &String| {
         let alike = all.iter().filter(|(column, _)| column.to_lowercase() == name.to_lowercase());
         alike.max_by_key(|(column, _)| column == name).cloned().ok_or_else(|| {
@@ -127,8 +184,8 @@ async fn copied_columns(run: &mut Run<'_>, insert: &Insert) -> Result<Vec<(Strin
     if insert.columns.is_empty() { Ok(all) } else { insert.columns.iter().map(find).collect() }
 }
 
-async fn works_of_insert(run: &mut Run<'_>, insert: &Insert) -> Result<Vec<Work>, Error> {
-    let target = Target { given: insert.columns.clone(), ..any_target(run, &insert.name).await? };
+fn works_of_insert(target: Target, insert: &Insert) -> Vec<Work> {
+    let target = Target { given: insert.columns.clone(), ..target };
     let work = |query: &Query| {
         if insert.by_name { work_of(query) } else { Work::Load(target.clone(), query.clone()) }
     };
@@ -136,12 +193,12 @@ async fn works_of_insert(run: &mut Run<'_>, insert: &Insert) -> Result<Vec<Work>
         name: insert.name.clone(),
         alias: insert.alias.clone(),
         assignments: conflict.assignments,
-        others: Some(format!("{} AS excluded", quoted(&insert.name))),
+        others: Some(format!("{} AS excluded", quoted(TARGET))),
         condition: conflict.condition,
         returning: None,
     });
     let update = update.map(|change| work_of_change(target.clone(), &change));
-    Ok(insert.queries().iter().map(work).chain(update).collect())
+    insert.queries().iter().map(work).chain(update).collect()
 }
 
 /// A query with all expressions of an `UPDATE` or a `DELETE`.
@@ -150,6 +207,6 @@ fn work_of_change(target: Target, change: &Change) -> Work {
     let (given, values): (_, Vec<_>) =
         sets.map(|set| (set.column.clone(), set.value.as_deref().unwrap_or("NULL"))).unzip();
     let values = if values.is_empty() { "NULL".to_owned() } else { values.join(", ") };
-    let query = Query::generated(format!("SELECT {values} {}", clauses_of(change, &change.name)));
+    let query = Query::generated(format!("SELECT {values} {}", clauses_of(change, TARGET)));
     Work::Load(Target { given, ..target }, query)
 }

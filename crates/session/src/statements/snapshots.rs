@@ -13,16 +13,20 @@ use cortado_protocol::catalog::{ObjectKind, Stripes};
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
+use cortado_sdk::terms;
 
 use self::streams::copy_stream;
+use self::streams::removals_of;
 use super::plain_views::has_dependents;
 use crate::planner::lookup::no_such_snapshot;
 use crate::planner::pins::resolve_plain_view;
 use crate::snapshot::{Definition, Member, PREFIX, Snapshot, snapshot_name};
 use crate::tables::definition_of;
+use crate::views::directory::Directory;
+use crate::views::named::NamedStream;
 use crate::{Answer, Kind, Run, StatementContext, Transaction};
 
-/// How often the tables are listed, while compactions replace their parts, before the streams are copied again.
+/// How often the tables are listed while they change, before the statement begins again.
 const LISTINGS: usize = 20;
 
 pub(super) async fn create_snapshot(
@@ -56,17 +60,68 @@ pub(super) async fn create_snapshot(
         None => Snapshot::default(),
     };
     let cx = StatementContext { settings: Some(&Settings::default()), ..run.cx };
-    let mut snapshot = Snapshot::default();
+
+    // A deletion after these counts makes `VACUUM` name the snapshot, so they come before the cuts.
+    let mut removals = BTreeMap::new();
     for stream in run.txn.streams().await?.1.with_data() {
-        copy_stream(&mut run.with(cx), &stream, &previous, &mut snapshot).await?;
+        if stream.schema(&*port).await?.set.is_none() {
+            continue;
+        }
+        match removals_of(run.txn, &stream).await {
+            // SQL does not read a stream without columns that has ended under an earlier release.
+            Err(Error::BadInput(why)) if !stream.is_running() => {
+                run.cx.warn(&format!("the snapshot lacks the stream '{}': {why}", stream.name))
+            }
+            count => drop(removals.insert(stream.job(), (count?, stream))),
+        }
+    }
+    let has_moment = run.txn.has_outboxes() && !removals.is_empty();
+    if has_moment {
+        take_moment(run, &Vec::from_iter(removals.values().map(|(_, stream)| stream.clone())))
+            .await?;
+    }
+    let mut snapshot = Snapshot::default();
+    for (removals, stream) in removals.into_values() {
+        copy_stream(&mut run.with(cx), &stream, removals, &previous, &mut snapshot).await?;
     }
     run.txn.send(snapshot.parts.iter().map(|part| part.id).collect()).await?;
-    for _ in 0..LISTINGS {
+    for _ in 0..if has_moment { 1 } else { LISTINGS } {
         let committed = commit_snapshot(run.txn, name, snapshot.clone()).await;
         run.txn.renew();
         if !committed.as_ref().is_err_and(Error::is_stale) {
             return committed
                 .map(|()| Answer::Defined { kind: Kind::Snapshot, name: name.to_owned() });
+        }
+    }
+    Err(Error::stale())
+}
+
+/// Gives the transaction a version of the catalog, and the cuts that all streams had at that version.
+async fn take_moment(run: &mut Run<'_>, streams: &[NamedStream]) -> Result<(), Error> {
+    let jobs =
+        |directory: &Directory| Vec::from_iter(directory.with_data().iter().map(NamedStream::job));
+    let known = jobs(&run.txn.streams().await?.1);
+    for _ in 0..LISTINGS {
+        run.txn.begin_standstill().await?;
+        run.txn.take_lease().await?;
+        if jobs(&run.txn.streams().await?.1) != known {
+            break;
+        }
+        run.txn.pin_cuts(streams.to_vec(), terms::random()).await?;
+        let objects = Vec::from_iter(
+            run.txn
+                .catalog()
+                .await?
+                .objects()
+                .filter(|object| object.exists && object.kind == ObjectKind::Table)
+                .map(|object| object.id),
+        );
+        let mut has_contents = true;
+        for id in objects {
+            has_contents &= run.txn.object(id, Stripes::NONE).await.is_ok();
+        }
+        if run.txn.end_standstill().await? && has_contents {
+            return Ok(());
         }
     }
     Err(Error::stale())

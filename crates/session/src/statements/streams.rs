@@ -1,6 +1,8 @@
 //! `CREATE STREAM`, `ALTER STREAM`, `DROP STREAM` and `SHOW STREAMS`.
 
-pub(super) mod events;
+pub(super) mod changed;
+pub(super) mod correct;
+pub(super) mod insert;
 mod retention;
 pub(super) mod warnings;
 
@@ -16,6 +18,7 @@ use cortado_protocol::stream::StreamRequest;
 use cortado_sdk::{Error, requests};
 
 use self::retention::keep_history;
+use super::checks::new_checks;
 use super::dependents::{NewColumns, check_readers, drop_readers};
 use super::views::retype::widen_views;
 use super::views::successors::ChangedView;
@@ -40,7 +43,8 @@ pub(super) async fn create_stream(
     statement: &sql::NewStream,
 ) -> Result<Answer, Error> {
     let name = &statement.name;
-    let text = cortado_stream::plan_of(statement)?;
+    let checks = new_checks(run, &statement.checks).await?;
+    let text = cortado_stream::plan_of(&sql::NewStream { checks, ..statement.clone() })?;
     let (port, directory) = run.txn.streams().await?;
     let is_interrupted = match directory.stream(name) {
         Some(stream) => streams::status(&*port, stream.job()).await?.schema_set.is_none(),
@@ -125,6 +129,7 @@ pub(super) async fn alter_stream(
         .map(|columns| schema.plan.with_options(columns).map_err(Error::bad_input));
     keep_history(run, &views, [old?.retention_ms(), new?.retention_ms()]).await?;
     streams::put_schemas(&*port, stream.job(), set.saturating_add(1), files).await?;
+    run.txn.fence_schemas(stream.job(), set.saturating_add(1)).await?;
     if from_ms > i64::MIN {
         run.cx.note(&format!(
             "the new horizon applies to events from {} on",

@@ -45,8 +45,10 @@ impl Known {
             size_of_val(column) + 64 + 3 * column.name.len() + text(&column.constraints.default)
         };
         let shapes = self.inventory.relations.iter().map(|relation| &relation.entry.shape);
+        let checks = self.inventory.checks().map(|(.., check)| 512 + 4 * check.condition.len());
         shapes
             .map(|shape| 768 + text(&shape.query) + shape.columns.iter().map(column).sum::<usize>())
+            .chain(checks)
             .sum()
     }
 }

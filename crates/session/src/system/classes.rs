@@ -6,7 +6,7 @@ use super::sheet::{Sheet, yes_or_no};
 use crate::kind::Kind;
 
 pub(super) fn pg_class(all: &Inventory, sheet: &mut Sheet) {
-    for Relation { oid, entry, key } in &all.relations {
+    for Relation { oid, entry, key, .. } in &all.relations {
         let (kind, method, identity) = match entry.kind {
             Kind::PlainView => ('v', 0, 'n'),
             Kind::View => ('m', HEAP, 'd'),
@@ -19,6 +19,7 @@ pub(super) fn pg_class(all: &Inventory, sheet: &mut Sheet) {
             .set("relkind", kind)
             .set("relam", method)
             .set("relnatts", entry.shape.columns.len())
+            .set("relchecks", entry.shape.checks.len())
             .set("relhasindex", key.is_some())
             .set("relreplident", identity);
         if let Some(key) = key {

@@ -32,7 +32,7 @@ fn digits(column: &StoredColumn) -> Option<(i64, i64)> {
 }
 
 pub(super) fn pg_attribute(all: &Inventory, sheet: &mut Sheet) {
-    for Relation { oid, entry, key } in &all.relations {
+    for Relation { oid, entry, key, .. } in &all.relations {
         for (number, column) in (1..).zip(&entry.shape.columns) {
             attribute_row(*oid, number, column, sheet)
                 .set("attnotnull", column.constraints.not_null)

@@ -44,6 +44,7 @@ pub(crate) fn contents_of(layout: &Layout) -> Contents {
         "pg_index" => OfInventory(keys::pg_index),
         "pg_indexes" => OfInventory(keys::pg_indexes),
         "constraint_column_usage" => OfInventory(keys::constraint_column_usage),
+        "check_constraints" => OfInventory(keys::check_constraints),
         "key_column_usage" => OfInventory(keys::key_column_usage),
         "table_constraints" => OfInventory(keys::table_constraints),
         _ => Empty,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cortado_engine::sql::{StoredColumn, identifier, key_of};
+use cortado_engine::sql::{Check, StoredColumn, identifier, key_of};
 use cortado_engine::{CatalogObject, ObjectKind};
 use cortado_protocol::catalog::NameId;
 
@@ -16,6 +16,7 @@ use crate::kind::Kind;
 pub(crate) struct Shape {
     /// Without ranges. Those of a plain view are texts until its query is bound.
     pub(crate) columns: Vec<StoredColumn>,
+    pub(crate) checks: Vec<Check>,
     /// That of a view.
     pub(crate) query: Option<String>,
     /// Those of a table.
@@ -38,6 +39,8 @@ pub(crate) struct Relation {
     pub(super) oid: i64,
     pub(crate) entry: Entry,
     pub(super) key: Option<Key>,
+    /// The oid of each `CHECK` constraint.
+    checks: Vec<i64>,
 }
 
 /// A primary key, which clients know as an index and a constraint with one name.
@@ -80,7 +83,10 @@ impl Inventory {
                     ["index", "key"].map(|what| oids.of(&format!("{what} {oid}")));
                 Key { index, constraint, name, places }
             });
-            relations.push(Relation { oid, entry: entry.clone(), key });
+            let checks = entry.shape.checks.iter();
+            let checks =
+                checks.map(|check| oids.of(&format!("check {oid} {}", check.name))).collect();
+            relations.push(Relation { oid, entry: entry.clone(), key, checks });
         }
         let owners = BTreeSet::from_iter(entries.values().map(|entry| &entry.owner).chain([&me]));
         let roles = owners.into_iter().map(|name| (name.clone(), oids.of(&format!("role {name}"))));
@@ -103,6 +109,14 @@ impl Inventory {
         self.relations.iter().filter_map(|relation| Some((relation, relation.key.as_ref()?)))
     }
 
+    /// The `CHECK` constraints, with their tables and their oids.
+    pub(super) fn checks(&self) -> impl Iterator<Item = (&Relation, i64, &Check)> {
+        self.relations.iter().flat_map(|table| {
+            let own = table.checks.iter().zip(&table.entry.shape.checks);
+            own.map(move |(oid, check)| (table, *oid, check))
+        })
+    }
+
     /// What functions know about each oid.
     pub(crate) fn objects(&self) -> BTreeMap<i64, CatalogObject> {
         let mut all = BTreeMap::new();
@@ -119,7 +133,11 @@ impl Inventory {
         for (name, oid) in &self.roles {
             all.insert(*oid, object(ObjectKind::Role, "", name, String::new()));
         }
-        for Relation { oid, entry, key } in &self.relations {
+        for (table, oid, Check { name, condition, .. }) in self.checks() {
+            let (schema, text) = (table.entry.schema.name(), format!("CHECK (({condition}))"));
+            all.insert(oid, object(ObjectKind::Constraint, schema, name, text));
+        }
+        for Relation { oid, entry, key, .. } in &self.relations {
             let (schema, query) = (entry.schema.name(), entry.shape.query.clone());
             let own = object(ObjectKind::Relation, schema, &entry.name, query.unwrap_or_default());
             all.insert(*oid, CatalogObject { bytes: entry.shape.bytes, ..own });
@@ -142,7 +160,7 @@ impl Relation {
             owner: SYSTEM.1.to_owned(),
             shape: Arc::new(Shape { columns: layout.columns.clone(), ..Shape::default() }),
         };
-        Self { oid: layout.oid, entry, key: None }
+        Self { oid: layout.oid, entry, key: None, checks: Vec::new() }
     }
 }
 

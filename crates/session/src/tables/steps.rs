@@ -37,6 +37,12 @@ impl Step {
         self
     }
 
+    /// Leaves out the `CHECK` constraints, for rows that have passed them.
+    fn unchecked(mut self) -> Self {
+        self.write.target.checks.clear();
+        self
+    }
+
     /// Sets the rule for equal keys.
     #[must_use]
     pub const fn with(mut self, duplicates: Duplicates) -> Self {
@@ -100,6 +106,7 @@ impl Table {
         let (all, on) = (self.all_of(NEW), self.same_key(NEW, OLD));
         let text = format!("SELECT {all} FROM {} {join} JOIN {} ON {on}", quoted(NEW), quoted(OLD));
         self.beside(new, self.step(Origin::Changed(0), Vec::new(), Some(Query::generated(text))))
+            .unchecked()
     }
 
     /// Lets a step read new rows, and the blocks that may have their keys.
@@ -178,17 +185,47 @@ impl Table {
         let rows = has_rows.then(|| Query::generated(rows));
         let mut step = self.step(Origin::Changed(assigned), given, rows);
         step.write.mask = Some(Query::generated(mask));
-        Ok(step)
+        Ok(if assignments.is_empty() { step.unchecked() } else { step })
+    }
+
+    /// Lets the step of a [change](Table::change) find its rows in an earlier state of the table.
+    pub(crate) fn as_of(&self, original: &Self, step: Step) -> Step {
+        step.reading(OLD, self.stored_in(&original.content.parts))
+    }
+
+    /// A query with a row if a new mask names one that was inserted, updated or deleted since an earlier state, and the
+    /// tables that it reads.
+    pub(crate) fn changed_since(
+        &self,
+        original: &Self,
+        mask: Part,
+    ) -> (Query, BTreeMap<String, StoredTable>) {
+        let [masks, old, new, id] = [MASKS, OLD, NEW, ROW_COLUMN].map(quoted);
+        let lacks =
+            |rows| format!("SELECT 1 FROM {masks} AS m ANTI JOIN {rows} AS r ON m.id = r.{id}");
+        let with_ids = |table: &Self| StoredTable { shows_ids: true, ..table.stored() };
+        let sources = [
+            (MASKS, self.stored_in(&[mask]).deleted()),
+            (OLD, with_ids(original)),
+            (NEW, with_ids(self)),
+        ];
+        let query = Query::generated(format!("{} UNION ALL {} LIMIT 1", lacks(old), lacks(new)));
+        (query, sources.map(|(name, table)| (name.to_owned(), table)).into())
+    }
+
+    /// A table with only the rows of some new parts.
+    pub(crate) fn only(&self, parts: &[Part]) -> StoredTable {
+        let mut rows = Self { content: Content::default(), ..self.clone() };
+        parts.iter().for_each(|part| rows.append(*part));
+        rows.stored()
     }
 
     /// A subquery for the rows of some parts in their order, and the table that it reads.
     pub(crate) fn rows_in(&self, parts: &[Part]) -> (String, BTreeMap<String, StoredTable>) {
-        let mut rows = Self { content: Content::default(), ..self.clone() };
-        parts.iter().for_each(|part| rows.append(*part));
         let columns = Vec::from_iter(self.names().map(|name| column(NEW, name))).join(", ");
         let text =
             format!("(SELECT {columns} FROM {} ORDER BY {})", quoted(NEW), column(NEW, ROW_COLUMN));
-        (text, [(NEW.to_owned(), StoredTable { shows_ids: true, ..rows.stored() })].into())
+        (text, [(NEW.to_owned(), StoredTable { shows_ids: true, ..self.only(parts) })].into())
     }
 
     /// Merges some parts and masks. The rows that these masks name go, and so do those that fail a condition. What the
@@ -200,7 +237,8 @@ impl Table {
             format!("SELECT {}, {id} FROM {} WHERE {condition}", self.all_of(OLD), quoted(OLD));
         let mut step = self
             .step(Origin::Merged, Vec::new(), Some(Query::generated(rows)))
-            .with(Duplicates::Keep);
+            .with(Duplicates::Keep)
+            .unchecked();
         if !merged.masks.is_empty()
             && merged.loads.len() < self.content.parts.iter().filter(|part| !part.is_mask()).count()
         {

@@ -1,9 +1,10 @@
 //! A table as a transaction sees it.
 
+use cortado_engine::Field;
 use cortado_engine::blocks::Written;
 use cortado_engine::sql::{
-    Assignment, Declared, Load, OnCommit, SqlState, StoredColumn, StoredTable, TEMPORARY, Target,
-    key_of, nearest,
+    Assignment, Check, Declared, Load, OnCommit, SqlState, StoredColumn, StoredTable, TEMPORARY,
+    Target, key_of, nearest,
 };
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Content, Object};
@@ -16,6 +17,32 @@ use serde::{Deserialize, Serialize};
 struct Definition {
     columns: Vec<StoredColumn>,
     began_empty: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    checks: Vec<Check>,
+}
+
+/// A definition that release 0.2.0 must not use, because it would ignore the checks, and drop them with its next change.
+#[derive(Serialize, Deserialize)]
+struct Guarded {
+    /// That release expects a list here, and quotes this text in its error.
+    columns: String,
+    table: Definition,
+}
+
+impl Definition {
+    fn of(object: &Object) -> Result<Self, Error> {
+        definition_of(object).or_else(|error| {
+            definition_of(object).map(|Guarded { table, .. }| table).map_err(|_| error)
+        })
+    }
+
+    fn into_text(self) -> String {
+        if self.checks.is_empty() {
+            return serde_json::json!(self).to_string();
+        }
+        let columns = "this table has CHECK constraints; update cortado to use it".to_owned();
+        serde_json::json!(Guarded { columns, table: self }).to_string()
+    }
 }
 
 /// A table whose definition is read, and all of whose loads are parts.
@@ -31,6 +58,8 @@ pub struct Table {
     pub columns: Vec<StoredColumn>,
     /// [`Target::began_empty`].
     pub began_empty: bool,
+    /// Its `CHECK` constraints, ordered by name.
+    pub checks: Vec<Check>,
     /// Its parts.
     pub content: Content,
     /// `None` unless only its session has it.
@@ -54,8 +83,11 @@ impl Table {
         match loads.first().filter(|_| table.content.definition.is_empty()) {
             Some(head) => table.began_empty = head.rows() == 0,
             None => {
-                Definition { columns: table.columns, began_empty: table.began_empty } =
-                    definition_of(object)?
+                Definition {
+                    columns: table.columns,
+                    began_empty: table.began_empty,
+                    checks: table.checks,
+                } = Definition::of(object)?
             }
         }
         table.content.loads.clear();
@@ -82,8 +114,8 @@ impl Table {
 
     /// What the catalog keeps of it.
     pub(crate) fn object(&self) -> Object {
-        let Self { id, name, owner, columns, began_empty, content, .. } = self.clone();
-        let definition = serde_json::json!(Definition { columns, began_empty }).to_string();
+        let Self { id, name, owner, columns, began_empty, checks, content, .. } = self.clone();
+        let definition = Definition { columns, began_empty, checks }.into_text();
         Object {
             id,
             name,
@@ -165,6 +197,7 @@ impl Table {
             columns: self.columns.clone(),
             given,
             began_empty: self.began_empty,
+            checks: self.checks.clone(),
             ..Target::default()
         }
     }
@@ -172,6 +205,12 @@ impl Table {
     /// The names of the columns that are not dropped.
     pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
         self.columns.iter().filter(|column| !column.is_dropped()).map(|column| &*column.name)
+    }
+
+    /// The names and the types of these columns.
+    pub(crate) fn fields(&self) -> Vec<Field> {
+        let visible = self.columns.iter().filter(|column| !column.is_dropped());
+        visible.map(|column| Field { name: column.name.clone(), ty: column.ty }).collect()
     }
 
     /// The names of the primary key's columns.
@@ -226,4 +265,21 @@ pub(crate) fn definition_of<T: serde::de::DeserializeOwned>(object: &Object) -> 
             object.name
         ))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Release 0.2.0 reads nothing but a plain [`Definition`].
+    #[test]
+    fn only_a_table_with_checks_tells_the_last_release_to_update() {
+        let mut table = Table::default();
+        assert_eq!(table.object().content.unwrap().definition.find("check"), None);
+        assert!(definition_of::<Definition>(&table.object()).is_ok());
+        table.checks.push(Check::default());
+        let refusal = definition_of::<Definition>(&table.object()).err().unwrap();
+        assert!(refusal.to_string().contains("update cortado"), "{refusal}");
+        assert_eq!(Table::of(&table.object(), &[]).unwrap().checks, table.checks);
+    }
 }

@@ -4,12 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Commit, Content, Edit, Heading, Object, Stripes};
+use cortado_protocol::catalog::{
+    Access, Commit, Content, Edit, Heading, Keys, Name, Object, Stripes, Transaction,
+};
+use cortado_protocol::outbox::OutboxStatus;
 use cortado_protocol::part::Part;
 
 use super::table::Table;
 use super::temporary::TemporaryTables;
 use crate::shared::Listed;
+use crate::shared::is_running;
 
 /// Nobody else sees its changes before the commit.
 #[derive(Clone, Debug, Default)]
@@ -23,7 +27,12 @@ pub struct CatalogTransaction {
     /// What the comparison with those does not tell.
     edits: BTreeMap<JobId, Edit>,
     reads: BTreeMap<JobId, Stripes>,
+    /// The ids that it has read of streams.
+    stream_reads: BTreeMap<JobId, Keys>,
+    names: Arc<[Name]>,
+    outboxes: Arc<BTreeMap<JobId, OutboxStatus>>,
     reads_names: bool,
+    is_leased: bool,
     closes: Option<JobId>,
     /// The catalog learns nothing of these.
     pub(crate) temporary: TemporaryTables,
@@ -32,8 +41,8 @@ pub struct CatalogTransaction {
 impl CatalogTransaction {
     /// A transaction that has done nothing yet.
     #[must_use]
-    pub fn new(Listed { version, objects, is_provisional, .. }: Listed) -> Self {
-        Self { version, is_provisional, objects, ..Self::default() }
+    pub fn new(Listed { version, objects, names, outboxes, is_provisional }: Listed) -> Self {
+        Self { version, is_provisional, objects, names, outboxes, ..Self::default() }
     }
 
     /// The version that it has listed.
@@ -74,9 +83,66 @@ impl CatalogTransaction {
         }
     }
 
+    /// It depends on the events of a stream that have these ids.
+    pub(crate) fn read_stream(&mut self, stream: JobId, ids: &Keys) {
+        self.stream_reads.entry(stream).or_default().add(ids);
+    }
+
+    pub(crate) fn read_streams(&self) -> impl Iterator<Item = JobId> {
+        self.stream_reads.keys().copied()
+    }
+
+    /// Whether a stream takes events at its version.
+    pub(crate) fn is_running(&self, stream: JobId) -> bool {
+        is_running(&self.names, stream)
+    }
+
+    /// The outbox of a stream at its version.
+    pub(crate) fn outbox(&self, stream: JobId) -> OutboxStatus {
+        self.outboxes.get(&stream).copied().unwrap_or_default()
+    }
+
+    /// An outbox was opened after its version.
+    pub(crate) fn note_opened(&mut self, stream: JobId, outbox: OutboxStatus) {
+        Arc::make_mut(&mut self.outboxes).insert(stream, outbox);
+    }
+
+    /// The streams that may lack commits of its version.
+    pub(crate) fn streams_behind(&self) -> Vec<JobId> {
+        let is_behind =
+            |outbox: &OutboxStatus| outbox.end.filter(|end| end.number > 0) > outbox.fence.taken;
+        self.outboxes
+            .iter()
+            .filter(|(_, outbox)| is_behind(outbox))
+            .map(|(stream, _)| *stream)
+            .collect()
+    }
+
+    /// Its version has a lease.
+    pub(crate) const fn note_lease(&mut self) {
+        self.is_leased = true;
+    }
+
+    /// Whether a later list has the same rows and commits of events; under a lease, also in the same parts.
+    pub(crate) fn is_same(&self, later: &Listed) -> bool {
+        let is_alike = |(own, other): (&Object, &Object)| {
+            let mut contents = own.content.iter().zip(&other.content).filter(|_| self.is_leased);
+            (own.id, own.changed) == (other.id, other.changed)
+                && contents.all(|(own, other)| own.parts == other.parts)
+        };
+        self.objects.len() == later.objects.len()
+            && self.objects().zip(later.objects.values()).all(is_alike)
+            && later.outboxes.iter().all(|(stream, outbox)| outbox.end == self.outbox(*stream).end)
+    }
+
     /// An earlier state of it. It still depends on all that it has read, because its caller has seen that.
     pub(crate) fn rewound(self, earlier: Self) -> Self {
-        Self { reads: self.reads, reads_names: self.reads_names, ..earlier }
+        Self {
+            reads: self.reads,
+            stream_reads: self.stream_reads,
+            reads_names: self.reads_names,
+            ..earlier
+        }
     }
 
     /// It depends on which objects exist.
@@ -140,9 +206,14 @@ impl CatalogTransaction {
         self.reads.keys().copied()
     }
 
-    /// Its commit, without the numbers that name it; `None` if it has changed nothing.
+    /// Whether it has changed an object.
+    pub(crate) fn has_changes(&self) -> bool {
+        self.listed.iter().any(|(id, listed)| listed.is_some() || self.objects.contains_key(id))
+    }
+
+    /// Its commit, without its events and without the numbers that name it.
     #[must_use]
-    pub fn commit(&self) -> Option<Commit> {
+    pub fn commit(&self) -> Transaction {
         let reads = Vec::from_iter(self.reads.clone());
         let mut commit = Commit {
             snapshot: if self.is_provisional { Commit::PROVISIONAL } else { self.version },
@@ -157,7 +228,14 @@ impl CatalogTransaction {
                 None => commit.drops.extend(listed.as_ref().map(|_| id)),
             }
         }
-        Some(commit).filter(|commit| !commit.edits.is_empty() || !commit.drops.is_empty())
+        let access = |(stream, read): (&JobId, &Keys)| {
+            (*stream, Access { read: read.clone(), ..Access::default() })
+        };
+        Transaction {
+            keys: self.stream_reads.iter().map(access).collect(),
+            is_leased: self.is_leased,
+            ..commit.into()
+        }
     }
 
     fn edit(&self, listed: Option<&Object>, now: &Object) -> Edit {

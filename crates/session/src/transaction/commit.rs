@@ -9,10 +9,11 @@ use cortado_protocol::catalog::{Content, Object, ObjectKind};
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::kept::KeptResult;
 use cortado_sdk::Error;
-use futures_util::future::{try_join, try_join_all};
+use futures_util::future::{try_join_all, try_join3};
 
 use super::Transaction;
 use crate::remote::blocks;
+use crate::streams::outbox;
 use crate::tables::{CatalogTransaction, compaction};
 
 /// Most bytes of the blocks that wait for the commit.
@@ -75,11 +76,21 @@ impl Transaction {
     }
 
     async fn commit_to_catalog(&mut self, result: Option<KeptResult>) -> Result<Vec<JobId>, Error> {
-        let Some((transaction, commit)) =
-            self.catalog.as_ref().and_then(|catalog| Some((catalog, catalog.commit()?)))
+        self.check_atomic()?;
+        if !self.has_outboxes()
+            && let Some((_, events)) = self.events.pop_first()
+        {
+            Box::pin(self.insert_by_lane(events)).await?;
+        }
+        let Some(transaction) = self
+            .catalog
+            .as_ref()
+            .filter(|catalog| catalog.has_changes() || !self.events.is_empty())
         else {
             return Ok(Vec::new());
         };
+        let mut whole = transaction.commit();
+        let commit = &whole.commit;
         let is_crowded = |object: &&Object| {
             let has_crowd = |content: &Content| !compaction::crowd(&content.parts).is_empty();
             object.kind == ObjectKind::Table && object.content.iter().any(has_crowd)
@@ -93,8 +104,16 @@ impl Transaction {
         let port = self.remote()?.port.clone();
         let kept = try_join_all(result.map(|result| port.ask(ClientRequest::Keep(result.into()))));
         let added = commit.edits.iter().flat_map(|edit| &edit.added).map(|part| part.id).collect();
-        try_join(self.send(added), kept).await?;
-        self.remote()?.catalog.commit(commit).await.map(|()| crowded)
+        let appended = self.append_events(&mut whole).await?;
+        let events = try_join_all(appended.iter().map(|(new, events)| {
+            outbox::store(&*port, new.stream.job(), &new.stream.listed.owner, &new.lines, *events)
+        }));
+        try_join3(self.send(added), kept, events).await?;
+        let streams = whole.streams.keys().copied().collect();
+        let version = self.remote()?.catalog.commit(whole).await?;
+        self.await_streams(streams, version).await?;
+        self.count_repeats(&appended).await;
+        Ok(crowded)
     }
 
     /// Goes on with a new transaction. The lease of this one stays, so that one can commit its parts.
@@ -105,10 +124,10 @@ impl Transaction {
     /// Forgets the transaction, committed or not. Returns the objects that it has touched.
     pub(crate) fn end(&mut self) -> Vec<JobId> {
         let ended = self.catalog.take();
-        self.events = None;
+        (self.events, self.visible, self.pins) = Default::default();
         self.drop_unlisted();
         self.remote.iter_mut().for_each(|remote| remote.catalog.end_lease());
-        ended.iter().flat_map(CatalogTransaction::touched).collect()
+        ended.iter().flat_map(|ended| ended.touched().chain(ended.read_streams())).collect()
     }
 }
 

@@ -126,11 +126,16 @@ impl Transaction {
         if object.kind == ObjectKind::Table {
             let table = self.table_of(object).await?;
             let bytes = Some(table.bytes());
-            return Ok(Arc::new(Shape { bytes, columns: table.columns, query: None }));
+            return Ok(Arc::new(Shape {
+                bytes,
+                columns: table.columns,
+                checks: table.checks,
+                query: None,
+            }));
         }
         let NamedQuery { text, columns, .. } = definition_of(object)?;
         let columns = columns.into_iter().map(|(_, name)| StoredColumn::new(name, Type::Text));
-        Ok(Arc::new(Shape { columns: columns.collect(), query: Some(text), bytes: None }))
+        Ok(Arc::new(Shape { columns: columns.collect(), query: Some(text), ..Shape::default() }))
     }
 
     /// Adds the streams and their views. Those whose names are `taken` are named by their ids.
@@ -186,7 +191,7 @@ async fn of_view(
     }
     let Some(open) = view.open(port).await? else { return Ok(None) };
     let query = Some(open.view.query().to_owned());
-    Ok(Some(Arc::new(Shape { columns: plain(open.view.columns()), query, bytes: None })))
+    Ok(Some(Arc::new(Shape { columns: plain(open.view.columns()), query, ..Shape::default() })))
 }
 
 async fn of_stream(port: &dyn Port, stream: &NamedStream) -> Result<Option<Arc<Shape>>, Error> {
@@ -200,7 +205,11 @@ async fn of_stream(port: &dyn Port, stream: &NamedStream) -> Result<Option<Arc<S
         true => schema.columns.iter().map(column).collect(),
         false => plain(&implied_columns()),
     };
-    Ok(Some(Arc::new(Shape { columns, ..Shape::default() })))
+    Ok(Some(Arc::new(Shape {
+        columns,
+        checks: schema.columns.checks().to_vec(),
+        ..Shape::default()
+    })))
 }
 
 fn plain(fields: &[Field]) -> Vec<StoredColumn> {

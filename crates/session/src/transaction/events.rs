@@ -1,53 +1,277 @@
-//! The events that a transaction inserts into a stream. They wait for its commit.
+//! The events that a transaction writes to streams. They wait for its commit, and then take the way of the
+//! [outbox](cortado_protocol::outbox).
 
-use cortado_engine::sql::SqlState;
-use cortado_sdk::Error;
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use super::{NewEvents, Transaction};
-use crate::streams::lines::Lines;
+use cortado_engine::sql::{SqlState, StreamCut};
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::{self, Commit, StreamEdit};
+use cortado_protocol::client::ClientRequest;
+use cortado_protocol::outbox::{Fence, OutboxRequest, OutboxStatus, Position, Probe, StoredEvents};
+
+use cortado_protocol::stream::{Publisher, StreamRequest};
+use cortado_sdk::{Error, terms};
+use cortado_stream::time_text;
+use futures_util::future::try_join_all;
+use tokio::time::Instant;
+
+use super::{LEADER_PAUSE, NewEvents, Transaction};
+use crate::streams::lines::{Lines, key_of};
+use crate::streams::{self, outbox};
 use crate::views::named::NamedStream;
 
-impl Transaction {
-    /// The stream that it has inserted into.
-    pub(crate) fn pending_stream(&self) -> Option<&NamedStream> {
-        self.events.as_ref().map(|events| &events.stream)
-    }
+/// Most bytes of a transaction's own events that a query of their stream takes along in its plan.
+const READ_BYTES: usize = 512 << 10;
 
+impl Transaction {
     /// The lines that more events of a stream follow, if this schema set has checked them.
-    pub(crate) fn pending_lines(
-        &self,
-        stream: &NamedStream,
-        set: Option<u32>,
-    ) -> Result<Option<Lines>, Error> {
-        match &self.events {
-            None => Ok(None),
-            Some(earlier) if earlier.stream.job() != stream.job() => Err(not_atomic()),
+    pub(crate) fn pending_lines(&self, stream: JobId, set: u32) -> Result<Option<Lines>, Error> {
+        match self.events.get(&stream) {
             Some(earlier) if earlier.set != set => Err(Error::stale()),
-            Some(earlier) => Ok(Some(earlier.lines.clone())),
+            earlier => Ok(earlier.map(|earlier| earlier.lines.clone())),
         }
     }
 
     /// Keeps events until the commit. They begin with the [pending lines](Self::pending_lines).
-    pub(crate) fn hold_events(&mut self, events: NewEvents) {
-        self.events = Some(events);
-    }
-
-    pub(crate) const fn take_events(&mut self) -> Option<NewEvents> {
-        self.events.take()
-    }
-
-    /// Fails if it has changed both a stream and the catalog.
-    pub(crate) fn check_atomic(&self) -> Result<(), Error> {
-        match (&self.events, &self.catalog) {
-            (Some(_), Some(catalog)) if catalog.commit().is_some() => Err(not_atomic()),
-            _ => Ok(()),
+    pub(crate) async fn hold_events(&mut self, events: NewEvents) -> Result<(), Error> {
+        if events.lines.events == 0 {
+            return Ok(());
         }
+        if self.has_outboxes() {
+            let bound_ms = self.open_outbox(&events.stream).await?.1;
+            check_kept(&events, bound_ms)?;
+        }
+        self.events.insert(events.stream.job(), events);
+        Ok(())
+    }
+
+    /// Lets a scan of a stream see what the earlier statements of this transaction have written.
+    pub(crate) fn add_own_events(&self, stream: JobId, cut: &mut StreamCut) -> Result<(), Error> {
+        let Some(NewEvents { stream, lines, .. }) = self.visible.get(&stream) else {
+            return Ok(());
+        };
+        if !self.has_outboxes() || lines.bytes() > READ_BYTES {
+            return Err(lacks_own("a query", stream));
+        }
+        (cut.uncommitted, cut.counted) =
+            (lines.payloads().collect::<Result<_, _>>()?, cut.counted + lines.events);
+        Ok(())
+    }
+
+    /// Checks that the views of a stream lack nothing that the earlier statements of this transaction have written.
+    pub(crate) fn check_views_of(&self, stream: JobId) -> Result<(), Error> {
+        self.visible
+            .get(&stream)
+            .map_or(Ok(()), |own| Err(lacks_own("a materialized view", &own.stream)))
+    }
+
+    /// The indexes of the new events whose ids a stream has or had. The transaction depends on these ids.
+    pub(crate) async fn taken_ids(
+        &mut self,
+        stream: &NamedStream,
+        probes: &[Probe],
+    ) -> Result<BTreeSet<usize>, Error> {
+        let (end, _) = self.open_outbox(stream).await?;
+        let keys = probes.iter().map(|probe| key_of(&probe.id)).collect();
+        self.catalog().await?.read_stream(stream.job(), &keys);
+        outbox::find(&*self.remote()?.port, stream.job(), end, probes).await
+    }
+
+    /// Lets the outbox of a stream take commits. Returns its end at the transaction's version, and the time before which it
+    /// takes no events.
+    async fn open_outbox(
+        &mut self,
+        stream: &NamedStream,
+    ) -> Result<(Position, Option<i64>), Error> {
+        let listed = self.catalog().await?.outbox(stream.job());
+        if let Some(next) = listed.next().filter(|_| !listed.fence.is_stopped) {
+            return Ok((next, listed.fence.bound_ms()));
+        }
+        self.confirmed_version().await?;
+        let (began, mut reuses) = (Instant::now(), true);
+        loop {
+            let now = self.remote()?.catalog.list().await?;
+            let outbox = now.outboxes.get(&stream.job()).copied().unwrap_or_default();
+            if outbox.fence.is_stopped {
+                return Err(Error::conflict(format!(
+                    "the stream '{}' is to end; nothing was stored",
+                    stream.name
+                )));
+            }
+            if let Some(next) = outbox.next() {
+                let start = Position { number: 0, ..next };
+                self.catalog()
+                    .await?
+                    .note_opened(stream.job(), OutboxStatus { end: Some(start), ..outbox });
+                return Ok((start, outbox.fence.bound_ms()));
+            }
+            match self.try_opening(stream, now.version, &mut reuses).await {
+                Err(Error::Conflict(_)) if began.elapsed() < self.remote()?.port.patience() => {
+                    tokio::time::sleep(LEADER_PAUSE).await
+                }
+                opened => opened?,
+            }
+        }
+    }
+
+    /// Opens a publisher in the stream's log, learns what is retired, and names both to the catalog. Sessions that begin
+    /// together share one publisher, unless the catalog has refused it.
+    async fn try_opening(
+        &mut self,
+        stream: &NamedStream,
+        version: u64,
+        reuses: &mut bool,
+    ) -> Result<(), Error> {
+        let (port, job) = (Arc::clone(&self.remote()?.port), stream.job());
+        let status = streams::status(&*port, job).await?;
+        let own = status.publishers.iter().filter(|listed| listed.publisher.edge().is_outbox());
+        let publisher = match own.max_by_key(|listed| listed.publisher.generation) {
+            Some(newest) if *reuses && !newest.ended && newest.prefix == 0 => {
+                newest.publisher.clone()
+            }
+            newest => {
+                Publisher::of_outbox(newest.map(|newest| newest.publisher.generation), version)
+            }
+        };
+        let (edge, unused_at) = (publisher.edge(), publisher.skip);
+        *reuses = true;
+        port.ask(ClientRequest::Stream(job, StreamRequest::Open(publisher))).await?;
+        *reuses = false;
+        let (retired_ms, status) = self.after_barrier(stream).await?;
+        let fence =
+            Fence { retired_ms, schema_set: status.schema_set.unwrap_or(0), ..Fence::default() };
+        self.edit_outbox(job, version, StreamEdit::Open { edge, unused_at, fence }).await
+    }
+
+    /// Keeps the events that an earlier schema set has checked from being committed.
+    pub(crate) async fn fence_schemas(
+        &mut self,
+        stream: JobId,
+        schema_set: u32,
+    ) -> Result<(), Error> {
+        let (version, fence) =
+            (self.catalog().await?.version(), Fence { schema_set, ..Fence::default() });
+        if !self.has_outboxes() {
+            return Ok(());
+        }
+        // After the end of the stream or a recovery, its outbox takes nothing.
+        self.edit_outbox(stream, version, StreamEdit::Fence(fence))
+            .await
+            .or_else(|error| if error.is_stale() { Ok(()) } else { Err(error) })
+    }
+
+    async fn edit_outbox(
+        &mut self,
+        stream: JobId,
+        snapshot: u64,
+        edit: StreamEdit,
+    ) -> Result<(), Error> {
+        let commit = catalog::Transaction {
+            streams: [(stream, edit)].into(),
+            ..Commit { snapshot, ..Commit::default() }.into()
+        };
+        self.remote()?.catalog.commit(commit).await.map(drop)
+    }
+
+    /// Names the parts for the events, and adds them to a commit.
+    pub(super) async fn append_events(
+        &mut self,
+        to: &mut catalog::Transaction,
+    ) -> Result<Appended, Error> {
+        let mut appended = Vec::new();
+        for (job, new) in std::mem::take(&mut self.events) {
+            let events = StoredEvents {
+                part: self.new_id().await?.of_events(),
+                slots: self.terms().await?.0,
+                batches: new.lines.batches() as u32,
+                schema_set: new.set,
+                sent_at_ms: terms::now_ms().max(new.checked_at_ms),
+                oldest_ms: new.lines.oldest_ms,
+                newest_ms: new.lines.newest_ms,
+            };
+            to.streams.insert(job, StreamEdit::Append(events));
+            to.keys.entry(job).or_default().written.add(&new.lines.keys);
+            appended.push((new, events));
+        }
+        Ok(appended)
+    }
+
+    /// Waits until some streams have all that was committed up to a version, so that every later read sees it.
+    pub(super) async fn await_streams(
+        &mut self,
+        streams: Vec<JobId>,
+        version: u64,
+    ) -> Result<(), Error> {
+        let port = &*self.remote()?.port;
+        let stored = streams.into_iter().map(|stream| async move {
+            match port.ask(outbox::request(stream, OutboxRequest::Await(version))).await {
+                // A stream that is dropped has no readers.
+                Ok(_) | Err(Error::NotFound(_) | Error::Ended(_)) => Ok(()),
+                Err(error) => Err(Error::Unreachable(SqlState::OUTCOME_UNKNOWN.with(format!(
+                    "the transaction is committed, so do not run it again; but its events do not count yet: {error}"
+                )))),
+            }
+        });
+        try_join_all(stored).await.map(drop)
+    }
+
+    /// Waits for the events of a commit that an earlier request has made.
+    pub(crate) async fn await_earlier_commit(&mut self) -> Result<(), Error> {
+        let catalog = self.catalog().await?;
+        let (streams, version) = (catalog.streams_behind(), catalog.version());
+        if streams.is_empty() { Ok(()) } else { self.await_streams(streams, version).await }
+    }
+
+    /// Counts the committed events that the streams have had before. The commit stands, whether or not they can say that now.
+    pub(super) async fn count_repeats(&mut self, appended: &Appended) {
+        let Some(port) = self.port() else { return };
+        for (new, events) in appended {
+            let count = OutboxRequest::Repeats { query: terms::random(), part: events.part };
+            if new.lines.may_repeat
+                && let Ok(found) = outbox::search(&*port, new.stream.job(), count).await
+            {
+                self.repeats += found.repeats;
+            }
+        }
+    }
+
+    /// What the caller should know of the events of the last commit.
+    pub(crate) fn take_note(&mut self) -> Option<String> {
+        let repeats = std::mem::take(&mut self.repeats);
+        (repeats > 0).then(|| format!("{repeats} of these rows do not count, because the stream has or had events with their keys"))
     }
 }
 
-fn not_atomic() -> Error {
-    Error::coded(
-        SqlState::IN_TRANSACTION,
-        "a transaction can change tables or insert into one stream, but nothing more would be atomic; COMMIT first",
-    )
+/// The events of a commit, each with its part.
+pub(super) type Appended = Vec<(NewEvents, StoredEvents)>;
+
+/// Checks that a stream still has the times of some events.
+pub(super) fn check_kept(
+    NewEvents { stream, lines, .. }: &NewEvents,
+    retired_ms: Option<i64>,
+) -> Result<(), Error> {
+    match retired_ms.filter(|retired_ms| lines.oldest_ms < *retired_ms) {
+        None => Ok(()),
+        // The corrected events are about to be retired.
+        Some(_) if lines.newest_ms.is_none() => Err(Error::stale()),
+        Some(retired_ms) => Err(Error::coded(
+            SqlState::INVALID_ARGUMENT,
+            format!(
+                "the stream '{}' has retired its events before {}, so it can't tell whether one of {} counts already; nothing was \
+                 stored. Leave the older rows out, or import all into a new stream before its retention is set",
+                stream.name,
+                time_text(retired_ms),
+                time_text(lines.oldest_ms)
+            ),
+        )),
+    }
+}
+
+fn lacks_own(reader: &str, stream: &NamedStream) -> Error {
+    let message = format!(
+        "{reader} would lack the events that this transaction has inserted into '{}', or changed; COMMIT first",
+        stream.name
+    );
+    Error::coded(SqlState::UNSUPPORTED, message)
 }

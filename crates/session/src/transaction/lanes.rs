@@ -1,82 +1,67 @@
-//! Sends the lines of a statement through a [`Lane`] of its stream, and commits them.
+//! Statements on streams while protocol 24 is in force. Each takes a [`Lane`] of its stream, and is alone in its transaction.
 
 use std::ops::Range;
 use std::sync::Arc;
 
 use cortado_engine::sql::SqlState;
 use cortado_protocol::Edge;
-use cortado_protocol::stream::StreamStatus;
-use cortado_sdk::Error;
-use cortado_sdk::publisher::{Lane, now_ms};
-use cortado_stream::statement::Record;
-use cortado_stream::time_text;
+use cortado_protocol::JobId;
+use cortado_sdk::publisher::Lane;
+use cortado_sdk::{Error, terms};
 
+use super::events::check_kept;
 use super::{NewEvents, Transaction};
 use crate::streams::lines::Lines;
 use crate::streams::port::StreamPort;
-use crate::views::named::NamedStream;
-use crate::{StatementContext, streams, terms};
 
 impl Transaction {
-    /// Sends the events of an `INSERT`, or of all in a transaction.
-    pub(crate) async fn store_events(
-        &mut self,
-        cx: StatementContext<'_>,
-        NewEvents { stream, set, lines }: NewEvents,
-    ) -> Result<(), Error> {
-        let port = StreamPort(Arc::clone(&self.remote()?.port), stream.job());
-        let mut lane = self.open_lane(port, 1..Edge::LANES, set).await?;
-        let is_kept = lane.during(self.check_kept(&stream, *lines.times.start())).await;
-        let edge = lane.edge();
-        self.publish(lane, is_kept.map(|()| lines), "INSERT").await?;
-        // The statement has taken effect, whether or not the coordinator can say this now.
-        if let Ok((_, status)) = self.after_barrier(&stream).await
-            && let Some(repeats @ 1..) =
-                status.lateness.and_then(|late| late.repeats.get(&edge).copied())
+    /// Fails if lanes can't commit its changes together.
+    pub(crate) fn check_atomic(&self) -> Result<(), Error> {
+        let changes_catalog = || self.catalog.as_ref().is_some_and(|catalog| catalog.has_changes());
+        if self.has_outboxes()
+            || self.events.is_empty()
+            || self.events.len() == 1 && !changes_catalog()
         {
-            cx.note(&format!("{repeats} of these rows do not count, because the stream has or had events with their keys"));
+            return Ok(());
+        }
+        Err(Error::coded(
+            SqlState::IN_TRANSACTION,
+            "until all nodes are upgraded, a transaction can change tables or insert into one stream, and a stream takes no idempotency key; COMMIT first",
+        ))
+    }
+
+    /// Sends the events that a transaction has inserted.
+    pub(super) async fn insert_by_lane(&mut self, events: NewEvents) -> Result<(), Error> {
+        let stream = events.stream.clone();
+        let mut lane = self.open_lane(stream.job(), 1..Edge::LANES, events.set).await?;
+        // The stream retires nothing until the lane has ended.
+        let is_kept = lane
+            .during(self.after_barrier(&stream))
+            .await
+            .and_then(|(retired_ms, _)| check_kept(&events, retired_ms));
+        let edge = lane.edge();
+        self.publish(lane, is_kept.map(|()| events.lines)).await?;
+        // The statement has taken effect, whether or not the coordinator can say this now.
+        if let Ok((_, status)) = self.after_barrier(&stream).await {
+            self.repeats =
+                status.lateness.and_then(|late| late.repeats.get(&edge).copied()).unwrap_or(0);
         }
         Ok(())
-    }
-
-    /// Checks that a stream with an open lane still has the events of a time. It retires none until the lane has ended.
-    async fn check_kept(&mut self, stream: &NamedStream, oldest_ms: i64) -> Result<(), Error> {
-        let (from_ms, status) = self.after_barrier(stream).await?;
-        match from_ms.max(status.retired_ms()).filter(|retired_ms| oldest_ms < *retired_ms) {
-            None => Ok(()),
-            Some(retired_ms) => Err(Error::coded(
-                SqlState::INVALID_ARGUMENT,
-                format!(
-                    "the stream '{}' has retired its events before {}, so it can't tell whether one of {} counts already; nothing was \
-                     stored. Leave the older rows out, or import all into a new stream before its retention is set",
-                    stream.name,
-                    time_text(retired_ms),
-                    time_text(oldest_ms)
-                ),
-            )),
-        }
-    }
-
-    /// Waits at a stream's read barrier. Returns the time before which its events are retired, and its status.
-    async fn after_barrier(
-        &mut self,
-        stream: &NamedStream,
-    ) -> Result<(Option<i64>, StreamStatus), Error> {
-        let port = Arc::clone(&self.remote()?.port);
-        let snapshot = self.barrier(stream, &()).await?;
-        let from_ms = snapshot.and_then(|snapshot| snapshot.from_ms);
-        Ok((from_ms, streams::status(&*port, stream.job()).await?))
     }
 
     /// Opens a lane, if the columns are still those of this schema set.
     pub(crate) async fn open_lane(
         &mut self,
-        port: StreamPort,
+        stream: JobId,
         lanes: Range<u64>,
-        set: Option<u32>,
+        set: u32,
     ) -> Result<Lane<StreamPort>, Error> {
-        let lane = Lane::open(port, lanes, terms::random()).await?;
-        if Some(lane.schema_set()) != set {
+        let port = StreamPort(Arc::clone(&self.remote()?.port), stream);
+        let lane = match Lane::open(port, lanes, terms::random()).await {
+            Err(_) if self.remote()?.catalog.learn_protocol().await? => return Err(Error::stale()),
+            lane => lane?,
+        };
+        if lane.schema_set() != set {
             lane.abandon().await;
             return Err(Error::stale());
         }
@@ -89,7 +74,6 @@ impl Transaction {
         &mut self,
         mut lane: Lane<StreamPort>,
         lines: Result<Lines, Error>,
-        statement: &str,
     ) -> Result<u64, Error> {
         let sent = async { send(&mut lane, lines?).await }.await;
         self.withdrawal = None;
@@ -100,13 +84,7 @@ impl Transaction {
                 return nothing.map(|_| 0);
             }
         };
-        let record = Record {
-            statement: statement.to_owned(),
-            by: self.me(),
-            at: time_text(now_ms()),
-            events: lines.events,
-        };
-        let newest_ms = if lane.edge().is_correction() { i64::MIN } else { *lines.times.end() };
+        let (record, newest_ms) = (lines.record(self.me()), lines.newest_ms.unwrap_or(i64::MIN));
         self.remote()?.catalog.has_sent = true;
         match lane.commit(&record, newest_ms).await.map_err(Error::from) {
             Ok(true) => Ok(lines.events),
@@ -120,8 +98,8 @@ impl Transaction {
 }
 
 async fn send(lane: &mut Lane<StreamPort>, lines: Lines) -> Result<Lines, Error> {
-    for payload in lines.payloads() {
-        if !lane.send(payload?).await? {
+    for payload in lines.payloads().take(lines.events as usize) {
+        if !lane.send(payload?.into()).await? {
             return Err(Error::stale());
         }
     }

@@ -3,8 +3,11 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::frame;
+use cortado_protocol::outbox::{OutboxRequest, Position};
 use cortado_protocol::stream::LateTimes;
+use cortado_protocol::stream::{StreamRequest, StreamResponse};
 use cortado_protocol::view::{Snapshot, ViewId, ViewRequest, ViewResponse, ViewStatus};
 use cortado_sdk::{Error, Requests};
 use cortado_stream::Cut;
@@ -54,16 +57,52 @@ async fn ask(
         views: wanted.to_vec(),
         times: times.clone(),
     };
-    match views::ask(cluster, stream.job(), request).await {
-        Ok(Some((ViewResponse::Snapshot(snapshot), tail))) => {
-            let (_, late): (Cut, _) = frame::first_of_postcard(&tail).unwrap_or_default();
-            let (.., unknown): (Cut, LateTimes, _) =
-                frame::first_of_postcard(&tail).unwrap_or_default();
-            Ok(Some(Arc::new(Snapshot { late, unknown, ..*snapshot })))
+    snapshot(cluster, stream, StreamRequest::View(request)).await
+}
+
+/// A snapshot of all views and times that ends at a place of the outbox, unless the stream has passed that; `None` if the
+/// stream does not run.
+pub(crate) async fn pin(
+    cluster: &dyn Requests,
+    stream: &NamedStream,
+    query: u64,
+    end: Option<Position>,
+) -> Result<Option<Arc<Snapshot>>, Error> {
+    snapshot(cluster, stream, StreamRequest::Outbox(OutboxRequest::Pin { query, end })).await
+}
+
+/// A pinned snapshot with the events of these times, or with all if its coordinator can't tell them apart any more.
+pub(crate) async fn narrow(
+    cluster: &dyn Requests,
+    stream: &NamedStream,
+    pin: &Arc<Snapshot>,
+    times: &Range<i64>,
+) -> Result<Arc<Snapshot>, Error> {
+    let request = OutboxRequest::Narrow { snapshot: pin.id, times: times.clone() };
+    let narrowed = snapshot(cluster, stream, StreamRequest::Outbox(request))
+        .await?
+        .filter(|narrowed| narrowed.cut == pin.cut);
+    Ok(match narrowed.map(Arc::unwrap_or_clone) {
+        Some(Snapshot { times, kept, counted, .. }) => {
+            Arc::new(Snapshot { times, kept, counted, ..Snapshot::clone(pin) })
         }
-        Ok(Some(_)) => Err(Error::unexpected()),
-        Ok(None) => Ok(None),
-        Err(Error::Unreachable(why)) => Err(Error::Unreachable(why.reworded(|why| format!(
+        None => Arc::clone(pin),
+    })
+}
+
+async fn snapshot(
+    cluster: &dyn Requests,
+    stream: &NamedStream,
+    request: StreamRequest,
+) -> Result<Option<Arc<Snapshot>>, Error> {
+    match cluster.ask(ClientRequest::Stream(stream.job(), request)).await {
+Ok((ClientResponse::Stream(StreamResponse::View(ViewResponse::Snapshot(snapshot))), tail)) => {
+let (cut, late, unknown): (Cut, LateTimes, _) = frame::first_of_postcard(&tail).unwrap_or_default();
+Ok(Some(Arc::new(Snapshot { late, unknown, outbox: cut.outbox(), ..*snapshot })))
+}
+Ok((ClientResponse::Stream(StreamResponse::View(ViewResponse::Expired)), _)) | Err(Error::NotFound(_) | Error::Ended(_)) => Ok(None),
+Ok(_) => Err(Error::unexpected()),
+Err(Error::Unreachable(why)) => Err(Error::Unreachable(why.reworded(|why| format!(
             "there is no answer, because it might lack acknowledged events of the stream '{}': {why}",
             stream.name
         )))),

@@ -3,7 +3,7 @@
 use cortado_expr::CompileError;
 use cortado_expr::{NodeId, fuel};
 use cortado_types::SqlState;
-use sqlparser::ast::{Query, Value, ValueWithSpan};
+use sqlparser::ast::{Query, SetExpr, Value, ValueWithSpan};
 use sqlparser::tokenizer::Token;
 
 use super::Binder;
@@ -12,13 +12,29 @@ use crate::values::place_of;
 use crate::{Parameter, syntax};
 
 impl Binder<'_> {
+    /// Parses a query, and puts the `WITH` of the catalog before it.
+    pub(super) fn parse(&mut self, text: &str) -> Binding<Box<Query>> {
+        self.parameters.clear();
+        let mut query = self.parse_text(text)?;
+        let Some(with) = &self.catalog.with else { return Ok(query) };
+        // Parameters are known by their places, so the clause gets the lines behind those of the query.
+        let blank_lines = "\n".repeat(text.split('\n').count());
+        let mut outer = self.parse_text(&format!("{blank_lines}{with} SELECT 1"))?;
+        if query.with.is_some() {
+            *outer.body = SetExpr::Query(query);
+            return Ok(outer);
+        }
+        query.with = outer.with;
+        Ok(query)
+    }
+
     /// Each parameter becomes one literal token. The query is parsed without the values first, so a parameter can't
     /// stand for a name.
-    pub(super) fn parse(&mut self, text: &str) -> Binding<Box<Query>> {
+    fn parse_text(&mut self, text: &str) -> Binding<Box<Query>> {
         let language = self.catalog.language;
         let mut tokens = syntax::tokens(text, language)?;
         let query = syntax::query(tokens.clone(), language)?;
-        self.parameters.clear();
+        let known = self.parameters.len();
         for token in &mut tokens {
             if let Token::Placeholder(name) = &token.token {
                 let literal = literal(name, &self.catalog.parameters);
@@ -31,7 +47,11 @@ impl Binder<'_> {
                 self.parameters.push(token.span);
             }
         }
-        if self.parameters.is_empty() { Ok(query) } else { Ok(syntax::query(tokens, language)?) }
+        if self.parameters.len() == known {
+            Ok(query)
+        } else {
+            Ok(syntax::query(tokens, language)?)
+        }
     }
 
     /// Whether some parameters have no values yet, so that no plan is made.

@@ -141,13 +141,13 @@ impl Binder<'_> {
             pipe_operators,
         } = query;
         let extras = [
-            (!locks.is_empty(), "FOR UPDATE or FOR SHARE"),
             (for_clause.is_some(), "FOR XML, JSON or BROWSE"),
             (settings.is_some(), "SETTINGS"),
             (format_clause.is_some(), "FORMAT"),
             (!pipe_operators.is_empty(), "the operator |>"),
         ];
         refuse(&extras, || query.span())?;
+        locks.iter().try_for_each(|lock| self.check_lock(lock, query))?;
         let clauses = Clauses {
             body,
             order_by: order_by.as_ref(),

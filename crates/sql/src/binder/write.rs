@@ -27,6 +27,7 @@ impl Binder<'_> {
             owner: client_key(&write.owner),
             stored: 1,
             required: Vec::new(),
+            checks: Vec::new(),
             key: vec![0],
             duplicates: if write.rows.is_some() {
                 Duplicates::Ambiguous
@@ -43,7 +44,8 @@ impl Binder<'_> {
         let rows = self.table_rows(write, query)?;
         let columns = &self.found.columns;
         let packing = Packing {
-            stored: rows.columns.len() - self.found.checks.len(),
+            stored: rows.columns.len() - self.found.checks.len() - write.target.checks.len(),
+            checks: write.target.checks.clone(),
             required: (0..columns.len()).filter(|at| columns[*at].constraints.not_null).collect(),
             key: key_of(columns),
             duplicates: write.duplicates,
@@ -70,9 +72,13 @@ impl Binder<'_> {
         let mut values = self.fitted(&write.target, &rows, assigned)?;
         let (width, given) = (self.found.columns.len(), rows.order.clone());
         values.splice(width..width, hidden);
-        let selected = values.len();
+        let (checks, fitted) = (&write.target.checks, values.len());
+        let selected = fitted + checks.len();
         values.extend(given.iter().map(|by| ("order".to_owned(), self.read(by.column))));
         let mut rows = self.projected(rows, values);
+        if !checks.is_empty() {
+            rows = self.with_conditions(rows, checks, width, fitted)?;
+        }
         let (ids, key) = (rows.ids(), key_of(&self.found.columns));
         rows.columns.truncate(selected);
         rows.order = key.iter().map(|at| SortKey::ascending(ids[*at])).collect();

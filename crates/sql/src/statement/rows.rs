@@ -6,27 +6,22 @@ use sqlparser::ast::{
 };
 use sqlparser::keywords::Keyword::{
     ABORT, AS, BEGIN, BY, CASCADE, COMMIT, CONFLICT, CONSTRAINT, DEFAULT, DELETE, DO, END, FROM,
-    IDENTITY, INSERT, INTO, NAME, NOTHING, NoKeyword, ON, RECURSIVE, RELEASE, RESTART, RETURNING,
-    ROLLBACK, SAVEPOINT, SELECT, SET, START, TABLE, TO, TRANSACTION, TRUNCATE, UPDATE, USING,
-    VALUES, WHERE, WITH, WORK,
+    IDENTITY, INSERT, INTO, NAME, NOTHING, NoKeyword, ON, RELEASE, RESTART, RETURNING, ROLLBACK,
+    SAVEPOINT, SELECT, SET, START, TABLE, TO, TRANSACTION, TRUNCATE, UPDATE, USING, VALUES, WHERE,
+    WORK,
 };
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 
 use super::{Problem, Reader, Statement};
 use crate::changes::{Assignment, Change, Insert, OnConflict, Returning, WholeRows};
-use crate::query::Query;
 use crate::syntax::catalog_key;
 
 impl Reader<'_> {
     /// `None` if the statement is about something else.
     pub(super) fn about_rows(&mut self) -> Result<Option<Statement>, Problem> {
-        let statement = if self.takes(&[INSERT, INTO]) {
-            Statement::Insert(self.insert()?)
-        } else if self.takes(&[UPDATE]) {
-            Statement::Change(self.update_or_delete(true)?)
-        } else if self.takes(&[DELETE, FROM]) {
-            Statement::Change(self.update_or_delete(false)?)
+        let statement = if let Some(change) = self.change_of_rows()? {
+            change
         } else if self.takes(&[TRUNCATE]) {
             self.takes(&[TABLE]);
             let names = self.several(|reader| reader.table_name())?;
@@ -40,8 +35,21 @@ impl Reader<'_> {
         Ok(Some(statement))
     }
 
+    /// `INSERT`, `UPDATE` or `DELETE`, if that follows.
+    pub(super) fn change_of_rows(&mut self) -> Result<Option<Statement>, Problem> {
+        Ok(Some(if self.takes(&[INSERT, INTO]) {
+            Statement::Insert(self.insert()?)
+        } else if self.takes(&[UPDATE]) {
+            Statement::Change(self.update_or_delete(true)?)
+        } else if self.takes(&[DELETE, FROM]) {
+            Statement::Change(self.update_or_delete(false)?)
+        } else {
+            return Ok(None);
+        }))
+    }
+
     /// `RETURNING`, if that follows. It sees only the changed table, even if the statement `has_others`.
-    fn returning(&mut self, has_others: bool) -> Result<Option<Returning>, Problem> {
+    fn returning(&mut self, alias: &str, has_others: bool) -> Result<Option<Returning>, Problem> {
         if !self.takes(&[RETURNING]) {
             return Ok(None);
         }
@@ -59,7 +67,13 @@ impl Reader<'_> {
             }
             _ => None,
         });
-        Ok(Some(Returning { items, calls: values.filter(|text| text.contains('(')).collect() }))
+        let calls = values.filter(|text| text.contains('(')).collect();
+        Ok(Some(Returning {
+            items,
+            alias: alias.to_owned(),
+            calls,
+            computes: !list.iter().all(is_plain),
+        }))
     }
 
     /// Every level of isolation is serializable.
@@ -91,8 +105,7 @@ impl Reader<'_> {
 
     fn savepoint(&mut self) -> Result<String, Problem> {
         self.takes(&[SAVEPOINT]);
-        let name = self.parser.parse_identifier()?;
-        Ok(if name.quote_style.is_some() { name.value } else { name.value.to_lowercase() })
+        self.folded_name()
     }
 
     /// The name of a table, and that by which the expressions know it.
@@ -129,6 +142,7 @@ impl Reader<'_> {
             })
         });
         let on_conflict = self.takes(&[ON, CONFLICT]).then(|| self.on_conflict()).transpose()?;
+        let returning = self.returning(&alias, false)?;
         Ok(Insert {
             name,
             alias,
@@ -138,41 +152,8 @@ impl Reader<'_> {
             pieces: self.pieces.to_vec(),
             whole_rows,
             on_conflict,
-            returning: self.returning(false)?,
+            returning,
         })
-    }
-
-    /// `WITH … INSERT`, as an `INSERT` whose query has that `WITH`.
-    pub(super) fn insert_behind_with(&mut self) -> Result<Option<Insert>, Problem> {
-        let start = self.here();
-        let before_change = |parser: &mut Parser<'_>| {
-            parser.expect_keyword_is(WITH)?;
-            let _ = parser.parse_keyword(RECURSIVE);
-            parser.parse_comma_separated(Parser::parse_cte)?;
-            parser.expect_one_of_keywords(&[INSERT, UPDATE, DELETE]).map(|_| parser.prev_token())
-        };
-        if !self.parser.peek_keyword(WITH) || self.parser.maybe_parse(before_change)?.is_none() {
-            return Ok(None);
-        }
-        self.refuse(
-            &[UPDATE, DELETE],
-            "behind WITH, only INSERT can stand; write the query in FROM, USING or WHERE",
-        )?;
-        let with =
-            self.script.text.get(self.script.between(start, self.here())).unwrap_or_default();
-        self.parser.expect_keywords(&[INSERT, INTO])?;
-        let insert = self.insert()?;
-        let conflict = insert.on_conflict.iter().flat_map(|conflict| {
-            conflict.assignments.iter().map(|to| &to.value).chain([&conflict.condition]).flatten()
-        });
-        if conflict
-            .chain(insert.returning.iter().map(|returning| &returning.items))
-            .any(|text| text.to_lowercase().contains("select"))
-        {
-            return Err(Problem::Unsupported("behind WITH, ON CONFLICT and RETURNING can't have subqueries; write INSERT INTO … WITH".to_owned(), start));
-        }
-        let query = insert.query.map(|rows| Query::generated(format!("{with}({}\n)", rows.text)));
-        Ok(Some(Insert { query, whole_rows: None, ..insert }))
     }
 
     fn on_conflict(&mut self) -> Result<OnConflict, Problem> {
@@ -199,7 +180,7 @@ impl Reader<'_> {
             .takes(&[if is_update { FROM } else { USING }])
             .then(|| self.fragment(tables))
             .transpose()?;
-        let (condition, returning) = (self.condition()?, self.returning(others.is_some())?);
+        let (condition, returning) = (self.condition()?, self.returning(&alias, others.is_some())?);
         Ok(Change { name, alias, assignments, others, condition, returning })
     }
 
@@ -250,6 +231,19 @@ impl Reader<'_> {
 
     fn condition(&mut self) -> Result<Option<String>, Problem> {
         self.takes(&[WHERE]).then(|| self.fragment(Parser::parse_expr)).transpose()
+    }
+}
+
+/// Whether an item only names columns.
+fn is_plain(item: &SelectItem) -> bool {
+    match item {
+        SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, alias: _ } => {
+            matches!(expr, ast::Expr::Identifier(_) | ast::Expr::CompoundIdentifier(_))
+        }
+        SelectItem::Wildcard(options) | SelectItem::QualifiedWildcard(_, options) => {
+            options.opt_replace.is_none()
+        }
+        _ => false,
     }
 }
 

@@ -1,6 +1,7 @@
 //! Reads the statements about streams and views.
 
 use cortado_expr::spelling_of;
+use cortado_logical::Check;
 use cortado_types::ValueReader;
 use sqlparser::ast::Ident;
 use sqlparser::keywords::Keyword;
@@ -95,13 +96,17 @@ impl Reader<'_> {
 
     fn new_stream(&mut self) -> Result<NewStream, Problem> {
         let (if_not_exists, name) = (self.takes(&[IF, NOT, EXISTS]), self.name("stream")?);
-        let (mut columns, mut key) = (Vec::new(), Vec::new());
+        let (mut columns, mut key, mut checks) = (Vec::new(), Vec::new(), Vec::new());
         self.list(|reader| {
+            if let Some(check) = reader.check()? {
+                checks.push(check);
+                return Ok(());
+            }
             let at = reader.here();
             let named = if reader.takes(&[PRIMARY, KEY]) {
                 reader.parser.parse_parenthesized_column_list(IsOptional::Mandatory, false)?
             } else {
-                let (column, is_key) = reader.column()?;
+                let (column, is_key) = reader.column(&mut checks)?;
                 if find(&columns, &column.name).is_some() {
                     return Err(Problem::Other(
                         format!("two columns are named '{}'", column.name),
@@ -131,17 +136,28 @@ impl Reader<'_> {
             }
             primary_key.push(column.name.clone());
         }
-        Ok(NewStream { name, if_not_exists, columns, primary_key, options: self.options()? })
+        Ok(NewStream {
+            name,
+            if_not_exists,
+            columns,
+            primary_key,
+            checks,
+            options: self.options()?,
+        })
     }
 
     /// A column, and whether it says `PRIMARY KEY`.
-    fn column(&mut self) -> Result<(StreamColumn, bool), Problem> {
+    fn column(&mut self, checks: &mut Vec<Check>) -> Result<(StreamColumn, bool), Problem> {
         let name = self.parser.parse_identifier()?.value;
-        self.typed(name)
+        self.typed(name, checks)
     }
 
     /// The same behind its name.
-    fn typed(&mut self, name: String) -> Result<(StreamColumn, bool), Problem> {
+    fn typed(
+        &mut self,
+        name: String,
+        checks: &mut Vec<Check>,
+    ) -> Result<(StreamColumn, bool), Problem> {
         let at = self.here();
         let wrong = |why| Problem::Other(format!("column '{name}': {why}"), at);
         let ty = spelling_of(&self.parser.parse_data_type()?).map_err(wrong)?;
@@ -158,6 +174,8 @@ impl Reader<'_> {
                 column.not_null = true;
             } else if self.takes(&[PRIMARY, KEY]) {
                 is_key = true;
+            } else if let Some(check) = self.check()? {
+                checks.push(check);
             } else if !self.takes(&[NULL]) {
                 break;
             }
@@ -199,6 +217,16 @@ impl Reader<'_> {
         if action == SET {
             return self.settings().map(StreamChange::Set);
         }
+        if action == DROP && self.takes(&[Keyword::CONSTRAINT]) {
+            return self.folded_name().map(StreamChange::DropCheck);
+        }
+        let no_new_check = || {
+            let message = "only CREATE STREAM takes a CHECK; create another stream, and INSERT the events into it";
+            Err(Problem::Unsupported(message.to_owned(), at))
+        };
+        if self.check()?.is_some() {
+            return no_new_check();
+        }
         self.takes(&[COLUMN]);
         let name = self.parser.parse_identifier()?.value;
         if action == DROP {
@@ -211,7 +239,9 @@ impl Reader<'_> {
             return self.expected("TYPE or DROP NOT NULL");
         }
         let refused = |message: &str| Err(Problem::Other(message.to_owned(), at));
-        match self.typed(name)? {
+        let mut checks = Vec::new();
+        match self.typed(name, &mut checks)? {
+            _ if !checks.is_empty() => no_new_check(),
             (_, true) => refused("the primary key of a stream can't change; create another stream"),
             (column, _) if action == ADD => Ok(StreamChange::Add(column)),
             (StreamColumn { name, ty, path: None, not_null: false, format, zone }, _) => {

@@ -1,6 +1,6 @@
 //! Reads the statements that define tables and plain views.
 
-use cortado_logical::Constraints;
+use cortado_logical::{Check, Constraints};
 use cortado_protocol::catalog::ObjectKind;
 use sqlparser::keywords::Keyword::{
     self, ADD, ALTER, ANALYZE, AS, CASCADE, CHECK, COLLATE, COLUMN, COMMIT, CONSTRAINT, CREATE,
@@ -16,10 +16,11 @@ use crate::catalog;
 use crate::changes::{Assignment, NewTable, OnCommit, TableChange};
 use crate::definitions::Shown;
 use crate::query::{Query, quoted};
+use crate::values::waits_for_locks;
 
 const TEMPORARY_TABLE: [&[Keyword]; 4] =
     [&[TEMP, TABLE], &[TEMPORARY, TABLE], &[LOCAL, TEMP, TABLE], &[LOCAL, TEMPORARY, TABLE]];
-const CONSTRAINTS: &str = "a table can have PRIMARY KEY, NOT NULL and DEFAULT";
+const CONSTRAINTS: &str = "a table can have PRIMARY KEY, NOT NULL, CHECK and DEFAULT";
 
 /// A column in a list.
 struct Listed {
@@ -44,7 +45,12 @@ impl Reader<'_> {
             let if_not_exists = !replaces && self.takes(&[IF, NOT, EXISTS]);
             let (name, columns) = (self.name("view")?, self.column_names()?);
             self.parser.expect_keyword_is(AS)?;
-            Statement::CreateQuery { name, if_not_exists, replaces, columns, query: self.query()? }
+            let (at, query) = (self.here(), self.query()?);
+            if waits_for_locks(&query.text) {
+                let message = "a view locks no rows; write FOR UPDATE in the query that reads it";
+                return Err(Problem::Unsupported(message.to_owned(), at));
+            }
+            Statement::CreateQuery { name, if_not_exists, replaces, columns, query }
         } else if self.takes(&[ALTER, TABLE]) {
             let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.table_name()?);
             Statement::AlterTable { name, if_exists, changes: self.several(Self::table_change)? }
@@ -96,7 +102,8 @@ impl Reader<'_> {
             ));
         }
         let has_list = self.parser.peek_token_ref().token == Token::LParen;
-        let listed = has_list.then(|| self.table_columns()).transpose()?;
+        let mut checks = Vec::new();
+        let listed = has_list.then(|| self.table_columns(&mut checks)).transpose()?;
         let temporary = (is_temporary || schema == catalog::TEMPORARY).then(|| self.on_commit());
         let (query, constraints) = match listed {
             Some(listed) => listed,
@@ -114,7 +121,7 @@ impl Reader<'_> {
             }
             None => return self.expected("AS or a list of columns"),
         };
-        Ok(NewTable { name, if_not_exists, replaces, query, constraints, temporary })
+        Ok(NewTable { name, if_not_exists, replaces, query, constraints, checks, temporary })
     }
 
     fn on_commit(&mut self) -> OnCommit {
@@ -129,12 +136,18 @@ impl Reader<'_> {
     }
 
     /// A list of columns as a query without rows, and the constraints of each.
-    fn table_columns(&mut self) -> Result<(Query, Vec<Constraints>), Problem> {
+    fn table_columns(
+        &mut self,
+        checks: &mut Vec<Check>,
+    ) -> Result<(Query, Vec<Constraints>), Problem> {
         let (at, mut columns, mut keys) = (self.here(), Vec::new(), Vec::new());
         self.list(|reader| {
-            match reader.table_key()? {
-                Some(key) => keys.push(key),
-                None => columns.push(reader.listed()?),
+            if let Some(check) = reader.check()? {
+                checks.push(check);
+            } else if let Some(key) = reader.table_key()? {
+                keys.push(key);
+            } else {
+                columns.push(reader.listed(checks)?);
             }
             Ok(())
         })?;
@@ -166,25 +179,43 @@ impl Reader<'_> {
         Ok((without_rows(&items.join(", ")), constraints))
     }
 
+    /// `[CONSTRAINT name] CHECK (…)`, if that follows.
+    pub(super) fn check(&mut self) -> Result<Option<Check>, Problem> {
+        let at = if self.parser.peek_keyword(CONSTRAINT) { 2 } else { 0 };
+        if !self.has_word(at, "check")
+            || self.parser.peek_nth_token_ref(at + 1).token != Token::LParen
+        {
+            return Ok(None);
+        }
+        let name = if self.takes(&[CONSTRAINT]) { self.folded_name()? } else { String::new() };
+        self.parser.expect_keyword_is(CHECK)?;
+        self.parser.expect_token(&Token::LParen)?;
+        let condition = self.fragment(Parser::parse_expr)?;
+        self.parser.expect_token(&Token::RParen)?;
+        Ok(Some(Check { name, condition, ..Check::default() }))
+    }
+
     /// The columns of `PRIMARY KEY (…)`, if that follows.
     fn table_key(&mut self) -> Result<Option<Vec<String>>, Problem> {
         if self.takes(&[CONSTRAINT]) {
             self.parser.parse_identifier()?;
         }
-        self.refuse(&[UNIQUE, CHECK, FOREIGN], CONSTRAINTS)?;
+        self.refuse(&[UNIQUE, FOREIGN], CONSTRAINTS)?;
         match self.takes(&[PRIMARY, KEY]).then(|| self.column_names()).transpose()? {
             Some(key) if key.is_empty() => self.expected("a list of columns"),
             key => Ok(key),
         }
     }
 
-    fn listed(&mut self) -> Result<Listed, Problem> {
+    fn listed(&mut self, checks: &mut Vec<Check>) -> Result<Listed, Problem> {
         let (name, ty) = (self.parser.parse_identifier()?.value, self.parser.parse_data_type()?);
         let (item, mut constraints) =
             (format!("CAST(NULL AS {ty}) AS {}", quoted(&name)), Constraints::default());
         loop {
-            self.refuse(&[UNIQUE, CHECK, REFERENCES, GENERATED, COLLATE], CONSTRAINTS)?;
-            if self.takes(&[PRIMARY, KEY]) {
+            self.refuse(&[UNIQUE, REFERENCES, GENERATED, COLLATE], CONSTRAINTS)?;
+            if let Some(check) = self.check()? {
+                checks.push(check);
+            } else if self.takes(&[PRIMARY, KEY]) {
                 (constraints.key, constraints.not_null) = (Some(0), true);
             } else if self.takes(&[NOT, NULL]) {
                 constraints.not_null = true;
@@ -205,7 +236,18 @@ impl Reader<'_> {
         if self.takes(&[RENAME, TO]) {
             return self.name("table").map(TableChange::Rename);
         }
+        if self.takes(&[DROP, CONSTRAINT]) {
+            let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.folded_name()?);
+            // Nothing depends on a constraint.
+            let _ = self.parser.parse_one_of_keywords(&[RESTRICT, CASCADE]);
+            return Ok(TableChange::DropCheck { name, if_exists });
+        }
         let verb = self.parser.expect_one_of_keywords(&[ADD, DROP, RENAME, ALTER])?;
+        if verb == ADD
+            && let Some(check) = self.check()?
+        {
+            return Ok(TableChange::AddCheck(check));
+        }
         if verb == ADD
             && let Some(key) = self.table_key()?
         {
@@ -213,9 +255,11 @@ impl Reader<'_> {
         }
         self.takes(&[COLUMN]);
         if verb == ADD {
+            let mut checks = Vec::new();
             let (if_not_exists, Listed { item, constraints, .. }) =
-                (self.takes(&[IF, NOT, EXISTS]), self.listed()?);
-            return Ok(TableChange::Add { query: without_rows(&item), constraints, if_not_exists });
+                (self.takes(&[IF, NOT, EXISTS]), self.listed(&mut checks)?);
+            let query = without_rows(&item);
+            return Ok(TableChange::Add { query, constraints, checks, if_not_exists });
         }
         let (if_exists, column) =
             (verb == DROP && self.takes(&[IF, EXISTS]), self.parser.parse_identifier()?.value);

@@ -13,7 +13,7 @@ use sqlparser::keywords::Keyword::{
     YEAR,
 };
 use sqlparser::parser::{Parser, ParserError};
-use sqlparser::tokenizer::{Token, TokenWithSpan};
+use sqlparser::tokenizer::{Location, Token, TokenWithSpan};
 
 use crate::error::{Place, SqlError};
 use crate::keywords::{keyword_of, unreserve};
@@ -31,16 +31,18 @@ fn is_significant(placed: &TokenWithSpan) -> bool {
     !matches!(placed.token, Token::Whitespace(_))
 }
 
-/// Refuses a change in parentheses. The binder would miss one in a `WITH` query that nothing reads.
+/// Refuses a change in parentheses, unless it is `heeded`. The binder would miss one in a `WITH` query that nothing reads.
 ///
 /// The words that begin changes may also be names. They all are if the statement still `parses` without these keywords.
 pub(super) fn check_changes(
     tokens: &[TokenWithSpan],
+    heeded: &[Location],
     parses: impl FnOnce(&[TokenWithSpan]) -> bool,
 ) -> Result<(), SqlError> {
     let (mut depth, mut follows_parenthesis, mut verbs) = (0, false, Vec::new());
     for (at, placed) in tokens.iter().enumerate().filter(|(_, placed)| is_significant(placed)) {
-        let is_verb = matches!(keyword_of(&placed.token), INSERT | UPDATE | DELETE | MERGE);
+        let is_verb = matches!(keyword_of(&placed.token), INSERT | UPDATE | DELETE | MERGE)
+            && !heeded.contains(&placed.span.start);
         verbs.extend((is_verb && follows_parenthesis && depth > 0).then_some(at));
         let step =
             i32::from(placed.token == Token::LParen) - i32::from(placed.token == Token::RParen);
@@ -53,8 +55,8 @@ pub(super) fn check_changes(
         return Ok(());
     }
     let message = format!(
-        "{:?} is not supported inside WITH or a subquery; write it as a statement of its own, and BEGIN and COMMIT \
-         around the statements that belong together",
+        "{:?} is not supported here; only the WITH that begins a statement can have INSERT, UPDATE and DELETE, \
+         as in WITH gone AS (DELETE FROM t RETURNING *) SELECT * FROM gone",
         keyword_of(&first.token)
     );
     Err(refusal(message, first))
@@ -161,7 +163,7 @@ mod tests {
             format!("{:?}", bound.unwrap().unwrap().0)
         };
         for (stored, plain) in [
-            ("WITH gone AS (DELETE FROM t) SELECT 1", "SELECT 1"),
+            ("(WITH gone AS (DELETE FROM t) SELECT 1)", "SELECT 1"),
             ("SELECT interval(0) '1.7 seconds' AS i", "SELECT interval '1.7 seconds' AS i"),
             ("SELECT make_interval(1 LIMIT 0) AS i", "SELECT make_interval(1) AS i"),
             ("SELECT DISTINCT ON () 1", "SELECT 1"),

@@ -220,9 +220,8 @@ impl Packing<'_> {
             let known = batches.entry(edge).or_insert(batch..batch);
             *known = known.start.min(batch)..known.end.max(batch + 1);
         }
-        let is_event = |row: &&block::Row| {
-            !row.kept.place.edge.is_correction() || row.fact.content != TOMBSTONE
-        };
+        let is_event =
+            |row: &&block::Row| !row.kept.place.is_correction() || row.fact.content != TOMBSTONE;
         let (times, events) =
             ((first.fact.at_ms, last.fact.at_ms), rows.iter().filter(is_event).count() as u64);
         blocks.push(NewBlock {

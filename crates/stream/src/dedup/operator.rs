@@ -4,6 +4,7 @@
 //! lacking then, and [`Dedup::sort`].
 
 use cortado_engine::Scratch;
+use cortado_protocol::outbox::Probe;
 use cortado_protocol::view::BatchSet;
 
 use super::history::{History, Role, Seen};
@@ -50,6 +51,18 @@ impl<'d> Dedup<'d> {
         self.ids.len() - before + 2 * facts.len() * size_of::<Seen>()
     }
 
+    /// Also looks for some ids that no added event has.
+    pub(crate) fn seek(&mut self, ids: &[Probe]) {
+        self.wanted = ids.iter().map(|probe| IdHash::of(&probe.id)).collect();
+    }
+
+    /// The sorted events and corrections with an id.
+    pub(crate) fn sightings(&self, id: &str) -> impl Iterator<Item = &Sighting> {
+        let id = IdHash::of(id);
+        let rest = &self.events[self.events.partition_point(|seen| seen.event.id < id)..];
+        rest.iter().map(|seen| &seen.event).take_while(move |event| event.id == id)
+    }
+
     /// Looks the ids up in the index, and adds the batches to it. Returns those of `near` that have to be learned.
     pub(crate) fn search(
         &mut self,
@@ -64,7 +77,9 @@ impl<'d> Dedup<'d> {
         let of_new: Vec<_> = of_new.collect();
         self.events.retain(|seen| seen.role != Role::Ignored);
         let folded = self.events.iter().filter(|seen| seen.role == Role::Folded);
-        let mut wanted: Vec<_> = folded.map(|seen| seen.event.id).collect();
+        let mut wanted = std::mem::take(&mut self.wanted);
+        wanted.extend(folded.map(|seen| seen.event.id));
+        wanted.sort_unstable();
         wanted.dedup();
         self.thin_at = 2 * self.events.len();
         index.find(&wanted, &mut |event| self.offer(event));

@@ -65,7 +65,7 @@ impl Sighting {
         let Spelling { id: spelling, content: spelled_content } = fact.spelling;
         Self {
             id: fact.kept.map_or_else(|| IdHash::of(fact.id), |kept| kept.id.into()),
-            is_sent: !place.edge.is_correction(),
+            is_sent: !place.is_correction(),
             at_ms: fact.at_ms,
             spelling,
             place,
@@ -154,7 +154,7 @@ impl Sighting {
         let (spelling, spelled_content) = ((spelled >> u32::BITS) as u32, spelled as u32);
         Self {
             id: IdHash { high, low },
-            is_sent: !place.edge.is_correction(),
+            is_sent: !place.is_correction(),
             horizon_ms: (rest >> (POSITION_BITS + 2)).cast_signed(),
             kept: (part != 0).then(|| {
                 let standing = [Standing::Counts, Standing::Repeats, Standing::Erased]

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use cortado_engine::sql::Check;
 use cortado_engine::view::{EventColumn, Value, ValueReader};
-use cortado_engine::{CompileError, Type};
-use cortado_json::Node;
+use cortado_engine::{Checks, CompileError, Type};
+use cortado_json::{Node, REASON_CHARS};
 use cortado_protocol::Rules;
 use serde::{Deserialize, Serialize};
 
@@ -42,6 +43,8 @@ pub(crate) struct ColumnsFile {
     pub(crate) quota_bytes: Option<u64>,
     pub(crate) columns: Vec<ColumnTable>,
     pub(crate) options: Option<Options>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) checks: Vec<Check>,
 }
 
 /// A column of a stream.
@@ -180,6 +183,7 @@ pub struct Columns {
     time: Option<usize>,
     quota_bytes: Option<u64>,
     options: Option<Arc<Options>>,
+    checks: Option<Arc<Checks>>,
 }
 
 impl Columns {
@@ -198,7 +202,19 @@ impl Columns {
                 return Err(why.into());
             }
         }
-        Ok(Self { all: all.into(), time, quota_bytes: None, options: None })
+        Ok(Self { all: all.into(), time, quota_bytes: None, options: None, checks: None })
+    }
+
+    /// The same with these `CHECK` constraints.
+    pub(super) fn with_checks(self, all: Vec<Check>) -> Result<Self, CompileError> {
+        let checks = (!all.is_empty()).then(|| Checks::new(all, &self.typed())).transpose()?;
+        Ok(Self { checks: checks.map(Arc::new), ..self })
+    }
+
+    /// The `CHECK` constraints.
+    #[must_use]
+    pub fn checks(&self) -> &[Check] {
+        self.checks.as_deref().map_or(&[], Checks::all)
     }
 
     /// Reads what [`Columns::to_text`] wrote.
@@ -216,7 +232,7 @@ impl Columns {
     }
 
     pub(crate) fn of_file(file: ColumnsFile) -> Result<Self, CompileError> {
-        let ColumnsFile { time, quota_bytes, columns, options } = file;
+        let ColumnsFile { time, quota_bytes, columns, options, checks } = file;
         if columns.is_empty() {
             return Err("a stream needs at least one column".into());
         }
@@ -227,7 +243,7 @@ impl Columns {
         });
         let all = columns.into_iter().map(Column::new).collect::<Result<_, _>>()?;
         let options = options.map(Options::checked).transpose()?.map(Arc::new);
-        Ok(Self { quota_bytes, options, ..Self::new(all, time.transpose()?)? })
+        Self { quota_bytes, options, ..Self::new(all, time.transpose()?)? }.with_checks(checks)
     }
 
     pub(crate) fn to_file(&self) -> ColumnsFile {
@@ -237,6 +253,7 @@ impl Columns {
             quota_bytes: self.quota_bytes,
             columns,
             options: self.options.as_deref().cloned(),
+            checks: self.checks().to_vec(),
         }
     }
 
@@ -351,8 +368,23 @@ impl Columns {
         Ok(())
     }
 
-    /// Checks the values of an event, except its time.
-    pub(crate) fn check(&self, event: Node<'_>, buffer: &mut Vec<u8>) -> Result<(), Defect> {
+    /// The first constraint that an event with this time violates. A value that does not fit its column is null.
+    pub(super) fn violated(&self, event: Node<'_>, at_ms: i64) -> Option<&Check> {
+        let checks = self.checks.as_deref()?;
+        let mut buffers = vec![Vec::new(); checks.inputs().len()];
+        checks.violated(checks.inputs().iter().zip(&mut buffers).map(|(at, buffer)| {
+            let value = self.all[*at].read(event, buffer).unwrap_or(Value::Null);
+            if self.time == Some(*at) { time_of(value, at_ms) } else { value }
+        }))
+    }
+
+    /// Checks the values of an event whose time is read already.
+    pub(crate) fn check(
+        &self,
+        event: Node<'_>,
+        at_ms: i64,
+        buffer: &mut Vec<u8>,
+    ) -> Result<(), Defect> {
         for (at, declared) in self.iter().enumerate() {
             if self.time == Some(at) {
                 continue;
@@ -369,7 +401,11 @@ impl Columns {
                 }
             }
         }
-        Ok(())
+        let Some(check) = self.violated(event, at_ms) else { return Ok(()) };
+        let only = check.columns.first().filter(|_| check.columns.len() == 1);
+        let path = only.and_then(|name| self.get(name)).map(|column| column.field.path().to_vec());
+        let constraint = check.name.chars().take(REASON_CHARS).collect();
+        Err(Defect::Check { constraint, path: path.unwrap_or_default() })
     }
 }
 
@@ -377,4 +413,16 @@ impl Columns {
 pub(super) fn named(columns: &[Column], name: &str) -> Option<usize> {
     let by_name = columns.iter().position(|column| column.name() == name);
     by_name.or_else(|| columns.iter().position(|column| column.path() == name))
+}
+
+/// The event's time, with the digits below a millisecond that its field has.
+pub(crate) fn time_of(field: Value<'_>, at_ms: i64) -> Value<'_> {
+    match (field, Value::of_unix_ms(at_ms), Value::of_unix_ms(at_ms.saturating_add(1))) {
+        (Value::Number(exact), Value::Number(from), Value::Number(to))
+            if (from..to).contains(&exact) =>
+        {
+            Value::Number(exact)
+        }
+        (_, time, _) => time,
+    }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use cortado_engine::sql::Check;
 use serde::Deserialize;
 
 use super::columns::ColumnTable;
@@ -15,6 +16,8 @@ pub(super) struct Document {
     pub(super) schemas: Option<toml::Spanned<SchemasTable>>,
     #[serde(default)]
     pub(super) columns: Vec<toml::Spanned<ColumnTable>>,
+    #[serde(default)]
+    pub(super) checks: Vec<Check>,
     #[serde(default)]
     pub(super) windows: Vec<toml::Spanned<WindowTable>>,
     #[serde(default)]

@@ -42,6 +42,9 @@ pub enum ValueError {
     /// An update removes the value at the path of a required column.
     #[error("the column '{column}' requires a value at {path}")]
     NullAt { column: String, path: String },
+    /// The event violates the `CHECK` constraint with this name.
+    #[error("the event violates the CHECK constraint '{0}'")]
+    Check(String),
 }
 
 /// A path, and the JSON that belongs there.
@@ -123,8 +126,8 @@ impl Columns {
     /// A value that stays need not fit, since its column may be newer than the event.
     ///
     /// # Errors
-    /// If a changed value does not fit its column.
-    pub fn check_update(&self, old: &[u8], new: &[u8]) -> Result<(), ValueError> {
+    /// If a changed value does not fit its column, or the new event with this time violates a constraint.
+    pub fn check_update(&self, old: &[u8], new: &[u8], at_ms: i64) -> Result<(), ValueError> {
         let (mut before, mut after, mut buffer) =
             (Document::exact(), Document::exact(), Vec::new());
         let old = before.read(old)?;
@@ -146,7 +149,7 @@ impl Columns {
                 Some(json) => ValueError::MisfitAt { json, path, column, ty },
             });
         }
-        Ok(())
+        self.violated(new, at_ms).map_or(Ok(()), |check| Err(ValueError::Check(check.name.clone())))
     }
 
     /// Whether other columns read the same values from each event, in the same order.

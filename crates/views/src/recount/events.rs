@@ -26,9 +26,9 @@ enum Compared {
     ByValue,
 }
 
-/// The valid events of a stream, numbered in the order in which they are added.
+/// The valid events of a stream, numbered in the order in which they are added, and the numbers of the corrections in parts.
 #[derive(Default)]
-pub struct KeptEvents(Vec<Event>, Cut);
+pub struct KeptEvents(Vec<Event>, Vec<usize>);
 
 /// The same events, with the ones that precede each.
 pub struct Deduplicated {
@@ -59,9 +59,9 @@ impl KeptEvents {
             };
             let place = Place { edge, batch, position };
             let horizon_ms = event.terms.horizon_ms.unwrap_or(plan.horizon_ms());
-            let is_tombstone = edge.is_correction() && event.content == TOMBSTONE;
-            if edge.is_correction() && event.terms.id_hash.is_some() {
-                self.1.include(edge, batch + 1);
+            let is_tombstone = place.is_correction() && event.content == TOMBSTONE;
+            if place.is_correction() && event.terms.id_hash.is_some() {
+                self.1.push(self.0.len());
             }
             self.0.push(Event { id, at_ms, compared, place, horizon_ms, is_tombstone });
         }
@@ -70,16 +70,23 @@ impl KeptEvents {
     /// All events were added. Those before `from_ms` are retired: they do not count here, but may precede others.
     #[must_use]
     pub fn finish(self, from_ms: Option<i64>) -> Deduplicated {
-        let Self(events, erased) = self;
+        let Self(events, compacted) = self;
         let mut previous: Vec<_> = (0..events.len()).collect();
         let (mut order, mut corrections) = (previous.clone(), HashMap::<_, Vec<_>>::new());
-        for number in order.extract_if(.., |number| events[*number].place.edge.is_correction()) {
+        for number in order.extract_if(.., |number| events[*number].place.is_correction()) {
             corrections.entry(events[number].id).or_default().push(number);
         }
         order.sort_unstable_by_key(|number| &events[*number]);
         for pair in order.windows(2).filter(|pair| events[pair[0]].id == events[pair[1]].id) {
             previous[pair[1]] = pair[0];
         }
+        // An inserted event that outranks posts has erased nothing, unless another event has its id.
+        let has_rival = |event: &&Event| {
+            corrections[&event.id].len() > 1
+                || order.binary_search_by_key(&event.id, |number| events[*number].id).is_ok()
+        };
+        let erasing = compacted.iter().map(|number| &events[*number]).filter(has_rival);
+        let erased = erasing.map(|event| (event.place.edge, event.place.batch + 1)).collect();
         let places = events.iter().map(|event| event.place);
         let whole = places.map(|place| (place.edge, place.batch.saturating_add(1))).collect();
         Deduplicated { events, previous, corrections, from_ms, whole, erased }
@@ -102,7 +109,7 @@ impl Deduplicated {
         let near =
             earlier.take_while(|other| event.at_ms.saturating_sub(other.at_ms) <= event.horizon_ms);
         let outranks = |correction: &Event| match event.at_ms.saturating_sub(correction.at_ms) {
-            distance if event.place.edge.is_correction() => {
+            distance if event.place.is_correction() => {
                 distance == 0 && correction.place > event.place
             }
             distance => (-correction.horizon_ms..=event.horizon_ms).contains(&distance),

@@ -101,7 +101,7 @@ impl Reviver for ProcessReviver {
             }
             let Some(data) = data_folder(&node_dir) else { return Evidence::Unknown };
             match health::check(&data) {
-                Health::Ok => Evidence::Healthy,
+                Health::Ok | Health::NotReady(_) => Evidence::Healthy,
                 Health::Starting => Evidence::Starting,
                 Health::Ill(_) => Evidence::Ill,
             }

@@ -178,7 +178,7 @@ async fn a_process_is_judged_by_its_own_health() {
     let mut pings = port.started();
     tokio::spawn(async move {
         while let Some(ping) = pings.recv().await {
-            let _ = ping.send(());
+            let _ = ping.send(None);
         }
     });
     assert_eq!(reviver.inspect(node).await, Evidence::Healthy);

@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 
 use cortado_engine::Mapped;
+use cortado_protocol::stream::Publisher;
 use cortado_protocol::stream::StreamHeader;
 use cortado_protocol::{Edge, META_SLOT, Rules, Slot};
 use cortado_stream::statement::{Record, Target};
@@ -76,5 +77,26 @@ fn statements_have_their_released_batches() {
             golden.text(&format!("{name}: identity of the delta"), identity);
         }
     }
+    golden.check();
+}
+
+#[test]
+fn an_outbox_has_its_released_batches() {
+    let mut golden = Golden::new(Format::Payloads, "outbox");
+    let Publisher { name: publisher, generation, .. } = Publisher::of_outbox(None, 0);
+    let header = StreamHeader { publisher, generation, ..stream_header() };
+    golden.text("edge", format!("{:016x}", header.edge().0));
+    let corrections = String::from_utf8(corrections()).unwrap().trim_end().replace('\n', "\n\n");
+    let mut payload = format!("{}\n{corrections}\n", event("a", 1, "1.25"));
+    let (statement, by) = ("INSERT, UPDATE".to_owned(), "alice".to_owned());
+    let record = Record { statement, by, at: "2024-01-02T00:00:00Z".to_owned(), events: 3 };
+    record.write(&mut payload);
+    golden.text("payload", payload.as_bytes().escape_ascii());
+    let schemas = SchemaSet::compile(&PLAN, &[], Rules::V3).unwrap();
+    let mapped = map_events(&PLAN, &schemas, 1, &header, 7, payload.as_bytes()).unwrap();
+    let (_, summary) = mapped.deltas.last().unwrap();
+    assert_eq!((Summary::decode(summary).unwrap().record, mapped.rejected), (Some(record), 0));
+    golden.bytes("summary", summary);
+    golden.text("identity of the delta", mapped.identity(Slot(0)).unwrap());
     golden.check();
 }

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use cortado_protocol::frame::from_postcard;
+use cortado_protocol::outbox::{Position, Probe};
 use cortado_protocol::stream::{LetterFilter, Place};
 use cortado_protocol::view::{BatchSet, ViewId};
 use cortado_protocol::{Coverage, Edge, PartOf};
@@ -61,7 +62,17 @@ fn folds_have_their_released_bytes() {
         block_bytes: 7,
         letters,
     };
-    for scope in [Scope::New { from_ms: -2 }, Scope::Panes([3].into()), Scope::Compact(terms)] {
+    let find = Scope::Find(
+        vec![Probe { id: "a".into(), at_ms: -4 }],
+        Position { edge: publisher(), number: 3 },
+    );
+    for scope in [
+        Scope::New { from_ms: -2 },
+        Scope::Panes([3].into()),
+        Scope::Compact(terms),
+        find,
+        Scope::Repeats,
+    ] {
         let request = FoldRequest {
             cut: cut(),
             batches: batches(4),

@@ -51,6 +51,9 @@ struct Flags {
     /// Only the seeds in which writers change tables.
     #[arg(long, conflicts_with_all = ["one", "large", "streams", "views"])]
     writers: bool,
+    /// With the faults of each seed, writers that change tables and streams.
+    #[arg(long, conflicts_with_all = ["one", "large", "streams", "views", "losses", "outages", "nodes", "plant"])]
+    metering: bool,
     /// Instead of drawn runs: with the first seed, so many nodes start, gain a node, lose one, restart and run a job.
     /// Prints what each node sends.
     #[arg(long, conflicts_with_all = ["one", "large", "streams", "plant"], value_parser = clap::value_parser!(u16).range(3..512))]
@@ -78,6 +81,7 @@ impl Flags {
         let mut command = format!("cargo run --release -p sim -- --seeds {seed}..{}", seed + 1);
         command.extend(self.large.then_some(" --large"));
         command.extend(self.views.then_some(" --views"));
+        command.extend(self.metering.then_some(" --metering"));
         command.extend(self.losses.then_some(" --losses"));
         command.extend(self.outages.then_some(" --outages"));
         command.extend(self.one.map(|fault| format!(" --one {fault:?}")));
@@ -287,6 +291,7 @@ fn run(seed: u64, flags: &Flags, limit: Duration) -> Result<Outcome, Failure> {
         Some(fault) => Scenario::one(fault),
         None if flags.large => Scenario::large(seed),
         None if flags.views => Scenario::with_views(seed),
+        None if flags.metering => Scenario::with_metering(seed),
         None if flags.outages => Scenario::with_outage(seed),
         None if flags.losses => Scenario::with_loss(seed),
         None => Scenario::of_seed(seed),

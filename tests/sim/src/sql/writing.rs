@@ -1,18 +1,16 @@
-//! Writers: sessions that change the same tables in transactions, with the shipped [`cortado_session::tables`] and engine.
-//!
-//! A writer's script is a future. It waits only for its [`line`], so the world's events alone decide when it goes on.
+//! Writers: shipped sessions that change the same tables and streams in transactions.
 
-mod attempt;
-mod caches;
-mod computing;
+mod answer;
+mod events;
 mod journal;
-mod line;
 mod model;
 mod script;
 mod serial;
+mod tables;
 mod transactions;
 mod writer;
 
 pub use journal::Changes;
 pub(crate) use journal::{Journal, OWNER};
-pub(crate) use writer::Writer;
+pub use script::{Metering, Scope};
+pub(crate) use writer::writer;

@@ -3,15 +3,19 @@
 use std::cell::RefCell;
 
 use cortado_engine::FinalError;
+use cortado_engine::Mapped;
 use cortado_engine::blocks::in_memory;
+use cortado_engine::sql::StreamTable;
 use cortado_engine::stages::{Batches, Held, Source};
 use cortado_engine::view::{EventColumn, VisitEvents};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::JobEntry;
+use cortado_protocol::stream::SchemaFile;
 use cortado_protocol::{Rules, Slot, SlotSet};
 use cortado_stream::VisitBlock;
+use cortado_stream::batch_set::Batch;
 use cortado_stream::rekey::Rekeying;
-use cortado_stream::{Columns, Scan, StreamPlan, VisitDelta, scan_slot};
+use cortado_stream::{Scan, SchemaSet, StreamPlan, VisitDelta, map_uncommitted, scan_slot};
 
 use crate::jobs::log::{BoundPlan, job_entry};
 use crate::storage::excerpt::home_of;
@@ -77,7 +81,9 @@ impl Batches for LoggedBatches<'_> {
         let Some(stream) = self.plan.stream_of(source).filter(|_| !records.is_empty()) else {
             return Ok(());
         };
-        let (plan, columns) = self.definitions(records)?;
+        let (plan, files) = self.definitions(records)?;
+        let columns = plan.columns_in(&files).map_err(FinalError::Spec)?;
+        let own = uncommitted(stream, &plan, &files)?;
         let (parts, records): (Vec<_>, Vec<_>) =
             records.iter().partition(|(key, ..)| key.edge.is_part());
         let (horizon_ms, times, records) = (plan.horizon_ms(), &stream.cut.times, &records);
@@ -96,6 +102,10 @@ impl Batches for LoggedBatches<'_> {
             let wanted = SlotSet::one(slot);
             let read = if is_mixed { SlotSet::first(slots) } else { wanted };
             let deltas = |take: VisitDelta<'_>| {
+                for (batch, mapped) in &own {
+                    let mut of_slot = mapped.deltas.iter().filter(|(other, _)| *other == slot);
+                    of_slot.try_for_each(|(_, delta)| take(*batch, delta))?;
+                }
                 self.entries(records, read, |entry, held| {
                     let mut deltas =
                         Vec::from_iter(entry.deltas().filter(|(slot, _)| held.contains(*slot)));
@@ -172,8 +182,11 @@ impl LoggedBatches<'_> {
         self.report(unreadable)
     }
 
-    /// The plan and the columns of a stream. They come from its log, since memory has no plan of a stream that has ended.
-    fn definitions(&self, records: &[Located]) -> Result<(StreamPlan, Columns), FinalError> {
+    /// The plan and the schemas of a stream. They come from its log, since memory has no plan of a stream that has ended.
+    fn definitions(
+        &self,
+        records: &[Located],
+    ) -> Result<(StreamPlan, Vec<SchemaFile>), FinalError> {
         let (mut plan, mut set) = (None, None);
         self.entries(records, SlotSet::META, |entry, _| {
             match job_entry(&entry) {
@@ -191,7 +204,20 @@ impl LoggedBatches<'_> {
             Ok(())
         })?;
         let unreadable = || FinalError::Spec("the stream's plan can't be read".to_owned());
-        let (plan, files) = plan.zip(set).ok_or_else(unreadable)?;
-        plan.columns_in(&files).map(|columns| (plan, columns)).map_err(FinalError::Spec)
+        plan.zip(set).ok_or_else(unreadable)
     }
+}
+
+/// The deltas of what the query's own transaction has written.
+fn uncommitted(
+    stream: &StreamTable,
+    plan: &StreamPlan,
+    files: &[SchemaFile],
+) -> Result<Vec<(Batch, Mapped)>, FinalError> {
+    if stream.cut.uncommitted.is_empty() {
+        return Ok(Vec::new());
+    }
+    let schemas = SchemaSet::compile(plan, files, Rules::NEWEST)
+        .map_err(|error| FinalError::Spec(error.to_string()))?;
+    Ok(map_uncommitted(plan, &schemas, stream.slots.into(), &stream.cut.uncommitted)?)
 }

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage};
-use cortado_protocol::{Edge, JobId, NodeId};
+use cortado_protocol::{Coverage, Edge, JobId, NodeId};
 
 use crate::facts::Facts;
 use crate::outbox::Outbox;
@@ -26,16 +26,17 @@ const SLOW_FETCH: Duration = Duration::from_millis(250);
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Lane {
     from: NodeId,
-    /// Whether they are of batches or of long results. The others are short, and there may be thousands.
+    /// Whether they are of batches, of long results or of long parts. The others are short, and there may be thousands.
     bulk: bool,
 }
 
 impl Lane {
-    fn of(from: NodeId, wanted: &[EdgeCoverage]) -> Self {
+    fn of(from: NodeId, job: JobId, wanted: &[EdgeCoverage]) -> Self {
         let is_bulk = |part: &EdgeCoverage| match part.edge {
             Edge::JOB => false,
             Edge::RESULT => part.coverage.count() > 2,
-            _ => true,
+            // Each small commit leaves a part of one block.
+            _ => !job.is_written() || part.coverage != Coverage::range(0, 1),
         };
         Self { from, bulk: wanted.iter().any(is_bulk) }
     }
@@ -109,7 +110,9 @@ impl Incoming {
         if offered.round != round {
             *offered = Offered { round, ..Offered::default() };
         }
-        offered.pages.push_back(page);
+        if !missing_of(facts, job, &page).is_empty() {
+            offered.pages.push_back(page);
+        }
         self.fetch_offered(facts, out, job);
     }
 
@@ -171,9 +174,11 @@ impl Incoming {
             {
                 let wanted = missing_of(facts, job, &page);
                 if wanted.is_empty() {
+                    // Another holder has sent it. This one's next offer may be seconds away, and a refill waits for it.
+                    say_have(facts, out, *from, job, offered.round, &page, false);
                     continue;
                 }
-                let lane = Lane::of(*from, &wanted);
+                let lane = Lane::of(*from, job, &wanted);
                 if !self.has_room(facts.now, lane) {
                     offered.pages.push_front(page);
                     self.waiting.entry(lane).or_default().insert(job);

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use cortado_protocol::entry::{Entry, Source};
+use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::{Edge, META_SLOT, Slot};
 
 use super::done::holds;
@@ -416,8 +417,12 @@ fn owners_receive_the_promise_about_old_windows_once() {
 impl Bench {
     /// These nodes offer one batch of each of so many jobs, of all of which this node owns slots.
     fn hear_offers(&mut self, holders: &[&str], jobs: usize) {
+        self.hear_offers_of(holders, (10..).map(JobId), jobs);
+    }
+
+    fn hear_offers_of(&mut self, holders: &[&str], ids: impl Iterator<Item = JobId>, jobs: usize) {
         let owns = |job: &JobId| !self.facts.placement(*job).slots_of(node("a")).is_empty();
-        let jobs: Vec<_> = (10..).map(JobId).filter(owns).take(jobs).collect();
+        let jobs: Vec<_> = ids.filter(owns).take(jobs).collect();
         for (from, job) in holders.iter().flat_map(|from| jobs.iter().map(move |job| (from, *job)))
         {
             let coverage = Coverage::range(0, 1);
@@ -469,6 +474,30 @@ fn fetches_give_way_to_clients_but_do_not_wait_for_a_slow_holder() {
     bench.handoff.tick(&bench.facts, &mut bench.out);
     assert_eq!(fetches(&mut bench.out), 1, "the first one is slow");
     assert_eq!(bench.fetches().len(), 2, "no client waits any more");
+}
+
+#[test]
+fn the_parts_of_small_commits_are_fetched_together_while_clients_write() {
+    let mut bench = Bench::new();
+    let parts = (0..).map(|random| PartId { random, ..PartId::default() }.with(PartKind::Rows));
+    bench.handoff.give_way(&bench.facts);
+    bench.hear_offers_of(&["b", "c"], parts, 100);
+    assert_eq!(bench.fetches().len(), 64);
+}
+
+#[test]
+fn all_holders_hear_at_once_of_what_one_of_them_has_sent() {
+    let mut bench = Bench::new();
+    bench.hear_offers(&["b", "c"], 1);
+    let [(_, job, round)] = bench.fetches()[..] else { panic!("one fetch") };
+    let entry = Entry::new(EntryKey { job, ..key() }, Source::default(), SlotSet::ALL, &[]);
+    bench.facts.ledger.restore(&entry.head, RecordRef { segment: 1, offset: 0, len: 1 });
+    bench.handoff.on_fetched(&bench.facts, &mut bench.out, job, round);
+    let confirms = |(to, message)| {
+        matches!(message, PeerMessage::Have { held, .. } if !held.is_empty()).then_some(to)
+    };
+    let told = Vec::from_iter(sent(&mut bench.out).into_iter().filter_map(confirms));
+    assert_eq!(told, ["b", "c"].map(node));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use cortado_engine::Type;
 use cortado_engine::sql::{
-    Choice, NamedQuery, OnCommit, Query, Settings, Shown, SqlState, StoredColumn, quoted,
+    Check, Choice, NamedQuery, OnCommit, Query, Settings, Shown, SqlState, StoredColumn, quoted,
 };
 use cortado_protocol::catalog::{Object, ObjectKind, Stripes};
 use cortado_sdk::Error;
@@ -31,6 +31,7 @@ pub(crate) async fn show_create(
                 let (name, needed) = (&column.name, statements_of(&column.constraints.settings));
                 run.cx.note(&format!("the default of the column '{name}' was made after {needed}"));
             }
+            note_check_settings(run.cx, &table.checks);
             Some(table_text(&table, &settings))
         }
         (Shown::View, Some(object)) if object.kind == ObjectKind::View => {
@@ -79,6 +80,7 @@ async fn stream_text(run: &mut Run<'_>, name: &str) -> Result<Option<String>, Er
     if schema.files.iter().any(|file| file.name != SchemaSet::COLUMNS_FILE) {
         run.cx.warn("the stream also has JSON Schemas, which no statement can give it");
     }
+    note_check_settings(run.cx, schema.columns.checks());
     let message = format!("only its TOML plan can make the stream '{name}' again");
     let refused = || Error::coded(SqlState::UNSUPPORTED, message);
     statement_of(stream.listed.bare(), &schema.text, &schema.columns).map(Some).ok_or_else(refused)
@@ -114,6 +116,13 @@ fn warn_of_settings(cx: StatementContext<'_>, of_view: &Settings) {
     }
 }
 
+fn note_check_settings(cx: StatementContext<'_>, checks: &[Check]) {
+    for check in checks.iter().filter(|check| check.settings != cx.env.variables.settings()) {
+        let (name, needed) = (&check.name, statements_of(&check.settings));
+        cx.note(&format!("the constraint '{name}' was made after {needed}"));
+    }
+}
+
 fn statements_of(Settings { dialect, zone }: &Settings) -> String {
     let (dialect, zone) = (format!("{dialect:?}").to_lowercase(), zone.as_deref().unwrap_or("UTC"));
     format!("SET dialect = '{dialect}'; SET TIME ZONE '{zone}'")
@@ -134,6 +143,7 @@ fn table_text(table: &Table, settings: &Settings) -> String {
     };
     let mut items = Vec::from_iter(table.stored().visible().map(column));
     items.extend((!table.key().is_empty()).then(|| format!("PRIMARY KEY ({})", list(table.key()))));
+    items.extend(table.checks.iter().map(Check::to_string));
     let (kind, on_commit) = match table.temporary {
         None => ("", ""),
         Some(OnCommit::PreserveRows) => ("TEMPORARY ", ""),

@@ -22,7 +22,6 @@ use crate::sources::{Sources, lacks_of_stream, lacks_of_view};
 use crate::tables::Table;
 use crate::views::named::NamedStream;
 use crate::views::pages::Pages;
-use crate::views::snapshots;
 use crate::work::prepare_again;
 use crate::{Kind, Run, StatementContext, Transaction, streams};
 
@@ -33,32 +32,20 @@ const SNAPSHOT_PLAN: &str = "snapshot";
 pub(super) async fn copy_stream(
     run: &mut Run<'_>,
     stream: &NamedStream,
+    removals: u64,
     previous: &Snapshot,
     to: &mut Snapshot,
 ) -> Result<(), Error> {
     let ((port, directory), job) = (run.txn.streams().await?, stream.job());
     let (id, owner, mut sources) = (job.to_string(), &stream.listed.owner, Sources::default());
-    if stream.schema(&*port).await?.set.is_none() {
-        return Ok(());
-    }
     add_stream(run.txn, &id, &id, &mut sources).await?;
     let (mut views, time) =
         (Vec::new(), sources.catalog.streams.get(&id).and_then(|table| table.time.clone()));
     for named in directory.views_of(job) {
         views.push((named.open(&*port).await?.ok_or_else(Error::stale)?, named));
     }
-    let removals = match removals_of(run.txn, stream).await {
-        // SQL does not read a stream without columns that has ended under an earlier release.
-        Err(Error::BadInput(why)) if !stream.is_running() && views.is_empty() => {
-            run.cx.warn(&format!("the snapshot lacks the stream '{}': {why}", stream.name));
-            return Ok(());
-        }
-        removals => removals?,
-    };
     let wanted = Vec::from_iter(views.iter().map(|(open, _)| open.id));
-    let cut =
-        snapshots::take(&*port, run.txn.shared(), stream, &wanted, &ALL_TIMES, run.cx.listener)
-            .await?;
+    let cut = run.txn.cut(stream, &wanted, &ALL_TIMES, run.cx.listener).await?;
     let cut = cut.filter(|cut| sources.fits(job, cut)).ok_or_else(Error::stale)?;
     sources.set_cut(job, &cut);
     run.cx.listener.tell(Event::Cut { stream: &stream.name, cut: &cut.cut, batches: cut.batches });

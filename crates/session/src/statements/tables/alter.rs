@@ -1,13 +1,14 @@
 //! `ALTER TABLE`. Only a new constraint, and a new column with a default, write the rows again.
 
 use cortado_engine::sql::{
-    Assignment, Constraints, HIDDEN, Query, SqlState, StoredColumn, TableChange,
+    Assignment, Constraints, HIDDEN, Query, SqlState, StoredColumn, TableChange, respelled,
 };
 use cortado_protocol::catalog::{ObjectKind, Stripes};
 use cortado_sdk::Error;
 
 use crate::names::{check_free_temporary, make_room, nothing_to_drop, take_name, target_table};
 use crate::runner::writes::warn_of_values;
+use crate::statements::checks::{add_checks, drop_check};
 use crate::statements::plain_views::{check_meanings, check_views};
 use crate::tables::Table;
 use crate::work::{PLAN, unrounded};
@@ -54,7 +55,7 @@ async fn apply_change(
     change: &TableChange,
 ) -> Result<(), Error> {
     match change {
-        TableChange::Add { query, constraints, if_not_exists } => {
+        TableChange::Add { query, constraints, checks, if_not_exists } => {
             let ready = run.ready(PLAN, unrounded(query.clone())).await?;
             let column =
                 ready.prepared.plan.target_columns().first().ok_or_else(Error::unexpected)?;
@@ -64,19 +65,16 @@ async fn apply_change(
             }
             let own = with_settings(run.cx, constraints.clone());
             add_column(table, StoredColumn { constraints: own, ..column.clone() })?;
-            if !constraints.are_none() {
+            add_checks(run, table, checks).await?;
+            if !constraints.are_none() || !checks.is_empty() {
                 rewrite(run, table, true).await?;
             }
         }
         TableChange::Drop { column, if_exists: true } if table.place(column).is_err() => {
             run.cx.note(&format!("there is no column '{column}'"));
         }
-        TableChange::Drop { column, .. } => drop_column(table, table.place(column)?)?,
-        TableChange::RenameColumn { column, to } => {
-            let at = table.place(column)?;
-            check_name(table, to, at)?;
-            table.columns[at].name.clone_from(to);
-        }
+        TableChange::Drop { column, .. } => drop_column(run.cx, table, table.place(column)?)?,
+        TableChange::RenameColumn { column, to } => rename_column(run.cx, table, column, to)?,
         TableChange::Rename(to) if table.temporary.is_some() => {
             check_free_temporary(run.txn, to)?;
             table.name.clone_from(to);
@@ -99,6 +97,11 @@ async fn apply_change(
             }
             rewrite(run, table, false).await?;
         }
+        TableChange::AddCheck(check) => {
+            add_checks(run, table, std::slice::from_ref(check)).await?;
+            rewrite(run, table, false).await?;
+        }
+        TableChange::DropCheck { name, if_exists } => drop_check(run.cx, table, name, *if_exists)?,
         TableChange::Default(Assignment { column, value }) => {
             let own = constraints_of(table, column)?;
             *own = with_settings(run.cx, Constraints { default: value.clone(), ..own.clone() });
@@ -197,7 +200,24 @@ fn add_column(table: &mut Table, column: StoredColumn) -> Result<(), Error> {
     Ok(())
 }
 
-fn drop_column(table: &mut Table, at: usize) -> Result<(), Error> {
+fn rename_column(
+    cx: StatementContext<'_>,
+    table: &mut Table,
+    column: &str,
+    to: &str,
+) -> Result<(), Error> {
+    let (at, old) = (table.place(column)?, table.fields());
+    check_name(table, to, at)?;
+    to.clone_into(&mut table.columns[at].name);
+    let new = table.fields();
+    for check in &mut table.checks {
+        *check =
+            respelled(check, &table.name, &old, &new).map_err(|error| cx.script.mistake(&error))?;
+    }
+    Ok(())
+}
+
+fn drop_column(cx: StatementContext<'_>, table: &mut Table, at: usize) -> Result<(), Error> {
     if table.names().count() == 1 {
         return Err(invalid("a table needs a column; write DROP TABLE".to_owned()));
     }
@@ -205,6 +225,9 @@ fn drop_column(table: &mut Table, at: usize) -> Result<(), Error> {
         table.columns.iter_mut().for_each(|column| column.constraints.key = None);
     }
     let column = &mut table.columns[at];
+    for check in table.checks.extract_if(.., |check| check.columns.contains(&column.name)) {
+        cx.note(&format!("{check} is dropped with the column"));
+    }
     (column.name, column.constraints) = (format!("{HIDDEN}{at}"), Constraints::default());
     Ok(())
 }

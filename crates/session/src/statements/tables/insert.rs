@@ -22,13 +22,14 @@ use crate::names::{drop_temporary, make_room, make_temporary_room, take_name, ta
 use crate::planner::Lookup;
 use crate::runner::jobs::{detach_job, run_job};
 use crate::runner::writes::warn_of_values;
+use crate::statements::checks::add_checks;
 use crate::statements::plain_views::check_views;
 use crate::tables::Table;
 use crate::work::columns_of;
 use crate::{Answer, Run};
 
 pub(crate) async fn create_table(run: &mut Run<'_>, new: &NewTable) -> Result<Answer, Error> {
-    let NewTable { name, if_not_exists, replaces, query, constraints, temporary } = new;
+    let NewTable { name, if_not_exists, replaces, query, constraints, checks, temporary } = new;
     let has_room = match temporary {
         Some(_) => make_temporary_room(run, name, *if_not_exists, *replaces)?,
         None if *replaces && run.txn.temporary().named(name).is_some() => {
@@ -50,6 +51,7 @@ pub(crate) async fn create_table(run: &mut Run<'_>, new: &NewTable) -> Result<An
         ..Table::default()
     };
     if !replaces
+        && checks.is_empty()
         && constraints.iter().all(|own| own.are_none())
         && let Some(answer) = try_load(run, &mut table, &[], query).await?
     {
@@ -59,6 +61,8 @@ pub(crate) async fn create_table(run: &mut Run<'_>, new: &NewTable) -> Result<An
     let rest = Rest::Create { replaces: *replaces, constraints: constraints.clone() };
     let new =
         run.with(StatementContext { rest: Some(&rest), ..run.cx }).write(&mut table, step).await?;
+    // Only a list of columns has these, so there are no rows.
+    add_checks(run, &mut table, checks).await?;
     create_with(run, table, constraints, &new).await
 }
 
@@ -203,6 +207,7 @@ async fn try_load(
     if !run.cx.is_alone()
         || table.temporary.is_some()
         || run.cx.env.input.is_some()
+        || !table.checks.is_empty()
         || table.columns.iter().any(is_checked)
     {
         return Ok(None);

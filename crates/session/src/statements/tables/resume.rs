@@ -95,7 +95,9 @@ async fn finish_statement(
                 return Ok(None);
             }
             let mut table = run.txn.table(table, Stripes::NONE).await?;
-            if !are_alike(&table.columns, &write.target.columns) {
+            if !are_alike(&table.columns, &write.target.columns)
+                || table.checks != write.target.checks
+            {
                 return Ok(None);
             }
             table.widen(&new.columns)?;

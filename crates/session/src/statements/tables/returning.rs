@@ -1,7 +1,7 @@
 //! `RETURNING`: a query over the parts that a statement has written. It runs before the transaction takes them, so its
 //! subqueries see the tables as they were, and its failure stores nothing.
 
-use cortado_engine::sql::{Change, Insert, SqlError, SqlState, Statement};
+use cortado_engine::sql::{Change, SqlError, SqlState, Statement};
 use cortado_protocol::part::Part;
 use cortado_sdk::Error;
 
@@ -9,26 +9,31 @@ use crate::tables::Table;
 use crate::work::{PLAN, work_of};
 use crate::{Answer, Rows, Run, StatementContext};
 
-/// The answer of a statement with `RETURNING` that has changed the rows in these parts.
-pub(super) async fn returned_rows(
+/// The answer of a statement with `RETURNING` that has changed the rows in these parts. A change inside
+/// `WITH` leaves the rows to the later parts of its statement.
+pub(crate) async fn returned_rows(
     run: &mut Run<'_>,
     table: &Table,
     parts: &[Part],
 ) -> Result<Option<Answer>, Error> {
-    let Some(
-        Statement::Insert(Insert { returning: Some(returning), alias, .. })
-        | Statement::Change(Change { returning: Some(returning), alias, .. }),
-    ) = run.cx.statement()
-    else {
+    let Some(returning) = run.cx.statement().and_then(Statement::returning) else {
         return Ok(None);
     };
     let (rows, sources) = table.rows_in(parts);
     let cx = StatementContext { sources: Some(&sources), ..run.cx.aside() };
     let reworded = |error| reworded(cx, error);
-    if let Some(probe) = returning.probe(&rows, alias) {
+    if let Some(probe) = returning.probe(&rows) {
         Box::pin(run.with(cx).plan_query(&probe)).await.map_err(reworded)?;
     }
-    let work = work_of(&returning.query(&rows, alias));
+    let work = work_of(&returning.query(&rows));
+    if let Some(changed) = cx.with.and_then(|with| with.changed) {
+        changed.set(table.only(parts)).map_err(|_| Error::unexpected())?;
+        // The list must fail where it would, even if no part reads it.
+        if !returning.computes {
+            Box::pin(run.with(cx).describe_work(&work)).await.map_err(reworded)?;
+            return Ok(None);
+        }
+    }
     let ready = Box::pin(run.with(cx).ready(PLAN, work)).await.map_err(reworded)?;
     let rows = Box::pin(run.with(cx).rows(ready)).await?;
     Ok(Some(Answer::Rows(Rows { job: None, receipt: None, ..rows })))

@@ -1,8 +1,9 @@
 //! `UPDATE`, `DELETE` and `TRUNCATE`.
 
 use cortado_engine::blocks::Written;
-use cortado_engine::sql::{Assignment, Change};
+use cortado_engine::sql::{Assignment, Change, SqlState};
 use cortado_protocol::catalog::Stripes;
+use cortado_protocol::part::Part;
 use cortado_sdk::Error;
 
 use super::compaction::merge_parts;
@@ -10,6 +11,7 @@ use super::returning::returned_rows;
 use crate::names::target_table;
 use crate::runner::writes::warn_of_values;
 use crate::tables::{Step, Table, compaction};
+use crate::work::work_of;
 use crate::{Answer, Run};
 
 pub(crate) async fn change_rows(run: &mut Run<'_>, change: &Change) -> Result<Answer, Error> {
@@ -17,11 +19,15 @@ pub(crate) async fn change_rows(run: &mut Run<'_>, change: &Change) -> Result<An
         && change.others.is_none()
         && change.condition.is_none()
         && change.returning.is_none()
+        && run.cx.with.is_none()
     {
         return truncate(run, std::slice::from_ref(&change.name)).await;
     }
     let mut table = target_table(run, &change.name, Stripes::ALL).await?;
-    let step = table.change(change)?;
+    let mut step = table.change(change)?;
+    if let Some(original) = run.cx.original(table.id) {
+        step = table.as_of(original, step);
+    }
     let written = replace_rows(run, &mut table, step, &change.assignments).await?;
     let (rows, returned) = (written.mask.rows, returned_rows(run, &table, &[written.rows]).await?);
     if rows > 0 {
@@ -54,6 +60,7 @@ pub(super) async fn replace_rows(
 ) -> Result<Written, Error> {
     let written = run.write(table, step).await?;
     warn_of_values(run.cx, table, &written.misfits);
+    check_changed_once(run, table, written.mask).await?;
     table.append(written.mask);
     if table.is_key_among(assignments) {
         check_keys(run, table, &written).await?;
@@ -62,6 +69,20 @@ pub(super) async fn replace_rows(
         table.append(written.rows);
     }
     Ok(written)
+}
+
+/// Fails if a new mask names a row that an earlier part of the statement has changed.
+async fn check_changed_once(run: &mut Run<'_>, table: &Table, mask: Part) -> Result<(), Error> {
+    let Some(original) = run.cx.original(table.id).filter(|_| mask.rows > 0) else { return Ok(()) };
+    let (query, sources) = table.changed_since(original, mask);
+    if Box::pin(run.aside().reading(&sources).query(work_of(&query))).await?.count == 0 {
+        return Ok(());
+    }
+    let message = format!(
+        "two parts of the statement change one row of the table '{}'; give each part its own rows",
+        table.name
+    );
+    Err(Error::coded(SqlState::CARDINALITY, message))
 }
 
 /// Fails if a table has the key of a new row.

@@ -1,14 +1,20 @@
 //! What all writers were told, and what has become of their parts.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
+use cortado_engine::blocks::Written;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{CatalogRequest, Object};
+use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
+use cortado_protocol::part::BlockRequest;
+use cortado_session::Shared;
 
-use super::caches::Caches;
-use super::serial::{self, Observed};
+use super::answer::Answer;
+use super::model::Database;
+use super::script::{Metering, Usage};
+use super::serial::{self, Effect, Observed};
 
 /// The client that all writers are.
 pub(crate) const OWNER: &str = "teller";
@@ -16,15 +22,19 @@ pub(crate) const OWNER: &str = "teller";
 /// What writers have done.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Changes {
-    /// Transactions that have changed tables.
+    /// Transactions that have changed tables or streams.
     pub commits: usize,
-    /// Compactions that were committed.
+    /// Those that have changed streams.
+    pub on_streams: usize,
+    /// Statements that were refused because their events are retired.
+    pub too_late: usize,
+    /// Tables that were vacuumed or compacted.
     pub merges: usize,
     /// Attempts that had to begin again.
     pub conflicts: usize,
     /// Commits and loads whose outcome their writer never heard.
     pub unknown: usize,
-    /// Steps, queries and loads that were done as jobs.
+    /// Steps and queries that the nodes have computed.
     pub jobs: usize,
     /// Parts that were stored, and that no table has in the end.
     pub unlisted: usize,
@@ -35,6 +45,8 @@ pub struct Changes {
 impl std::ops::AddAssign for Changes {
     fn add_assign(&mut self, other: Self) {
         self.commits += other.commits;
+        self.on_streams += other.on_streams;
+        self.too_late += other.too_late;
         self.merges += other.merges;
         self.conflicts += other.conflicts;
         self.unknown += other.unknown;
@@ -47,12 +59,16 @@ impl std::ops::AddAssign for Changes {
 /// The writers of a run share one with the world.
 #[derive(Default)]
 pub(crate) struct Journal {
-    pub(super) caches: Option<Rc<Caches>>,
-    pub(super) history: Vec<Observed>,
+    /// What the processes share, by the node at which they sit.
+    pub(super) caches: BTreeMap<Option<usize>, Arc<Shared>>,
+    pub(super) usage: Usage,
+    /// When all running nodes first had protocol 25 in force.
+    pub(crate) protocol_25_since: Option<Duration>,
+    history: Vec<Observed>,
     /// The writers whose scripts have not ended.
     pub(super) writing: usize,
-    /// After these requests, no commit or load with an unknown outcome is under way any more.
-    pub(super) unsettled: Vec<CatalogRequest>,
+    /// The requests to the catalog that may still be under way.
+    unanswered: Vec<CatalogRequest>,
     /// The loads that writers have begun, each with its number of batches.
     pub(crate) loads: BTreeMap<JobId, u64>,
     /// The parts and loads of the last list, each with its number of blocks.
@@ -61,9 +77,9 @@ pub(crate) struct Journal {
     pub(crate) ever_listed: BTreeSet<JobId>,
     /// Parts that had lost W disks before any list had them.
     pub(crate) rehoused: BTreeSet<JobId>,
-    /// The parts that are said to be on W disks.
-    stored: BTreeSet<JobId>,
-    /// Those whose copies were not checked yet, each with its number of blocks.
+    /// The blocks that are said to be on W disks, by their parts.
+    stored: BTreeMap<JobId, BTreeSet<u64>>,
+    /// Those whose copies were not checked yet.
     pub(crate) unchecked: Vec<(JobId, u64)>,
     /// The parts that the nodes have treated as garbage: when, and how.
     given_up: BTreeMap<JobId, (Duration, String)>,
@@ -71,10 +87,75 @@ pub(crate) struct Journal {
 }
 
 impl Journal {
-    /// A writer hears that all blocks of a part are on W disks.
-    pub(super) fn stored(&mut self, part: JobId, blocks: u64) {
-        if blocks > 0 && self.stored.insert(part) {
-            self.unchecked.push((part, blocks));
+    pub(super) fn observe(&mut self, observed: Observed) {
+        let Observed { answers, effect, .. } = &observed;
+        let has_stream = answers.iter().any(|(statement, _)| statement.changed_stream().is_some());
+        match effect {
+            Effect::None if answers.is_empty() => return,
+            Effect::None => self.changes.too_late += usize::from(answers[0].1 == Answer::Retired),
+            Effect::Unknown => self.changes.unknown += 1,
+            Effect::Committed => {
+                self.changes.commits += 1;
+                self.changes.on_streams += usize::from(has_stream);
+            }
+        }
+        self.history.push(observed);
+    }
+
+    /// A writer sends a request.
+    pub(crate) fn sent(&mut self, request: &ClientRequest) {
+        match request {
+            ClientRequest::Catalog(request) if !self.unanswered.contains(request) => {
+                self.unanswered.push(request.clone());
+            }
+            ClientRequest::SubmitUnder(_, spec) if spec.job.is_load() => {
+                self.loads.entry(spec.job).or_default();
+            }
+            ClientRequest::EndTable { job, batches, .. } if job.is_load() => {
+                self.loads.insert(*job, *batches);
+            }
+            _ => {}
+        }
+    }
+
+    /// A writer gets an answer.
+    pub(crate) fn answered(
+        &mut self,
+        request: &ClientRequest,
+        response: &ClientResponse,
+        tail: &[u8],
+    ) {
+        match (request, response) {
+            (_, ClientResponse::Error(error)) if error.kind == ErrorKind::Unavailable => {}
+            (ClientRequest::Catalog(request), _) => self.unanswered.retain(|open| open != request),
+            (_, ClientResponse::Error(_)) => {}
+            (ClientRequest::Blocks(BlockRequest::Put { part, number, .. }), _) => {
+                self.stored(*part, [*number]);
+            }
+            (ClientRequest::Result { job, chunk: 0 }, _) if !job.is_load() => {
+                self.changes.jobs += 1;
+                // The result of a step describes its parts, and then has the receipt.
+                let first = serde_json::Deserializer::from_slice(tail).into_iter().next();
+                if let Some(Ok(Written { rows, mask, .. })) = first {
+                    [rows, mask].into_iter().for_each(|part| self.stored(part.id, 0..part.blocks));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// After these requests, no commit or load with an unknown outcome is under way any more.
+    pub(super) fn unsettled(&self) -> Vec<CatalogRequest> {
+        let open = self.loads.keys().filter(|load| !self.ever_listed.contains(load));
+        open.copied().map(CatalogRequest::Abort).chain(self.unanswered.clone()).collect()
+    }
+
+    /// A writer hears that blocks of a part are on W disks.
+    fn stored(&mut self, part: JobId, numbers: impl IntoIterator<Item = u64>) {
+        for number in numbers {
+            if self.stored.entry(part).or_default().insert(number) {
+                self.unchecked.push((part, number));
+            }
         }
     }
 
@@ -84,18 +165,14 @@ impl Journal {
     }
 
     /// Takes the answer to a question for the tables.
-    pub(super) fn list(
-        &mut self,
-        asked_at: Duration,
-        objects: &BTreeMap<JobId, Object>,
-    ) -> Result<(), String> {
+    pub(super) fn list(&mut self, asked_at: Duration, objects: &[Object]) -> Result<(), String> {
         self.listed.clear();
-        for content in objects.values().flat_map(|object| &object.content) {
+        for content in objects.iter().flat_map(|object| &object.content) {
             self.listed.extend(content.parts.iter().map(|part| (part.id, part.blocks)));
             self.listed.extend(content.loads.iter().map(|load| (*load, self.loads[load])));
         }
         self.ever_listed.extend(self.listed.keys());
-        self.listed.clone().into_iter().for_each(|(part, blocks)| self.stored(part, blocks));
+        self.listed.clone().into_iter().for_each(|(part, blocks)| self.stored(part, 0..blocks));
         self.check_listed(asked_at)
     }
 
@@ -111,11 +188,14 @@ impl Journal {
     }
 
     /// Compares all answers with the serial model, once the run is over.
-    pub(crate) fn compare(&self) -> Result<Changes, String> {
+    pub(crate) fn compare(&self, metering: Option<Metering>) -> Result<Changes, String> {
         self.check_listed(Duration::MAX)?;
-        serial::check(&self.history)?;
+        serial::check(
+            &self.history,
+            Database::new(metering.is_some_and(|metering| metering.retires)),
+        )?;
         let rehoused = self.rehoused.intersection(&self.ever_listed).count();
-        let unlisted = self.stored.iter().filter(|part| !self.listed.contains_key(part)).count();
+        let unlisted = self.stored.keys().filter(|part| !self.listed.contains_key(part)).count();
         Ok(Changes { unlisted, rehoused, ..self.changes })
     }
 }

@@ -1,147 +1,112 @@
-//! Statements that change tables, each as SQL and as plain loops.
+//! The serial model: a database that runs one transaction at a time.
 
 use std::collections::BTreeMap;
 
-/// The names of the tables. All writers use the same ones.
-pub(super) const TABLES: [&str; 2] = ["checking", "savings"];
-
-/// A row of the columns `k` and `v`.
-pub(super) type Row = (i64, i64);
-
-/// All tables, by their names.
-pub(super) type Database = BTreeMap<&'static str, Rows>;
-
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Rows {
-    has_key: bool,
-    sorted: Vec<Row>,
-}
-
-/// What an `INSERT` does with a row whose key is taken.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum OnTaken {
-    Fail,
-    Skip,
-    Add,
-}
-
-/// What a statement does with its table.
-#[derive(Clone, Debug)]
-pub(super) enum Action {
-    Create {
-        has_key: bool,
-    },
-    Drop,
-    Truncate,
-    /// The rows have different keys.
-    Insert(Vec<Row>, OnTaken),
-    /// Adds to the values of the keys up to this one.
-    Add {
-        up_to: i64,
-        amount: i64,
-    },
-    Rekey {
-        from: i64,
-        to: i64,
-    },
-    Delete(i64),
-    Select,
-}
+use super::answer::{Answer, Row};
+use super::events::{self, CUSTOMERS, Events, KEPT, OnEvents, STREAMS};
+use super::tables::{Action, CREDITS, Tables};
 
 #[derive(Clone, Debug)]
-pub(super) struct Statement {
-    pub(super) table: &'static str,
-    pub(super) action: Action,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
-    /// So many rows have changed.
-    Changed(u64),
-    /// Sorted.
-    Rows(Vec<Row>),
-    NoTable,
-    NameTaken,
-    KeyTaken,
-}
-
-impl Answer {
-    /// Whether it rolls its transaction back.
-    pub(super) fn is_error(&self) -> bool {
-        !matches!(self, Self::Changed(_) | Self::Rows(_))
-    }
+pub(super) enum Statement {
+    Table(&'static str, Action),
+    Stream(&'static str, OnEvents),
+    /// Inserts an event into the first stream. If it is new, its customer pays, and the new balance is returned.
+    Spend(Row),
+    Savepoint,
+    RollbackToSavepoint,
 }
 
 impl Statement {
     pub(super) fn sql(&self) -> String {
-        let table = self.table;
-        match &self.action {
-            Action::Create { has_key } => {
-                let key = if *has_key { " PRIMARY KEY" } else { "" };
-                format!("CREATE TABLE {table} (k bigint{key}, v bigint)")
-            }
-            Action::Drop => format!("DROP TABLE {table}"),
-            Action::Truncate => format!("TRUNCATE {table}"),
-            Action::Insert(rows, on_taken) => {
-                let rows = Vec::from_iter(rows.iter().map(|(k, v)| format!("({k}, {v})")));
-                let clause = match on_taken {
-                    OnTaken::Fail => "",
-                    OnTaken::Skip => " ON CONFLICT DO NOTHING",
-                    OnTaken::Add => " ON CONFLICT (k) DO UPDATE SET v = t.v + excluded.v",
-                };
-                format!("INSERT INTO {table} AS t VALUES {}{clause}", rows.join(", "))
-            }
-            Action::Add { up_to, amount } => {
-                format!("UPDATE {table} SET v = v + {amount} WHERE k <= {up_to}")
-            }
-            Action::Rekey { from, to } => format!("UPDATE {table} SET k = {to} WHERE k = {from}"),
-            Action::Delete(key) => format!("DELETE FROM {table} WHERE k = {key}"),
-            Action::Select => format!("SELECT k, v FROM {table}"),
+        match self {
+            Self::Table(table, action) => action.sql(table),
+            Self::Stream(stream, action) => action.sql(stream),
+            Self::Spend(event) => format!(
+                "WITH fresh AS ({} ON CONFLICT DO NOTHING RETURNING k, cost), \
+                 paid AS (UPDATE {CREDITS} SET v = v - cost FROM fresh WHERE {CREDITS}.k = fresh.k RETURNING {CREDITS}.k, v) \
+                 SELECT k, v FROM fresh LEFT JOIN paid USING (k)",
+                events::insert(STREAMS[0], &[*event])
+            ),
+            Self::Savepoint => "SAVEPOINT mark".to_owned(),
+            Self::RollbackToSavepoint => "ROLLBACK TO mark".to_owned(),
         }
     }
 
-    /// After an error, the database is of no more use.
-    pub(super) fn apply(&self, database: &mut Database) -> Answer {
-        let Some(Rows { has_key, sorted: rows }) = database.get_mut(self.table) else {
-            let Action::Create { has_key } = self.action else { return Answer::NoTable };
-            database.insert(self.table, Rows { has_key, sorted: Vec::new() });
-            return Answer::Changed(0);
-        };
-        let mut changed = 0;
-        match &self.action {
-            Action::Create { .. } => return Answer::NameTaken,
-            Action::Select => return Answer::Rows(rows.clone()),
-            Action::Drop => {
-                database.remove(self.table);
-                return Answer::Changed(0);
-            }
-            Action::Truncate => changed = std::mem::take(rows).len(),
-            Action::Delete(key) => changed = rows.extract_if(.., |(k, _)| k == key).count(),
-            Action::Insert(new, on_taken) => {
-                for (key, value) in new {
-                    match (rows.iter_mut().find(|(k, _)| *has_key && k == key), on_taken) {
-                        (Some(_), OnTaken::Skip) => continue,
-                        (Some((_, v)), OnTaken::Add) => *v += value,
-                        _ => rows.push((*key, *value)),
-                    }
-                    changed += 1;
-                }
-            }
-            Action::Add { up_to, amount } => {
-                for (_, v) in rows.iter_mut().filter(|(k, _)| k <= up_to) {
-                    (*v, changed) = (*v + amount, changed + 1);
-                }
-            }
-            Action::Rekey { from, to } => {
-                for (k, _) in rows.iter_mut().filter(|(k, _)| k == from) {
-                    (*k, changed) = (*to, changed + 1);
-                }
+    pub(super) const fn is_change(&self) -> bool {
+        match self {
+            Self::Table(_, action) => !matches!(action, Action::Select),
+            _ => self.changed_stream().is_some(),
+        }
+    }
+
+    pub(super) const fn changed_stream(&self) -> Option<&'static str> {
+        match self {
+            Self::Stream(stream, action) if action.is_change() => Some(stream),
+            Self::Spend(_) => Some(STREAMS[0]),
+            _ => None,
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Database {
+    tables: Tables,
+    streams: BTreeMap<&'static str, Events>,
+    /// Whether the streams have a short retention.
+    retires: bool,
+}
+
+impl Database {
+    pub(super) fn new(retires: bool) -> Self {
+        Self { retires, ..Self::default() }
+    }
+
+    /// The database after a transaction, if that can give these answers.
+    pub(super) fn replay(&self, answers: &[(Statement, Answer)]) -> Option<Self> {
+        let (mut now, mut saved) = (self.clone(), None);
+        for (statement, heard) in answers {
+            match statement {
+                Statement::Savepoint => saved = Some(now.clone()),
+                Statement::RollbackToSavepoint => now = saved.clone()?,
+                _ => now = now.after(statement, heard)?,
             }
         }
-        rows.sort_unstable();
-        match *has_key && rows.windows(2).any(|pair| pair[0].0 == pair[1].0) {
-            true => Answer::KeyTaken,
-            false => Answer::Changed(changed as u64),
+        Some(now)
+    }
+
+    /// No client knows when events are retired. So any bound will do that the retention allows.
+    fn after(&self, statement: &Statement, heard: &Answer) -> Option<Self> {
+        let stream = match statement {
+            Statement::Stream(stream, _) => Some(*stream),
+            _ => statement.changed_stream(),
+        };
+        let newest = stream.and_then(|stream| self.streams.get(stream)?.keys().next_back());
+        let bound = newest.filter(|_| self.retires).map_or(0, |newest| newest - KEPT);
+        (0..=bound.max(0)).find_map(|kept_from| {
+            let mut after = self.clone();
+            let answer = after.apply(statement, kept_from);
+            (answer == *heard || *heard == Answer::Unheard && !answer.is_error()).then_some(after)
+        })
+    }
+
+    /// After an error, the database is of no more use.
+    fn apply(&mut self, statement: &Statement, kept_from: i64) -> Answer {
+        match statement {
+            Statement::Table(table, action) => action.apply(table, &mut self.tables),
+            Statement::Stream(stream, action) => {
+                action.apply(self.streams.entry(stream).or_default(), kept_from)
+            }
+            Statement::Spend(event @ (id, cost)) => {
+                let Some(credits) = self.tables.get_mut(CREDITS) else { return Answer::NoTable };
+                let events = self.streams.entry(STREAMS[0]).or_default();
+                match OnEvents::InsertFresh(vec![*event]).apply(events, kept_from) {
+                    Answer::Rows(fresh) if !fresh.is_empty() => {
+                        credits.charge(id % CUSTOMERS, *cost)
+                    }
+                    other => other,
+                }
+            }
+            Statement::Savepoint | Statement::RollbackToSavepoint => Answer::Changed(0),
         }
     }
 }

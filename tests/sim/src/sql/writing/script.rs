@@ -1,40 +1,98 @@
 //! The transactions of a writer, drawn from a seed.
 
+use std::collections::BTreeMap;
+
 use rand::RngExt;
 use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
 
-use super::model::{Action, OnTaken, Row, Statement, TABLES};
+use super::answer::Row;
+use super::events::{CUSTOMERS, KEPT, OnEvents, STREAMS};
+use super::model::Statement;
+use super::tables::{Action, CREDITS, OnTaken, TABLES};
 
 /// Keys are below this, so writers often meet.
 const KEYS: i64 = 10;
+/// It pays for about three events.
+const CREDIT: i64 = 1_500;
+
+/// What is particular to writers that change streams, too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Metering {
+    /// Whether the streams have a short retention, so that retirements race with statements.
+    pub retires: bool,
+    /// What transactions do once protocol 25 is in force.
+    pub scope: Scope,
+    /// The number of transactions of a writer.
+    pub transactions: usize,
+}
+
+/// What a transaction may do with streams. Each includes the ones before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Scope {
+    /// Each statement on a stream is alone in its transaction, as lanes need it.
+    Apart,
+    /// Transactions span tables and two streams, and insert with `ON CONFLICT`.
+    Spanning,
+    /// Customers pay for new events from a credit that has a `CHECK`.
+    Spending,
+}
+
+impl Scope {
+    /// That of the drawn scenarios.
+    pub const DRAWN: Self = Self::Spending;
+
+    pub(super) fn streams(self) -> &'static [&'static str] {
+        if self == Self::Apart { &STREAMS[..1] } else { &STREAMS }
+    }
+}
 
 /// What one transaction is for.
 #[derive(Clone, Debug)]
 pub(super) enum Intent {
+    /// Several statements stand between `BEGIN` and `COMMIT`.
     Run(Vec<Statement>),
-    /// Inserts the rows of a file. That is a load unless the table has a key.
-    Load(&'static str, Vec<Row>),
-    Compact(&'static str),
+    /// Creates a stream or a view, unless it exists.
+    Define(String),
+    Vacuum(&'static str),
+    /// What the nodes' compactor does.
+    Compact,
 }
 
-/// A few transactions. The first one creates the tables, unless another writer has.
-pub(super) fn drawn(rng: &mut StdRng) -> Vec<Intent> {
-    let first = Intent::Run(TABLES.into_iter().flat_map(|table| create(rng, table)).collect());
-    [first].into_iter().chain((0..rng.random_range(3..=6)).map(|_| intent(rng))).collect()
+/// Creates the tables, unless another writer has.
+pub(super) fn create_tables(rng: &mut StdRng) -> Intent {
+    Intent::Run(TABLES.into_iter().flat_map(|table| create(rng, table)).collect())
+}
+
+/// Gives each customer a credit, unless another writer has.
+pub(super) fn create_credits() -> Intent {
+    let rows = (0..CUSTOMERS).map(|customer| (customer, CREDIT)).collect();
+    let actions = [Action::Create { has_key: true }, Action::Insert(rows, OnTaken::Fail)];
+    Intent::Run(actions.map(|action| Statement::Table(CREDITS, action)).into())
 }
 
 /// Reads all tables.
-pub(super) fn audit() -> Intent {
-    Intent::Run(TABLES.map(|table| Statement { table, action: Action::Select }).into())
+pub(super) fn read_tables() -> Vec<Statement> {
+    TABLES.map(|table| Statement::Table(table, Action::Select)).into()
 }
 
-fn intent(rng: &mut StdRng) -> Intent {
+/// Reads all that only writers with streams have.
+pub(super) fn read_meters(scope: Scope) -> Vec<Statement> {
+    let reads = |stream: &&'static str| {
+        [OnEvents::Select, OnEvents::SelectView].map(|read| Statement::Stream(stream, read))
+    };
+    let credits = (scope == Scope::Spending).then_some(Statement::Table(CREDITS, Action::Select));
+    scope.streams().iter().flat_map(reads).chain(credits).collect()
+}
+
+/// A transaction over tables.
+pub(super) fn on_tables(rng: &mut StdRng) -> Intent {
     let first = rng.random_range(0..2);
-    let [own, other] =
-        [TABLES[first], TABLES[1 - first]].map(|table| move |action| Statement { table, action });
+    let [own, other] = [TABLES[first], TABLES[1 - first]]
+        .map(|table| move |action| Statement::Table(table, action));
     let (key, amount) = (rng.random_range(0..KEYS), rng.random_range(1..1_000));
     let add = |amount| Action::Add { up_to: key, amount };
-    Intent::Run(match rng.random_range(0..24) {
+    Intent::Run(match rng.random_range(0..26) {
         0..4 => vec![own(insert(rng))],
         4..6 => vec![own(add(amount))],
         6..8 => vec![own(Action::Delete(key))],
@@ -47,15 +105,21 @@ fn intent(rng: &mut StdRng) -> Intent {
         14 => vec![own(insert(rng)), own(add(amount)), own(Action::Select)],
         15 if rng.random() => vec![own(Action::Truncate), own(insert(rng))],
         15 => [own(Action::Drop)].into_iter().chain(create(rng, TABLES[first])).collect(),
-        16..18 => return Intent::Load(TABLES[first], rows(rng, 4)),
-        18..22 => return Intent::Compact(TABLES[first]),
-        _ => return audit(),
+        16..18 => vec![own(Action::Load(rows(rng, 4)))],
+        18..21 => return Intent::Vacuum(TABLES[first]),
+        21..23 => return Intent::Compact,
+        23 => around_savepoint(own(add(amount)), other(Action::Delete(key)), other(Action::Select)),
+        _ => read_tables(),
     })
+}
+
+fn around_savepoint(before: Statement, undone: Statement, after: Statement) -> Vec<Statement> {
+    vec![before, Statement::Savepoint, undone, Statement::RollbackToSavepoint, after]
 }
 
 fn create(rng: &mut StdRng, table: &'static str) -> [Statement; 2] {
     [Action::Create { has_key: rng.random_bool(0.6) }, Action::Insert(rows(rng, 6), OnTaken::Fail)]
-        .map(|action| Statement { table, action })
+        .map(|action| Statement::Table(table, action))
 }
 
 fn insert(rng: &mut StdRng) -> Action {
@@ -67,4 +131,86 @@ fn rows(rng: &mut StdRng, most: i64) -> Vec<Row> {
     let first = rng.random_range(0..KEYS);
     let keys = (0..rng.random_range(1..=most)).map(|nth| (first + 3 * nth) % KEYS);
     keys.map(|key| (key, rng.random_range(0..1_000_000))).collect()
+}
+
+/// The events that the writers have drawn so far: their first costs by their ids.
+#[derive(Default)]
+pub(super) struct Usage(BTreeMap<i64, i64>);
+
+impl Usage {
+    /// A transaction with a stream.
+    pub(super) fn intent(&mut self, rng: &mut StdRng, metering: Metering) -> Intent {
+        let streams = metering.scope.streams();
+        let first = usize::from(rng.random_bool(0.2));
+        let [own, other] = [first, first + 1]
+            .map(|at| move |action| Statement::Stream(streams[at % streams.len()], action));
+        let (table, up_to) = (TABLES[rng.random_range(0..2)], rng.random_range(0..KEYS));
+        let pay = Statement::Table(table, Action::Add { up_to, amount: -rng.random_range(1..100) });
+        let read = if rng.random() { OnEvents::Select } else { OnEvents::SelectView };
+        let kinds = match metering.scope {
+            Scope::Apart => 8,
+            Scope::Spanning => 18,
+            Scope::Spending => 26,
+        };
+        let kind = rng.random_range(0..kinds);
+        let mut change = || self.change(rng, metering);
+        Intent::Run(match kind {
+            0..6 => vec![own(change())],
+            6..8 => vec![own(read)],
+            8..10 => vec![pay, own(change())],
+            10 => vec![pay, own(change()), other(read)],
+            11 => vec![own(change()), other(change())],
+            // A limit. Two of these are a write skew.
+            12 => vec![own(read), own(change())],
+            // These two are a write skew between a table and a stream.
+            13 => vec![own(read), pay],
+            14 => vec![Statement::Table(table, Action::Select), own(change())],
+            // It changes and reads its own events.
+            15 => vec![own(change()), own(change()), own(OnEvents::Select)],
+            16 => around_savepoint(own(change()), own(change()), pay),
+            17 => [read_tables(), read_meters(metering.scope)].concat(),
+            18 => vec![Statement::Table(CREDITS, Action::Add { up_to, amount: CREDIT })],
+            _ => vec![Statement::Spend(self.event(rng))],
+        })
+    }
+
+    fn change(&mut self, rng: &mut StdRng, metering: Metering) -> OnEvents {
+        let (id, amount) = (self.known(rng), rng.random_range(1..1_000) * 1_000);
+        match rng.random_range(0..if metering.scope == Scope::Apart { 8 } else { 13 }) {
+            0..4 => OnEvents::Insert(self.events(rng)),
+            4 => OnEvents::Delete(id),
+            8..10 => OnEvents::InsertFresh(self.events(rng)),
+            10..12 => {
+                OnEvents::Upsert(self.events(rng).into_iter().map(|(id, _)| (id, amount)).collect())
+            }
+            // A lane misses the events that are inserted beside it. And of a range that is partly retired, an unheard
+            // answer would leave open what has changed.
+            12 if !metering.retires => OnEvents::Add(id..=id + KEPT, amount),
+            _ => OnEvents::Add(id..=id, amount),
+        }
+    }
+
+    fn events(&mut self, rng: &mut StdRng) -> Vec<Row> {
+        let events = (0..rng.random_range(1..=3)).map(|_| self.event(rng));
+        BTreeMap::from_iter(events).into_iter().collect()
+    }
+
+    /// The newest event, a retry, or one at the end of a short retention.
+    fn event(&mut self, rng: &mut StdRng) -> Row {
+        let id = match rng.random_range(0..4) {
+            0 => self.known(rng),
+            1 => self.newest() - KEPT - rng.random_range(-4..KEPT / 2),
+            _ => self.newest() + rng.random_range(1..KEPT / 2),
+        };
+        (id, *self.0.entry(id).or_insert_with(|| rng.random_range(1..1_000)))
+    }
+
+    fn newest(&self) -> i64 {
+        self.0.keys().copied().fold(2 * KEPT, i64::max)
+    }
+
+    fn known(&self, rng: &mut StdRng) -> i64 {
+        let recent = Vec::from_iter(self.0.range(self.newest() - 3 * KEPT / 2..));
+        recent.choose(rng).map_or(self.newest(), |(id, _)| **id)
+    }
 }

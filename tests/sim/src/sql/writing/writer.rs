@@ -1,231 +1,238 @@
-//! The actor that carries out the calls of a script. It repeats requests, loses answers, and renews the lease.
+//! The program of a writer: one transaction after the other, in as many processes as that takes.
 
 use std::cell::RefCell;
-use std::pin::Pin;
 use std::rc::Rc;
-use std::task::{Context, Poll, Waker};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use bytes::Bytes;
+use cortado_core::PlantedBug;
+use cortado_engine::sql::SqlState;
 use cortado_protocol::catalog::CatalogRequest;
-use cortado_protocol::client::{
-    BatchOutcome, BatchReply, ClientRequest, ClientResponse, ErrorKind,
-};
-use cortado_protocol::part::BlockRequest;
-use cortado_protocol::{JobId, NodeId, Rules};
-use rand::SeedableRng;
+use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
+use cortado_protocol::rights::{Caller, Role};
+use cortado_sdk::Error;
+use cortado_session::inside::{self, Inside};
+use cortado_session::{Options, OwnFiles, Session, Shared};
 use rand::rngs::StdRng;
-use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+use tempfile::TempDir;
+use tokio::time::sleep;
 
-use super::journal::Journal;
-use super::line::{Call, Line, Reply, Stop};
-use super::transactions::Transactions;
-use crate::client::{Sent, SimClient};
+use super::events::definitions;
+use super::journal::{Journal, OWNER};
+use super::model::Statement;
+use super::script::{self, Intent, Metering, Scope};
+use super::serial::Effect;
+use super::tables::{Action, FILE};
+use super::transactions::Attempt;
+use crate::hosted::{Connection, Hosted, Machine, SessionPort, elapsed};
 use crate::scenario::Scenario;
 
-/// A request without an answer is sent again after this.
-const PATIENCE: Duration = Duration::from_secs(5);
-/// Pause before a refused request is repeated.
-const PAUSE: Duration = Duration::from_millis(300);
-const RENEW_EVERY: Duration = Duration::from_secs(2);
-/// Of the commits and blocks, this share arrives once more, up to [`LATEST`] later.
-const DOUBLED: f64 = 0.1;
-const LATEST: Duration = Duration::from_secs(15);
-/// The share of verdicts that get lost.
-const LOST: f64 = 0.1;
-/// The share of commits whose process dies while they are on their way.
-const ORPHANED: f64 = 0.04;
+/// The longest pause between two transactions.
+const PAUSE: Duration = Duration::from_millis(400);
+/// Caches of so few bytes that blocks give way.
+const CACHE_BYTES: usize = 128 << 10;
+const PERCENT_ON_NODES: u64 = 12;
+/// Sessions may believe the protocol of their cluster for so long.
+const TERMS_TIME: Duration = Duration::from_secs(1);
 
-enum Step {
-    Rest,
-    Ask(Box<ClientRequest>),
-    Run(Box<SimClient>),
-    Over,
+/// The writer with this number.
+pub(crate) fn writer(
+    seed: u64,
+    number: usize,
+    scenario: &Scenario,
+    journal: Rc<RefCell<Journal>>,
+) -> Hosted {
+    journal.borrow_mut().writing += 1;
+    let mut rng = StdRng::seed_from_u64(seed ^ (0x3217_e000 + number as u64) << 32);
+    let hesitation = scenario.hesitation.map(|longest| longest.mul_f64(rng.random()));
+    let (scenario, hesitation) = (scenario.clone(), Arc::new(Mutex::new(hesitation)));
+    Hosted::new(async move |machine| {
+        let folder = TempDir::new().map_err(|error| error.to_string())?;
+        let (process, scope) = (None, Scope::Apart);
+        Writer { machine, scenario, journal, rng, folder, hesitation, process, scope }.run().await
+    })
 }
 
-pub(crate) struct Writer {
-    line: Rc<Line>,
-    script: Pin<Box<dyn Future<Output = Result<(), String>>>>,
+struct Writer {
+    machine: Machine,
     scenario: Scenario,
-    step: Step,
-    /// When the rest ends, or the request is sent again.
-    due_at: Duration,
-    renew_at: Duration,
-    /// The reason of the last "not now", for a failing run's report.
-    refusal: String,
-    /// Changes with each step: answers to an earlier one are dropped.
-    pub(crate) life: u64,
-    /// All jobs that it has tried to submit.
-    pub(crate) jobs: Vec<JobId>,
-    pub(crate) failed: Option<String>,
+    journal: Rc<RefCell<Journal>>,
+    rng: StdRng,
+    /// It has the file of a load.
+    folder: TempDir,
+    hesitation: Arc<Mutex<Option<Duration>>>,
+    process: Option<Process>,
+    /// What the protocol in force allows.
+    scope: Scope,
+}
+
+struct Process {
+    session: Session,
+    connection: Arc<Connection>,
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        self.connection.close();
+    }
+}
+
+fn caller() -> Caller {
+    Caller::new(OWNER, Role::Client)
 }
 
 impl Writer {
-    pub(crate) fn new(
-        seed: u64,
-        number: usize,
-        scenario: &Scenario,
-        journal: Rc<RefCell<Journal>>,
-    ) -> Self {
-        journal.borrow_mut().writing += 1;
-        let rng = StdRng::seed_from_u64(seed ^ (0x3217_e000 + number as u64) << 32);
-        let line = Rc::new(Line::new(rng, journal, scenario.planted));
-        let (own, hesitation) = (Rc::clone(&line), scenario.hesitation);
-        let script = Box::pin(async move { Transactions::new(&own, hesitation).run().await });
-        let (due_at, renew_at, refusal, life, jobs, failed) = Default::default();
-        let (scenario, step) = (scenario.clone(), Step::Rest);
-        Self { line, script, scenario, step, due_at, renew_at, refusal, life, jobs, failed }
-    }
-
-    /// The client of the present job.
-    pub(crate) fn client(&self) -> Option<&SimClient> {
-        match &self.step {
-            Step::Run(client) => Some(client),
-            _ => None,
+    /// Runs a drawn script. The writer that ends last reads what all have left.
+    async fn run(mut self) -> Result<(), String> {
+        let create = script::create_tables(&mut self.rng);
+        while self.transact(&create).await? == Effect::Unknown {}
+        self.create_streams().await?;
+        let count = self.rng.random_range(3..=6);
+        for _ in 0..self.scenario.metering.map_or(count, |metering| metering.transactions) {
+            self.widen_scope().await?;
+            let intent = match self.scenario.metering.filter(|_| self.rng.random_bool(0.85)) {
+                Some(metering) => {
+                    let metering = Metering { scope: self.scope, ..metering };
+                    self.journal.borrow_mut().usage.intent(&mut self.rng, metering)
+                }
+                None => script::on_tables(&mut self.rng),
+            };
+            self.transact(&intent).await?;
         }
+        self.journal.borrow_mut().writing -= 1;
+        let is_last = self.journal.borrow().writing == 0;
+        if is_last { self.audit().await } else { Ok(()) }
     }
 
-    pub(crate) fn is_over(&self) -> bool {
-        matches!(self.step, Step::Over)
-    }
-
-    /// Its state, for a failing run's report.
-    pub(crate) fn describe(&self) -> String {
-        match &self.step {
-            Step::Rest => "resting".to_owned(),
-            Step::Ask(request) => {
-                format!("{:.300}, last refusal: {}", format!("{request:?}"), self.refusal)
-            }
-            Step::Run(client) => client.describe(),
-            Step::Over => "over".to_owned(),
+    async fn create_streams(&mut self) -> Result<(), String> {
+        let Some(Metering { retires, scope, .. }) = self.scenario.metering else { return Ok(()) };
+        for sql in scope.streams().iter().flat_map(|stream| definitions(stream, retires)) {
+            self.transact(&Intent::Define(sql)).await?;
         }
+        Ok(())
     }
 
-    /// The process dies, and another one goes on with the next transaction.
-    pub(crate) fn resume(&mut self) -> bool {
-        let runs = self.life > 0 && !self.is_over();
-        if runs {
-            self.go_on(Err(Stop::Died));
-        }
-        runs
-    }
-
-    /// What to send now, and the receiver (`None`: any node).
-    pub(crate) fn poll(&mut self, now: Duration, live: &[NodeId]) -> Vec<(Option<NodeId>, Sent)> {
-        self.line.now.set(now);
-        if matches!(self.step, Step::Rest) && now >= self.due_at {
-            self.go_on(Ok((ClientResponse::Accepted, Bytes::new())));
-        }
-        let mut out = match &mut self.step {
-            Step::Run(client) => client.poll_under(Rules::NEWEST, now, live),
-            Step::Ask(request) if now >= self.due_at => {
-                self.due_at = now + PATIENCE;
-                let request = (**request).clone();
-                let node = live.choose(&mut *self.line.rng.borrow_mut()).copied();
-                self.send(request)
-                    .into_iter()
-                    .map(|sent| (node.filter(|_| matches!(sent, Sent::Request(_))), sent))
-                    .collect()
-            }
-            _ => Vec::new(),
-        };
-        let lease = self.line.lease.get();
-        if lease.is_none() || now >= self.renew_at {
-            self.renew_at = now + RENEW_EVERY;
-            let hold = lease.map(|lease| ClientRequest::Catalog(CatalogRequest::Hold(lease)));
-            out.extend(hold.map(|request| (None, Sent::Aside { request, within: Duration::ZERO })));
-        }
-        out
-    }
-
-    fn send(&mut self, request: ClientRequest) -> Vec<Sent> {
-        let commits = matches!(request, ClientRequest::Catalog(CatalogRequest::Commit(_)));
-        if commits && self.line.chance(ORPHANED) {
-            self.go_on(Err(Stop::Died));
-            return vec![Sent::Aside { request, within: PAUSE }];
-        }
-        let stores = commits || matches!(request, ClientRequest::Blocks(BlockRequest::Put { .. }));
-        let late = (stores && self.line.chance(DOUBLED))
-            .then(|| Sent::Aside { request: request.clone(), within: LATEST });
-        late.into_iter().chain([Sent::Request(request)]).collect()
-    }
-
-    pub(crate) fn on_batch_reply(&mut self, now: Duration, reply: BatchReply) {
-        self.line.now.set(now);
-        if matches!(&reply.outcome, BatchOutcome::Refused(error) if error.kind == ErrorKind::NotFound)
+    /// Takes the scope of the scenario, in a new process, once protocol 25 is in force.
+    async fn widen_scope(&mut self) -> Result<(), String> {
+        let since = self.journal.borrow().protocol_25_since;
+        if let Some(Metering { scope, .. }) = self.scenario.metering
+            && scope > self.scope
+            && since.is_some_and(|since| elapsed() > since + TERMS_TIME)
         {
-            self.go_on(Err(Stop::Stale));
-        } else if let Step::Run(client) = &mut self.step {
-            client.on_batch_reply(now, reply);
-            self.end_job();
+            (self.scope, self.process) = (scope, None);
+            if scope == Scope::Spending {
+                while self.transact(&script::create_credits()).await? == Effect::Unknown {}
+            }
+        }
+        Ok(())
+    }
+
+    async fn audit(&mut self) -> Result<(), String> {
+        self.widen_scope().await?;
+        let unsettled = self.journal.borrow().unsettled();
+        for request in unsettled {
+            self.ask(request).await?;
+        }
+        let of_meters = self.scenario.metering.map(|_| script::read_meters(self.scope));
+        for read in of_meters.into_iter().flatten() {
+            self.transact(&Intent::Run(vec![read])).await?;
+        }
+        self.transact(&Intent::Run(script::read_tables())).await?;
+        self.list_parts().await
+    }
+
+    /// Tries until the transaction has ended, or may have. So one that starves fails the run.
+    async fn transact(&mut self, intent: &Intent) -> Result<Effect, String> {
+        self.write_file(intent).map_err(|error| error.to_string())?;
+        self.machine.tell(format!("{intent:?}"));
+        loop {
+            // The checker orders two transactions only if some time lies between them.
+            let pause = PAUSE.mul_f64(self.rng.random_range(-1.0..1.0_f64).max(0.001));
+            sleep(pause).await;
+            let mut process = self.process.take().unwrap_or_else(|| self.start_process());
+            let mut attempt = Attempt::new();
+            let work = Box::pin(attempt.run(&mut process.session, intent));
+            let (outcome, effect) = (self.machine.while_alive(work).await, attempt.effect);
+            attempt.end(&mut self.journal.borrow_mut());
+            self.machine.tell(format!("{intent:?}: {outcome:?}"));
+            let is_alive = !matches!(outcome, None | Some(Err(Error::Unreachable(_))));
+            self.process = is_alive.then_some(process);
+            match outcome {
+                Some(Ok(())) if effect == Effect::Committed && self.rng.random() => {
+                    return self.list_parts().await.map(|()| effect);
+                }
+                Some(Ok(())) => return Ok(effect),
+                Some(Err(error)) if error.is_stale() => {
+                    self.journal.borrow_mut().changes.conflicts += 1
+                }
+                Some(Err(error)) if !self.may_pass(&error) => {
+                    return Err(format!("{error} ({}), in {intent:?}", error.code()));
+                }
+                _ if effect == Effect::Unknown => return Ok(effect),
+                _ => {}
+            }
         }
     }
 
-    pub(crate) fn on_response(&mut self, now: Duration, response: ClientResponse, tail: Bytes) {
-        self.line.now.set(now);
-        let may_be_gone = match &self.step {
-            Step::Ask(request) => {
-                matches!(**request, ClientRequest::Result { .. })
-                    || request.job().is_some_and(JobId::is_query)
-            }
-            Step::Run(client) => client.data.spec.job.is_load(),
-            Step::Rest | Step::Over => return,
-        };
-        match (&mut self.step, response) {
-            // Another writer has dropped, emptied or compacted its table, or a query has lost its coordinator.
-            (_, ClientResponse::Error(error))
-                if may_be_gone && error.kind == ErrorKind::NotFound =>
-            {
-                self.go_on(Err(Stop::Stale));
-            }
-            (Step::Run(client), response) => {
-                client.on_response(now, response, tail);
-                self.end_job();
-            }
-            (_, ClientResponse::Error(error)) if error.kind == ErrorKind::Unavailable => {
-                (self.due_at, self.refusal) = (now + PAUSE, error.message);
-            }
-            (_, ClientResponse::Error(error)) => self.go_on(Err(Stop::of(error.message))),
-            (_, ClientResponse::Verdict(_)) if self.line.chance(LOST) => self.due_at = now + PAUSE,
-            (_, response) => self.go_on(Ok((response, tail))),
+    /// Whether the faults of the scenario explain an error.
+    fn may_pass(&self, error: &Error) -> bool {
+        match error {
+            Error::Unreachable(_) => true,
+            Error::NotFound(_) => self.scenario.job_ttl.is_some(),
+            Error::Ended(_) if self.scenario.bad_scratch.is_some() => true,
+            // The nodes cancel the query of a session that was cut off.
+            _ => [SqlState::LOCKED, SqlState::CANCELLED].contains(&error.code()),
         }
     }
 
-    fn end_job(&mut self) {
-        let Some(client) = self.client() else { return };
-        if let Some(failure) = client.failure() {
-            self.go_on(Err(Stop::of(failure)));
-        } else if client.is_over() {
-            // Without a result, it has expired or found no scratch space.
-            let reply = client.report().map(|report| (ClientResponse::Chunk, report));
-            self.line.journal.borrow_mut().changes.jobs += usize::from(reply.is_some());
-            self.go_on(reply.ok_or(Stop::Stale));
+    fn write_file(&self, intent: &Intent) -> std::io::Result<()> {
+        let Intent::Run(statements) = intent else { return Ok(()) };
+        let [Statement::Table(_, Action::Load(rows))] = &statements[..] else { return Ok(()) };
+        let lines = String::from_iter(rows.iter().map(|(k, v)| format!("{k},{v}\n")));
+        std::fs::write(self.folder.path().join(FILE), format!("k,v\n{lines}"))
+    }
+
+    /// Every second process sits at a node, and shares its caches with the others there.
+    fn start_process(&mut self) -> Process {
+        let Scenario { nodes, planted, .. } = self.scenario;
+        let seat = self.rng.random_bool(0.5).then(|| self.rng.random_range(0..nodes));
+        let connection = self.machine.connect(seat);
+        let patience = Duration::from_secs(self.rng.random_range(2..10));
+        let mut port =
+            SessionPort::new(Inside::new(connection.clone(), caller()).with_patience(patience));
+        (port.percent_on_nodes, port.planted) = (PERCENT_ON_NODES, planted);
+        port.hesitation = Arc::clone(&self.hesitation);
+        let shared =
+            Arc::clone(self.journal.borrow_mut().caches.entry(seat).or_insert_with(|| {
+                let shared = Shared::within(CACHE_BYTES);
+                if planted == Some(PlantedBug::JoinEarlierRound) {
+                    shared.join_earlier_rounds(&caller());
+                }
+                Arc::new(shared)
+            }));
+        let options = Options { data: self.folder.path().to_owned(), ..Options::default() };
+        let session = Session::new(Arc::new(port), Arc::new(OwnFiles), shared, options);
+        Process { session: session.keeping(self.rng.random_bool(0.3)), connection }
+    }
+
+    /// Tells the journal which parts the tables have.
+    async fn list_parts(&self) -> Result<(), String> {
+        let asked_at = elapsed();
+        match self.ask(CatalogRequest::LIST).await? {
+            ClientResponse::Objects(Some(list)) => {
+                self.journal.borrow_mut().list(asked_at, &list.objects)
+            }
+            other => Err(format!("this is no list: {other:?}")),
         }
     }
 
-    /// Runs the script up to its next call.
-    fn go_on(&mut self, reply: Reply) {
-        // A script that begins has made no call.
-        self.line.reply.set((self.life > 0).then_some(reply));
-        (self.life, self.due_at) = (self.life + 1, self.line.now.get());
-        if let Poll::Ready(end) = self.script.as_mut().poll(&mut Context::from_waker(Waker::noop()))
-        {
-            self.failed = end.err();
-        }
-        self.step = match self.line.call.take() {
-            None => Step::Over,
-            Some(Call::Ask(request)) => Step::Ask(Box::new(request)),
-            Some(Call::Rest(time)) => {
-                self.due_at += time;
-                Step::Rest
-            }
-            Some(Call::Run(data)) => {
-                self.jobs.push(data.spec.job);
-                let client = SimClient::new(data, false, self.scenario.job_ttl.is_some())
-                    .among_joining(self.scenario.has_joins())
-                    .with_bad_scratch(self.scenario.bad_scratch.is_some());
-                Step::Run(Box::new(client))
-            }
-        };
+    /// Asks for the checks, so beside the process, and until some node answers.
+    async fn ask(&self, request: CatalogRequest) -> Result<ClientResponse, String> {
+        self.machine.tell(format!("{:.300}", format!("{request:?}")));
+        let inside = Inside::new(self.machine.connect(None), caller()).with_patience(Duration::MAX);
+        let answer =
+            inside::ask(&inside, ClientRequest::Catalog(request), &[ErrorKind::Unavailable]);
+        answer.await.map(|(response, _)| response).map_err(|error| error.message)
     }
 }

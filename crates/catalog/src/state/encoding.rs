@@ -1,0 +1,58 @@
+//! The two layouts of a state. One that needs nothing of protocol 25 has that of protocol 24, which begins with the
+//! version. In the other layout, a mark and the newer fields stand before it.
+
+use std::fmt;
+
+use serde::de::{Error, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::State;
+use crate::writes::Writes;
+
+/// No state has this version.
+const MARK: u64 = u64::MAX;
+
+/// The fields that both layouts have behind the version.
+#[derive(Serialize)]
+struct Common<'s>(#[serde(serialize_with = "State::serialize")] &'s State);
+
+#[derive(Deserialize)]
+struct Decoded(#[serde(deserialize_with = "State::deserialize")] State);
+
+impl Serialize for State {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self.outboxes.is_empty() && self.writes == Writes::default() && self.purged == 0 {
+            true => (self.version, Common(self)).serialize(serializer),
+            false => {
+                (MARK, (&self.outboxes, &self.writes, self.purged, self.version), Common(self))
+                    .serialize(serializer)
+            }
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for State {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_tuple(3, EitherLayout)
+    }
+}
+
+struct EitherLayout;
+
+impl<'de> Visitor<'de> for EitherLayout {
+    type Value = State;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the state of a catalog")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut fields: A) -> Result<State, A::Error> {
+        let short = || A::Error::invalid_length(0, &self);
+        let (outboxes, writes, purged, version) = match fields.next_element()?.ok_or_else(short)? {
+            MARK => fields.next_element()?.ok_or_else(short)?,
+            version => (Default::default(), Writes::default(), 0, version),
+        };
+        let Decoded(common) = fields.next_element()?.ok_or_else(short)?;
+        Ok(State { version, outboxes, writes, purged, ..common })
+    }
+}

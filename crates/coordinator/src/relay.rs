@@ -1,0 +1,280 @@
+//! The relay: sends the batches that the catalog has committed for a stream, and tells sessions when they are durable.
+//!
+//! A session acknowledges its commit only then. So the read barrier finds those batches like any others, and a query of a
+//! view needs no catalog.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use bytes::Bytes;
+use cortado_core::coordinator::{Facts, Origin, Outbox, Pending, Relayed};
+use cortado_engine::blocks::unpack_text;
+use cortado_protocol::client::{BatchOutcome, ClientError, ClientResponse, ErrorKind};
+use cortado_protocol::job::BatchHeader;
+use cortado_protocol::outbox::{Position, StoredEvents};
+use cortado_protocol::part::{Piece, Wanted};
+use cortado_protocol::rights::{Caller, Role};
+use cortado_protocol::stream::{Publisher, StreamHeader};
+use cortado_protocol::{Coverage, JobId, content_hash, frame};
+
+use crate::barrier::PATIENCE;
+use crate::committed::Committed;
+use crate::state::State;
+
+/// Most batches on their way: of one commit, and of all.
+const FLIGHTS: (usize, usize) = (4, 32);
+/// Pause after a refusal, and between two reports to the catalog.
+const PAUSE: Duration = Duration::from_millis(200);
+/// A batch without an outcome begins again after this time. One whose block nobody has sent for so long may be lost.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// Most sessions that wait, and the commits that are remembered for them.
+const SESSIONS: usize = 1_024;
+
+/// The batches of one stream that are on their way, and the sessions that wait for them.
+#[derive(Default)]
+pub(super) struct Relay {
+    flights: BTreeMap<Position, Flight>,
+    /// The last commits whose batches are on W disks, like all earlier ones.
+    stored: VecDeque<Pending>,
+    waiting: Vec<Waiting>,
+    report_at: Duration,
+}
+
+/// A batch whose block is being read, or which is being replicated.
+struct Flight {
+    commit: Pending,
+    ticket: u64,
+    /// When it begins again.
+    due: Duration,
+    /// The pieces of its block so far.
+    block: Vec<u8>,
+    /// Why it has failed last.
+    failure: Option<String>,
+    /// Since when its block can't be read.
+    missed_at: Option<Duration>,
+}
+
+struct Waiting {
+    origin: Origin,
+    version: u64,
+    since: Duration,
+}
+
+impl Relay {
+    /// The place before which all batches are on W disks.
+    pub(super) fn stored(&self) -> Option<Position> {
+        self.stored.back().map(Pending::end)
+    }
+
+    /// The recent commit that has a part.
+    pub(super) fn commit_of(&self, part: JobId) -> Option<Pending> {
+        self.stored.iter().rfind(|commit| commit.events.part == part).copied()
+    }
+
+    /// Whether the catalog is told of the stream's progress now.
+    pub(super) fn may_report(&mut self, facts: &Facts) -> bool {
+        let is_due = facts.now >= self.report_at && facts.catalog_takes_changes();
+        if is_due {
+            self.report_at = facts.now + PAUSE;
+        }
+        is_due
+    }
+
+    /// Whether no node has sent a block of this commit for long.
+    pub(super) fn has_lost(&self, now: Duration, commit: &Pending) -> bool {
+        self.flights.range(commit.start..commit.end()).any(|(_, flight)| flight.is_lost(now))
+    }
+
+    /// Why a committed batch is not in the stream yet, if it has failed.
+    pub(super) fn failure(&self, now: Duration) -> Option<String> {
+        self.flights.values().find_map(|flight| {
+            let advice = if flight.is_lost(now) {
+                ". If they are lost for good, `cortado events resume` skips them"
+            } else {
+                ""
+            };
+            Some(format!(
+                "the events of a commit are not in the stream yet: {}{advice}",
+                flight.failure.as_ref()?
+            ))
+        })
+    }
+
+    /// Answers a session once the commits up to a version are stored. Returns whether there is room for it.
+    pub(super) fn wait(&mut self, since: Duration, origin: Origin, version: u64) -> bool {
+        let has_room = self.waiting.len() < SESSIONS;
+        self.waiting.extend(has_room.then_some(Waiting { origin, version, since }));
+        has_room
+    }
+
+    /// Begins the batches that are due, and answers the sessions.
+    pub(super) fn go_on(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        committed: &Committed,
+        state: &State,
+    ) {
+        let Some(catalog) = facts.applied_catalog() else { return };
+        let (mut wanted, mut version, stored) = (BTreeMap::new(), catalog.version(), self.stored());
+        let pending = catalog.outbox(job).into_iter().flat_map(|outbox| &outbox.pending);
+        for commit in pending.filter(|commit| Some(commit.end()) > stored) {
+            let (Position { edge, number: first }, end) = (commit.start, commit.end().number);
+            let missing = committed.lacks(
+                state,
+                edge,
+                &Coverage::range(state.read_of(edge).clamp(first, end), end),
+            );
+            if missing.is_empty() && wanted.is_empty() {
+                self.stored.push_back(*commit);
+                continue;
+            }
+            version = version.min(commit.version - 1);
+            let due = missing.iter().filter(|number| *number != first || missing.count() == 1);
+            wanted.extend(due.take(FLIGHTS.0).map(|number| (Position { edge, number }, *commit)));
+            if wanted.len() >= FLIGHTS.1 {
+                break;
+            }
+        }
+        self.stored.drain(..self.stored.len().saturating_sub(SESSIONS));
+        self.flights.retain(|at, flight| wanted.get(at) == Some(&flight.commit));
+        for (at, commit) in wanted {
+            let flight = self.flights.entry(at).or_insert_with(|| Flight::new(commit));
+            match facts.now >= flight.due {
+                true if commit.is_skipped => flight.send(facts, out, job, at, Bytes::new()),
+                true => flight.read(facts, out, job, at),
+                false => {}
+            }
+        }
+        self.answer(facts.now, out, version);
+    }
+
+    fn answer(&mut self, now: Duration, out: &mut Outbox, stored: u64) {
+        for Waiting { origin, .. } in
+            self.waiting.extract_if(.., |session| session.version <= stored)
+        {
+            out.answer(origin, ClientResponse::Accepted, Bytes::new());
+        }
+        for Waiting { origin, .. } in
+            Vec::from_iter(self.waiting.extract_if(.., |session| now >= session.since + PATIENCE))
+        {
+            let why = self
+                .failure(now)
+                .unwrap_or_else(|| "the events of a commit are on their way".to_owned());
+            out.answer(origin, ClientResponse::error(ErrorKind::Unavailable, why), Bytes::new());
+        }
+    }
+
+    /// Takes a piece of a block, if the ticket is one of this stream.
+    pub(super) fn on_read(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        ticket: u64,
+        pieces: &Result<Bytes, ClientError>,
+    ) {
+        let Some((at, flight)) = self.flight(ticket) else { return };
+        let piece = pieces
+            .as_ref()
+            .ok()
+            .and_then(|pieces| frame::from_postcard::<Vec<Piece>>(pieces).ok()?.pop());
+        if let Some(Piece { bytes, is_last, .. }) = piece {
+            flight.block.extend_from_slice(&bytes);
+            if !is_last {
+                return flight.read(facts, out, job, at);
+            }
+            if let Some(payload) = unpack_text(&std::mem::take(&mut flight.block).into()) {
+                return flight.send(facts, out, job, at, payload.into());
+            }
+        }
+        flight.missed_at.get_or_insert(facts.now);
+        flight.fail(
+            facts.now,
+            pieces.as_ref().err().map_or("a block has no events", |error| &error.message),
+        );
+    }
+
+    /// Takes the outcome of a batch, if the ticket is one of this stream. Returns the batch's place if it is durable.
+    pub(super) fn on_sent(
+        &mut self,
+        now: Duration,
+        ticket: u64,
+        outcome: &BatchOutcome,
+    ) -> Option<Position> {
+        let (at, flight) = self.flight(ticket)?;
+        match outcome {
+            BatchOutcome::Durable { .. } => return Some(at),
+            BatchOutcome::Retry { reason } => {
+                flight.missed_at = None;
+                flight.fail(now, reason);
+            }
+            BatchOutcome::Refused(error) => {
+                flight.missed_at.get_or_insert(now);
+                flight.fail(now, &error.message);
+            }
+        }
+        None
+    }
+
+    fn flight(&mut self, ticket: u64) -> Option<(Position, &mut Flight)> {
+        self.flights
+            .iter_mut()
+            .find(|(_, flight)| flight.ticket == ticket)
+            .map(|(at, flight)| (*at, flight))
+    }
+}
+
+impl Flight {
+    const fn new(commit: Pending) -> Self {
+        Self {
+            commit,
+            ticket: 0,
+            due: Duration::ZERO,
+            block: Vec::new(),
+            failure: None,
+            missed_at: None,
+        }
+    }
+
+    fn is_lost(&self, now: Duration) -> bool {
+        self.missed_at.is_some_and(|since| now >= since + TIMEOUT)
+    }
+
+    fn fail(&mut self, now: Duration, why: &str) {
+        (self.due, self.failure) = (now + PAUSE, Some(why.to_owned()));
+    }
+
+    /// Begins a request in the name of the stream's owner, so that no commit reaches the blocks of others.
+    fn begin(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Caller {
+        (self.ticket, self.due) = (out.relay_ticket(), facts.now + TIMEOUT);
+        Caller::new(facts.jobs[job].brief.as_ref().map_or("", |brief| brief.owner()), Role::Client)
+    }
+
+    fn read(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, at: Position) {
+        let (caller, StoredEvents { part, slots, .. }) =
+            (self.begin(facts, out, job), self.commit.events);
+        let numbers = Coverage::from_iter([at.number - self.commit.start.number]);
+        let wanted =
+            Wanted { part, slots, numbers, offset: self.block.len(), scans: vec![Vec::new()] };
+        out.relay(job, Relayed::Read(self.ticket, caller, wanted));
+    }
+
+    fn send(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, at: Position, payload: Bytes) {
+        let (caller, events) = (self.begin(facts, out, job), self.commit.events);
+        // Only the last batch of a commit has a watermark, which tells readers where commits end.
+        let is_last = at.number + 1 == self.commit.end().number;
+        let watermark_ms = events.newest_ms.unwrap_or(i64::MIN).max(i64::MIN + 1);
+        let head = StreamHeader {
+            publisher: Publisher::of_outbox(None, 0).name,
+            generation: at.edge.generation().unwrap_or(0),
+            schema_set: events.schema_set,
+            low_watermark_ms: if is_last { watermark_ms } else { i64::MIN },
+            sent_at_ms: events.sent_at_ms,
+            last: false,
+        };
+        let header = BatchHeader::of_events(head, at.number, content_hash(&payload), 0);
+        out.relay(job, Relayed::Send(self.ticket, caller, header, payload));
+    }
+}

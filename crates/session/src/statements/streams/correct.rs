@@ -1,0 +1,155 @@
+//! `UPDATE`, `DELETE` and `ON CONFLICT DO UPDATE` on a stream. Each writes corrections of the events that a query finds.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use cortado_engine::sql::{Assignment, Change, Insert, OnConflict, Query, SqlState, quoted};
+use cortado_sdk::{Error, blocking};
+use cortado_stream::hidden_columns;
+
+use super::changed::{ChangedStream, check_upgraded, into_table, new_part};
+use crate::sources::EVENTS_OF;
+use crate::streams::events::{Events, Form};
+use crate::streams::typed::Packer;
+use crate::tables::clauses_of;
+use crate::views::named::StreamSchema;
+use crate::{Answer, Run};
+
+/// The name under which queries read the new events of an upsert.
+const NEW: &str = "\0new events";
+
+pub(crate) async fn correct_events(
+    run: &mut Run<'_>,
+    changed: ChangedStream,
+    change: &Change,
+) -> Result<Answer, Error> {
+    let answer = |table, rows| {
+        if change.assignments.is_empty() {
+            Answer::Deleted { table, rows }
+        } else {
+            Answer::Updated { table, rows }
+        }
+    };
+    if run.txn.has_outboxes() {
+        return correct(run, changed, change).await?.finish(run, answer).await;
+    }
+    if !run.cx.is_alone() {
+        check_upgraded(run, "UPDATE or DELETE as a part of a transaction")?;
+    }
+    // The query runs under the lock of corrections.
+    let name = changed.stream.name.clone();
+    let mut lane = run.txn.open_lane(changed.stream.job(), 0..1, changed.validator.set).await?;
+    let lines = lane.during(correct(run, changed, change)).await.map(|changed| changed.lines);
+    Ok(answer(name, run.txn.publish(lane, lines).await?))
+}
+
+async fn correct(
+    run: &mut Run<'_>,
+    changed: ChangedStream,
+    change: &Change,
+) -> Result<ChangedStream, Error> {
+    let query = correction(change, &changed.validator.schema)?;
+    let form = Form::Corrections(change.assignments.iter().map(|set| set.column.clone()).collect());
+    write_query(run, changed, query, form).await
+}
+
+async fn write_query(
+    run: &mut Run<'_>,
+    changed: ChangedStream,
+    query: Query,
+    form: Form,
+) -> Result<ChangedStream, Error> {
+    let rows = Arc::new(Box::pin(run.rows_aside(query)).await?);
+    let events = changed.events(run, vec![rows], form);
+    changed.write(events, |_, _| Ok(true)).await
+}
+
+/// Updates the events that count and have the ids of new ones, within the horizon. The other new events outrank all
+/// others, so they also take the place of deleted ones.
+pub(super) async fn upsert(
+    run: &mut Run<'_>,
+    changed: ChangedStream,
+    events: Events,
+    insert: &Insert,
+    conflict: &OnConflict,
+) -> Result<ChangedStream, Error> {
+    check_upgraded(run, "ON CONFLICT DO UPDATE")?;
+    let schema = &changed.validator.schema;
+    let mut new =
+        new_part(run, schema.columns.typed().into_iter().chain(hidden_columns()).collect()).await?;
+    let new = blocking(move || {
+        let mut packer = Packer::new(&mut new, &events.validator.schema.columns)?;
+        events.visit(|event| packer.push(&event))?;
+        packer.flush()?;
+        drop(packer);
+        Ok(new)
+    });
+    let new = new.await?;
+    let sources = BTreeMap::from([(NEW.to_owned(), into_table(run, NEW, new).stored())]);
+    let run = &mut run.reading(&sources);
+    let (name, alias, usual) =
+        (insert.name.clone(), insert.alias.clone(), schema.plan.horizon_ms());
+    let ([id, time, horizon, line], [old_id, old_time, old_horizon, _]) =
+        (hidden_of("excluded"), hidden_of(&alias));
+    let (new, horizon_ms) =
+        (format!("{} AS excluded", quoted(NEW)), format!("coalesce({horizon}, {usual})"));
+
+    let is_near =
+        format!("{time} - lag({time}) OVER (PARTITION BY {id} ORDER BY {time}) <= {horizon_ms}");
+    let twice = format!(
+        "SELECT 1 FROM (SELECT {is_near} AS is_near FROM {new}) AS pairs WHERE is_near LIMIT 1"
+    );
+    if Box::pin(run.rows_aside(Query::generated(twice))).await?.count > 0 {
+        let message = "ON CONFLICT DO UPDATE has several rows with one key; nothing was stored, so give each key once";
+        return Err(Error::coded(SqlState::CARDINALITY, message));
+    }
+    let meet = format!(
+        "{id} = {old_id} AND {old_time} - {time} BETWEEN -{horizon_ms} AND coalesce({old_horizon}, {usual})"
+    );
+    let old = format!("{} AS {}", quoted(&format!("{EVENTS_OF}{name}")), quoted(&alias));
+    let unmatched =
+        format!("SELECT {id}, {time}, {horizon}, {line} FROM {new} ANTI JOIN {old} ON {meet}");
+    let condition =
+        Some(format!("{meet} AND ({})", conflict.condition.as_deref().unwrap_or("true")));
+    let update = Change {
+        name,
+        alias,
+        assignments: conflict.assignments.clone(),
+        others: Some(new),
+        condition,
+        returning: None,
+    };
+    let changed = correct(run, changed, &update).await?;
+    write_query(run, changed, Query::generated(unmatched), Form::Checked).await
+}
+
+fn hidden_of(alias: &str) -> [String; 4] {
+    hidden_columns().map(|column| format!("{}.{}", quoted(alias), quoted(&column.name)))
+}
+
+/// The query for the events that a statement corrects. See [`Form::Corrections`].
+fn correction(change: &Change, schema: &StreamSchema) -> Result<Query, Error> {
+    let Change { name, alias, assignments, others, .. } = change;
+    let mut values = Vec::new();
+    for Assignment { column, value } in assignments {
+        let undefined = |why| Error::coded(SqlState::UNDEFINED_COLUMN, why);
+        if schema.columns.find(column).map_err(undefined)?.identifies(&schema.plan) {
+            let message = format!(
+                "the column '{column}' belongs to the key or the time of an event; DELETE the event, and INSERT one with another key"
+            );
+            return Err(Error::coded(SqlState::UNSUPPORTED, message));
+        }
+        values.push(format!("({})", value.as_deref().unwrap_or("NULL")));
+    }
+    let [id, time, horizon, line] = hidden_of(alias);
+    let order = others.as_ref().map(|_| format!(" ORDER BY {id}, {time}")).unwrap_or_default();
+    values.extend([
+        id,
+        time,
+        horizon,
+        if assignments.is_empty() && change.returning.is_none() { "''".to_owned() } else { line },
+    ]);
+    let named = values.iter().enumerate().map(|(at, value)| format!("{value} AS \"#{at}\""));
+    let from = clauses_of(change, &format!("{EVENTS_OF}{name}"));
+    Ok(Query::generated(format!("SELECT {} {from}{order}", Vec::from_iter(named).join(", "))))
+}

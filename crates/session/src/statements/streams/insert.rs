@@ -1,0 +1,204 @@
+//! `INSERT` into a stream. With `RETURNING` it looks its ids up, so that it knows which events are new.
+
+use std::sync::Arc;
+
+use cortado_engine::Field;
+use cortado_engine::sql::{
+    Declared, Insert, Query, SqlState, StoredColumn, StreamTarget, Target, TargetColumn, Work,
+};
+use cortado_protocol::outbox::Probe;
+use cortado_sdk::{Error, blocking, terms};
+use cortado_stream::Column;
+
+use super::changed::ChangedStream;
+use super::correct::upsert;
+use crate::input::Input;
+use crate::sources::EVENTS_OF;
+use crate::streams::events::{Effect, Events, Form};
+use crate::streams::lines::{INDEXED, too_many};
+use crate::views::named::StreamSchema;
+use crate::{Answer, Kind, Rows, Run, Transaction};
+
+pub(crate) async fn insert_events(
+    run: &mut Run<'_>,
+    changed: ChangedStream,
+    insert: &Insert,
+) -> Result<Answer, Error> {
+    let events = events_of(run, &changed, insert).await?;
+    let has_key = !changed.validator.schema.plan.id_fields().is_empty();
+    let changed =
+        match insert.on_conflict.as_ref().filter(|conflict| !conflict.assignments.is_empty()) {
+            Some(conflict) if has_key => {
+                Box::pin(upsert(run, changed, events, insert, conflict)).await?
+            }
+            Some(_) => {
+                return Err(Error::coded(
+                    SqlState::NO_SUCH_KEY,
+                    "ON CONFLICT takes the primary key, and the stream has none",
+                ));
+            }
+            None if has_key && insert.returning.is_some() => {
+                insert_new(run, changed, events, insert.on_conflict.is_some()).await?
+            }
+            // Such an event is named by its place, which the later statements of its transaction can't know.
+            None if !has_key && run.cx.is_in_block && run.txn.has_outboxes() => {
+                let statement = [terms::random(), terms::random()];
+                changed
+                    .write(events, move |lines, event| {
+                        event.target.id = format!(
+                            "{:016x}{:016x}",
+                            statement[0],
+                            statement[1].wrapping_add(lines.events)
+                        );
+                        event.effect = Effect::Outranks;
+                        Ok(true)
+                    })
+                    .await?
+            }
+            None => changed.write(events, |_, _| Ok(true)).await?,
+        };
+    changed.finish(run, |table, rows| Answer::Inserted { table, rows }).await
+}
+
+/// Writes the events whose ids are new. They outrank posts, so they count even if one comes between the look-up and the commit.
+async fn insert_new(
+    run: &mut Run<'_>,
+    changed: ChangedStream,
+    events: Events,
+    skips: bool,
+) -> Result<ChangedStream, Error> {
+    if events.results.iter().map(|rows| rows.count).sum::<u64>() > INDEXED {
+        return Err(too_many());
+    }
+    let (probed, mut probes) = (events.clone(), Vec::new());
+    let probes = blocking(move || {
+        probed.visit(|event| {
+            probes.push(Probe { id: event.target.id, at_ms: event.target.at_ms });
+            Ok(())
+        })?;
+        Ok(probes)
+    });
+    let taken = run.txn.taken_ids(&changed.stream, &probes.await?).await?;
+    let (validator, mut row) = (Arc::clone(&changed.validator), 0);
+    changed.write(events, move |lines, event| {
+let is_new = !taken.contains(&row) && !lines.has(&event.target.id, validator.horizon(&event.target))?;
+(row, event.effect) = (row + 1, Effect::Outranks);
+if is_new || skips { return Ok(is_new); }
+let message = format!("row {row}: the stream has or had an event with this key; nothing was stored. ON CONFLICT DO NOTHING skips such rows");
+Err(Error::coded(SqlState::UNIQUE, message))
+}).await
+}
+
+/// Computes the rows of the statement.
+async fn events_of(
+    run: &mut Run<'_>,
+    changed: &ChangedStream,
+    insert: &Insert,
+) -> Result<Events, Error> {
+    let schema = &changed.validator.schema;
+    insert.on_conflict.iter().try_for_each(|conflict| check_key(&conflict.key, schema))?;
+    if insert.query.is_none() {
+        return Err(Error::coded(SqlState::UNSUPPORTED, "an event needs VALUES or a query"));
+    }
+    let copy = as_copy(run.txn, insert, schema).await?;
+    let mut results = Vec::from_iter(run.cx.env.input.clone().map(Input::into_events).transpose()?);
+    let queries = copy.as_ref().map_or(insert.queries(), std::slice::from_ref);
+    for query in if results.is_empty() { queries } else { &[] } {
+        let work = if query.is_list() && !insert.by_name {
+            Work::Rows(target_of(insert, schema), query.clone())
+        } else {
+            let stream = stream_target(insert, schema);
+            Work::Rows(Target { stream, ..Target::default() }, query.clone())
+        };
+        results.push(Arc::new(run.work_aside(work).await?));
+    }
+    let form = match copy {
+        Some(_) => Form::Copies,
+        None => Form::Values(named(insert, &results, schema)?),
+    };
+    Ok(changed.events(run, results, form))
+}
+
+/// The query for the whole events, if an `INSERT` selects `*` from a stream with the same columns.
+async fn as_copy(
+    txn: &mut Transaction,
+    insert: &Insert,
+    to: &StreamSchema,
+) -> Result<Option<Query>, Error> {
+    let Some(rows) = insert.whole_rows.as_ref().filter(|_| insert.columns.is_empty()) else {
+        return Ok(None);
+    };
+    let name = &rows.name;
+    if txn.kind_of(name).await? != Some(Kind::Stream) {
+        return Ok(None);
+    }
+    let (port, directory) = txn.streams().await?;
+    let Some(from) = directory.stream(name) else { return Ok(None) };
+    let from = from.schema(&*port).await?;
+    let is_alike = from.columns.reads_like(&to.columns)
+        && from.plan.has_arrival_times() == to.plan.has_arrival_times();
+    Ok(is_alike.then(|| rows.of(&format!("{EVENTS_OF}{name}"))))
+}
+
+/// The columns by which a list of `VALUES` reads values of different types. None of them rounds a number.
+fn target_of(insert: &Insert, schema: &StreamSchema) -> Target {
+    let column = |field: Field| StoredColumn {
+        declared: (!field.ty.is_number()).then_some(Declared::Type),
+        ..StoredColumn::new(field.name, field.ty)
+    };
+    Target {
+        columns: schema.columns.typed().into_iter().map(column).collect(),
+        given: insert.columns.clone(),
+        ..Target::default()
+    }
+}
+
+/// The columns whose types, formats and zones decide how the files of an `INSERT` are read.
+fn stream_target(insert: &Insert, schema: &StreamSchema) -> StreamTarget {
+    let described = |column: &Column| TargetColumn {
+        name: column.name().to_owned(),
+        ty: column.ty(),
+        format: column.format().map(str::to_owned),
+        zone: column.zone().map(str::to_owned),
+    };
+    let columns = match &insert.columns[..] {
+        [] => schema.columns.iter().map(described).collect(),
+        // An unknown name refuses the statement later.
+        names => {
+            names.iter().map_while(|name| schema.columns.find(name).ok()).map(described).collect()
+        }
+    };
+    StreamTarget { columns, by_name: insert.by_name }
+}
+
+/// Checks that `ON CONFLICT` names no columns, or those by which the stream tells its events apart.
+fn check_key(names: &[String], schema: &StreamSchema) -> Result<(), Error> {
+    let key = Vec::from_iter(
+        schema.columns.iter().filter(|column| column.is_key(&schema.plan)).map(Column::name),
+    );
+    let is_named = |column: &&str| names.iter().any(|name| name.eq_ignore_ascii_case(column));
+    if names.is_empty() || names.len() == key.len() && key.iter().all(is_named) {
+        return Ok(());
+    }
+    let own = if key.is_empty() { "none".to_owned() } else { format!("({})", key.join(", ")) };
+    let message = format!("ON CONFLICT takes the primary key, and the stream has {own}");
+    Err(Error::coded(SqlState::NO_SUCH_KEY, message))
+}
+
+/// The columns that get the columns of an `INSERT`'s query.
+fn named(insert: &Insert, rows: &[Arc<Rows>], schema: &StreamSchema) -> Result<Vec<String>, Error> {
+    let given = rows.first().map_or(&[][..], |rows| &rows.columns);
+    let names = match &insert.columns[..] {
+        _ if insert.by_name => return Ok(given.iter().map(|(name, _)| name.clone()).collect()),
+        [] => {
+            schema.columns.iter().take(given.len()).map(|column| column.name().to_owned()).collect()
+        }
+        names => names.to_vec(),
+    };
+    if names.len() == given.len() {
+        return Ok(names);
+    }
+    let message =
+        format!("INSERT gives {} values for the columns {}", given.len(), names.join(", "));
+    Err(Error::coded(SqlState::SYNTAX, message))
+}

@@ -1,0 +1,87 @@
+//! The requests of a transaction to the coordinator of a stream.
+
+use std::collections::BTreeSet;
+
+use cortado_engine::blocks::pack_text;
+use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::outbox::{Found, OutboxRequest, PROBES, Position, Probe, StoredEvents};
+use cortado_protocol::part::BlockRequest;
+use cortado_protocol::stream::{StreamRequest, StreamResponse};
+use cortado_protocol::{JobId, client_key};
+use cortado_sdk::{Error, Reply, terms};
+use futures_util::future::try_join_all;
+
+use super::lines::Lines;
+use crate::Port;
+
+/// Blocks that are stored at the same time.
+const AT_ONCE: usize = 4;
+/// Most bytes of the ids in one request.
+const PROBE_BYTES: usize = 1 << 20;
+
+pub(crate) fn request(stream: JobId, request: OutboxRequest) -> ClientRequest {
+    ClientRequest::Stream(stream, StreamRequest::Outbox(request))
+}
+
+/// Puts lines on W disks, as blocks of the stream's owner, and asks meanwhile whether the stream takes them.
+pub(crate) async fn store(
+    port: &dyn Port,
+    stream: JobId,
+    owner: &str,
+    lines: &Lines,
+    events: StoredEvents,
+) -> Result<(), Error> {
+    let mut requests: Vec<Reply<'_, _>> =
+        vec![port.ask(request(stream, OutboxRequest::Admit(events)))];
+    let StoredEvents { part, slots, batches, .. } = events;
+    for (number, payload) in (0..).zip(lines.payloads()) {
+        let (mut payload, is_last) = (payload?, number + 1 == u64::from(batches));
+        if is_last {
+            lines.record(port.caller().name.clone()).write(&mut payload);
+        }
+        let (_, bytes) = pack_text(payload, client_key(owner))
+            .ok_or_else(|| Error::incomplete("a batch is too large for a block"))?;
+        requests.push(port.ask(ClientRequest::Blocks(BlockRequest::Put {
+            part,
+            slots,
+            number,
+            bytes,
+        })));
+        if is_last || requests.len() >= AT_ONCE {
+            try_join_all(std::mem::take(&mut requests)).await?;
+        }
+    }
+    Ok(())
+}
+
+/// The indexes of the probes whose ids the stream has or had, before a place of its outbox.
+pub(crate) async fn find(
+    port: &dyn Port,
+    stream: JobId,
+    end: Position,
+    probes: &[Probe],
+) -> Result<BTreeSet<usize>, Error> {
+    let longest = probes.iter().map(|probe| probe.id.len()).max().unwrap_or(0);
+    let (mut taken, at_once) = (BTreeSet::new(), (PROBE_BYTES / (longest + 16)).clamp(1, PROBES));
+    for (at, probes) in probes.chunks(at_once).enumerate() {
+        let found = search(
+            port,
+            stream,
+            OutboxRequest::Find { query: terms::random(), end, probes: probes.to_vec() },
+        )
+        .await?;
+        taken.extend(found.taken.into_iter().map(|index| at * at_once + index as usize));
+    }
+    Ok(taken)
+}
+
+pub(crate) async fn search(
+    port: &dyn Port,
+    stream: JobId,
+    search: OutboxRequest,
+) -> Result<Found, Error> {
+    match port.ask(request(stream, search)).await? {
+        (ClientResponse::Stream(StreamResponse::Found(found)), _) => Ok(found),
+        _ => Err(Error::unexpected()),
+    }
+}

@@ -1,0 +1,160 @@
+//! The one moment at which a transaction reads: a version of the catalog, and for each stream a cut with exactly the commits
+//! of that version.
+//!
+//! The first attempt lists the catalog, and takes a cut when it needs one. If the stream has read a later commit by then,
+//! the transaction begins again. It then pauses those streams, lists the catalog, and pins their cuts at once.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::Keys;
+use cortado_protocol::outbox::OutboxRequest;
+use cortado_protocol::view::{ALL_TIMES, Snapshot, ViewId};
+use cortado_sdk::{Error, terms};
+use futures_util::future::{join_all, try_join_all};
+
+use super::Transaction;
+use crate::Listener;
+use crate::shared::is_running;
+use crate::streams::outbox;
+use crate::views::named::NamedStream;
+use crate::views::snapshots;
+
+impl Transaction {
+    /// Lists the catalog, and pins the streams that were ahead of the last attempt.
+    pub(super) async fn begin_moment(&mut self) -> Result<(), Error> {
+        let (port, query) = (Arc::clone(&self.remote()?.port), terms::random());
+        let streams = Vec::from_iter(self.contended.values().cloned());
+        // A pause only helps. A pin says what is wrong with its stream.
+        join_all(
+            streams.iter().map(|stream| {
+                port.ask(outbox::request(stream.job(), OutboxRequest::Pause { query }))
+            }),
+        )
+        .await;
+        let listed = self.remote()?.begin().await?;
+        self.begin_at(listed);
+        self.pin_cuts(streams, query).await
+    }
+
+    /// Lets all later reads of some streams see the present moment. The transaction depends on all their events.
+    pub(crate) async fn pin(
+        &mut self,
+        streams: &BTreeMap<JobId, NamedStream>,
+    ) -> Result<(), Error> {
+        self.catalog().await?;
+        if !self.has_outboxes() {
+            return Ok(());
+        }
+        let catalog = self.catalog().await?;
+        streams.keys().for_each(|stream| catalog.read_stream(*stream, &Keys::All));
+        self.pin_cuts(streams.values().cloned().collect(), terms::random()).await
+    }
+
+    /// Pins those of some streams that run, side by side, since each may have paused for another transaction.
+    pub(crate) async fn pin_cuts(
+        &mut self,
+        mut streams: Vec<NamedStream>,
+        query: u64,
+    ) -> Result<(), Error> {
+        streams.retain(|stream| stream.is_running() && !self.pins.contains_key(&stream.job()));
+        let port = Arc::clone(&self.remote()?.port);
+        let end = |stream: &NamedStream| self.catalog.as_ref()?.outbox(stream.job()).next();
+        let pins = try_join_all(
+            streams.iter().map(|stream| snapshots::pin(&*port, stream, query, end(stream))),
+        )
+        .await?;
+        for (stream, pin) in
+            streams.iter().zip(pins).filter_map(|(stream, pin)| Some((stream.job(), pin?)))
+        {
+            self.remote()?.catalog.renew(outbox::request(
+                stream,
+                OutboxRequest::Narrow { snapshot: pin.id, times: 0..0 },
+            ));
+            self.pins.insert(stream, pin);
+        }
+        Ok(())
+    }
+
+    /// Whether it has read or written a stream, so that it can lose its moment before its commit.
+    pub(crate) fn has_streams(&self) -> bool {
+        !self.pins.is_empty() || !self.contended.is_empty() || !self.events.is_empty()
+    }
+
+    /// The cut of a stream, with these views and the events of these times; `None` if it lacks one of them.
+    pub(crate) async fn cut(
+        &mut self,
+        stream: &NamedStream,
+        views: &[ViewId],
+        times: &Range<i64>,
+        listener: &dyn Listener,
+    ) -> Result<Option<Arc<Snapshot>>, Error> {
+        let port = Arc::clone(&self.remote()?.port);
+        let has_views = |pin: &Snapshot| {
+            views
+                .iter()
+                .all(|id| pin.views.iter().any(|view| view.id == *id && view.filling.is_none()))
+        };
+        match self.pins.get(&stream.job()) {
+            Some(pin) if has_views(pin) && (times.is_empty() || *times == ALL_TIMES) => {
+                Ok(Some(Arc::clone(pin)))
+            }
+            Some(pin) if has_views(pin) => {
+                snapshots::narrow(&*port, stream, pin, times).await.map(Some)
+            }
+            // This also waits for the views that are being filled, so that the next pin has them.
+            pin => Ok(snapshots::take(&*port, &self.shared, stream, views, times, listener)
+                .await?
+                .filter(|_| pin.is_none())),
+        }
+    }
+
+    /// Compares cuts with the transaction's version. A statement that `is_simple` reads nothing but one stream, once, so its
+    /// cut may be later. Returns `false` if the cuts have to be taken again.
+    ///
+    /// # Errors
+    /// A stale one, if the transaction has to begin again.
+    pub(crate) async fn is_moment(
+        &mut self,
+        cuts: &[(NamedStream, Arc<Snapshot>)],
+        is_simple: bool,
+    ) -> Result<bool, Error> {
+        if self.catalog.is_none() && (is_simple || cuts.iter().all(|(_, cut)| cut.outbox.is_none()))
+        {
+            return Ok(true);
+        }
+        for (stream, cut) in cuts {
+            let catalog = self.catalog().await?;
+            let (listed, version) = (catalog.outbox(stream.job()), catalog.version());
+            let is_behind = listed.end.is_some_and(|end| end.number > 0 && cut.outbox < Some(end));
+            if is_behind && (is_simple || !listed.is_open) && listed.end > listed.fence.taken {
+                self.remote()?
+                    .port
+                    .ask(outbox::request(stream.job(), OutboxRequest::Await(version)))
+                    .await?;
+                return Ok(false);
+            }
+            let was_running = catalog.is_running(stream.job());
+            let differs = match listed.next() {
+                _ if is_simple => false,
+                Some(next) => is_behind || cut.outbox > Some(next),
+                // Such batches are those of a backup or of lost commits, unless the outbox was opened since the list.
+                None if cut.outbox > listed.end && was_running => {
+                    let now = self.remote()?.catalog.list().await?;
+                    !is_running(&now.names, stream.job())
+                        || now.outboxes.get(&stream.job()).and_then(|outbox| outbox.end)
+                            != listed.end
+                }
+                None => cut.outbox.is_some() && stream.is_running() && !was_running,
+            };
+            if differs {
+                self.contended
+                    .extend(cuts.iter().map(|(stream, _)| (stream.job(), stream.clone())));
+                return Err(Error::stale());
+            }
+        }
+        Ok(true)
+    }
+}

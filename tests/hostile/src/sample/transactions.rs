@@ -1,0 +1,89 @@
+//! The messages of transactions over tables and streams.
+
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::{
+    Access, CatalogRequest, Commit, Keys, Listing, Objects, StreamEdit, Transaction, Verdict,
+};
+use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::outbox::{
+    Fence, Found, OutboxRequest, OutboxStatus, Position, Probe, StoredEvents,
+};
+use cortado_protocol::part::PartId;
+use cortado_protocol::stream::{Publisher, StreamRequest, StreamResponse};
+
+fn position() -> Position {
+    Position { edge: Publisher::of_outbox(None, 0).edge(), number: 3 }
+}
+
+fn events() -> StoredEvents {
+    let part = PartId { version: 2, ..PartId::default() }.of_events();
+    StoredEvents {
+        part,
+        slots: 3,
+        batches: 4,
+        schema_set: 5,
+        sent_at_ms: 6,
+        oldest_ms: -7,
+        newest_ms: Some(8),
+    }
+}
+
+fn fence() -> Fence {
+    Fence {
+        taken: Some(position()),
+        retired_ms: Some(-2),
+        retiring: Some((4, 3)),
+        checkpoint: Some(5),
+        schema_set: 6,
+        abandoned: Some(position().edge),
+        purged: Some(7),
+        is_stopped: true,
+    }
+}
+
+pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
+    let opening = StreamEdit::Open { edge: position().edge, unused_at: 2, fence: fence() };
+    let transaction = Transaction {
+        commit: Commit { id: 9, ..Commit::default() },
+        keys: [(JobId(1), Access { read: Keys::All, written: Keys::from_iter([5]) })].into(),
+        streams: (1..)
+            .map(JobId)
+            .zip([StreamEdit::Append(events()), StreamEdit::Fence(fence()), opening])
+            .collect(),
+        is_leased: true,
+    };
+    let of_catalog = [
+        CatalogRequest::Read { wanted: vec![JobId(1)], known: Some(2) },
+        CatalogRequest::Transact(transaction.into()),
+    ];
+    [
+        OutboxRequest::Admit(events()),
+        OutboxRequest::Await(2),
+        OutboxRequest::Pause { query: 3 },
+        OutboxRequest::Pin { query: 3, end: Some(position()) },
+        OutboxRequest::Narrow { snapshot: 4, times: -5..6 },
+        OutboxRequest::Find {
+            query: 3,
+            end: position(),
+            probes: vec![Probe { id: "a".into(), at_ms: -4 }],
+        },
+        OutboxRequest::Repeats { query: 3, part: events().part },
+    ]
+    .map(|request| ClientRequest::Stream(JobId(1), StreamRequest::Outbox(request)))
+    .into_iter()
+    .chain(of_catalog.map(ClientRequest::Catalog))
+}
+
+pub(super) fn responses() -> [ClientResponse; 3] {
+    let outboxes =
+        [(JobId(1), OutboxStatus { end: Some(position()), is_open: true, fence: fence() })].into();
+    [
+        ClientResponse::Listing(Listing {
+            objects: Objects { version: 2, ..Objects::default() },
+            outboxes,
+            is_partial: true,
+        }),
+        ClientResponse::Decided(Verdict::Stale, 2),
+        ClientResponse::Stream(StreamResponse::Found(Found { taken: vec![2], repeats: 3 })),
+    ]
+}

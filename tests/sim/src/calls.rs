@@ -1,0 +1,199 @@
+//! Carries the calls of hosted clients: doubles them, delays and loses their answers, and kills their callers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cortado_core::Input;
+use cortado_protocol::client::{BatchOutcome, ClientRequest};
+use cortado_protocol::job::BatchHeader;
+use cortado_protocol::part::BlockRequest;
+use cortado_protocol::stream::StreamRequest;
+use cortado_protocol::{Edge, EntryKey, JobId};
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+
+use crate::actor::Actor;
+use crate::event::Event;
+use crate::hosted::{Call, Hosted, Message, Returned};
+use crate::world::World;
+
+/// The timers of hosted programs are at most so late.
+const TICK: Duration = Duration::from_millis(10);
+/// A doubled call arrives within so many microseconds.
+const LATEST_US: u64 = 15_000_000;
+/// A busy machine takes up to so many microseconds to send a call, or to read an answer.
+const BUSY_US: u64 = 400_000;
+/// Of the calls that may store something, this share is doubled. As many have a slow answer.
+const DOUBLED: f64 = 0.1;
+/// The share whose answer is lost.
+const LOST: f64 = 0.06;
+/// The share whose process dies while they are on their way.
+const ORPHANED: f64 = 0.01;
+
+fn key_of(job: JobId, header: &BatchHeader) -> EntryKey {
+    let of_table = Edge::table(header.table.into());
+    let edge = header.stream.as_ref().map_or(of_table, |stream| stream.edge());
+    EntryKey { job, edge, number: header.number }
+}
+
+impl World {
+    /// Starts the program of a hosted client, unless it has begun.
+    pub(crate) fn start_program(&mut self, client: usize) {
+        let Some(program) = self.hosted(client).and_then(|hosted| hosted.program.take()) else {
+            return;
+        };
+        if !self.host.has_programs() {
+            self.plan(Duration::ZERO, Event::HostTick);
+        }
+        self.host.start(program);
+    }
+
+    pub(crate) fn tick_host(&mut self) {
+        self.watch_protocol();
+        self.run_host();
+        if self.host.has_programs() {
+            self.plan(TICK, Event::HostTick);
+        }
+    }
+
+    fn hosted(&mut self, client: usize) -> Option<&mut Hosted> {
+        match &mut self.clients[client] {
+            Actor::Hosted(hosted) => Some(hosted),
+            _ => None,
+        }
+    }
+
+    fn run_host(&mut self) {
+        self.host.run(self.now);
+        self.promise_parts();
+        for client in 0..self.clients.len() {
+            while let Some(call) = self.take_call(client) {
+                self.send_call(client, call);
+            }
+        }
+    }
+
+    /// The next call of a client. The checks of disks need the jobs and the publishers that it names.
+    fn take_call(&mut self, client: usize) -> Option<Call> {
+        let hosted = self.hosted(client)?;
+        let call = hosted.calls.try_recv().ok()?;
+        let Message::Request(request) = &call.message else { return Some(call) };
+        match &**request {
+            ClientRequest::SubmitUnder(_, spec)
+                if !spec.job.is_query() && !hosted.jobs.contains(&spec.job) =>
+            {
+                hosted.jobs.push(spec.job);
+            }
+            ClientRequest::Stream(_, StreamRequest::Open(publisher)) => {
+                hosted.publishers.insert(publisher.edge());
+            }
+            _ => {}
+        }
+        self.journal.borrow_mut().sent(request);
+        Some(call)
+    }
+
+    fn send_call(&mut self, client: usize, call: Call) {
+        if self.strikes_call(&call, DOUBLED) {
+            self.route(client, call.doubled(), LATEST_US);
+        }
+        let is_orphan = self.strikes_call(&call, ORPHANED) && self.clients[client].resume();
+        self.route(client, call, if is_orphan { BUSY_US } else { 0 });
+    }
+
+    /// Whether a fault strikes a call. Most aim at those that may store something.
+    fn strikes_call(&mut self, call: &Call, share: f64) -> bool {
+        let may_store = match &call.message {
+            Message::Batch(..) => true,
+            Message::Request(request) => matches!(
+                **request,
+                ClientRequest::Catalog(_)
+                    | ClientRequest::Blocks(BlockRequest::Put { .. })
+                    | ClientRequest::Stream(_, StreamRequest::Open(_))
+            ),
+        };
+        self.scenario.bad_calls
+            && self.rng.random_bool(if may_store { share } else { share / 10.0 })
+    }
+
+    fn route(&mut self, client: usize, call: Call, late_us: u64) {
+        if let Some(node) = call.seat.or_else(|| self.running().choose(&mut self.rng).copied()) {
+            let delay = self.way(&call, late_us);
+            self.plan(delay, Event::Call { client, node, call: Box::new(call) });
+        }
+    }
+
+    /// The time between a process and its node.
+    fn way(&mut self, call: &Call, late_us: u64) -> Duration {
+        self.delay(10, late_us + if call.seat.is_some() { 50 } else { 2_000 })
+    }
+
+    /// A call arrives at a node.
+    pub(crate) fn call(&mut self, client: usize, node: usize, call: Box<Call>) {
+        if self.nodes[node].process.is_none() {
+            return;
+        }
+        self.watch_lanes(node, &call);
+        let (ticket, caller) = (self.number, call.caller.clone());
+        self.number += 1;
+        let input = match call.message.clone() {
+            Message::Request(request) => Input::Request { ticket, caller, request: *request },
+            Message::Batch(job, header, payload) => {
+                Input::Batch { ticket, job, caller: Arc::new(caller), header: *header, payload }
+            }
+        };
+        self.calls.insert((node, ticket), (client, call));
+        self.input(node, input);
+    }
+
+    /// Lets faults aim at the opening of a lane, and checks that no number of a batch gets two contents.
+    fn watch_lanes(&mut self, node: usize, call: &Call) {
+        match &call.message {
+            Message::Request(request) => {
+                if let ClientRequest::Stream(_, StreamRequest::Open(publisher)) = &**request
+                    && publisher.edge().is_correction()
+                    && call.seat.is_some()
+                {
+                    for strike in self.due_strikes("open") {
+                        self.plan(Duration::ZERO, Event::Fault(strike.fault, Some(node)));
+                    }
+                }
+            }
+            Message::Batch(job, header, payload) => {
+                let key = key_of(*job, header);
+                if self.contents.entry(key).or_insert_with(|| payload.clone()) != payload {
+                    self.violation.get_or_insert(format!("{key:?} has two contents"));
+                }
+            }
+        }
+    }
+
+    /// A node answers. That concerns a hosted client if the ticket is that of a call.
+    pub(crate) fn answer_call(&mut self, node: usize, ticket: u64, returned: Returned) {
+        let Some((client, call)) = self.calls.remove(&(node, ticket)) else { return };
+        if let Message::Batch(job, header, _) = &call.message
+            && let Returned::Batch(BatchOutcome::Durable { .. }) = returned
+        {
+            let key = key_of(*job, header);
+            self.promise(node, key);
+            self.count_during_upgrade(key.edge);
+        }
+        if !call.answer.is_closed() && !self.strikes_call(&call, LOST) {
+            let late_us = if self.strikes_call(&call, DOUBLED) { BUSY_US } else { 0 };
+            let delay = self.way(&call, late_us);
+            self.plan(delay, Event::Return { client, call, returned });
+        }
+    }
+
+    /// An answer arrives at its caller.
+    pub(crate) fn return_call(&mut self, call: Call, returned: Returned) {
+        if let (Message::Request(request), Returned::Response(response, tail)) =
+            (&call.message, &returned)
+        {
+            self.journal.borrow_mut().answered(request, response, tail);
+        }
+        // Fails only if the caller has given up.
+        let _ = call.answer.send(returned);
+        self.run_host();
+    }
+}

@@ -1,0 +1,152 @@
+//! The port of a hosted session. Its files and events pass through the shipped uploader.
+
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use bytes::Bytes;
+use cortado_core::PlantedBug;
+use cortado_dataset::TableReader;
+use cortado_engine::{Budget, Plan};
+use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
+use cortado_protocol::job::{BatchHeader, JobSpec, JobStatus};
+use cortado_protocol::part::BlockRequest;
+use cortado_protocol::rights::Caller;
+use cortado_protocol::stream::StreamRequest;
+use cortado_protocol::{JobId, Rules};
+use cortado_sdk::publisher::{Outcome, Port as _};
+use cortado_sdk::upload::{Polling, PublisherPort, Read, Reads, Source, Uploader};
+use cortado_sdk::{Observer, Reply, Requests, terms};
+use cortado_session::inside::{Inside, STATUS_WAIT};
+use cortado_session::{Port, lock};
+use futures_util::{StreamExt, stream};
+
+const POLLING: Polling = Polling { wait: STATUS_WAIT, every: Duration::from_millis(20) };
+/// About so many bytes make a batch of a file: one or two rows.
+const BATCH_BYTES: usize = 16;
+
+pub(crate) struct SessionPort {
+    inside: Arc<Inside>,
+    /// Of a hundred small plans, the nodes compute so many.
+    pub(crate) percent_on_nodes: u64,
+    /// Once, after it has stored a block, it waits for so long.
+    pub(crate) hesitation: Arc<Mutex<Option<Duration>>>,
+    pub(crate) planted: Option<PlantedBug>,
+    /// Whether the whole process waits, so that it renews no lease.
+    stands_still: AtomicBool,
+}
+
+impl SessionPort {
+    pub(crate) fn new(inside: Inside) -> Self {
+        let (percent_on_nodes, hesitation, planted, stands_still) = Default::default();
+        Self { inside: Arc::new(inside), percent_on_nodes, hesitation, planted, stands_still }
+    }
+
+    async fn hesitate(&self) {
+        let Some(time) = lock(&self.hesitation).take_if(|_| chance(30)) else { return };
+        self.stands_still.store(chance(30), Ordering::Relaxed);
+        tokio::time::sleep(time).await;
+        self.stands_still.store(false, Ordering::Relaxed);
+    }
+}
+
+fn chance(percent: u64) -> bool {
+    terms::random() % 100 < percent
+}
+
+impl Requests for SessionPort {
+    fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)> {
+        Box::pin(async move {
+            while self.stands_still.load(Ordering::Relaxed) {
+                tokio::time::sleep(STATUS_WAIT).await;
+            }
+            match request {
+                // The lane then goes by the status alone.
+                ClientRequest::Stream(_, StreamRequest::Open(_))
+                    if self.planted == Some(PlantedBug::TrustListedLane) =>
+                {
+                    match self.inside.ask(request).await {
+                        Err(error) if error.kind == ErrorKind::Unavailable => {
+                            Ok((ClientResponse::Accepted, Bytes::new()))
+                        }
+                        answer => Ok(answer?),
+                    }
+                }
+                ClientRequest::Blocks(BlockRequest::Put { .. }) => {
+                    let answer = Requests::ask(&*self.inside, request).await?;
+                    self.hesitate().await;
+                    Ok(answer)
+                }
+                _ => Requests::ask(&*self.inside, request).await,
+            }
+        })
+    }
+
+    fn caller(&self) -> &Caller {
+        self.inside.caller()
+    }
+
+    fn patience(&self) -> Duration {
+        self.inside.patience()
+    }
+}
+
+impl Port for SessionPort {
+    fn upload<'a>(
+        &'a self,
+        spec: &'a Arc<JobSpec>,
+        root: &'a Path,
+        observer: &'a dyn Observer,
+    ) -> Reply<'a, ()> {
+        let uploader = Uploader::new(self.inside.clone(), spec.job, observer);
+        Box::pin(async move { uploader.send_missing(spec, &Folder(root)).await })
+    }
+
+    fn wait<'a>(
+        &'a self,
+        spec: &'a Arc<JobSpec>,
+        root: &'a Path,
+        observer: &'a dyn Observer,
+    ) -> Reply<'a, JobStatus> {
+        let uploader = Uploader::new(self.inside.clone(), spec.job, observer);
+        Box::pin(async move { uploader.wait(spec, &Folder(root), POLLING).await })
+    }
+
+    fn send_events(&self, job: JobId, header: BatchHeader, payload: Bytes) -> Reply<'_, Outcome> {
+        let port = PublisherPort::new(self.inside.clone(), job, &());
+        Box::pin(async move { Ok(port.send(header, payload).await?) })
+    }
+
+    fn prefers_nodes(&self) -> bool {
+        chance(self.percent_on_nodes)
+    }
+}
+
+/// Files that are so small that they are read at once, without a thread.
+struct Folder<'a>(&'a Path);
+
+impl Source for Folder<'_> {
+    fn read<'a>(
+        &'a self,
+        spec: &'a Arc<JobSpec>,
+        rules: Rules,
+        tables: Vec<u16>,
+    ) -> Reply<'a, Reads> {
+        Box::pin(async move {
+            let plan = Plan::parse_within(&spec.plan_toml, Budget::ACCEPTED);
+            let (plan, mut reads) = (plan.expect("a node took the plan").under(rules), Vec::new());
+            for table in tables {
+                let at = usize::from(table);
+                let mut reader =
+                    TableReader::new(self.0, spec.job, table, &plan.tables()[at], &spec.tables[at])
+                        .with_target(BATCH_BYTES);
+                while let Some(batch) = reader.next_batch()? {
+                    reads.push(Read::Batch(batch));
+                }
+                reads.push(Read::End { table, batches: reader.count() });
+            }
+            Ok(stream::iter(reads).boxed())
+        })
+    }
+}

@@ -1,0 +1,61 @@
+//! Counts the round trips between hosts that a statement takes.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cortado_protocol::rights::{Caller, Role};
+use cortado_session::inside::Inside;
+use cortado_session::{Options, OwnFiles, Script, Session};
+
+use crate::actor::Actor;
+use crate::hosted::{Hosted, Machine, SessionPort, elapsed};
+use crate::scenario::Scenario;
+use crate::world::World;
+
+/// The time from one host to another and back.
+const ROUND_TRIP: Duration = Duration::from_millis(40);
+/// By then the nodes have found each other.
+const BEGIN: Duration = Duration::from_secs(10);
+/// In this pause, the nodes finish what the last statement has left them.
+const PAUSE: Duration = Duration::from_millis(500);
+const LIMIT: Duration = Duration::from_secs(600);
+
+/// Runs a script in a session of the PostgreSQL port, at one of three nodes with 40 ms between them. Returns the time of
+/// each statement in round trips. Disks and computing take next to no time, but waiting for a timer counts.
+///
+/// # Errors
+/// If a statement fails.
+pub fn round_trips(seed: u64, node: usize, script: &str) -> Result<Vec<u32>, String> {
+    let script = Script::parse(script).map_err(|error| error.to_string())?;
+    let counts = Rc::new(RefCell::new(Vec::new()));
+    let counted = Rc::clone(&counts);
+    let program = async move |machine: Machine| {
+        let inside = Inside::new(machine.connect(Some(node)), Caller::new("timer", Role::Client));
+        let (port, files) = (Arc::new(SessionPort::new(inside)), Arc::new(OwnFiles));
+        let mut session = Session::new(port, files, Arc::default(), Options::default()).served();
+        for at in 0..script.statements().len() {
+            tokio::time::sleep(PAUSE).await;
+            machine.tell(script.outline(at));
+            let began = elapsed();
+            let answer = session.execute(&script, at, &()).await;
+            answer.map_err(|error| format!("{}: {error}", script.outline(at)))?;
+            let count = (elapsed() - began).div_duration_f64(ROUND_TRIP);
+            counted.borrow_mut().push(count.round() as u32);
+        }
+        Ok(())
+    };
+    let scenario = Scenario {
+        round_trip: Some(ROUND_TRIP),
+        begin: BEGIN..BEGIN,
+        bad_calls: false,
+        sync_ms: 0,
+        task_ms: Some(0),
+        task_bytes: 512 << 10,
+        ..Scenario::calm(3, 0)
+    };
+    let mut world = World::new(seed, scenario);
+    world.clients.push(Actor::Hosted(Box::new(Hosted::new(program))));
+    world.run(LIMIT).map(|_| counts.take())
+}
