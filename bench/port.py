@@ -14,7 +14,7 @@ from figure import Figure, in_turns
 from launch import parser_of, unwind_on_sigterm
 from meter.nodes import Meter, start_meter
 from meter.usage import check
-from serving.postgres import Postgres, start_postgres
+from serving.postgres import Postgres, port_of, start_postgres
 from serving.wrk import Request, send
 
 PAGE = Path(__file__).parents[1] / "results/port.md"
@@ -24,12 +24,6 @@ CONNECTIONS = 500
 IDLE_TARGET_MB = 50
 LOOK_UP = "SELECT name, budget FROM accounts WHERE id = "
 CALLS = "CREATE TABLE calls (id bigint, time timestamptz, customer text, tokens bigint, price numeric(12, 4))"
-
-
-def port_of(meter: Meter) -> Postgres:
-    """That of the node which also gets the requests over HTTP."""
-    [address] = (of["pg_addr"] for of in meter.cluster.json("nodes")["members"] if of["http_addr"] == meter.address)
-    return Postgres(f"postgresql://bench:{meter.headers['Authorization'].split()[1]}@{address}/cortado")
 
 
 def idle(meter: Meter, ours: Postgres) -> Iterator[Figure]:

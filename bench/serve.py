@@ -14,11 +14,18 @@ from launch import parser_of, unwind_on_sigterm
 from meter.nodes import Meter, start_meter
 from meter.usage import OCTOBER, Usage, check, event
 from queries import PLANS, TABLES, dataset
-from serving.postgres import start_postgres
+from serving.postgres import port_of, start_postgres
+from serving.transactions import Transactions
 from serving.wrk import Load, Request, send
 from tables import print_table
 
-MEASURES = ["rates", "beside", "million"]
+TRANSACTIONS: dict[str, Callable[[Transactions], None]] = {
+    "spending": lambda both: both.spending(10_000),
+    "hot": lambda both: both.spending(1),
+    "transfers": Transactions.transfers,
+    "tables": lambda both: both.tables(5_000),
+}
+MEASURES = ["rates", "beside", "million", *TRANSACTIONS]
 CLIENTS = 32
 CUSTOMERS = 1_000
 ROWS = 100_000
@@ -156,7 +163,12 @@ def main() -> None:
     for measure in chosen:
         print(f"\n## {measure}")
         with start_meter(arguments.bin / "cortado", arguments.work / "cluster-serve") as meter:
-            getattr(Bench(meter, arguments.work, arguments.scale, arguments.runs, arguments.seconds), measure)()
+            turns = (arguments.runs, arguments.seconds)
+            if measure in TRANSACTIONS:
+                with start_postgres() as postgres:
+                    TRANSACTIONS[measure](Transactions(port_of(meter), postgres, CLIENTS, *turns))
+            else:
+                getattr(Bench(meter, arguments.work, arguments.scale, *turns), measure)()
 
 
 if __name__ == "__main__":

@@ -11,6 +11,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from meter.nodes import Meter
+
 # PostgreSQL refuses to run as root.
 USER = "nobody" if os.geteuid() == 0 else None
 
@@ -42,9 +44,15 @@ class Postgres:
         return run("psql", "-XAtq", "-v", "ON_ERROR_STOP=1", self.url, text=text).strip()
 
     def per_second(self, script: str, clients: int, seconds: int) -> float:
-        options = ["-n", "-M", "prepared", "-c", clients, "-T", seconds, "-f", "-"]
+        options = ["-n", "-M", "prepared", "-c", clients, "-T", seconds, "--max-tries", 0, "-f", "-"]
         report = run("pgbench", *options, self.url, text=script)
         return float(re.findall(r"tps = ([\d.]+)", report)[0])
+
+
+def port_of(meter: Meter) -> Postgres:
+    """That of the node which also gets the requests over HTTP."""
+    [address] = (of["pg_addr"] for of in meter.cluster.json("nodes")["members"] if of["http_addr"] == meter.address)
+    return Postgres(f"postgresql://bench:{meter.headers['Authorization'].split()[1]}@{address}/cortado")
 
 
 @contextmanager

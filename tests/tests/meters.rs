@@ -6,6 +6,7 @@ mod backups;
 mod changes;
 mod checks;
 mod compaction;
+mod conflicts;
 mod corrections;
 mod dependents;
 mod ending;

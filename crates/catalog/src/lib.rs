@@ -21,6 +21,7 @@
 mod adoption;
 mod batch;
 mod change;
+mod entries;
 mod entry;
 mod founding;
 #[cfg(test)]
@@ -35,6 +36,7 @@ mod message;
 mod outbox;
 mod replica;
 mod requests;
+mod reservations;
 mod state;
 mod storage;
 mod verdict;

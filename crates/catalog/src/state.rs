@@ -21,9 +21,11 @@ use cortado_protocol::topology::MemberMap;
 use serde::{Deserialize, Serialize};
 
 use crate::change::{Change, Conflict};
-use crate::entry::{Entry, NameEntry, Reservation};
+use crate::entries::Entries;
+use crate::entry::{NameEntry, Reservation};
 use crate::leases::{Leases, PERIODS};
 use crate::outbox::StreamOutbox;
+use crate::reservations::Reservations;
 use crate::writes::Writes;
 
 /// The versions that a recovery leaves out.
@@ -35,7 +37,7 @@ const LIST_BYTES: usize = 128 << 10;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(remote = "Self")]
 pub struct State {
-    /// `encoding` writes this field and the next three.
+    /// `encoding` writes this field and the next four.
     #[serde(skip)]
     version: u64,
     #[serde(skip)]
@@ -44,7 +46,9 @@ pub struct State {
     writes: Writes,
     #[serde(skip)]
     purged: u64,
-    objects: BTreeMap<JobId, Entry>,
+    #[serde(skip)]
+    reservations: Reservations,
+    objects: Entries,
     names: BTreeMap<NameId, NameEntry>,
     /// The last version that has created, renamed, redefined or dropped an object.
     named: u64,
@@ -123,7 +127,8 @@ impl State {
         let is_read =
             |phase| matches!(phase, Phase::Retired { since, .. } if self.leases.are_read(0..since));
         self.leases.are_held(0..u64::MAX)
-            || self.objects.values().any(|entry| entry.reserved.is_some())
+            || self.objects.has_reserved()
+            || !self.reservations.is_empty()
             || self.outboxes.values().any(|outbox| outbox.reserved.is_some())
             || self.loads.values().any(|load| is_read(load.phase))
             || self.names.values().any(|entry| entry.periods_left > 0)
@@ -147,7 +152,26 @@ impl State {
     /// follow the last of them.
     pub fn list(&self, sees: impl Fn(&str) -> bool, wanted: &[JobId]) -> Vec<Object> {
         let seen = self.objects.iter().filter(|(_, entry)| sees(&entry.named.owner));
-        let mut listed = Vec::from_iter(seen.map(|(id, entry)| entry.brief(*id)));
+        self.with_contents(seen.map(|(id, entry)| entry.brief(*id)).collect(), wanted)
+    }
+
+    /// The part of a [list](Self::list) that may differ from that of an earlier version. `None` if that is too long ago, or
+    /// if a name has changed since.
+    pub fn list_since(
+        &self,
+        version: u64,
+        sees: impl Fn(&str) -> bool,
+        wanted: &[JobId],
+    ) -> Option<Vec<Object>> {
+        let updated = self
+            .objects
+            .updated_after(version)
+            .filter(|_| (self.named..=self.version).contains(&version))?;
+        let briefs = updated.into_iter().filter_map(|id| Some(self.objects.get(&id)?.brief(id)));
+        Some(self.with_contents(briefs.filter(|object| sees(&object.owner)).collect(), wanted))
+    }
+
+    fn with_contents(&self, mut listed: Vec<Object>, wanted: &[JobId]) -> Vec<Object> {
         listed.sort_by(|a, b| a.name.cmp(&b.name));
         let first = listed.iter().position(|object| Some(&object.id) == wanted.last()).unwrap_or(0);
         let (wanted, mut bytes) = (BTreeSet::from_iter(wanted), 0);
@@ -209,9 +233,13 @@ impl State {
             }
             Change::Collected(load) => _ = self.garbage.remove(load),
             Change::Transaction { commit, client } => {
-                self.decide(&(**commit).clone().into(), client.as_deref())
+                self.decide(&(**commit).clone().into(), client.as_deref());
+                self.forget_oldest_verdict();
             }
-            Change::Transact { transaction, client } => self.decide(transaction, client.as_deref()),
+            Change::Transact { transaction, client } => {
+                self.decide(transaction, client.as_deref());
+                self.forget_unleased_verdicts();
+            }
             Change::Fence(stream, fence) => self.raise(*stream, *fence),
             Change::Skip { stream, part } => self.skip(*stream, *part),
             Change::Hold(lease) => self.hold(*lease),
@@ -228,6 +256,7 @@ impl State {
         self.version += SKIPPED;
         (self.floor, self.forgotten, self.recovered) = (self.version, self.version, self.version);
         self.leases = Leases::starting_at(self.version);
+        self.objects.begin_at(self.version);
         // Their commits may be among the lost changes.
         self.writers.clear();
         // Lost commits may have the next numbers.
@@ -245,23 +274,27 @@ impl State {
     }
 
     fn drop_object(&mut self, id: JobId) {
-        self.objects.remove(&id);
+        self.objects.remove(id);
         self.writes.forget(id);
         self.named = self.version;
         self.remove_loads_of(id, |_| true);
     }
 
-    fn reservations(&mut self) -> impl Iterator<Item = &mut Option<Reservation>> {
-        let of_streams = self.outboxes.values_mut().map(|outbox| &mut outbox.reserved);
-        self.objects.values_mut().map(|entry| &mut entry.reserved).chain(of_streams)
+    /// Visits the reservations of whole objects, and ends some of them.
+    fn end_reservations(&mut self, ends: impl Fn(&mut Reservation) -> bool) {
+        self.outboxes.values_mut().for_each(|outbox| _ = outbox.reserved.take_if(&ends));
+        self.objects.end_reservations(ends);
     }
 
     fn hold(&mut self, Lease { version, session }: Lease) {
         self.leases.hold(version);
-        self.reservations()
-            .flatten()
-            .filter(|reservation| reservation.session == session)
-            .for_each(|reservation| reservation.periods_left = PERIODS);
+        self.reservations.renew(session);
+        self.end_reservations(|reservation| {
+            if reservation.session == session {
+                reservation.periods_left = PERIODS;
+            }
+            false
+        });
     }
 
     fn begin_period(&mut self) {
@@ -269,11 +302,10 @@ impl State {
         self.names
             .values_mut()
             .for_each(|entry| entry.periods_left = entry.periods_left.saturating_sub(1));
-        for reserved in self.reservations() {
-            reserved.take_if(|reservation| {
-                reservation.periods_left -= 1;
-                reservation.periods_left == 0
-            });
-        }
+        self.reservations.begin_period();
+        self.end_reservations(|reservation| {
+            reservation.periods_left -= 1;
+            reservation.periods_left == 0
+        });
     }
 }

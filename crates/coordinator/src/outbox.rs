@@ -105,9 +105,9 @@ impl Stream {
         let known = applied(facts, job).map(|outbox| outbox.status.fence).unwrap_or_default();
         let fence = known.join(self.fence(facts, job));
         let rules = |fence: Fence| (fence.bound_ms(), fence.schema_set, fence.is_stopped);
-        if (rules(fence) != rules(known) || fence.taken > known.taken)
-            && self.relay.may_report(facts)
-        {
+        let is_due = rules(fence) != rules(known)
+            || fence.taken > known.taken && self.relay.may_report(facts.now);
+        if is_due && facts.catalog_takes_changes() {
             out.relay(job, Relayed::Raise(fence));
         }
     }

@@ -72,10 +72,10 @@ impl Relay {
     }
 
     /// Whether the catalog is told of the stream's progress now.
-    pub(super) fn may_report(&mut self, facts: &Facts) -> bool {
-        let is_due = facts.now >= self.report_at && facts.catalog_takes_changes();
+    pub(super) fn may_report(&mut self, now: Duration) -> bool {
+        let is_due = now >= self.report_at;
         if is_due {
-            self.report_at = facts.now + PAUSE;
+            self.report_at = now + PAUSE;
         }
         is_due
     }

@@ -17,6 +17,7 @@ mod checks;
 mod completion;
 pub mod csv;
 mod delta;
+pub mod keys;
 mod map;
 mod map_memory;
 mod names;

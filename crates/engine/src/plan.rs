@@ -28,6 +28,7 @@ use cortado_expr::fuel::{self, Budget};
 use cortado_formats::schema::document::{Source, Table};
 use cortado_formats::schema::{HeaderError, Layout, PlanError, TableSchema, tables};
 use cortado_logical::{StoredColumn, StoredTable, StreamTable, ViewTable};
+use cortado_protocol::catalog::Keys;
 use cortado_protocol::view::{ALL_TIMES, KeyRange};
 use cortado_protocol::{Rules, Slot, content_hash};
 use cortado_types::{ColumnType, Language};
@@ -37,6 +38,7 @@ pub(crate) use types::{Keying, Pipeline, Shape};
 use self::compiled::Compiled;
 use self::parser::QueryParser;
 use self::types::LIST_LIMIT;
+use crate::keys::BlockAtHand;
 
 /// Longest plan in bytes.
 const PLAN_BYTES: usize = 256 << 10;
@@ -253,6 +255,12 @@ impl Plan {
     #[must_use]
     pub fn reads_column(&self, stream: &str, place: usize) -> bool {
         self.compiled.ranges.columns.get(stream).is_some_and(|read| read.contains(&place))
+    }
+
+    /// The [keys](crate::keys) that it reads of a table of its catalog.
+    #[must_use]
+    pub fn keys_read(&self, table: &StoredTable, block: BlockAtHand<'_>) -> Keys {
+        self.compiled.key_scans.keys(&self.compiled.stored, table, block)
     }
 
     /// The table that it loads.

@@ -13,7 +13,7 @@ pub use self::commit::{Commit, Edit, Fate, Heading, Verdict};
 pub use self::name::{Name, NameId, NameState};
 pub use self::object::{Content, Counters, Object, ObjectKind, Stripes};
 #[doc(hidden)]
-pub use self::transaction::{Access, Keys, StreamEdit, Transaction};
+pub use self::transaction::{Access, Footprint, Keys, StreamEdit, Transaction};
 use crate::outbox::OutboxStatus;
 use crate::version::Versions;
 use crate::{JobId, NodeId, frame};
@@ -48,8 +48,10 @@ pub enum CatalogRequest {
     Read {
         /// See [`CatalogRequest::List`].
         wanted: Vec<JobId>,
-        /// See [`CatalogRequest::List`].
+        /// See [`CatalogRequest::List`]. Otherwise the answer may be [partial](Listing::is_partial).
         known: Option<u64>,
+        /// Whether the node answers at once, without the leader. Its version may then lack the latest commits.
+        may_lag: bool,
     },
     /// Ends a transaction. Answered by [`ClientResponse::Decided`](crate::client::ClientResponse::Decided).
     #[doc(hidden)]

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cortado_engine::Type;
 use cortado_engine::sql::{Query, SqlState, Statement, StoredColumn, quoted};
-use cortado_protocol::catalog::{Object, Stripes};
+use cortado_protocol::catalog::{Keys, Object};
 use cortado_protocol::{content_hash, wide_hash};
 use cortado_sdk::Error;
 use serde_json::{Value, json};
@@ -73,10 +73,10 @@ async fn keyed_request(run: &mut Run<'_>) -> Result<Option<([String; 2], Table)>
         format!("{:x}", content_hash(script.as_bytes())),
     ];
     let owner = run.txn.me();
-    let is_own = |object: &&Object| object.name == TABLE && object.owner == owner;
-    let listed = run.txn.catalog().await?.objects().find(is_own).map(|object| object.id);
+    let is_own = |object: &&Object| object.owner == owner;
+    let listed = run.txn.catalog().await?.named(TABLE).find(is_own).map(|object| object.id);
     if let Some(id) = listed {
-        return Ok(Some((hashes, run.txn.table(id, Stripes::NONE).await?)));
+        return Ok(Some((hashes, run.txn.table(id, &Keys::NONE).await?)));
     }
     let mut columns = COLUMNS.map(|(name, ty)| StoredColumn::new(name, ty)).to_vec();
     columns[0].constraints.key = Some(0);
@@ -135,9 +135,10 @@ pub(crate) async fn remember(
     let step = table.new_rows(Default::default(), Vec::new(), row);
     let written = run.aside().write(&mut table, step).await?;
     table.append(written.rows);
+    let keys = run.txn.keys_of(&table, written.rows);
     let transaction = run.txn.catalog().await?;
-    transaction.write(&table, written.stripes);
-    transaction.read(table.id, written.stripes);
+    transaction.write(&table, &keys);
+    transaction.read(table.id, &keys);
     Ok(())
 }
 

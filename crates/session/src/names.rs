@@ -1,7 +1,7 @@
 //! Checks the names of tables, streams and views, and words what is wrong with them.
 
 use cortado_engine::sql::{SqlState, TEMPORARY};
-use cortado_protocol::catalog::{Name, NameId, Object, ObjectKind, Stripes};
+use cortado_protocol::catalog::{Keys, Name, NameId, Object, ObjectKind};
 use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 
@@ -22,7 +22,7 @@ pub(crate) async fn may_create(
 ) -> Result<bool, Error> {
     let Some(found) = run.txn.public_kind_of(name).await? else { return Ok(true) };
     if let Some(object) = run.txn.named(name).await?.filter(|object| found == object.kind.into()) {
-        run.txn.catalog().await?.read(object.id, Stripes::NONE);
+        run.txn.catalog().await?.read(object.id, &Keys::NONE);
         if object.name == name && object.owner != run.txn.me() {
             run.cx.warn(&format!("the {found} '{name}' belongs to '{}'", object.owner));
             if kind != found || !if_not_exists {
@@ -229,7 +229,7 @@ pub(crate) async fn drop_temporary(txn: &mut Transaction, name: &str) -> Result<
 pub(crate) async fn target_table(
     run: &mut Run<'_>,
     name: &str,
-    rows: Stripes,
+    rows: &Keys,
 ) -> Result<Table, Error> {
     let found = run.txn.resolve(name).await?;
     if let Some(found) = found.filter(|object| object.exists && object.kind == ObjectKind::Table) {

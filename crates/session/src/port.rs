@@ -68,6 +68,11 @@ pub trait Port: Requests {
         Box::pin(async { Ok(()) })
     }
 
+    /// Says that the statement waits for another one, until it [enters the slow queue](Self::enter_slow_queue) again.
+    fn step_aside(&self) -> Reply<'_, ()> {
+        Box::pin(async { Ok(()) })
+    }
+
     /// Waits until a query over so many bytes of views may compute. `None` if the session has the process to itself.
     fn allowance(&self, _bytes: u64) -> Reply<'_, Option<Allowance>> {
         Box::pin(async { Ok(None) })

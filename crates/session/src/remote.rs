@@ -90,7 +90,7 @@ impl Remote {
         // A cluster that can't take new work says so first.
         self.terms().await?;
         self.catalog.has_outboxes = self.catalog.learn_protocol().await?;
-        let listed = self.catalog.list().await?;
+        let listed = self.catalog.first_list().await?;
         self.learn(Arc::clone(&listed.names));
         self.catalog.begin_lease(listed.version);
         Ok(listed)

@@ -15,7 +15,8 @@ use std::sync::Arc;
 use cortado_engine::sql::{
     self, Catalog, Description, Prepared, Query, StoredTable, Unprepared, Work,
 };
-use cortado_engine::{Receipt, Type};
+use cortado_engine::{Plan, Receipt, Type};
+use cortado_protocol::catalog::Keys;
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::part::PartId;
 use cortado_protocol::rights::Right;
@@ -121,7 +122,28 @@ impl Run<'_> {
         prepare: impl Fn(&Catalog) -> Result<T, Unprepared>,
     ) -> Result<(T, Sources), Error> {
         let planned = self.runner.planner.try_plan(self.txn, self.cx, Lookup::Fresh, &[], prepare);
-        planned.await?.ok_or_else(not_planned)
+        let (planned, sources) = planned.await?.ok_or_else(not_planned)?;
+        for table in sources.tables.values() {
+            self.txn.catalog().await?.read(table.id, &Keys::All);
+        }
+        Ok((planned, sources))
+    }
+
+    /// Lets the transaction depend on the rows that a plan reads.
+    async fn note_reads(&mut self, plan: &Plan, sources: &Sources) -> Result<(), Error> {
+        for (name, table) in &sources.tables {
+            let keys = self.txn.keys_read(plan, table, sources.catalog.stored.get(name));
+            let catalog = self.txn.catalog().await?;
+            catalog.read(table.id, &keys);
+            if self.cx.is_in_block && self.cx.statement().is_some_and(sql::Statement::locks_rows) {
+                catalog.lock(table.id, keys);
+            }
+        }
+        // No commit validates what system relations show.
+        if sources.known.is_some() {
+            self.txn.check_latest().await?;
+        }
+        Ok(())
     }
 
     /// Plans a query that does not run.
@@ -157,6 +179,7 @@ impl Run<'_> {
             let names = expected.as_deref().unwrap_or_default();
             let planned = self.runner.planner.try_plan(self.txn, self.cx, lookup, names, prepare);
             let (prepared, mut sources) = planned.await?.ok_or_else(not_planned)?;
+            self.note_reads(&prepared.plan, &sources).await?;
             if let Some(outline) = outline.take().filter(|_| expected.is_none()) {
                 shared.plans.note_names(outline, &sources.catalog);
             }

@@ -3,6 +3,7 @@
 
 mod blocks;
 mod listing;
+mod objects;
 mod plans;
 mod rounds;
 pub(crate) mod running;
@@ -23,6 +24,7 @@ use tokio::time::Instant;
 pub use self::blocks::BlockCache;
 pub(crate) use self::listing::is_running;
 pub use self::listing::{Listed, Listing};
+pub use self::objects::ObjectMap;
 pub(crate) use self::plans::Plans;
 pub use self::rounds::Rounds;
 use self::running::Running;

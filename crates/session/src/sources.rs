@@ -15,6 +15,7 @@ use cortado_sdk::Error;
 
 use crate::listener::{Event, Listener};
 use crate::system::Known;
+use crate::tables::Table;
 use crate::views::named::{NamedStream, OpenView};
 use crate::views::pages::Pages;
 use crate::views::{gaps, late};
@@ -36,6 +37,8 @@ pub(crate) struct Sources {
     pub(crate) catalog: Catalog,
     /// The folder from which the files are named.
     pub(crate) root: PathBuf,
+    /// The tables of the catalog. The transaction does not depend on their rows until there is a plan.
+    pub(crate) tables: BTreeMap<String, Table>,
     pub(crate) streams: BTreeMap<String, StreamSource>,
     pub(crate) views: BTreeMap<String, Arc<OpenView>>,
     /// For each name, the one that means the same to all callers.

@@ -5,6 +5,7 @@ pub(crate) mod attempts;
 mod commit;
 mod entries;
 mod events;
+mod keys;
 mod lanes;
 mod moment;
 mod names;
@@ -18,7 +19,7 @@ use std::time::Duration;
 
 use cortado_engine::blocks::Blocks;
 use cortado_engine::sql::{NamedQuery, SqlState};
-use cortado_protocol::catalog::{Object, Objects, Stripes};
+use cortado_protocol::catalog::{Keys, Object, Objects};
 use cortado_protocol::client::MemberState;
 use cortado_protocol::job::JobStatus;
 use cortado_protocol::part::{PartId, PartKind};
@@ -134,6 +135,7 @@ impl Transaction {
 
     /// Frees the lane and cancels the job of a statement that was given up. Returns the state of that job.
     pub(crate) async fn cancel(&mut self) -> Result<Option<JobStatus>, Error> {
+        self.free().await;
         if let Some(withdrawal) = self.withdrawal.take() {
             withdrawal.send().await;
         }
@@ -259,6 +261,7 @@ impl Transaction {
     /// The version of the transaction, for a job that commits without it. The catalog takes that version for the state
     /// that the job has seen, so the statement begins again if its list had no leader.
     pub(crate) async fn confirmed_version(&mut self) -> Result<u64, Error> {
+        self.check_latest().await?;
         let transaction = self.catalog().await?;
         if !transaction.is_provisional() {
             return Ok(transaction.version());
@@ -268,6 +271,24 @@ impl Transaction {
         Err(Error::Unreachable(SqlState::SERIALIZATION.with(message)))
     }
 
+    /// Lets it begin at a version that may lack the latest commits, while the leader is asked. A commit is validated anyway.
+    /// Any other outcome or effect needs [`Transaction::check_latest`].
+    pub(crate) fn speculate(&mut self) {
+        self.remote.iter_mut().for_each(|remote| remote.catalog.may_lag = true);
+    }
+
+    /// Fails as stale unless its version has all that was committed before it began.
+    pub(crate) async fn check_latest(&mut self) -> Result<(), Error> {
+        let (Some(catalog), Some(remote)) = (&self.catalog, &mut self.remote) else {
+            return Ok(());
+        };
+        let latest = remote.catalog.confirm().await?;
+        latest
+            .is_none_or(|latest| latest == catalog.version())
+            .then_some(())
+            .ok_or_else(Error::stale)
+    }
+
     /// An id for a new object, or for new parts.
     pub(crate) async fn new_id(&mut self) -> Result<PartId, Error> {
         let version = self.catalog().await?.version();
@@ -275,7 +296,7 @@ impl Transaction {
     }
 
     /// An object with its content. The transaction depends on these of its rows.
-    pub(crate) async fn object(&mut self, id: JobId, rows: Stripes) -> Result<Object, Error> {
+    pub(crate) async fn object(&mut self, id: JobId, rows: &Keys) -> Result<Object, Error> {
         let is_brief =
             self.catalog().await?.object(id).is_some_and(|object| object.content.is_none());
         if let Some(remote) = self.cluster().filter(|_| is_brief) {
@@ -289,7 +310,7 @@ impl Transaction {
     }
 
     /// The table with an id. The transaction depends on these of its rows.
-    pub(crate) async fn table(&mut self, id: JobId, rows: Stripes) -> Result<Table, Error> {
+    pub(crate) async fn table(&mut self, id: JobId, rows: &Keys) -> Result<Table, Error> {
         let object = self.object(id, rows).await?;
         self.table_of(&object).await
     }
@@ -306,7 +327,7 @@ impl Transaction {
 
     /// The plain view with an id.
     pub(crate) async fn query(&mut self, id: JobId) -> Result<NamedQuery, Error> {
-        definition_of(&self.object(id, Stripes::NONE).await?)
+        definition_of(&self.object(id, &Keys::NONE).await?)
     }
 
     /// See [`Port::enter_slow_queue`].

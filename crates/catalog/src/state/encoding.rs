@@ -21,12 +21,18 @@ struct Decoded(#[serde(deserialize_with = "State::deserialize")] State);
 
 impl Serialize for State {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match self.outboxes.is_empty() && self.writes == Writes::default() && self.purged == 0 {
+        match self.outboxes.is_empty()
+            && self.writes == Writes::default()
+            && self.purged == 0
+            && self.reservations.is_empty()
+        {
             true => (self.version, Common(self)).serialize(serializer),
-            false => {
-                (MARK, (&self.outboxes, &self.writes, self.purged, self.version), Common(self))
-                    .serialize(serializer)
-            }
+            false => (
+                MARK,
+                (&self.outboxes, &self.writes, self.purged, &self.reservations, self.version),
+                Common(self),
+            )
+                .serialize(serializer),
         }
     }
 }
@@ -48,11 +54,13 @@ impl<'de> Visitor<'de> for EitherLayout {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut fields: A) -> Result<State, A::Error> {
         let short = || A::Error::invalid_length(0, &self);
-        let (outboxes, writes, purged, version) = match fields.next_element()?.ok_or_else(short)? {
-            MARK => fields.next_element()?.ok_or_else(short)?,
-            version => (Default::default(), Writes::default(), 0, version),
-        };
-        let Decoded(common) = fields.next_element()?.ok_or_else(short)?;
-        Ok(State { version, outboxes, writes, purged, ..common })
+        let (outboxes, writes, purged, reservations, version) =
+            match fields.next_element()?.ok_or_else(short)? {
+                MARK => fields.next_element()?.ok_or_else(short)?,
+                version => (Default::default(), Writes::default(), 0, Default::default(), version),
+            };
+        let Decoded(mut common) = fields.next_element()?.ok_or_else(short)?;
+        common.objects.begin_at(version);
+        Ok(State { version, outboxes, writes, purged, reservations, ..common })
     }
 }

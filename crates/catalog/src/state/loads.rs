@@ -74,8 +74,8 @@ impl State {
     }
 
     fn add_load(&mut self, id: JobId, (head, table): (JobId, &Table), spec: Option<u64>) {
-        let entry = self.objects.entry(head).or_insert_with(|| Entry::new(table.clone()));
-        entry.content.other_loads.push(id);
+        self.objects.add(head, Entry::new(table.clone()));
+        self.objects.update(head, self.version, |entry| entry.content.other_loads.push(id));
         self.loads.insert(id, Load { table: head, phase: Phase::Pending, spec });
     }
 
@@ -116,14 +116,15 @@ impl State {
 
     pub(super) fn commit_load(&mut self, id: JobId) {
         let Some(load) = self.loads.get_mut(&id) else { return };
-        let Some(entry) = self.objects.get_mut(&load.table) else { return };
-        load.phase = Phase::Committed;
-        entry.content.other_loads.retain(|other| *other != id);
-        entry.content.loads.push(id);
-        entry.write(self.version, Stripes::ALL);
-        if id == load.table {
-            (entry.defined, self.named) = (Some(self.version), self.version);
-        }
+        self.objects.update(load.table, self.version, |entry| {
+            load.phase = Phase::Committed;
+            entry.content.other_loads.retain(|other| *other != id);
+            entry.content.loads.push(id);
+            entry.write(self.version, Stripes::ALL);
+            if id == load.table {
+                (entry.defined, self.named) = (Some(self.version), self.version);
+            }
+        });
     }
 
     pub(super) fn is_removed(&self, id: JobId) -> Result<bool, Conflict> {
@@ -152,7 +153,7 @@ impl State {
     /// `if_pending` is its fate, unless it has committed.
     pub(super) fn remove_load(&mut self, id: JobId, if_pending: Fate) {
         let Some(load) = self.loads.remove(&id) else { return };
-        if let Some(entry) = self.objects.get_mut(&load.table) {
+        self.objects.update(load.table, self.version, |entry| {
             let content = &mut entry.content;
             content.loads.retain(|other| *other != id);
             content.other_loads.retain(|other| *other != id);
@@ -164,7 +165,7 @@ impl State {
             if load.phase == Phase::Committed {
                 entry.write(self.version, Stripes::ALL);
             }
-        }
+        });
         self.garbage.insert(id);
         self.remember(id, if load.phase == Phase::Pending { if_pending } else { Fate::Committed });
     }

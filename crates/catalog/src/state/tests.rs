@@ -194,3 +194,35 @@ fn snapshots_leave_room_for_tables() {
     );
     assert_eq!(create(20, ObjectKind::Table), Some(Verdict::Committed));
 }
+
+#[test]
+fn a_list_since_a_version_has_what_has_changed_unless_a_name_has() {
+    let mut state = State::default();
+    let [table, other] = ["t", "u"].map(|name| load(&mut state, name, true).0);
+    let known = state.version();
+    let since = |state: &State| state.list_since(known, |_| true, &[]);
+    assert_eq!(since(&state), Some(Vec::new()));
+    load(&mut state, "t", false);
+    assert_eq!(since(&state).unwrap(), state.list(|_| true, &[])[..1]);
+    state.apply(&Change::Remove(other));
+    assert_eq!(
+        (since(&state), state.objects.bytes()),
+        (None, [state.objects[&table].content.bytes(), 0])
+    );
+}
+
+#[test]
+fn a_verdict_stays_while_its_transaction_may_be_running() {
+    let mut state = State::default();
+    let transact = |state: &mut State| {
+        let commit =
+            Commit { id: state.version(), sent_after: state.version(), ..Commit::default() };
+        state.apply(&Change::Transact { transaction: Box::new(commit.into()), client: None });
+    };
+    (0..2 * transactions::VERDICTS).for_each(|_| transact(&mut state));
+    for verdict in [Verdict::Committed, Verdict::Unknown] {
+        state.apply(&Change::EndPeriod(state.leases().period()));
+        transact(&mut state);
+        assert_eq!(state.verdict(&Commit::default()), Some(verdict));
+    }
+}

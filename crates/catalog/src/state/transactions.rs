@@ -3,14 +3,14 @@
 //!
 //! A commit names the tables and streams that it has read and written, with the hashes of their keys where it went by
 //! key. Under protocol 24 it names only *stripes*, which are 64 classes of those hashes. A transaction that keeps losing
-//! reserves its objects. A commit names no disks: handoff and refills cover each block from its acknowledgement on,
+//! reserves its keys. A commit names no disks: handoff and refills cover each block from its acknowledgement on,
 //! listed or not.
 
 use std::collections::BTreeSet;
 
 use cortado_protocol::JobId;
+use cortado_protocol::catalog::{Access, Keys, NameId, Transaction};
 use cortado_protocol::catalog::{Commit, Edit, Fate, Heading, ObjectKind, Stripes, Verdict};
-use cortado_protocol::catalog::{Keys, NameId, StreamEdit, Transaction};
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::part::Part;
 
@@ -18,9 +18,12 @@ use super::{Decided, Phase, State, streams};
 use crate::change::Table;
 use crate::entry::{Entry, Reservation};
 use crate::leases::PERIODS;
+use crate::reservations::invalidates;
 
 /// The verdicts that are kept for commits that are sent again.
 pub(super) const VERDICTS: usize = 1_024;
+/// From protocol 25 on, up to so many stay while their transactions may be running.
+const LEASED_VERDICTS: usize = 16_384;
 /// Most objects. Their names fit one answer.
 const OBJECTS: usize = 8_000;
 /// Most bytes of all contents. The state fits one file and one message.
@@ -45,25 +48,56 @@ impl State {
             .then_some(Verdict::Unknown))
     }
 
+    /// Whether a transaction has asked for keys, and its turn has not come.
+    #[must_use]
+    pub fn is_queued(&self, transaction: &Transaction) -> bool {
+        transaction.only_reserves && self.reservations.is_waiting(transaction.commit.session)
+    }
+
+    /// What the session of a transaction is told now.
+    #[must_use]
+    pub fn outcome(&self, transaction: &Transaction) -> Verdict {
+        let Transaction { commit, keys, only_reserves, .. } = transaction;
+        let is_same = |(id, access): (&JobId, &Access)| {
+            self.has_same_keys(*id, commit.snapshot, &access.read)
+        };
+        match self.verdict(commit).unwrap_or(Verdict::Unknown) {
+            Verdict::Committed if self.is_queued(transaction) => Verdict::Busy,
+            Verdict::Committed if *only_reserves && !keys.iter().all(is_same) => Verdict::Stale,
+            verdict => verdict,
+        }
+    }
+
+    /// Whether some keys of a table or a stream, and the definition of that table, are those of a version.
+    fn has_same_keys(&self, id: JobId, version: u64, keys: &Keys) -> bool {
+        let is_noted = |entry: &Entry| {
+            entry.changed() <= version
+                || entry.changed() == self.writes.last(id) && entry.is_as_of(version, Stripes::NONE)
+        };
+        self.objects.get(&id).is_none_or(is_noted) && self.writes.are_as_of(version, id, keys)
+    }
+
     /// A refusal is remembered, too, so that no late copy of the commit takes effect.
     pub(super) fn decide(&mut self, transaction: &Transaction, client: Option<&str>) {
         let (commit, verdict) = (&transaction.commit, self.judge(transaction, client));
         self.decided.push_back(Decided { commit: commit.id, version: self.version, verdict });
-        if self.decided.len() > VERDICTS
-            && let Some(oldest) = self.decided.pop_front()
-        {
-            self.forgotten = self.forgotten.max(oldest.version);
-        }
-        for reserved in self.reservations() {
-            reserved.take_if(|reservation| reservation.session == commit.session);
-        }
+        self.end_reservations(|reservation| reservation.session == commit.session);
         if verdict != Verdict::Committed {
             return;
         }
-        let reservation = Some(Reservation { session: commit.session, periods_left: PERIODS });
+        if transaction.only_reserves {
+            return match transaction.keys.is_empty() {
+                true => self.reservations.free(commit.session),
+                false => self.reservations.reserve(commit.session, &transaction.keys),
+            };
+        }
+        if transaction.is_change() {
+            self.reservations.free(commit.session);
+        }
+        let reservation = Reservation { session: commit.session, periods_left: PERIODS };
         for id in &commit.reserves {
-            self.objects.entry(*id).and_modify(|entry| entry.reserved = reservation);
-            self.outboxes.entry(*id).and_modify(|outbox| outbox.reserved = reservation);
+            self.objects.reserve(*id, reservation);
+            self.outboxes.entry(*id).and_modify(|outbox| outbox.reserved = Some(reservation));
         }
         self.note_writes(transaction);
         commit.drops.iter().for_each(|id| self.drop_object(*id));
@@ -72,6 +106,19 @@ impl State {
         for (stream, edit) in &transaction.streams {
             self.outboxes.entry(*stream).or_default().edit(self.version, *edit);
         }
+    }
+
+    /// Returns whether there were more than those that always stay.
+    pub(super) fn forget_oldest_verdict(&mut self) -> bool {
+        let oldest = if self.decided.len() > VERDICTS { self.decided.pop_front() } else { None };
+        oldest.inspect(|oldest| self.forgotten = self.forgotten.max(oldest.version)).is_some()
+    }
+
+    pub(super) fn forget_unleased_verdicts(&mut self) {
+        while self.decided.front().is_some_and(|oldest| {
+            self.decided.len() > LEASED_VERDICTS || !self.leases.are_read(0..oldest.version)
+        }) && self.forget_oldest_verdict()
+        {}
     }
 
     fn note_writes(&mut self, transaction: &Transaction) {
@@ -90,7 +137,7 @@ impl State {
             }
             self.writes.note(self.version, id, keys);
         }
-        for stream in appended(transaction) {
+        for stream in transaction.appended() {
             self.writes.note(self.version, stream, written(stream).unwrap_or(&Keys::All));
         }
     }
@@ -102,8 +149,17 @@ impl State {
             || !streams.values().all(streams::is_well_formed)
         {
             Verdict::Forbidden
+        } else if transaction.only_reserves {
+            let keys = &transaction.keys;
+            if keys.is_empty() || self.reservations.has_room(commit.session, keys) {
+                Verdict::Committed
+            } else {
+                Verdict::Busy
+            }
         } else if !self.is_current(transaction) {
             Verdict::Stale
+        } else if let Some(refusal) = self.refusal_by_holders(transaction) {
+            refusal
         } else if self.must_wait(transaction) {
             Verdict::Busy
         } else if !self.has_room(&commit.edits) {
@@ -113,10 +169,22 @@ impl State {
         }
     }
 
+    /// Nobody writes what another session has reserved. Waiting is in vain if that one is about to change what was read.
+    fn refusal_by_holders(&self, transaction: &Transaction) -> Option<Verdict> {
+        let own = (!self.reservations.is_empty()).then(|| transaction.footprint())?;
+        let held = self
+            .reservations
+            .of_others(transaction.commit.session)
+            .find(|held| invalidates(&own, held))?;
+        Some(if invalidates(held, &own) { Verdict::Stale } else { Verdict::Busy })
+    }
+
     /// The owners of all that a transaction changes or reserves.
     fn owners<'s>(&'s self, transaction: &'s Transaction) -> impl Iterator<Item = &'s String> {
         let Commit { drops, edits, reserves, closes, .. } = &transaction.commit;
-        let objects = edits.iter().map(|edit| &edit.object).chain(drops).chain(reserves);
+        let reserves =
+            reserves.iter().chain(transaction.keys.keys().filter(|_| transaction.only_reserves));
+        let objects = edits.iter().map(|edit| &edit.object).chain(drops).chain(reserves.clone());
         let streams = transaction.streams.keys().chain(reserves);
         objects
             .filter_map(|id| Some(&self.objects.get(id)?.named.owner))
@@ -131,17 +199,18 @@ impl State {
     }
 
     /// Whether all that a transaction has read is unchanged, and all that it writes still fits.
-    fn is_current(&self, Transaction { commit, keys, streams, is_leased }: &Transaction) -> bool {
+    fn is_current(
+        &self,
+        Transaction { commit, keys, streams, is_leased, .. }: &Transaction,
+    ) -> bool {
         let snapshot = commit.snapshot;
         let has_same_keys = |id: &JobId| {
-            keys.get(id).is_some_and(|access| self.writes.are_as_of(snapshot, *id, &access.read))
+            keys.get(id).is_some_and(|access| self.has_same_keys(*id, snapshot, &access.read))
         };
         let is_same_table = |(id, read): &(JobId, Stripes)| {
-            self.objects.get(id).is_some_and(|entry| {
-                let by_key = || entry.changed() == self.writes.last(*id) && has_same_keys(id);
-                entry.is_as_of(snapshot, *read)
-                    || entry.is_as_of(snapshot, Stripes::NONE) && by_key()
-            })
+            self.objects
+                .get(id)
+                .is_some_and(|entry| entry.is_as_of(snapshot, *read) || has_same_keys(id))
         };
         let is_same_stream = |id: &JobId| {
             self.name(NameId::of(*id)).is_some_and(|name| name.state.has_data())
@@ -167,10 +236,10 @@ impl State {
             self.objects.get(&id).map_or_else(|| self.outbox(id)?.reserved, |entry| entry.reserved)
         };
         changed
-            .chain(appended(transaction))
+            .chain(transaction.appended())
             .filter_map(reservation)
             .any(|reserved| reserved.session != *session)
-            || appended(transaction).any(|stream| self.is_behind(stream))
+            || transaction.appended().any(|stream| self.is_behind(stream))
     }
 
     /// Whether the parts of an edit are where it expects them.
@@ -226,10 +295,8 @@ impl State {
 
     /// What shrinks an object always has room.
     fn has_room(&self, edits: &[Edit]) -> bool {
-        let mut bytes: usize = self.objects.values().map(|entry| entry.content.bytes()).sum();
-        let mut objects = self.objects.len();
-        let snapshots = self.objects.values().filter(|entry| entry.kind == ObjectKind::Snapshot);
-        let mut of_snapshots: usize = snapshots.map(|entry| entry.content.bytes()).sum();
+        let ([mut bytes, mut of_snapshots], mut objects) =
+            (self.objects.bytes(), self.objects.len());
         edits.iter().all(|edit| {
             let old = self
                 .objects
@@ -251,13 +318,17 @@ impl State {
     fn edit(&mut self, edit: &Edit) {
         if let Some(Heading { name, owner, kind, .. }) = &edit.heading {
             let named = Table { name: name.clone(), owner: owner.clone() };
-            let entry = self.objects.entry(edit.object).or_insert_with(|| Entry::new(named));
-            entry.named.name.clone_from(name);
-            (entry.kind, entry.defined, self.named) = (*kind, Some(self.version), self.version);
+            self.objects.add(edit.object, Entry::new(named));
+            self.objects.update(edit.object, self.version, |entry| {
+                entry.named.name.clone_from(name);
+                (entry.kind, entry.defined, self.named) = (*kind, Some(self.version), self.version);
+            });
         }
-        let Some(entry) = self.objects.get_mut(&edit.object) else { return };
-        entry.content = edit.applied_to(std::mem::take(&mut entry.content));
-        entry.write(self.version, edit.written);
+        self.objects.update(edit.object, self.version, |entry| {
+            entry.content = edit.applied_to(std::mem::take(&mut entry.content));
+            entry.write(self.version, edit.written);
+        });
+        let Some(entry) = self.objects.get(&edit.object) else { return };
         for id in &entry.content.other_loads {
             match self.loads.get_mut(id).map(|load| &mut load.phase) {
                 Some(phase @ Phase::Committed) => {
@@ -271,13 +342,6 @@ impl State {
             self.remove_loads_of(edit.object, |phase| phase == Phase::Pending);
         }
     }
-}
-
-/// The streams that get events.
-fn appended(transaction: &Transaction) -> impl Iterator<Item = JobId> {
-    let appends =
-        transaction.streams.iter().filter(|(_, edit)| matches!(edit, StreamEdit::Append(_)));
-    appends.map(|(stream, _)| *stream)
 }
 
 fn is_of_snapshot(edit: &Edit) -> bool {

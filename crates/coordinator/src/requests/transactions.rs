@@ -68,7 +68,10 @@ impl Streams {
                 (query, search(Search::Ids(probes, end)))
             }
             OutboxRequest::Repeats { query, part } => {
-                let commit = stream.relay.commit_of(part).filter(|commit| {
+                let mut pending =
+                    outbox::applied(facts, job).into_iter().flat_map(|outbox| &outbox.pending);
+                let commit = pending.find(|commit| commit.events.part == part).copied();
+                let commit = commit.or_else(|| stream.relay.commit_of(part)).filter(|commit| {
                     commit.start.number >= stream.state.floor(commit.start.edge)
                         && is_time(commit.events.oldest_ms)
                         && commit.events.newest_ms.is_some_and(is_time)

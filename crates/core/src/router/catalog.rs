@@ -86,6 +86,9 @@ impl Core {
             CatalogRequest::List { .. } | CatalogRequest::Read { .. } if self.reads_stale() => {
                 return self.on_catalog_ready(Waiter::Client(ticket, caller, request));
             }
+            CatalogRequest::Read { may_lag: true, .. } if self.facts.catalog.state().is_some() => {
+                return self.on_catalog_ready(Waiter::Client(ticket, caller, request));
+            }
             CatalogRequest::Recover if !is_wanted => {
                 return self.out.reply(ticket, requests::not_begun());
             }
@@ -154,6 +157,7 @@ impl Core {
                 Output::Ready(ticket) => ready.extend(self.waiters.take(ticket)),
             }
         }
+        self.waiters.answer_queued(&self.facts, &mut self.out);
         ready.into_iter().for_each(|waiter| self.on_catalog_ready(waiter));
     }
 
@@ -198,6 +202,11 @@ impl Core {
     fn on_catalog_ready(&mut self, waiter: Waiter) {
         let Some(state) = self.facts.catalog.state() else { return };
         match waiter {
+            Waiter::Client(ticket, _, CatalogRequest::Transact(asked))
+                if state.is_queued(&asked) =>
+            {
+                self.waiters.queue(&self.facts, ticket, asked)
+            }
             Waiter::Client(ticket, ref caller, ref request) => {
                 match requests::answer(state, caller, request) {
                     Ok(response) => self.out.reply(ticket, response),

@@ -3,7 +3,7 @@
 use cortado_catalog::{Change, Conflict, State};
 use cortado_engine::sql::SqlState;
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{CatalogRequest, Listing, NameId, Objects, Verdict};
+use cortado_protocol::catalog::{CatalogRequest, Listing, NameId, Objects, Transaction, Verdict};
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_protocol::table::LoadId;
@@ -63,13 +63,20 @@ pub(crate) fn answer(
         CatalogRequest::Commit(commit) => {
             return Ok(ClientResponse::Verdict(state.verdict(commit).unwrap_or(Verdict::Unknown)));
         }
-        CatalogRequest::Read { wanted, .. } => {
-            return Ok(with_outboxes(state, caller, list(state, caller, wanted)));
+        CatalogRequest::Read { wanted, known, .. } => {
+            let changed =
+                known.and_then(|known| state.list_since(known, |owner| caller.sees(owner), wanted));
+            let (version, is_partial) = (state.version(), changed.is_some());
+            let objects = changed.map_or_else(
+                || list(state, caller, wanted),
+                |objects| Objects { version, objects, ..Objects::default() },
+            );
+            return Ok(ClientResponse::Listing(Listing {
+                is_partial,
+                ..with_outboxes(state, caller, objects)
+            }));
         }
-        CatalogRequest::Transact(transaction) => {
-            let verdict = state.verdict(&transaction.commit).unwrap_or(Verdict::Unknown);
-            return Ok(ClientResponse::Decided(verdict, state.version()));
-        }
+        CatalogRequest::Transact(transaction) => return Ok(decided(state, transaction)),
         CatalogRequest::Recover | CatalogRequest::Hold(_) => return Ok(ClientResponse::Accepted),
         CatalogRequest::Fate(job) => return Ok(ClientResponse::Fate(state.fate(*job))),
         CatalogRequest::FreeUnlisted => Change::FreeUnlisted(state.version()),
@@ -97,16 +104,20 @@ pub(crate) fn provisional(
     let objects = Objects { is_provisional: true, ..list(&state, caller, wanted) };
     Some(match request {
         CatalogRequest::List { .. } => ClientResponse::Objects(Some(objects)),
-        _ => with_outboxes(&state, caller, objects),
+        _ => ClientResponse::Listing(with_outboxes(&state, caller, objects)),
     })
 }
 
-fn with_outboxes(state: &State, caller: &Caller, objects: Objects) -> ClientResponse {
+fn with_outboxes(state: &State, caller: &Caller, objects: Objects) -> Listing {
     let is_seen =
         |stream| state.name(NameId::of(stream)).is_some_and(|name| caller.sees(&name.owner));
     let seen = state.outboxes().filter(|(stream, _)| is_seen(*stream));
     let outboxes = seen.map(|(stream, outbox)| (stream, outbox.status)).collect();
-    ClientResponse::Listing(Listing { objects, outboxes, is_partial: false })
+    Listing { objects, outboxes, is_partial: false }
+}
+
+pub(crate) fn decided(state: &State, transaction: &Transaction) -> ClientResponse {
+    ClientResponse::Decided(state.outcome(transaction), state.version())
 }
 
 fn list(state: &State, caller: &Caller, wanted: &[JobId]) -> Objects {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_catalog::Change;
 use cortado_protocol::JobId;
+use cortado_protocol::catalog::Transaction;
 use cortado_protocol::catalog::{CatalogRequest, NameId};
 use cortado_protocol::client::{ClientResponse, ErrorKind};
 use cortado_protocol::rights::Caller;
@@ -17,6 +18,8 @@ use crate::outbox::Outbox;
 
 /// It outlasts most elections, and ends before an entry node gives up on a coordinator.
 const PATIENCE: Duration = Duration::from_millis(2_500);
+/// A session that waits for keys asks again after this time, which shows that it is still there.
+const QUEUE_TIME: Duration = Duration::from_secs(1);
 
 pub(crate) enum Waiter {
     /// A client of this node, by its ticket.
@@ -31,29 +34,54 @@ pub(crate) enum Waiter {
     Map,
 }
 
-/// By the tickets that the replica knows, each with its deadline.
+/// Each has its deadline.
 #[derive(Default)]
-pub(crate) struct Waiters(BTreeMap<u64, (Waiter, Duration)>);
+pub(crate) struct Waiters {
+    /// By the tickets that the replica knows.
+    asked: BTreeMap<u64, (Waiter, Duration)>,
+    /// The reservations whose turn has not come, by the tickets of their clients.
+    queued: BTreeMap<u64, (Box<Transaction>, Duration)>,
+    /// The version at which these were last looked at.
+    version: u64,
+}
 
 impl Waiters {
     pub(crate) fn is_busy(&self) -> bool {
-        !self.0.is_empty()
+        !self.asked.is_empty() || !self.queued.is_empty()
+    }
+
+    pub(crate) fn queue(&mut self, facts: &Facts, client: u64, reservation: Box<Transaction>) {
+        self.queued.insert(client, (reservation, facts.now + QUEUE_TIME));
+    }
+
+    /// Answers the reservations whose turn has come, and those that have to be renewed.
+    pub(crate) fn answer_queued(&mut self, facts: &Facts, out: &mut Outbox) {
+        let Some(state) = facts.catalog.state() else { return };
+        let is_new = std::mem::replace(&mut self.version, state.version()) != state.version();
+        let due = self.queued.extract_if(.., |_, (reservation, until)| {
+            facts.now >= *until || is_new && !state.is_queued(reservation)
+        });
+        due.for_each(|(client, (reservation, _))| {
+            out.reply(client, requests::decided(state, &reservation))
+        });
     }
 
     /// Returns the waiter's ticket.
     pub(crate) fn add(&mut self, facts: &Facts, out: &mut Outbox, waiter: Waiter) -> u64 {
         let ticket = out.fresh_id();
-        self.0.insert(ticket, (waiter, facts.now + PATIENCE));
+        self.asked.insert(ticket, (waiter, facts.now + PATIENCE));
         ticket
     }
 
     pub(crate) fn take(&mut self, ticket: u64) -> Option<Waiter> {
-        self.0.remove(&ticket).map(|(waiter, _)| waiter)
+        self.asked.remove(&ticket).map(|(waiter, _)| waiter)
     }
 
     /// Whether a change of this load is under way for its upkeep.
     pub(crate) fn keeps_up(&self, load: JobId) -> bool {
-        self.0.values().any(|(waiter, _)| matches!(waiter, Waiter::Upkeep(other) if *other == load))
+        self.asked
+            .values()
+            .any(|(waiter, _)| matches!(waiter, Waiter::Upkeep(other) if *other == load))
     }
 
     /// Answers the clients that have waited in vain. Returns the tickets that are given up.
@@ -70,7 +98,7 @@ impl Waiters {
             )
         };
         let mut tickets = Vec::new();
-        for (ticket, (waiter, _)) in self.0.extract_if(.., is_over) {
+        for (ticket, (waiter, _)) in self.asked.extract_if(.., is_over) {
             match waiter {
                 Waiter::Client(client, caller, request) => {
                     let state = || facts.catalog.state_without_leader(&surroundings::view(facts));

@@ -14,6 +14,7 @@ use cortado_sql::binder::Findings;
 use cortado_types::{ColumnType, Language, Type};
 
 use super::types::{Keying, Pipeline, Shape};
+use crate::keys::KeyScans;
 use crate::names::RECEIPT_FILE;
 use crate::view::ranges::Ranges;
 
@@ -37,6 +38,7 @@ pub(crate) struct Compiled {
     pub(super) views: Vec<ViewTable>,
     /// What it needs of these views and streams.
     pub(super) ranges: Ranges,
+    pub(super) key_scans: KeyScans,
     /// The table that it loads.
     pub(crate) target: Option<String>,
     /// The parts that it writes.
@@ -100,7 +102,7 @@ impl Compiled {
         }
         let dataflow =
             lower(&mut plan, &|upload| self.scans(tables, upload), self.language.is_some())?;
-        let ranges = Ranges::of(&plan);
+        let (ranges, key_scans) = (Ranges::of(&plan), KeyScans::of(&plan));
         for table in plan.tables {
             match table {
                 Table::Stored(table) => self.stored.push(table),
@@ -108,7 +110,7 @@ impl Compiled {
                 Table::View(view) => self.views.push(view),
             }
         }
-        Ok(Self { ranges, dataflow, ..self })
+        Ok(Self { ranges, key_scans, dataflow, ..self })
     }
 
     fn going_into(&self, into: usize) -> impl Iterator<Item = usize> {

@@ -33,18 +33,27 @@ impl Chunk {
                 continue;
             }
             for (row, hash) in hashes.iter_mut().enumerate() {
-                let value = match vector.cell(row) {
-                    None => OF_NULL,
-                    Some(Cell::Text(text)) => content_hash(text),
-                    Some(Cell::Number(number)) => i64::try_from(number).map_or_else(
-                        |_| number as u64 ^ mix((number >> 64) as u64),
-                        i64::cast_unsigned,
-                    ),
-                };
-                *hash = mix(*hash ^ value);
+                *hash = Self::add_to_hash(*hash, Self::value_hash(vector.cell(row)));
             }
         }
         hashes
+    }
+
+    /// What a value adds to the [hash](Self::hashes) of its row.
+    #[inline]
+    pub fn value_hash(value: Option<Cell<'_>>) -> u64 {
+        match value {
+            None => OF_NULL,
+            Some(Cell::Text(text)) => content_hash(text),
+            Some(Cell::Number(number)) => i64::try_from(number)
+                .map_or_else(|_| number as u64 ^ mix((number >> 64) as u64), i64::cast_unsigned),
+        }
+    }
+
+    /// The hash of a row with one more column. That of no columns is 0.
+    #[inline]
+    pub fn add_to_hash(row: u64, value_hash: u64) -> u64 {
+        mix(row ^ value_hash)
     }
 
     /// Appends bytes that compare as the rows do in this order, whose columns are places in the chunk. No such key

@@ -65,7 +65,8 @@ pub(crate) struct RequestPermit {
     permits: Arc<Permits>,
     client: String,
     fast: Mutex<Option<Permit>>,
-    slow: tokio::sync::Mutex<Option<[Permit; 2]>>,
+    /// Its place among those that are slow or wait, and among the slow ones.
+    slow: tokio::sync::Mutex<[Option<Permit>; 2]>,
 }
 
 impl Default for Permits {
@@ -99,18 +100,30 @@ impl RequestPermit {
 
     pub(crate) async fn end(&self) {
         lock(&self.fast).take();
-        self.slow.lock().await.take();
+        *self.slow.lock().await = [None, None];
     }
 
     /// Leaves the fast queue, and waits for a permit of the slow one.
     pub(crate) async fn enter_slow_queue(&self) -> Result<(), Refused> {
         let mut slow = self.slow.lock().await;
-        if slow.is_none() {
-            let admitted = self.permits.slow_or_waiting.try_take(&self.client);
-            let admitted = admitted.ok_or_else(|| busy("long statements"))?;
-            lock(&self.fast).take();
-            *slow = Some([admitted, self.permits.slow.take(&self.client).await]);
+        if slow[1].is_none() {
+            self.admit(&mut slow[0])?;
+            slow[1] = Some(self.permits.slow.take(&self.client).await);
         }
+        Ok(())
+    }
+
+    /// Lets other requests run, since it may be waiting for one of them.
+    pub(crate) async fn step_aside(&self) -> Result<(), Refused> {
+        let mut slow = self.slow.lock().await;
+        slow[1] = None;
+        self.admit(&mut slow[0])
+    }
+
+    fn admit(&self, place: &mut Option<Permit>) -> Result<(), Refused> {
+        let admitted = place.take().or_else(|| self.permits.slow_or_waiting.try_take(&self.client));
+        *place = Some(admitted.ok_or_else(|| busy("long statements"))?);
+        lock(&self.fast).take();
         Ok(())
     }
 

@@ -135,6 +135,10 @@ impl Port for SessionPort {
         Box::pin(async { self.permit.enter_slow_queue().await.map_err(too_busy) })
     }
 
+    fn step_aside(&self) -> Reply<'_, ()> {
+        Box::pin(async { self.permit.step_aside().await.map_err(too_busy) })
+    }
+
     fn allowance(&self, bytes: u64) -> Reply<'_, Option<Allowance>> {
         Box::pin(async move { Ok(Some(self.permit.allowance(bytes).await)) })
     }

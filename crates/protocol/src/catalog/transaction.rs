@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::commit::Commit;
+use super::object::Stripes;
 use crate::outbox::{Fence, StoredEvents};
 use crate::{Edge, JobId};
 
@@ -37,6 +38,22 @@ impl Keys {
             Self::All => *self = Self::All,
         }
     }
+
+    /// Whether a row may be among both.
+    #[must_use]
+    pub fn overlaps(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Some(own), Self::Some(others)) => !own.is_disjoint(others),
+            _ => *self != Self::NONE && *other != Self::NONE,
+        }
+    }
+
+    /// The stripes that have these keys.
+    #[must_use]
+    pub fn stripes(&self) -> Stripes {
+        let Self::Some(hashes) = self else { return Stripes::ALL };
+        Stripes(hashes.iter().fold(0, |all, hash| all | Stripes::of(*hash).0))
+    }
 }
 
 impl Extend<u64> for Keys {
@@ -65,6 +82,23 @@ pub struct Access {
     pub written: Keys,
 }
 
+impl Access {
+    /// What keeps all other transactions from some keys.
+    #[must_use]
+    pub fn exclusive(keys: Keys) -> Self {
+        Self { read: keys.clone(), written: keys }
+    }
+
+    /// Adds another access.
+    pub fn add(&mut self, more: &Self) {
+        self.read.add(&more.read);
+        self.written.add(&more.written);
+    }
+}
+
+/// What a transaction has done with each table and stream.
+pub type Footprint = BTreeMap<JobId, Access>;
+
 /// What a transaction does with the [outbox](crate::outbox) of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StreamEdit {
@@ -89,11 +123,51 @@ pub struct Transaction {
     /// Its name, and what it does with tables. It may reserve streams, too.
     pub commit: Commit,
     /// The streams that it has read or written, and the tables for which these keys refine the commit's stripes.
-    pub keys: BTreeMap<JobId, Access>,
+    pub keys: Footprint,
     /// What it does with streams.
     pub streams: BTreeMap<JobId, StreamEdit>,
     /// Whether its version has had a lease since before any of its parts was merged. A snapshot may then list those parts.
     pub is_leased: bool,
+    /// Whether it changes nothing, and adds its keys to those that its session has reserved. Without keys it frees all of
+    /// them, as a change does. The answer waits for its turn, or is `Busy` after a while; the session then keeps its place.
+    /// `Stale` says that it has the keys, and that they have changed since its snapshot.
+    pub only_reserves: bool,
+}
+
+impl Transaction {
+    /// Whether it changes an object, or adds events.
+    #[must_use]
+    pub fn is_change(&self) -> bool {
+        !self.commit.edits.is_empty()
+            || !self.commit.drops.is_empty()
+            || self.appended().next().is_some()
+    }
+
+    /// The streams that get events.
+    pub fn appended(&self) -> impl Iterator<Item = JobId> {
+        let appends = self.streams.iter().filter(|(_, edit)| matches!(edit, StreamEdit::Append(_)));
+        appends.map(|(stream, _)| *stream)
+    }
+
+    /// The keys that it reads and writes. A new definition, a drop, and a write that names no keys, write all of them.
+    #[must_use]
+    pub fn footprint(&self) -> Footprint {
+        let mut footprint = self.keys.clone();
+        for edit in self.commit.edits.iter().filter(|edit| !edit.creates) {
+            if edit.heading.is_some() {
+                footprint.insert(edit.object, Access::exclusive(Keys::All));
+            } else if edit.written != Stripes::NONE {
+                footprint
+                    .entry(edit.object)
+                    .or_insert(Access { read: Keys::NONE, written: Keys::All });
+            }
+        }
+        for id in &self.commit.drops {
+            footprint.entry(*id).or_default().written = Keys::All;
+        }
+        footprint.retain(|_, access| *access != Access::default());
+        footprint
+    }
 }
 
 impl From<Commit> for Transaction {

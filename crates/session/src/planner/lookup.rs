@@ -7,7 +7,7 @@ use std::sync::Arc;
 use cortado_engine::sql::{
     AtSnapshot, CHANGED_BY, INPUT, SqlState, StoredColumn, StreamCut, StreamTable, TEMPORARY,
 };
-use cortado_protocol::catalog::{NameId, ObjectKind, Stripes};
+use cortado_protocol::catalog::{Keys, NameId, ObjectKind};
 use cortado_protocol::part::{Part, PartKind};
 use cortado_sdk::Error;
 use cortado_stream::{hidden_columns, implied_columns};
@@ -82,9 +82,10 @@ impl Planner {
         if let Some(object) = txn.resolve_public(name).await?.filter(|object| object.exists) {
             match object.kind {
                 ObjectKind::Table => {
-                    let table = txn.table(object.id, Stripes::ALL).await?;
-                    let table = cx.original(table.id).unwrap_or(&table).stored();
-                    sources.catalog.stored.insert(name.to_owned(), table);
+                    let table = txn.table(object.id, &Keys::NONE).await?;
+                    let stored = cx.original(table.id).unwrap_or(&table).stored();
+                    sources.catalog.stored.insert(name.to_owned(), stored);
+                    sources.tables.insert(name.to_owned(), table);
                 }
                 ObjectKind::Snapshot => return Ok(false),
                 ObjectKind::View => {

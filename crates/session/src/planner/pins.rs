@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use cortado_engine::sql::{AtSnapshot, NamedQuery, PUBLIC};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{NameId, Object, ObjectKind, Stripes};
+use cortado_protocol::catalog::{Keys, NameId, Object, ObjectKind};
 use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_protocol::view::{ViewId, ViewRequest, ViewResponse};
 use cortado_sdk::Error;
@@ -41,7 +41,7 @@ pub(crate) async fn resolve_plain_view(
     txn: &mut Transaction,
     id: JobId,
 ) -> Result<Resolved, Error> {
-    let PlainView { query, pins } = definition_of(&txn.object(id, Stripes::NONE).await?)?;
+    let PlainView { query, pins } = definition_of(&txn.object(id, &Keys::NONE).await?)?;
     let mut resolved = Resolved { query, ..Resolved::default() };
     for (written, pin) in pins {
         let Some(source) = resolved.query.sources.get_mut(&written) else { continue };
@@ -158,7 +158,7 @@ async fn try_pinning(
         if settled.contains_key(&id) {
             continue;
         }
-        let object = txn.object(id, Stripes::NONE).await?;
+        let object = txn.object(id, &Keys::NONE).await?;
         // No query can read it.
         let Ok(mut view) = definition_of::<PlainView>(&object) else { continue };
         let pins = view.pins.len();

@@ -7,10 +7,11 @@ use std::time::Duration;
 use cortado_engine::sql::SqlState;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{CatalogRequest, Commit, Fate, Lease, Verdict};
-use cortado_protocol::catalog::{StreamEdit, Transaction};
+use cortado_protocol::catalog::{Footprint, Transaction};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_sdk::Error;
 use cortado_sdk::views::has_protocol_25;
+use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -20,8 +21,10 @@ use crate::terms;
 
 /// A shorter transaction needs no lease.
 const RENEW_EVERY: Duration = Duration::from_secs(2);
-/// The catalog remembers only its last commits, so a commit names a version that is at most so old.
-const FRESH_FOR: Duration = Duration::from_millis(100);
+/// The catalog remembers only its last commits, so a commit names a version that is at most so old: before protocol 25, and with it.
+const FRESH_FOR: [Duration; 2] = [Duration::from_millis(100), Duration::from_millis(500)];
+/// How long a statement waits for the end of its reservations. They also end by themselves.
+const FREE_WITHIN: Duration = Duration::from_secs(1);
 /// The longest pause while another session has reserved a table.
 const LONGEST_PAUSE: Duration = Duration::from_millis(100);
 
@@ -33,7 +36,17 @@ pub(crate) struct CatalogClient {
     seen: Option<(u64, Instant)>,
     /// Renews the lease of the transaction.
     lease: JoinSet<()>,
+    /// The name under which it reserves. It changes when it frees keys, so that no late request frees the next ones.
+    reserver: u64,
+    /// Whether it has whole objects, and whether it may have keys or a place in their queue.
     has_reserved: bool,
+    has_keys: bool,
+    /// The keys of the last commit, if that was stale.
+    pub(crate) refused: Option<Footprint>,
+    /// Whether the first list of the next transaction may lack the latest commits.
+    pub(crate) may_lag: bool,
+    /// Reads the list that such a transaction has not waited for.
+    confirmation: JoinSet<Result<(Listed, Instant), Error>>,
     /// Whether protocol 25 was in force when the transaction began.
     pub(crate) has_outboxes: bool,
     /// Whether a commit of the present statement may have taken effect.
@@ -43,10 +56,16 @@ pub(crate) struct CatalogClient {
 impl CatalogClient {
     pub(super) fn new(port: Arc<dyn Port>, shared: Arc<Shared>) -> Self {
         let (seen, lease, has_reserved, has_sent) = Default::default();
+        let session = terms::random();
         Self {
             port,
             shared,
-            session: terms::random(),
+            session,
+            reserver: session,
+            has_keys: false,
+            refused: None,
+            may_lag: false,
+            confirmation: JoinSet::new(),
             seen,
             lease,
             has_reserved,
@@ -76,6 +95,45 @@ impl CatalogClient {
     /// The objects that the caller may see.
     pub(crate) async fn list(&mut self) -> Result<Listed, Error> {
         self.list_for(None).await
+    }
+
+    /// Another client for a task of this session.
+    fn helper(&self) -> Self {
+        let mut helper = Self::new(Arc::clone(&self.port), Arc::clone(&self.shared));
+        (helper.reserver, helper.seen, helper.has_outboxes) =
+            (self.reserver, self.seen, self.has_outboxes);
+        helper
+    }
+
+    /// The list with which a transaction begins.
+    pub(super) async fn first_list(&mut self) -> Result<Listed, Error> {
+        let listing = self.shared.listing(self.port.caller());
+        if std::mem::take(&mut self.may_lag)
+            && listing.is_leader_far()
+            && let Some(listed) = listing.list_lagging(|request| self.ask(request)).await?
+        {
+            self.shared.weigh_listing(self.port.caller(), listing, listed.bytes());
+            let mut helper = self.helper();
+            self.confirmation.spawn(async move { Ok((helper.list().await?, Instant::now())) });
+            return Ok(listed);
+        }
+        self.list().await
+    }
+
+    pub(crate) fn is_speculating(&self) -> bool {
+        !self.confirmation.is_empty()
+    }
+
+    /// The version that the transaction would have got by waiting for the leader. Only one call gets it.
+    pub(crate) async fn confirm(&mut self) -> Result<Option<u64>, Error> {
+        let Some(listed) = self.confirmation.join_next().await else { return Ok(None) };
+        let (listed, listed_at) =
+            listed.map_err(|error| Error::unreachable(error.to_string()))??;
+        if listed.is_provisional {
+            return Err(Error::stale());
+        }
+        self.seen = self.seen.max(Some((listed.version, listed_at)));
+        Ok(Some(listed.version))
     }
 
     /// A list with the content of an object. The next lists have it, too.
@@ -120,7 +178,7 @@ impl CatalogClient {
     pub(super) fn begin_lease(&mut self, version: u64) {
         self.renew(ClientRequest::Catalog(CatalogRequest::Hold(Lease {
             version,
-            session: self.session,
+            session: self.reserver,
         })));
     }
 
@@ -137,7 +195,7 @@ impl CatalogClient {
     }
 
     pub(crate) fn end_lease(&mut self) {
-        self.lease = JoinSet::new();
+        (self.lease, self.confirmation, self.may_lag) = Default::default();
     }
 
     /// Keeps other sessions from changing these tables until the next commit.
@@ -151,48 +209,131 @@ impl CatalogClient {
             .map(drop)
     }
 
-    /// Returns a version that includes the commit; 0 before protocol 25.
-    pub(crate) async fn commit(&mut self, transaction: Transaction) -> Result<u64, Error> {
-        let Transaction { commit, streams, .. } = &transaction;
-        let changes_rows = !commit.edits.is_empty()
-            || !commit.drops.is_empty()
-            || streams.values().any(|edit| matches!(edit, StreamEdit::Append(_)));
-        let (began, had_sent) = (Instant::now(), self.has_sent);
+    /// Waits until no other session can change some keys before the next change of this one. Returns whether they are still
+    /// those of a version.
+    pub(crate) async fn reserve_keys(
+        &mut self,
+        keys: Footprint,
+        snapshot: u64,
+    ) -> Result<bool, Error> {
+        if keys.is_empty() {
+            return Ok(true);
+        }
+        let turn = self.await_turn(&reservation(keys, snapshot)).await;
+        if turn.is_err() {
+            self.free().await;
+        }
+        turn
+    }
+
+    async fn await_turn(&mut self, reservation: &Transaction) -> Result<bool, Error> {
+        self.port.step_aside().await?;
+        self.has_keys = true;
+        let began = Instant::now();
         loop {
-            if self.seen.is_none_or(|(_, at)| at.elapsed() > FRESH_FOR) {
-                self.list().await?;
-            }
-            let (id, sent_after) = (terms::random(), self.seen.map_or(0, |(version, _)| version));
-            let named = Commit { id, session: self.session, sent_after, ..commit.clone() };
-            let request = match self.has_outboxes {
-                true => CatalogRequest::Transact(Box::new(Transaction {
-                    commit: named,
-                    ..transaction.clone()
-                })),
-                false => CatalogRequest::Commit(Box::new(named)),
-            };
-            (self.has_sent, self.has_reserved) = (had_sent || changes_rows, false);
-            let (verdict, version) = match self.ask(request).await {
-                Ok(ClientResponse::Verdict(verdict)) => (verdict, 0),
-                Ok(ClientResponse::Decided(verdict, version)) => (verdict, version),
-                Ok(_) => return Err(Error::unexpected()),
-                Err(Error::Unreachable(why)) if changes_rows => {
-                    return Err(unknown_outcome(&why.message));
+            let next = Instant::now() + LONGEST_PAUSE;
+            match self.send(reservation).await?.0 {
+                verdict @ (Verdict::Committed | Verdict::Stale) => {
+                    return self
+                        .port
+                        .enter_slow_queue()
+                        .await
+                        .map(|()| verdict == Verdict::Committed);
                 }
-                Err(refused) => return Err(refused),
-            };
-            if verdict == Verdict::Committed {
-                self.has_reserved = !commit.reserves.is_empty();
-                return Ok(version);
+                Verdict::Busy | Verdict::Unknown if began.elapsed() < self.port.patience() => {
+                    tokio::time::sleep_until(next).await
+                }
+                Verdict::Unknown => return Err(refusal(Verdict::Busy)),
+                verdict => return Err(refusal(verdict)),
             }
-            self.has_sent = had_sent;
-            if verdict != Verdict::Busy || began.elapsed() >= self.port.patience() {
-                return Err(refusal(verdict));
-            }
-            let longest = (4 * began.elapsed()).min(LONGEST_PAUSE);
-            tokio::time::sleep(longest * u32::from(id as u8) / 256).await;
         }
     }
+
+    /// Ends all its reservations. If that fails, they end by themselves.
+    pub(crate) async fn free(&mut self) {
+        if let Some(freeing) = self.freeing() {
+            let _ = tokio::time::timeout(FREE_WITHIN, tokio::spawn(freeing)).await;
+        }
+    }
+
+    fn freeing(&mut self) -> Option<impl Future<Output = ()> + use<>> {
+        let mut helper = (self.has_keys || self.has_reserved).then(|| self.helper())?;
+        (self.reserver, self.has_keys, self.has_reserved) = (terms::random(), false, false);
+        Some(async move { drop(helper.send(&reservation(Footprint::new(), 0)).await) })
+    }
+
+    /// Returns a version that includes the commit; 0 before protocol 25.
+    pub(crate) async fn commit(&mut self, transaction: Transaction) -> Result<u64, Error> {
+        let (began, is_change) = (Instant::now(), transaction.is_change());
+        // Without a leader nothing is sent, so the outcome is known.
+        if is_change {
+            self.confirm().await?;
+        }
+        let mut may_reserve = self.has_outboxes && is_change;
+        loop {
+            match self.send(&transaction).await? {
+                (Verdict::Committed, version) => {
+                    self.has_reserved = !transaction.commit.reserves.is_empty();
+                    self.has_keys &= !is_change;
+                    return Ok(version);
+                }
+                (Verdict::Busy, _) if std::mem::take(&mut may_reserve) => {
+                    self.reserve_keys(transaction.footprint(), 0).await?;
+                }
+                (Verdict::Busy, _) if began.elapsed() < self.port.patience() => {
+                    let longest = (4 * began.elapsed()).min(LONGEST_PAUSE);
+                    tokio::time::sleep(longest * u32::from(terms::random() as u8) / 256).await;
+                }
+                (verdict, _) => {
+                    self.refused = is_change.then(|| transaction.footprint());
+                    return Err(refusal(verdict));
+                }
+            }
+        }
+    }
+
+    /// Has the catalog decide once, under a new id.
+    async fn send(&mut self, transaction: &Transaction) -> Result<(Verdict, u64), Error> {
+        if self.seen.is_none_or(|(_, at)| at.elapsed() > FRESH_FOR[usize::from(self.has_outboxes)])
+        {
+            self.list().await?;
+        }
+        let (mut named, is_change, had_sent) =
+            (transaction.clone(), transaction.is_change(), self.has_sent);
+        let (id, sent_after) = (terms::random(), self.seen.map_or(0, |(version, _)| version));
+        named.commit = Commit { id, session: self.reserver, sent_after, ..named.commit };
+        let request = match self.has_outboxes {
+            true => CatalogRequest::Transact(Box::new(named)),
+            false => CatalogRequest::Commit(Box::new(named.commit)),
+        };
+        (self.has_sent, self.has_reserved) = (had_sent || is_change, false);
+        let (verdict, version) = match self.ask(request).await {
+            Ok(ClientResponse::Verdict(verdict)) => (verdict, 0),
+            Ok(ClientResponse::Decided(verdict, version)) => {
+                self.seen = Some((version, Instant::now()));
+                (verdict, version)
+            }
+            Ok(_) => return Err(Error::unexpected()),
+            Err(Error::Unreachable(why)) if is_change => return Err(unknown_outcome(&why.message)),
+            Err(refused) => return Err(refused),
+        };
+        self.has_sent &= had_sent || verdict == Verdict::Committed;
+        Ok((verdict, version))
+    }
+}
+
+impl Drop for CatalogClient {
+    fn drop(&mut self) {
+        if let Ok(runtime) = Handle::try_current()
+            && let Some(freeing) = self.freeing()
+        {
+            runtime.spawn(freeing);
+        }
+    }
+}
+
+fn reservation(keys: Footprint, snapshot: u64) -> Transaction {
+    Transaction { keys, only_reserves: true, ..Commit { snapshot, ..Commit::default() }.into() }
 }
 
 fn refusal(verdict: Verdict) -> Error {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use cortado_engine::sql::StoredTable;
 use cortado_engine::view::{Freshness, View};
-use cortado_protocol::catalog::{ObjectKind, Stripes};
+use cortado_protocol::catalog::{Keys, ObjectKind};
 use cortado_protocol::table::LoadId;
 use cortado_sdk::Error;
 
@@ -51,7 +51,7 @@ impl Run<'_> {
 async fn joined_table(txn: &mut Transaction, name: &str) -> Result<Option<StoredTable>, Error> {
     match txn.named(name).await?.filter(|object| object.exists && object.kind == ObjectKind::Table)
     {
-        Some(object) => Ok(Some(txn.table(object.id, Stripes::NONE).await?.stored())),
+        Some(object) => Ok(Some(txn.table(object.id, &Keys::NONE).await?.stored())),
         None => Ok(None),
     }
 }

@@ -31,7 +31,7 @@ impl Run<'_> {
     pub(crate) async fn write(
         &mut self,
         table: &mut Table,
-        Step { mut write, sources }: Step,
+        Step { mut write, sources, searched }: Step,
     ) -> Result<Written, Error> {
         let first = match write.origin {
             // No id stands for the rows of several changes.
@@ -50,6 +50,10 @@ impl Run<'_> {
             Origin::Merged => "compaction",
         };
         let mut ready = self.with(cx).ready(name, Work::Write(Box::new(write))).await?;
+        if let Some(name) = searched {
+            let keys = self.txn.keys_read(&ready.prepared.plan, table, sources.get(name));
+            self.txn.catalog().await?.read(table.id, &keys);
+        }
         let unresumable = Unresumable(cx.listener);
         let cx = match self.with(cx).make_resumable(table, &mut ready).await? {
             true => cx,

@@ -101,6 +101,14 @@ impl Block {
         (!self.is_unrepeatable).then_some(&self.ran)
     }
 
+    /// Whether its caller has seen nothing that another moment could change.
+    pub(super) fn is_blank(&self) -> bool {
+        let is_blank = |ran: &Ran| {
+            matches!(ran.script.statements()[ran.at], Statement::Set(..) | Statement::Savepoint(_))
+        };
+        self.repeatable().is_some_and(|ran| ran.iter().all(is_blank))
+    }
+
     /// The answers of its changes, by their places.
     pub(super) fn answers(&self) -> Vec<(usize, Value)> {
         let changes = self.ran.iter().filter(|ran| ran.script.statements()[ran.at].is_change());

@@ -7,7 +7,7 @@ use cortado_dataset::Depth;
 use cortado_engine::sql::{Description, Statement, Write};
 use cortado_engine::{Plan, Type};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Name, Object, ObjectKind, Stripes};
+use cortado_protocol::catalog::{Keys, Name, Object, ObjectKind};
 use cortado_protocol::outbox::OutboxRequest;
 use cortado_protocol::part::PartId;
 use cortado_sdk::Error;
@@ -222,9 +222,9 @@ impl Session {
     /// With the code of a failed serialization if it has changed since.
     pub async fn export(&mut self, object: &Object) -> Result<Object, Error> {
         match object.kind {
-            ObjectKind::Table => Ok(self.txn.table(object.id, Stripes::NONE).await?.object()),
+            ObjectKind::Table => Ok(self.txn.table(object.id, &Keys::NONE).await?.object()),
             ObjectKind::View | ObjectKind::Snapshot => {
-                self.txn.object(object.id, Stripes::NONE).await
+                self.txn.object(object.id, &Keys::NONE).await
             }
         }
     }

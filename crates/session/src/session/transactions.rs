@@ -3,7 +3,7 @@
 //! The statements since `BEGIN` run again at `COMMIT`. If each gives the answer that the caller has seen, the caller can't
 //! tell.
 
-use cortado_engine::sql::{Lifetime, SqlState, Statement};
+use cortado_engine::sql::{Lifetime, Query, SqlState, Statement};
 use cortado_protocol::JobId;
 use cortado_protocol::job::{JobState, JobStatus};
 use cortado_sdk::Error;
@@ -86,6 +86,7 @@ impl Session {
             (Statement::Commit | Statement::Rollback, Some(block)) => {
                 (self.env.variables, self.block) = (block.variables.clone(), None);
                 self.txn.end();
+                self.txn.free().await;
                 let failed = "a statement has failed, so the transaction is rolled back";
                 (*statement == Statement::Rollback)
                     .then_some(Answer::RolledBack)
@@ -100,9 +101,16 @@ impl Session {
     /// Runs a statement in a transaction of its own.
     async fn autocommit(&mut self, call: Call<'_>, is_change: bool) -> Result<Answer, Error> {
         let mut attempts = Attempts::new(is_change);
+        if call.statement().is_some_and(is_cheap_to_repeat) && !self.env.options.detach {
+            self.txn.speculate();
+        }
         loop {
             let outcome = match self.run_and_commit(call, is_change).await {
-                Err(error) => Err(self.runner.give_up(&mut self.txn, error).await),
+                Err(error) if matches!(error, Error::Unreachable(_)) => Err(error),
+                Err(error) => {
+                    let error = self.txn.check_latest().await.err().unwrap_or(error);
+                    Err(self.runner.give_up(&mut self.txn, error).await)
+                }
                 outcome => outcome,
             };
             let error = outcome.as_ref().err();
@@ -160,7 +168,7 @@ impl Session {
         let cx = StatementContext::new(&self.env, call.script, call.at);
         let recalled = self.block.get_or_insert_default().admit(cx, statement)?;
         self.runner.begin_statement(Intake::default());
-        let answer = match recalled {
+        let mut answer = match recalled {
             Some(answer) => answer,
             None => match self.run(call).await {
                 Err(error) if error.is_stale() && self.txn.has_streams() => {
@@ -169,6 +177,13 @@ impl Session {
                 answer => answer?,
             },
         };
+        // A block that begins with a lock sees all that the earlier holders have done, also to other rows.
+        if let Some(is_unchanged) = self.txn.lock_rows().await?
+            && (!is_unchanged || self.block.as_ref().is_some_and(Block::is_blank))
+        {
+            answer = Box::pin(self.run_at_later_moment(call)).await?;
+            self.txn.catalog().await?.take_locks();
+        }
         self.txn.drop_unlisted();
         self.txn.check_atomic()?;
         let cx = StatementContext::new(&self.env, call.script, call.at);
@@ -176,7 +191,7 @@ impl Session {
         Ok(answer)
     }
 
-    /// Moves a block whose cuts are gone or ahead of it to a new moment, and runs its next statement there.
+    /// Moves a block whose cuts or locked rows are gone or ahead of it to a new moment, and runs its next statement there.
     async fn run_at_later_moment(&mut self, call: Call<'_>) -> Result<Answer, Error> {
         let (mut block, mut attempts) =
             (self.block.take().unwrap_or_default(), Attempts::new(false));
@@ -240,7 +255,8 @@ impl Session {
         replays: bool,
     ) -> Result<Option<Vec<JobId>>, Error> {
         let run = &mut self.lend(call);
-        if block.is_recalled() || replays && recall(run, block.at).await?.is_some() {
+        // The block may have moved to a moment that has its key.
+        if block.is_recalled() || recall(run, block.at).await?.is_some() {
             return Ok(Some(Vec::new()));
         }
         if replays && !self.replay(block).await? {
@@ -272,5 +288,15 @@ impl Session {
             }
         }
         Ok(true)
+    }
+}
+
+/// Whether a statement changes rows, and is no bulk load.
+fn is_cheap_to_repeat(statement: &Statement) -> bool {
+    match statement {
+        Statement::Insert(insert) => insert.query.as_ref().is_none_or(Query::is_list),
+        _ => {
+            matches!(statement, Statement::Change(_) | Statement::With(_)) && statement.is_change()
+        }
     }
 }

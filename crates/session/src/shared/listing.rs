@@ -1,21 +1,27 @@
-//! The list of the catalog that some callers see. A round fetches it only if it has changed.
+//! The list of the catalog that some callers see. A round fetches only what has changed.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicU8;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{CatalogRequest, Name, Object, Objects};
+use cortado_protocol::catalog::{CatalogRequest, Name, Objects};
 use cortado_protocol::catalog::{NameId, NameState};
 use cortado_protocol::client::ClientResponse;
 use cortado_protocol::outbox::OutboxStatus;
 use cortado_sdk::Error;
+use tokio::time::Instant;
 
+use super::objects::ObjectMap;
 use super::rounds::Rounds;
 use crate::lock::lock;
 
 /// Most contents that a list asks for.
 const WANTED: usize = 32;
+/// The leader counts as far once so many rounds in a row have taken so long.
+const FAR: (u8, Duration) = (64, Duration::from_millis(10));
 
 /// One version of the catalog. Cloning is cheap.
 #[derive(Clone, Debug, Default)]
@@ -23,7 +29,7 @@ pub struct Listed {
     /// Its number.
     pub version: u64,
     /// Its tables and plain views.
-    pub objects: Arc<BTreeMap<JobId, Object>>,
+    pub objects: ObjectMap,
     /// Its streams and their views.
     pub names: Arc<[Name]>,
     /// The outboxes of those streams.
@@ -34,7 +40,7 @@ pub struct Listed {
 
 impl From<Objects> for Listed {
     fn from(Objects { version, objects, names, is_provisional }: Objects) -> Self {
-        let objects = Arc::new(objects.into_iter().map(|object| (object.id, object)).collect());
+        let objects = objects.into();
         Self { version, objects, names: names.into(), outboxes: Arc::default(), is_provisional }
     }
 }
@@ -42,13 +48,7 @@ impl From<Objects> for Listed {
 impl Listed {
     /// About how much memory it takes.
     pub(crate) fn bytes(&self) -> usize {
-        let contents = self.objects.values().flat_map(|object| &object.content);
-        let of_contents = contents.map(|content| {
-            content.definition.len()
-                + size_of_val(&content.parts[..])
-                + size_of_val(&content.loads[..])
-        });
-        256 * (self.objects.len() + self.names.len()) + of_contents.sum::<usize>()
+        self.objects.bytes() + 256 * self.names.len()
     }
 }
 
@@ -67,6 +67,8 @@ pub struct Listing {
     has_outboxes: AtomicBool,
     /// The objects whose contents a list has lacked.
     wanted: Mutex<Vec<JobId>>,
+    /// For so many more slow rounds the leader counts as near.
+    near_for: AtomicU8,
     /// The last list, and what it was asked for.
     last: Mutex<Option<(Listed, CatalogRequest)>>,
 }
@@ -99,8 +101,12 @@ impl Listing {
         ask: impl FnOnce(CatalogRequest) -> F,
     ) -> Result<Option<Listed>, E> {
         let read = async {
-            let wanted = lock(&self.wanted).clone();
-            self.read(wanted, ask).await
+            let (wanted, began) = (lock(&self.wanted).clone(), Instant::now());
+            let listed = self.read(wanted, false, ask).await?;
+            let left = self.near_for.load(Ordering::Relaxed).saturating_sub(1);
+            self.near_for
+                .store(if began.elapsed() < FAR.1 { FAR.0 } else { left }, Ordering::Relaxed);
+            Ok(listed)
         };
         self.rounds.join(patience, read).await
     }
@@ -119,33 +125,61 @@ impl Listing {
             wanted.drain(..beyond);
             wanted.clone()
         };
-        self.read(wanted, ask).await
+        self.read(wanted, false, ask).await
+    }
+
+    /// Whether a round takes so long that a statement should not wait for it.
+    pub(crate) fn is_leader_far(&self) -> bool {
+        self.has_outboxes()
+            && self.near_for.load(Ordering::Relaxed) == 0
+            && lock(&self.last).is_some()
+    }
+
+    /// The list of one node, which may lack the latest commits.
+    pub(crate) async fn list_lagging<F: Future<Output = Result<ClientResponse, Error>>>(
+        &self,
+        ask: impl FnOnce(CatalogRequest) -> F,
+    ) -> Result<Option<Listed>, Error> {
+        let wanted = lock(&self.wanted).clone();
+        self.read(wanted, true, ask).await
     }
 
     async fn read<E: From<Error>, F: Future<Output = Result<ClientResponse, E>>>(
         &self,
         wanted: Vec<JobId>,
+        may_lag: bool,
         ask: impl FnOnce(CatalogRequest) -> F,
     ) -> Result<Option<Listed>, E> {
         let has_outboxes = self.has_outboxes();
-        let request = |known| match has_outboxes {
-            true => CatalogRequest::Read { wanted: wanted.clone(), known },
+        let request = |known, may_lag| match has_outboxes {
+            true => CatalogRequest::Read { wanted: wanted.clone(), known, may_lag },
             false => CatalogRequest::List { wanted: wanted.clone(), known },
         };
         let last = lock(&self.last)
             .as_ref()
-            .filter(|(_, asked)| *asked == request(None))
+            .filter(|(_, asked)| *asked == request(None, false))
             .map(|(listed, _)| listed.clone());
-        let listed = match ask(request(last.as_ref().map(|listed| listed.version))).await? {
+        let listed = match ask(request(last.as_ref().map(|listed| listed.version), may_lag)).await?
+        {
             ClientResponse::Accepted if last.is_some() => return Ok(last),
             ClientResponse::Objects(None) => return Ok(None),
             ClientResponse::Objects(Some(objects)) => Listed::from(objects),
+            ClientResponse::Listing(changes) if changes.is_partial => {
+                let mut listed = last.ok_or_else(Error::unexpected)?;
+                listed.objects.extend(changes.objects.objects);
+                Listed {
+                    version: changes.objects.version,
+                    outboxes: Arc::new(changes.outboxes),
+                    ..listed
+                }
+            }
             ClientResponse::Listing(listing) => {
                 Listed { outboxes: Arc::new(listing.outboxes), ..listing.objects.into() }
             }
             _ => return Err(Error::unexpected().into()),
         };
-        *lock(&self.last) = (!listed.is_provisional).then(|| (listed.clone(), request(None)));
+        *lock(&self.last) =
+            (!listed.is_provisional).then(|| (listed.clone(), request(None, false)));
         Ok(Some(listed))
     }
 }

@@ -7,7 +7,7 @@ use cortado_engine::sql::{self, Catalog, HIDDEN, Unprepared, Work};
 use cortado_engine::view::View;
 use cortado_engine::{Field, Plan};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{NameId, ObjectKind, Stripes};
+use cortado_protocol::catalog::{Keys, NameId, ObjectKind};
 use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 
@@ -63,7 +63,7 @@ async fn find_readers(
     pin_views(run.txn, &mut BTreeMap::new()).await?;
     let mut readers = Vec::new();
     for (name, id) in run.txn.all(ObjectKind::View).await? {
-        let object = run.txn.object(id, Stripes::NONE).await?;
+        let object = run.txn.object(id, &Keys::NONE).await?;
         let Ok(PlainView { query, pins }) = definition_of(&object) else { continue };
         let may_read =
             |pin: &NameId| streams.iter().any(|stream| have_one_origin(*stream, pin.stream));

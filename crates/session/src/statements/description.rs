@@ -6,7 +6,7 @@ use cortado_engine::sql::{
     Statement, StoredColumn, StoredTable, Target, With, WithPart, Work, quoted,
 };
 use cortado_engine::view::ValueReader;
-use cortado_protocol::catalog::Stripes;
+use cortado_protocol::catalog::Keys;
 use cortado_protocol::client_key;
 use cortado_sdk::{Error, Reply};
 use cortado_stream::Column;
@@ -53,7 +53,7 @@ pub(crate) async fn input_writer(
     };
     if run.txn.kind_of(&insert.name).await? == Some(Kind::Table) {
         let fields =
-            fields_for(&target_table(run, &insert.name, Stripes::NONE).await?, &insert.columns);
+            fields_for(&target_table(run, &insert.name, &Keys::NONE).await?, &insert.columns);
         let scratch = TemporaryFiles::new(run.cx.folder(), run.txn.port());
         let (zone, owner) = (run.cx.env.variables.zone(), client_key(&run.txn.me()));
         return Ok(InputWriter::of_blocks(fields, zone, owner, scratch));

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cortado_engine::sql::{
     self, Catalog, HIDDEN, NamedQuery, Query, SqlError, SqlState, Unprepared,
 };
-use cortado_protocol::catalog::{Object, ObjectKind, Stripes};
+use cortado_protocol::catalog::{Keys, Object, ObjectKind};
 use cortado_sdk::Error;
 
 use crate::names::{check_lasting, check_owner, drop_temporary, nothing_to_drop, take_name};
@@ -143,7 +143,7 @@ pub(super) async fn check_views(
             views.extract_if(.., |_, (_, sources)| sources.values().any(|read| *read == source)),
         );
         for (id, (name, _)) in readers {
-            let full_name = run.txn.object(id, Stripes::NONE).await?.full_name();
+            let full_name = run.txn.object(id, &Keys::NONE).await?.full_name();
             match run.aside().plan_query(&all_of(&full_name)).await.map(drop) {
                 Err(Error::Mistake { .. }) if cascade => {
                     run.cx.note(&format!("the view '{name}' is dropped, too"));

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use cortado_engine::Type;
 use cortado_engine::sql::TEMPORARY;
-use cortado_protocol::catalog::{ObjectKind, Stripes};
+use cortado_protocol::catalog::{Keys, ObjectKind};
 use cortado_sdk::Error;
 
 use crate::{Answer, Run};
@@ -21,7 +21,7 @@ pub(super) async fn show_tables(run: &mut Run<'_>) -> Result<Answer, Error> {
         temporary.map(|table| (format!("{TEMPORARY}{}", table.name), table.id)),
     ));
     for (name, id) in all {
-        let table = match run.txn.table(id, Stripes::ALL).await {
+        let table = match run.txn.table(id, &Keys::All).await {
             Err(Error::Incomplete(why)) => {
                 run.cx.warn(&why.message);
                 rows.push(vec![Some(name), None, None, None, None, None]);

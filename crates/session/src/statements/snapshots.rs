@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use cortado_engine::Type;
 use cortado_engine::sql::{AtSnapshot, Settings, SqlState};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{ObjectKind, Stripes};
+use cortado_protocol::catalog::{Keys, ObjectKind};
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
@@ -118,7 +118,7 @@ async fn take_moment(run: &mut Run<'_>, streams: &[NamedStream]) -> Result<(), E
         );
         let mut has_contents = true;
         for id in objects {
-            has_contents &= run.txn.object(id, Stripes::NONE).await.is_ok();
+            has_contents &= run.txn.object(id, &Keys::NONE).await.is_ok();
         }
         if run.txn.end_standstill().await? && has_contents {
             return Ok(());
@@ -134,7 +134,7 @@ async fn commit_snapshot(
     mut snapshot: Snapshot,
 ) -> Result<(), Error> {
     for (_, id) in [txn.all(ObjectKind::Table).await?, txn.all(ObjectKind::View).await?].concat() {
-        let object = txn.object(id, Stripes::NONE).await?;
+        let object = txn.object(id, &Keys::NONE).await?;
         let full_names = vec![object.full_name()];
         let member = Member::new(object.kind.into(), id, &object.owner, &object.name, full_names);
         match object.kind {
@@ -142,7 +142,7 @@ async fn commit_snapshot(
                 let query = Some(resolve_plain_view(txn, id).await?.query);
                 snapshot.members.push(Member { query, ..member });
             }
-            _ => snapshot.add(member, &txn.table(id, Stripes::NONE).await?),
+            _ => snapshot.add(member, &txn.table(id, &Keys::NONE).await?),
         }
     }
     add_earlier_members(txn, &mut snapshot).await?;
@@ -210,7 +210,7 @@ pub(super) async fn show_snapshots(run: &mut Run<'_>) -> Result<Answer, Error> {
     let (ids, mut objects) =
         (Vec::from_iter(transaction.objects().map(|object| object.id)), Vec::new());
     for id in ids {
-        objects.push(run.txn.object(id, Stripes::NONE).await?);
+        objects.push(run.txn.object(id, &Keys::NONE).await?);
     }
     let mut holders = BTreeMap::<JobId, usize>::new();
     for content in objects.iter().flat_map(|object| &object.content) {

@@ -1,6 +1,6 @@
 //! `VACUUM` of tables and streams.
 
-use cortado_protocol::catalog::{CatalogRequest, ObjectKind, Stripes};
+use cortado_protocol::catalog::{CatalogRequest, Keys, ObjectKind};
 use cortado_protocol::job::ListedJob;
 use cortado_protocol::rights::Right;
 use cortado_protocol::stream::LetterFilter;
@@ -20,7 +20,7 @@ pub(crate) async fn vacuum(run: &mut Run<'_>, name: Option<&str>) -> Result<Answ
         return Ok(Answer::Vacuumed);
     }
     let tables = match name {
-        Some(name) => vec![target_table(run, name, Stripes::NONE).await?.id],
+        Some(name) => vec![target_table(run, name, &Keys::NONE).await?.id],
         None => run.txn.all(ObjectKind::Table).await?.into_iter().map(|(_, id)| id).collect(),
     };
     for table in tables {

@@ -9,7 +9,7 @@ use std::sync::OnceLock;
 
 use cortado_dataset::Depth;
 use cortado_engine::sql::{CHANGED_BY, SqlState, With, WithPart};
-use cortado_protocol::catalog::Stripes;
+use cortado_protocol::catalog::Keys;
 use cortado_sdk::{Error, Reply};
 
 use crate::names::target_table;
@@ -60,7 +60,7 @@ async fn run_part(
 async fn table_of(run: &mut Run<'_>, part: &WithPart) -> Result<Option<Table>, Error> {
     match part.statement.target() {
         Some(name) if run.txn.kind_of(name).await? == Some(Kind::Table) => {
-            target_table(run, name, Stripes::NONE).await.map(Some)
+            target_table(run, name, &Keys::NONE).await.map(Some)
         }
         _ => Ok(None),
     }

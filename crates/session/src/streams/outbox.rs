@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 
 use cortado_engine::blocks::pack_text;
+use cortado_engine::sql::SqlState;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::outbox::{Found, OutboxRequest, PROBES, Position, Probe, StoredEvents};
 use cortado_protocol::part::BlockRequest;
 use cortado_protocol::stream::{StreamRequest, StreamResponse};
 use cortado_protocol::{JobId, client_key};
 use cortado_sdk::{Error, Reply, terms};
+use futures_util::future::try_join;
 use futures_util::future::try_join_all;
 
 use super::lines::Lines;
@@ -54,6 +56,38 @@ pub(crate) async fn store(
     Ok(())
 }
 
+/// Waits until a stream has all that was committed up to a version, so that every later read sees it.
+pub(crate) async fn await_stored(
+    port: &dyn Port,
+    stream: JobId,
+    version: u64,
+) -> Result<(), Error> {
+    match port.ask(request(stream, OutboxRequest::Await(version))).await {
+// A stream that is dropped has no readers.
+Ok(_) | Err(Error::NotFound(_) | Error::Ended(_)) => Ok(()),
+Err(error) => Err(Error::Unreachable(SqlState::OUTCOME_UNKNOWN.with(format!(
+"the transaction is committed, so do not run it again; but its events do not count yet: {error}")))),
+}
+}
+
+/// Like [`await_stored`]. Returns how many events of a part do not count, if the stream can say that.
+pub(crate) async fn settle(
+    port: &dyn Port,
+    stream: JobId,
+    version: u64,
+    counted: Option<JobId>,
+) -> Result<u64, Error> {
+    let stored = await_stored(port, stream, version);
+    let Some(part) = counted else { return stored.await.map(|()| 0) };
+    let count = || search(port, stream, OutboxRequest::Repeats { query: terms::random(), part });
+    let found = match try_join(stored, async { Ok(count().await) }).await?.1 {
+        // The request has overtaken the commit.
+        Err(Error::NotFound(_)) => count().await,
+        found => found,
+    };
+    Ok(found.map_or(0, |found| found.repeats))
+}
+
 /// The indexes of the probes whose ids the stream has or had, before a place of its outbox.
 pub(crate) async fn find(
     port: &dyn Port,
@@ -75,11 +109,7 @@ pub(crate) async fn find(
     Ok(taken)
 }
 
-pub(crate) async fn search(
-    port: &dyn Port,
-    stream: JobId,
-    search: OutboxRequest,
-) -> Result<Found, Error> {
+async fn search(port: &dyn Port, stream: JobId, search: OutboxRequest) -> Result<Found, Error> {
     match port.ask(request(stream, search)).await? {
         (ClientResponse::Stream(StreamResponse::Found(found)), _) => Ok(found),
         _ => Err(Error::unexpected()),

@@ -29,6 +29,8 @@ pub struct Step {
     pub write: Write,
     /// The tables that they read under hidden names.
     pub sources: BTreeMap<String, StoredTable>,
+    /// The one of these in which they search for the rows to change.
+    pub searched: Option<&'static str>,
 }
 
 impl Step {
@@ -60,7 +62,7 @@ impl Table {
             origin,
             ..Write::default()
         };
-        Step { write, sources: BTreeMap::new() }
+        Step { write, sources: BTreeMap::new(), searched: None }
     }
 
     /// All columns of a source, and the load of its rows.
@@ -138,7 +140,7 @@ impl Table {
         let from = clauses_of(change, OLD);
         let has_rows = !assignments.is_empty() || returning.is_some();
         let step = self.update([alias, alias], assignments, &from, others.is_some(), has_rows)?;
-        Ok(step.reading(OLD, self.stored()))
+        Ok(Step { searched: Some(OLD), ..step }.reading(OLD, self.stored()))
     }
 
     /// If a row `may_repeat` in the join, it has to get the same values each time. It gets the load of `loader`.
@@ -213,9 +215,10 @@ impl Table {
         (query, sources.map(|(name, table)| (name.to_owned(), table)).into())
     }
 
-    /// A table with only the rows of some new parts.
+    /// A table with only the rows of some new parts. It has no key, so that a join to it can go by key.
     pub(crate) fn only(&self, parts: &[Part]) -> StoredTable {
         let mut rows = Self { content: Content::default(), ..self.clone() };
+        rows.columns.iter_mut().for_each(|column| column.constraints.key = None);
         parts.iter().for_each(|part| rows.append(*part));
         rows.stored()
     }

@@ -176,7 +176,7 @@ impl Table {
     }
 
     /// What queries would know of it if it had these parts.
-    pub(super) fn stored_in(&self, parts: &[Part]) -> StoredTable {
+    pub(crate) fn stored_in(&self, parts: &[Part]) -> StoredTable {
         let mut columns = self.columns.clone();
         for (column, range) in columns.iter_mut().zip(&self.content.ranges) {
             column.range = *range;
@@ -228,9 +228,9 @@ impl Table {
             .any(|at| self.columns[at].constraints.key.is_some())
     }
 
-    /// Whether equal keys have equal stripes. A column that can widen has its values in two forms.
+    /// Whether equal keys have equal hashes. A column that can widen has its values in two forms.
     #[must_use]
-    pub fn has_stripes(&self) -> bool {
+    pub fn has_key_hashes(&self) -> bool {
         let can_widen = |column: &StoredColumn| {
             column.declared.is_none_or(|declared| declared == Declared::Nothing)
                 && column.ty.shown_scale().is_some()

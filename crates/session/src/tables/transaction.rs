@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{
-    Access, Commit, Content, Edit, Heading, Keys, Name, Object, Stripes, Transaction,
+    Access, Commit, Content, Edit, Footprint, Heading, Keys, Name, Object, Transaction,
 };
 use cortado_protocol::outbox::OutboxStatus;
 use cortado_protocol::part::Part;
@@ -13,6 +13,7 @@ use cortado_protocol::part::Part;
 use super::table::Table;
 use super::temporary::TemporaryTables;
 use crate::shared::Listed;
+use crate::shared::ObjectMap;
 use crate::shared::is_running;
 
 /// Nobody else sees its changes before the commit.
@@ -20,13 +21,15 @@ use crate::shared::is_running;
 pub struct CatalogTransaction {
     version: u64,
     is_provisional: bool,
-    /// Other transactions share them until it changes one.
-    objects: Arc<BTreeMap<JobId, Object>>,
+    objects: ObjectMap,
     /// The changed objects as they were listed; `None` for a new one.
     listed: BTreeMap<JobId, Option<Object>>,
     /// What the comparison with those does not tell.
     edits: BTreeMap<JobId, Edit>,
-    reads: BTreeMap<JobId, Stripes>,
+    reads: BTreeMap<JobId, Keys>,
+    writes: BTreeMap<JobId, Keys>,
+    /// What it has read `FOR UPDATE`, and not reserved yet.
+    locks: Footprint,
     /// The ids that it has read of streams.
     stream_reads: BTreeMap<JobId, Keys>,
     names: Arc<[Name]>,
@@ -69,17 +72,40 @@ impl CatalogTransaction {
 
     /// Takes the contents that it lacks from a later list, as far as they are unchanged.
     pub(crate) fn complete(&mut self, later: &Listed) {
-        for own in Arc::make_mut(&mut self.objects).values_mut().filter(|own| own.content.is_none())
-        {
-            let same = later.objects.get(&own.id).filter(|object| object.changed == own.changed);
-            own.content = same.and_then(|object| object.content.clone());
-        }
+        let completed = |own: &Object| {
+            let same = later.objects.get(&own.id).filter(|object| object.changed == own.changed)?;
+            Some(Object { content: Some(same.content.clone()?), ..own.clone() })
+        };
+        let briefs = self.objects().filter(|own| own.content.is_none());
+        self.objects.extend(Vec::from_iter(briefs.filter_map(completed)));
+    }
+
+    /// The objects of all owners with a name.
+    pub(crate) fn named(&self, name: &str) -> impl Iterator<Item = &Object> {
+        self.objects.named(name)
+    }
+
+    /// The objects that it has created or changed.
+    pub(crate) fn changed(&self) -> impl Iterator<Item = &Object> {
+        self.listed.keys().filter_map(|id| self.objects.get(id))
     }
 
     /// It depends on the definition of an object, and on these of its rows.
-    pub fn read(&mut self, id: JobId, rows: Stripes) {
+    pub fn read(&mut self, id: JobId, rows: &Keys) {
         if !matches!(self.listed.get(&id), Some(None)) && self.temporary.get(id).is_none() {
-            *self.reads.entry(id).or_default() |= rows;
+            self.reads.entry(id).or_default().add(rows);
+        }
+    }
+
+    /// The keys that it may have read of a table.
+    pub(crate) fn keys_read(&self, id: JobId) -> Keys {
+        self.reads.get(&id).cloned().unwrap_or(Keys::All)
+    }
+
+    /// A new mask names rows with these keys. The ids of its own rows hold only if no other commit appends first.
+    pub(crate) fn mask(&mut self, id: JobId, rows: &Keys) {
+        if self.writes.get(&id).is_some_and(|own| own.overlaps(rows)) {
+            self.read(id, &Keys::All);
         }
     }
 
@@ -88,8 +114,20 @@ impl CatalogTransaction {
         self.stream_reads.entry(stream).or_default().add(ids);
     }
 
-    pub(crate) fn read_streams(&self) -> impl Iterator<Item = JobId> {
-        self.stream_reads.keys().copied()
+    /// What another attempt will need, if it writes the streams that it has read.
+    pub(crate) fn footprint(&self) -> Footprint {
+        let streams =
+            self.stream_reads.iter().map(|(stream, ids)| (*stream, Access::exclusive(ids.clone())));
+        self.commit().footprint().into_iter().chain(streams).collect()
+    }
+
+    /// The statement reads these rows `FOR UPDATE`.
+    pub(crate) fn lock(&mut self, id: JobId, rows: Keys) {
+        self.locks.entry(id).or_default().add(&Access::exclusive(rows));
+    }
+
+    pub(crate) fn take_locks(&mut self) -> Footprint {
+        std::mem::take(&mut self.locks)
     }
 
     /// Whether a stream takes events at its version.
@@ -130,7 +168,7 @@ impl CatalogTransaction {
             (own.id, own.changed) == (other.id, other.changed)
                 && contents.all(|(own, other)| own.parts == other.parts)
         };
-        self.objects.len() == later.objects.len()
+        self.objects.values().len() == later.objects.values().len()
             && self.objects().zip(later.objects.values()).all(is_alike)
             && later.outboxes.iter().all(|(stream, outbox)| outbox.end == self.outbox(*stream).end)
     }
@@ -156,30 +194,30 @@ impl CatalogTransaction {
     }
 
     /// Takes a new state of a table, in which these rows have changed.
-    pub fn write(&mut self, table: &Table, rows: Stripes) -> &mut Edit {
+    pub fn write(&mut self, table: &Table, rows: &Keys) -> &mut Edit {
         if let Some(on_commit) = table.temporary {
             self.temporary.put(table.object(), on_commit);
             return self.edits.entry(table.id).or_default();
         }
-        let edit = self.put(table.object());
-        edit.written |= rows;
-        edit
+        self.writes.entry(table.id).or_default().add(rows);
+        self.put(table.object())
     }
 
     /// Removes all rows of a table.
     pub fn truncate(&mut self, table: &mut Table) {
         (table.content.parts, table.content.ranges, table.content.counters.fingerprint) =
             Default::default();
-        let edit = self.write(table, Stripes::ALL);
+        let edit = self.write(table, &Keys::All);
         (edit.truncates, edit.frees_loads) = (true, true);
-        self.read(table.id, Stripes::ALL);
+        self.read(table.id, &Keys::All);
     }
 
     /// Takes a new object, or a new state of one.
     pub(crate) fn put(&mut self, object: Object) -> &mut Edit {
         let id = object.id;
-        self.listed.entry(id).or_insert(Arc::make_mut(&mut self.objects).insert(id, object));
-        self.read(id, Stripes::NONE);
+        self.listed.entry(id).or_insert_with(|| self.objects.get(&id).cloned());
+        self.objects.insert(object);
+        self.read(id, &Keys::NONE);
         self.edits.entry(id).or_default()
     }
 
@@ -188,8 +226,9 @@ impl CatalogTransaction {
         if self.temporary.remove(id) {
             return;
         }
-        self.listed.entry(id).or_insert(Arc::make_mut(&mut self.objects).remove(&id));
-        self.read(id, Stripes::NONE);
+        self.listed.entry(id).or_insert_with(|| self.objects.get(&id).cloned());
+        self.objects.remove(id);
+        self.read(id, &Keys::NONE);
     }
 
     /// The parts of a table that it has written itself.
@@ -208,13 +247,14 @@ impl CatalogTransaction {
 
     /// Whether it has changed an object.
     pub(crate) fn has_changes(&self) -> bool {
-        self.listed.iter().any(|(id, listed)| listed.is_some() || self.objects.contains_key(id))
+        self.listed.iter().any(|(id, listed)| listed.is_some() || self.objects.get(id).is_some())
     }
 
     /// Its commit, without its events and without the numbers that name it.
     #[must_use]
     pub fn commit(&self) -> Transaction {
-        let reads = Vec::from_iter(self.reads.clone());
+        let tables = BTreeMap::from_iter(self.touched().map(|id| (id, self.access(id))));
+        let reads = tables.iter().map(|(id, access)| (*id, access.read.stripes())).collect();
         let mut commit = Commit {
             snapshot: if self.is_provisional { Commit::PROVISIONAL } else { self.version },
             reads,
@@ -232,10 +272,28 @@ impl CatalogTransaction {
             (*stream, Access { read: read.clone(), ..Access::default() })
         };
         Transaction {
-            keys: self.stream_reads.iter().map(access).collect(),
+            keys: self.stream_reads.iter().map(access).chain(tables).collect(),
             is_leased: self.is_leased,
             ..commit.into()
         }
+    }
+
+    fn access(&self, id: JobId) -> Access {
+        let [read, written] =
+            [&self.reads, &self.writes].map(|keys| keys.get(&id).cloned().unwrap_or_default());
+        let mut access = Access { read, written };
+        let old = self.listed.get(&id).and_then(|listed| listed.as_ref()?.content.as_ref());
+        let new = self.objects.get(&id).and_then(|object| object.content.as_ref());
+        let Some((old, new)) = old.zip(new) else { return access };
+        // The rows of loads get their ids now, so any mask may name the wrong ones. A new definition may have other keys.
+        if !old.loads.is_empty() {
+            access.written = Keys::All;
+        }
+        if access.read != Keys::NONE && (!old.loads.is_empty() || old.definition != new.definition)
+        {
+            access.read = Keys::All;
+        }
+        access
     }
 
     fn edit(&self, listed: Option<&Object>, now: &Object) -> Edit {
@@ -256,8 +314,7 @@ impl CatalogTransaction {
             heading: (!is_same).then_some(heading),
             removed: old_ids.difference(&new_ids).copied().filter(|_| !edit.truncates).collect(),
             added: new.parts.into_iter().filter(|part| !old_ids.contains(&part.id)).collect(),
-            // The rows of loads get their ids now, so the masks of other transactions may name the wrong ones.
-            written: if old.loads.is_empty() { edit.written } else { Stripes::ALL },
+            written: self.access(now.id).written.stripes(),
             ranges: new.ranges,
             counted_from: old.counters,
             counted_to: new.counters,

@@ -1,12 +1,13 @@
-//! Decides whether a transaction runs again after a conflict. From the third attempt on it reserves its tables, so that
-//! short ones can't starve it.
+//! Decides whether a transaction runs again after a conflict. One that has lost reserves its keys, and so waits for its
+//! turn. One that needs whole tables or streams holds up more, and first tries once more without.
 
+use cortado_protocol::catalog::Keys;
 use cortado_sdk::Error;
 use tokio::time::Instant;
 
 use super::Transaction;
 
-/// The attempts without a reservation.
+/// Most attempts without a reservation.
 const OPTIMISTIC: usize = 2;
 /// So many attempts are made however long they take.
 const ATTEMPTS: usize = 5;
@@ -33,17 +34,26 @@ impl Attempts {
         txn: &mut Transaction,
         error: Option<&Error>,
     ) -> Result<bool, Error> {
-        let touched = txn.end();
+        let is_stale = error.is_some_and(Error::is_stale);
+        let ended = txn.catalog.take().filter(|_| is_stale && self.may_reserve);
+        txn.end();
         let Some(remote) = txn.cluster() else { return Ok(false) };
+        let refused = remote.catalog.refused.take();
         self.made += 1;
         let has_time = self.made < ATTEMPTS || self.began.elapsed() < remote.port.patience();
-        if !(has_time && error.is_some_and(Error::is_stale)) {
-            // A reservation also ends by itself.
-            let _ = remote.catalog.reserve(Vec::new()).await;
+        if !(has_time && is_stale) {
+            remote.catalog.free().await;
             return Ok(false);
         }
-        if self.may_reserve && self.made >= OPTIMISTIC {
-            remote.catalog.reserve(touched).await?;
+        let Some(ended) = ended else { return Ok(true) };
+        let is_by_key = refused.as_ref().is_some_and(|keys| {
+            keys.values().all(|access| access.read != Keys::All || access.written == Keys::NONE)
+        });
+        if remote.catalog.has_outboxes && (is_by_key || self.made >= OPTIMISTIC) {
+            let keys = refused.unwrap_or_else(|| ended.footprint());
+            remote.catalog.reserve_keys(keys, ended.version()).await?;
+        } else if self.made >= OPTIMISTIC {
+            remote.catalog.reserve(ended.touched().collect()).await?;
         }
         Ok(true)
     }

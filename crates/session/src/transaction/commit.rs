@@ -54,7 +54,7 @@ impl Transaction {
         let listed = parts_of(self.temporary.objects().chain(self.temporary().objects()));
         self.private.retain(|part, _| listed.contains(part));
         if !self.blocks.is_empty() {
-            let changed = self.catalog.iter().flat_map(CatalogTransaction::objects);
+            let changed = self.catalog.iter().flat_map(CatalogTransaction::changed);
             let listed = parts_of(self.kept.iter().chain(changed));
             self.blocks.retain(|part, _| listed.contains(part));
         }
@@ -87,7 +87,7 @@ impl Transaction {
             .as_ref()
             .filter(|catalog| catalog.has_changes() || !self.events.is_empty())
         else {
-            return Ok(Vec::new());
+            return self.check_latest().await.map(|()| Vec::new());
         };
         let mut whole = transaction.commit();
         let commit = &whole.commit;
@@ -109,10 +109,17 @@ impl Transaction {
             outbox::store(&*port, new.stream.job(), &new.stream.listed.owner, &new.lines, *events)
         }));
         try_join3(self.send(added), kept, events).await?;
-        let streams = whole.streams.keys().copied().collect();
+
         let version = self.remote()?.catalog.commit(whole).await?;
-        self.await_streams(streams, version).await?;
-        self.count_repeats(&appended).await;
+        let settled = appended.iter().map(|(new, events)| {
+            outbox::settle(
+                &*port,
+                new.stream.job(),
+                version,
+                new.lines.may_repeat.then_some(events.part),
+            )
+        });
+        self.repeats = try_join_all(settled).await?.into_iter().sum();
         Ok(crowded)
     }
 
@@ -121,13 +128,12 @@ impl Transaction {
         self.catalog = None;
     }
 
-    /// Forgets the transaction, committed or not. Returns the objects that it has touched.
-    pub(crate) fn end(&mut self) -> Vec<JobId> {
-        let ended = self.catalog.take();
+    /// Forgets the transaction, committed or not. Its reservations stay.
+    pub(crate) fn end(&mut self) {
+        self.catalog = None;
         (self.events, self.visible, self.pins) = Default::default();
         self.drop_unlisted();
         self.remote.iter_mut().for_each(|remote| remote.catalog.end_lease());
-        ended.iter().flat_map(|ended| ended.touched().chain(ended.read_streams())).collect()
     }
 }
 

@@ -197,43 +197,14 @@ impl Transaction {
         Ok(appended)
     }
 
-    /// Waits until some streams have all that was committed up to a version, so that every later read sees it.
-    pub(super) async fn await_streams(
-        &mut self,
-        streams: Vec<JobId>,
-        version: u64,
-    ) -> Result<(), Error> {
-        let port = &*self.remote()?.port;
-        let stored = streams.into_iter().map(|stream| async move {
-            match port.ask(outbox::request(stream, OutboxRequest::Await(version))).await {
-                // A stream that is dropped has no readers.
-                Ok(_) | Err(Error::NotFound(_) | Error::Ended(_)) => Ok(()),
-                Err(error) => Err(Error::Unreachable(SqlState::OUTCOME_UNKNOWN.with(format!(
-                    "the transaction is committed, so do not run it again; but its events do not count yet: {error}"
-                )))),
-            }
-        });
-        try_join_all(stored).await.map(drop)
-    }
-
     /// Waits for the events of a commit that an earlier request has made.
     pub(crate) async fn await_earlier_commit(&mut self) -> Result<(), Error> {
         let catalog = self.catalog().await?;
         let (streams, version) = (catalog.streams_behind(), catalog.version());
-        if streams.is_empty() { Ok(()) } else { self.await_streams(streams, version).await }
-    }
-
-    /// Counts the committed events that the streams have had before. The commit stands, whether or not they can say that now.
-    pub(super) async fn count_repeats(&mut self, appended: &Appended) {
-        let Some(port) = self.port() else { return };
-        for (new, events) in appended {
-            let count = OutboxRequest::Repeats { query: terms::random(), part: events.part };
-            if new.lines.may_repeat
-                && let Ok(found) = outbox::search(&*port, new.stream.job(), count).await
-            {
-                self.repeats += found.repeats;
-            }
+        for stream in streams {
+            outbox::await_stored(&*self.remote()?.port, stream, version).await?;
         }
+        Ok(())
     }
 
     /// What the caller should know of the events of the last commit.

@@ -21,8 +21,14 @@ impl Transaction {
         let (me, is_qualified) = (self.me(), |object: &Object| {
             name.split_once(':') == Some((&object.owner, &object.name))
         });
+        let catalog = &*self.catalog().await?;
+        let qualified = name
+            .split_once(':')
+            .into_iter()
+            .flat_map(|(_, bare)| catalog.named(bare))
+            .filter(|object| is_qualified(object));
         let named =
-            self.listed().await?.filter(|object| object.name == name || is_qualified(object));
+            catalog.named(name).chain(qualified).filter(|object| !object.name.starts_with(HIDDEN));
         let best = named.max_by_key(|object| {
             (object.owner == me && object.name == name, is_qualified(object), object.exists)
         });
@@ -55,7 +61,7 @@ impl Transaction {
         if matches!(self.public_kind_of(name).await?, Some(Kind::Stream | Kind::View)) {
             return Ok(None);
         }
-        let named = self.listed().await?.filter(|object| object.name == name && object.exists);
+        let named = self.catalog().await?.named(name).filter(|object| object.exists);
         let mut owners = Vec::from_iter(named.map(|object| format!("\"{}:{name}\"", object.owner)));
         owners.sort();
         match owners.len() {

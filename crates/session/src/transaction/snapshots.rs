@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cortado_engine::blocks::{pack_text, unpack_text};
 use cortado_engine::sql::SqlState;
-use cortado_protocol::catalog::{Content, Object, ObjectKind, Stripes};
+use cortado_protocol::catalog::{Content, Keys, Object, ObjectKind};
 use cortado_protocol::part::{Part, PartKind};
 use cortado_protocol::{JobId, client_key};
 use cortado_sdk::Error;
@@ -62,7 +62,7 @@ impl Transaction {
         &mut self,
         listed: &NamedSnapshot,
     ) -> Result<Snapshot, Error> {
-        let parts = self.object(listed.id, Stripes::NONE).await?.content.unwrap_or_default().parts;
+        let parts = self.object(listed.id, &Keys::NONE).await?.content.unwrap_or_default().parts;
         let unreadable = || {
             Error::incomplete(format!(
                 "the snapshot '{}' can't be read; is it of a newer version?",

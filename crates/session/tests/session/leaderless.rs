@@ -8,7 +8,7 @@ use bytes::Bytes;
 use cortado_engine::Type;
 use cortado_engine::sql::StoredColumn;
 use cortado_protocol::Rules;
-use cortado_protocol::catalog::{CatalogRequest, Object, Objects, Stripes};
+use cortado_protocol::catalog::{CatalogRequest, Keys, Object, Objects};
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::rights::{Caller, Role};
@@ -104,7 +104,7 @@ fn table(not_null: bool) -> Object {
         ..Table::default()
     };
     let mut transaction = CatalogTransaction::default();
-    transaction.write(&table, Stripes::ALL);
+    transaction.write(&table, &Keys::All);
     transaction.object(table.id).unwrap().clone()
 }
 

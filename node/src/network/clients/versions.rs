@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse};
 use cortado_protocol::frame::{self, FrameError};
-use cortado_protocol::stream::{Publisher, PublisherStatus, StreamResponse};
+use cortado_protocol::stream::{Publisher, PublisherStatus, StreamRequest, StreamResponse};
 use cortado_protocol::version::{OLDEST_CLIENT_PROTOCOL, Protocols};
 
 /// The request in a frame, or the error that answers it. Every released client can read that answer.
@@ -30,6 +30,15 @@ pub(super) fn read(
         ));
     }
     match frame::from_postcard::<ClientRequest>(head) {
+        // Such a client would take corrections for new events.
+        Ok(ClientRequest::Stream(_, StreamRequest::Events { edge, .. }))
+            if edge.is_outbox() && client.newest < 25 =>
+        {
+            refuse(
+                "this client can't read the events of the stream's transactions: update `cortado`"
+                    .to_owned(),
+            )
+        }
         Ok(request) if request.since() <= speaks.newest => Ok(Ok(request)),
         Ok(_) | Err(FrameError::Unknown) => refuse(format!(
             "the node speaks protocol {speaks} and does not know this request: update the cluster"

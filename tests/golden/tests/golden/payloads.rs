@@ -97,6 +97,7 @@ fn the_codes_of_dead_letters_have_their_released_bytes() {
         Defect::TimeFormat { path: vec![field()], format: Some("%s".to_owned()) },
         Defect::NoValue { column: "n".to_owned(), path: vec![field()] },
         Defect::Value { column: "n".to_owned(), path: vec![field()], ty: "int".to_owned() },
+        Defect::Check { constraint: "c".to_owned(), path: vec![field()] },
     ];
     for defect in defects {
         golden.value("CodedLetter", &CodedLetter { position: 20, defect, raw: "{}".into() });

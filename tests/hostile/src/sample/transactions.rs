@@ -51,9 +51,10 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
             .zip([StreamEdit::Append(events()), StreamEdit::Fence(fence()), opening])
             .collect(),
         is_leased: true,
+        only_reserves: false,
     };
     let of_catalog = [
-        CatalogRequest::Read { wanted: vec![JobId(1)], known: Some(2) },
+        CatalogRequest::Read { wanted: vec![JobId(1)], known: Some(2), may_lag: true },
         CatalogRequest::Transact(transaction.into()),
     ];
     [

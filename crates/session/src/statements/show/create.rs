@@ -4,7 +4,7 @@ use cortado_engine::Type;
 use cortado_engine::sql::{
     Check, Choice, NamedQuery, OnCommit, Query, Settings, Shown, SqlState, StoredColumn, quoted,
 };
-use cortado_protocol::catalog::{Object, ObjectKind, Stripes};
+use cortado_protocol::catalog::{Keys, Object, ObjectKind};
 use cortado_sdk::Error;
 use cortado_stream::{SchemaSet, statement_of, with_options};
 
@@ -23,7 +23,7 @@ pub(crate) async fn show_create(
     let object = run.txn.resolve(name).await?.filter(|object| object.exists);
     let statement = match (shown, object) {
         (Shown::Table, Some(object)) if object.kind == ObjectKind::Table => {
-            let table = run.txn.table(object.id, Stripes::NONE).await?;
+            let table = run.txn.table(object.id, &Keys::NONE).await?;
             let (settings, all) = (run.cx.env.variables.settings(), table.columns.iter());
             for column in all.filter(|column| {
                 column.constraints.default.is_some() && column.constraints.settings != settings

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cortado_engine::sql::{Query, ROW_COLUMN, StoredTable, quoted};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{ObjectKind, Stripes};
+use cortado_protocol::catalog::{Keys, ObjectKind};
 use cortado_protocol::rights::Role;
 use cortado_sdk::Error;
 
@@ -86,7 +86,7 @@ async fn has_deleted_rows(
         return Ok(true);
     }
     let then = snapshot.table(member, &member.name).stored();
-    let now = run.txn.table(table, Stripes::NONE).await?.stored();
+    let now = run.txn.table(table, &Keys::NONE).await?.stored();
     if !then.masks.is_empty()
         || now.columns.iter().take(then.columns.len()).any(|column| column.is_dropped())
     {

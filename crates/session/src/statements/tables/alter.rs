@@ -3,7 +3,7 @@
 use cortado_engine::sql::{
     Assignment, Constraints, HIDDEN, Query, SqlState, StoredColumn, TableChange, respelled,
 };
-use cortado_protocol::catalog::{ObjectKind, Stripes};
+use cortado_protocol::catalog::{Keys, ObjectKind};
 use cortado_sdk::Error;
 
 use crate::names::{check_free_temporary, make_room, nothing_to_drop, take_name, target_table};
@@ -26,7 +26,7 @@ pub(crate) async fn alter_table(
     if if_exists && run.txn.kind_of(name).await?.is_none() {
         return nothing_to_drop(run, Kind::Table, name, true).await;
     }
-    let mut table = target_table(run, name, Stripes::NONE).await?;
+    let mut table = target_table(run, name, &Keys::NONE).await?;
     let old_name = table.full_name();
     let before = table.columns.clone();
     for change in changes {
@@ -38,7 +38,7 @@ pub(crate) async fn alter_table(
         }
     }
     check_defaults(run, &table).await?;
-    run.txn.catalog().await?.write(&table, Stripes::NONE);
+    run.txn.catalog().await?.write(&table, &Keys::NONE);
     check_views(run, vec![old_name], false).await?;
     let mut changed = before.iter().zip(&table.columns);
     let has_lost_key = changed.any(|(old, new)| old.constraints.key.is_some() && new.is_dropped());
@@ -129,7 +129,7 @@ async fn rewrite(run: &mut Run<'_>, table: &mut Table, is_added: bool) -> Result
     transaction.truncate(table);
     table.widen(&written.columns)?;
     table.append(written.rows);
-    let edit = transaction.write(table, Stripes::ALL);
+    let edit = transaction.write(table, &Keys::All);
     (edit.ends_loads, edit.frees_loads) = (true, false);
     Ok(())
 }

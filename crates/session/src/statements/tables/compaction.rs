@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{ObjectKind, Stripes};
+use cortado_protocol::catalog::{Keys, ObjectKind};
 use cortado_protocol::part::Part;
 use cortado_sdk::Error;
 
@@ -34,7 +34,7 @@ pub(crate) async fn due_tables(
     for (id, changed) in all {
         let is_settled = before.get(&id) == Some(&changed)
             || txn
-                .object(id, Stripes::NONE)
+                .object(id, &Keys::NONE)
                 .await
                 .is_ok_and(|object| !object.content.iter().any(compaction::is_due));
         match is_settled {
@@ -48,7 +48,7 @@ pub(crate) async fn due_tables(
 
 /// Merges some parts of a table, or all of them if many rows are deleted.
 pub(crate) async fn compact(run: &mut Run<'_>, table: JobId) -> Result<(), Error> {
-    let listed = run.txn.object(table, Stripes::NONE).await.ok().and_then(|object| object.content);
+    let listed = run.txn.object(table, &Keys::NONE).await.ok().and_then(|object| object.content);
     match listed.is_some_and(|content| compaction::is_sparse(&content.parts)) {
         true => purge(run, table).await,
         false => merge_for(run, table, Goal::Tier).await.map(drop),
@@ -95,14 +95,14 @@ async fn try_merge(run: &mut Run<'_>, id: JobId, goal: Goal<'_>) -> Result<Optio
         return Ok(None);
     }
     // The rows of loads need their ids for good, before a merged part stores these.
-    let content = run.txn.object(id, Stripes::NONE).await?.content;
+    let content = run.txn.object(id, &Keys::NONE).await?.content;
     if content.is_some_and(|content| !content.loads.is_empty()) {
-        let table = run.txn.table(id, Stripes::NONE).await?;
-        run.txn.catalog().await?.write(&table, Stripes::ALL);
+        let table = run.txn.table(id, &Keys::NONE).await?;
+        run.txn.catalog().await?.write(&table, &Keys::All);
         run.txn.commit().await?;
         run.txn.end();
     }
-    let listed = run.txn.object(id, Stripes::NONE).await?.content.unwrap_or_default().parts;
+    let listed = run.txn.object(id, &Keys::NONE).await?.content.unwrap_or_default().parts;
     let parts = match goal {
         Goal::Tier => compaction::tier(&listed),
         Goal::Crowd => compaction::crowd(&listed),
@@ -111,9 +111,9 @@ async fn try_merge(run: &mut Run<'_>, id: JobId, goal: Goal<'_>) -> Result<Optio
     if parts.is_empty() {
         return Ok(None);
     }
-    let mut table = run.txn.table(id, Stripes::NONE).await?;
+    let mut table = run.txn.table(id, &Keys::NONE).await?;
     let part = merge_parts(run, &mut table, &parts).await?;
-    let edit = run.txn.catalog().await?.write(&table, Stripes::NONE);
+    let edit = run.txn.catalog().await?.write(&table, &Keys::NONE);
     edit.frees_loads = matches!(goal, Goal::Purge(_));
     run.txn.commit().await?;
     let is_left = |part: &Part| matches!(goal, Goal::Purge(made) if !made.contains(&part.id) && !parts.contains(part));

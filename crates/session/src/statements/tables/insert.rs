@@ -8,7 +8,7 @@ use cortado_engine::sql::{
     self, Catalog, Choice, Constraints, Declared, Duplicates, Insert, Loaded, NewTable, OnConflict,
     Query, SqlState, StoredColumn, Work,
 };
-use cortado_protocol::catalog::{Content, ObjectKind, Stripes};
+use cortado_protocol::catalog::{Content, Keys, ObjectKind};
 use cortado_protocol::part::Part;
 use cortado_sdk::Error;
 
@@ -83,13 +83,13 @@ pub(super) async fn create_with(
         Some(_) => drop_temporary(run.txn, &table.name).await.map(|_| Vec::new())?,
         None => take_name(run.txn, &table.name).await?,
     };
-    run.txn.catalog().await?.write(&table, Stripes::ALL);
+    run.txn.catalog().await?.write(&table, &Keys::All);
     check_views(run, replaced, false).await?;
     Ok(detached_or(run, Answer::Created { table: table.name, rows: new.rows.rows }))
 }
 
 pub(crate) async fn insert_rows(run: &mut Run<'_>, insert: &Insert) -> Result<Answer, Error> {
-    let mut table = target_table(run, &insert.name, Stripes::NONE).await?;
+    let mut table = target_table(run, &insert.name, &Keys::NONE).await?;
     run.cx.env.input.as_ref().map_or(Ok(()), |input| input.check(&table, &insert.columns))?;
     let conflict = conflict_of(&table, insert)?;
     let (given, query) = match &insert.query {
@@ -167,27 +167,28 @@ pub(super) async fn add_rows(
     alias: &str,
     conflict: Option<&OnConflict>,
 ) -> Result<Answer, Error> {
-    let mut written = if table.has_stripes() { new.stripes } else { Stripes::ALL };
+    let mut written = run.txn.keys_of(table, new.rows);
+    if !table.key().is_empty() {
+        run.txn.catalog().await?.read(table.id, &written);
+    }
     let (mut inserted, mut updated, mut is_checked) = (new.clone(), Part::default(), false);
     if let Some(conflict) = conflict {
         (inserted, is_checked) = (run.aside().write(table, table.unmatched(new)).await?, true);
         if !conflict.assignments.is_empty() {
             let step = table.upsert(new, alias, conflict)?;
-            updated = replace_rows(run, table, step, &conflict.assignments).await?.rows;
+            let (replaced, keys) = replace_rows(run, table, step, &conflict.assignments).await?;
+            updated = replaced.rows;
+            written.add(&keys);
             is_checked = !table.is_key_among(&conflict.assignments);
         }
     }
     if !is_checked {
         check_keys(run, table, &inserted).await?;
     }
-    if updated.rows > 0 {
-        written = Stripes::ALL;
-    }
+
     table.append_load(&inserted);
-    let read = if table.key().is_empty() { Stripes::NONE } else { written };
-    run.txn.catalog().await?.read(table.id, read);
     let returned = returned_rows(run, table, &[updated, inserted.rows]).await?;
-    store_table(run, table, written).await?;
+    store_table(run, table, &written).await?;
     let (table, rows) = (table.name.clone(), inserted.rows.rows + updated.rows);
     Ok(returned.unwrap_or(Answer::Inserted { table, rows }))
 }
@@ -248,7 +249,7 @@ async fn run_load(
     // A cluster has committed it.
     if run.txn.port().is_none() {
         run.txn.keep(done.blocks).await?;
-        run.txn.catalog().await?.write(table, Stripes::ALL);
+        run.txn.catalog().await?.write(table, &Keys::All);
     }
     let (table, rows) = (table.name.clone(), loaded.rows());
     Ok(if purpose == Purpose::Create {

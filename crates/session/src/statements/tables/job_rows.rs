@@ -2,7 +2,7 @@
 
 use cortado_engine::sql::{Change, LOAD_COLUMN, Query, StoredTable, quoted};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Object, ObjectKind, Stripes};
+use cortado_protocol::catalog::{Keys, Object, ObjectKind};
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::rights::Right;
 use cortado_sdk::{Error, requests};
@@ -57,11 +57,11 @@ async fn parts_since(
 ) -> Result<Option<Table>, Error> {
     let may_have =
         |part: JobId| part == load || part.is_written() && part.version() >= load.version();
-    let content = txn.object(id, Stripes::NONE).await?.content.unwrap_or_default();
+    let content = txn.object(id, &Keys::NONE).await?.content.unwrap_or_default();
     if !content.parts.iter().any(|part| may_have(part.id)) {
         return Ok(None);
     }
-    let mut table = txn.table(id, Stripes::NONE).await?;
+    let mut table = txn.table(id, &Keys::NONE).await?;
     table.content.parts.retain(|part| may_have(part.id));
     Ok(Some(table))
 }
@@ -135,11 +135,11 @@ async fn remove_rows(run: &mut Run<'_>, load: JobId) -> Result<bool, Error> {
         Change { alias: "t".to_owned(), condition: Some(is_of(load)), ..Change::default() };
     for (_, id) in run.txn.all(ObjectKind::Table).await? {
         let Some(some) = parts_since(run.txn, id, load).await? else { continue };
-        let mut table = run.txn.table(id, Stripes::NONE).await?;
-        if replace_rows(run, &mut table, some.change(&delete)?, &[]).await?.mask.rows > 0 {
+        let mut table = run.txn.table(id, &Keys::NONE).await?;
+        if replace_rows(run, &mut table, some.change(&delete)?, &[]).await?.0.mask.rows > 0 {
             table.content.counters.loads = table.content.counters.loads.saturating_sub(1);
-            run.txn.catalog().await?.read(id, Stripes::ALL);
-            store_table(run, &mut table, Stripes::ALL).await?;
+            run.txn.catalog().await?.read(id, &Keys::All);
+            store_table(run, &mut table, &Keys::All).await?;
             return run.txn.commit().await.map(|_| true);
         }
     }

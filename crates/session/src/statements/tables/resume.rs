@@ -9,7 +9,7 @@ use cortado_engine::Plan;
 use cortado_engine::blocks::Written;
 use cortado_engine::sql::{StoredColumn, Write};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Fate, ObjectKind, Stripes};
+use cortado_protocol::catalog::{Fate, Keys, ObjectKind};
 use cortado_sdk::Error;
 
 use super::insert::{add_rows, create_with};
@@ -74,7 +74,7 @@ async fn finish_statement(
         if transaction.object(id).is_none_or(|object| object.changed > job.version()) {
             return Ok(None);
         }
-        transaction.read(id, Stripes::ALL);
+        transaction.read(id, &Keys::All);
     }
     run.runner.begin_statement(Intake { load: Some(write.writer), ..Intake::default() });
     let answer = match rest {
@@ -94,7 +94,7 @@ async fn finish_statement(
             if run.txn.catalog().await?.object(table).is_none() {
                 return Ok(None);
             }
-            let mut table = run.txn.table(table, Stripes::NONE).await?;
+            let mut table = run.txn.table(table, &Keys::NONE).await?;
             if !are_alike(&table.columns, &write.target.columns)
                 || table.checks != write.target.checks
             {

@@ -2,7 +2,7 @@
 
 use cortado_engine::blocks::Written;
 use cortado_engine::sql::{Assignment, Change, SqlState};
-use cortado_protocol::catalog::Stripes;
+use cortado_protocol::catalog::Keys;
 use cortado_protocol::part::Part;
 use cortado_sdk::Error;
 
@@ -23,15 +23,15 @@ pub(crate) async fn change_rows(run: &mut Run<'_>, change: &Change) -> Result<An
     {
         return truncate(run, std::slice::from_ref(&change.name)).await;
     }
-    let mut table = target_table(run, &change.name, Stripes::ALL).await?;
+    let mut table = target_table(run, &change.name, &Keys::NONE).await?;
     let mut step = table.change(change)?;
     if let Some(original) = run.cx.original(table.id) {
         step = table.as_of(original, step);
     }
-    let written = replace_rows(run, &mut table, step, &change.assignments).await?;
+    let (written, keys) = replace_rows(run, &mut table, step, &change.assignments).await?;
     let (rows, returned) = (written.mask.rows, returned_rows(run, &table, &[written.rows]).await?);
     if rows > 0 {
-        store_table(run, &mut table, Stripes::ALL).await?;
+        store_table(run, &mut table, &keys).await?;
     }
     let table = table.name;
     Ok(returned.unwrap_or(if change.assignments.is_empty() {
@@ -44,22 +44,31 @@ pub(crate) async fn change_rows(run: &mut Run<'_>, change: &Change) -> Result<An
 pub(crate) async fn truncate(run: &mut Run<'_>, names: &[String]) -> Result<Answer, Error> {
     let mut rows = 0;
     for name in names {
-        let mut table = target_table(run, name, Stripes::ALL).await?;
+        let mut table = target_table(run, name, &Keys::All).await?;
         rows += table.stored().rows();
         run.txn.catalog().await?.truncate(&mut table);
     }
     Ok(Answer::Deleted { table: names.join(", "), rows })
 }
 
-/// Masks some rows of a table, and appends those that these assignments make of them.
+/// Masks some rows of a table, and appends those that these assignments make of them. Also returns the keys of both.
 pub(super) async fn replace_rows(
     run: &mut Run<'_>,
     table: &mut Table,
     step: Step,
     assignments: &[Assignment],
-) -> Result<Written, Error> {
+) -> Result<(Written, Keys), Error> {
     let written = run.write(table, step).await?;
     warn_of_values(run.cx, table, &written.misfits);
+    let mut keys = run.txn.keys_of(table, written.rows);
+    let transaction = run.txn.catalog().await?;
+    if assignments.is_empty() || table.is_key_among(assignments) {
+        transaction.read(table.id, &keys);
+        keys = transaction.keys_read(table.id);
+    }
+    if written.mask.rows > 0 {
+        transaction.mask(table.id, &keys);
+    }
     check_changed_once(run, table, written.mask).await?;
     table.append(written.mask);
     if table.is_key_among(assignments) {
@@ -68,7 +77,7 @@ pub(super) async fn replace_rows(
     if !assignments.is_empty() {
         table.append(written.rows);
     }
-    Ok(written)
+    Ok((written, keys))
 }
 
 /// Fails if a new mask names a row that an earlier part of the statement has changed.
@@ -101,7 +110,7 @@ pub(super) async fn check_keys(
 pub(super) async fn store_table(
     run: &mut Run<'_>,
     table: &mut Table,
-    written: Stripes,
+    written: &Keys,
 ) -> Result<(), Error> {
     let transaction = run.txn.catalog().await?;
     let own = match table.temporary {
@@ -110,7 +119,7 @@ pub(super) async fn store_table(
     };
     if !own.is_empty() {
         // The merged part stores the ids of its rows, which no other commit may take first.
-        transaction.read(table.id, Stripes::ALL);
+        transaction.read(table.id, &Keys::All);
         merge_parts(run, table, &own).await?;
     }
     run.txn.catalog().await?.write(table, written);

@@ -1,0 +1,64 @@
+//! The keys that statements read and write of tables. When in doubt, these are all keys.
+
+use cortado_engine::keys::keys_in;
+use cortado_engine::sql::StoredTable;
+use cortado_engine::{Block, Plan};
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::Keys;
+use cortado_protocol::part::Part;
+use cortado_protocol::rights::Right;
+use cortado_sdk::Error;
+
+use super::Transaction;
+use crate::tables::Table;
+
+impl Transaction {
+    /// The keys of some new rows of a table.
+    pub(crate) fn keys_of(&self, table: &Table, rows: Part) -> Keys {
+        match table.has_key_hashes() {
+            true => keys_in(&table.stored_in(&[rows]), &|part, number| self.block(part, number)),
+            false => Keys::All,
+        }
+    }
+
+    /// The keys that a plan reads of a table, which it knows as `stored`.
+    pub(crate) fn keys_read(
+        &self,
+        plan: &Plan,
+        table: &Table,
+        stored: Option<&StoredTable>,
+    ) -> Keys {
+        stored.filter(|_| table.has_key_hashes()).map_or(Keys::All, |stored| {
+            plan.keys_read(stored, &|part, number| self.block(part, number))
+        })
+    }
+
+    /// Waits for the rows that the last statement has read `FOR UPDATE`. Returns whether they are unchanged; `None` if it has
+    /// nothing to reserve.
+    pub(crate) async fn lock_rows(&mut self) -> Result<Option<bool>, Error> {
+        let (Some(catalog), Some(remote)) = (&mut self.catalog, &mut self.remote) else {
+            return Ok(None);
+        };
+        let mut locks = catalog.take_locks();
+        locks.retain(|id, _| {
+            catalog.object(*id).is_some_and(|table| {
+                remote.port.caller().may_with(Right::Change, &table.owner).is_ok()
+            })
+        });
+        if locks.is_empty() || !remote.catalog.has_outboxes {
+            return Ok(None);
+        }
+        remote.catalog.reserve_keys(locks, catalog.version()).await.map(Some)
+    }
+
+    /// Ends its reservations.
+    pub(crate) async fn free(&mut self) {
+        if let Some(remote) = &mut self.remote {
+            remote.catalog.free().await;
+        }
+    }
+
+    fn block(&self, part: JobId, number: u64) -> Option<Block> {
+        self.blocks.get(&part).or(self.private.get(&part))?.get(&number).cloned()
+    }
+}
