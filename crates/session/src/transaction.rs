@@ -64,6 +64,8 @@ pub(crate) struct Transaction {
     pins: BTreeMap<JobId, Arc<Snapshot>>,
     /// The streams that were ahead of an earlier attempt.
     contended: BTreeMap<JobId, NamedStream>,
+    /// Those that the session has read since its last `BEGIN`.
+    busy: BTreeMap<JobId, NamedStream>,
     /// Whether commits have spoiled an earlier standstill.
     is_restless: bool,
     /// Frees the lane of the present statement, if that is given up.
@@ -91,12 +93,13 @@ impl Transaction {
     pub(crate) fn new(remote: Option<Remote>, shared: Arc<Shared>) -> Self {
         let (kept, blocks, temporary, private, catalog, events, withdrawal, now) =
             Default::default();
-        let (visible, repeats, pins, contended, is_restless) = Default::default();
+        let (visible, repeats, pins, contended, busy, is_restless) = Default::default();
         Self {
             visible,
             repeats,
             pins,
             contended,
+            busy,
             is_restless,
             remote,
             shared,

@@ -15,6 +15,7 @@ tests::share_cluster!(
         callers_at_the_same_time_keep_within_a_credit_and_a_limit,
         a_transaction_reads_its_own_events_and_commits_all_or_nothing,
         an_upsert_from_a_snapshot_undoes_a_delete,
+        an_upsert_changes_one_event_and_counts_no_retired_one_again,
         a_statement_on_a_stream_happens_once_under_an_idempotency_key,
         a_snapshot_has_the_row_that_came_before_an_event
     ]
@@ -186,6 +187,23 @@ fn an_upsert_from_a_snapshot_undoes_a_delete(cluster: Cluster) {
     );
     assert_eq!(meter.csv("FROM spent"), ["acme,7"]);
     meter.events(&["check"]);
+}
+
+fn an_upsert_changes_one_event_and_counts_no_retired_one_again(cluster: Cluster) {
+    let meter = Meter::on(cluster, &SCHEMA);
+    let upsert = |id| {
+        meter.ask(&format!(
+            "INSERT INTO usage VALUES {} ON CONFLICT (id) DO UPDATE SET cost = excluded.cost",
+            row(id, 8)
+        ))
+    };
+    meter.post(&[event("a", "09:15", 1), event("a", "10:45", 2), event("b", "09:15", 4)]);
+    assert!(upsert("a").body.contains("21000"));
+    meter.csv("ALTER STREAM usage SET (retention = '2h'); INSERT INTO usage VALUES ('c', '2024-11-05 12:00:30Z', 'acme', 0)");
+    meter.post(&[event("d", "12:05", 0)]);
+    meter.await_retirement(3);
+    assert!(upsert("b").body.contains("the key of a retired event"));
+    assert_eq!((upsert("e").status, meter.csv("FROM spent")), (200, vec!["acme,15".to_owned()]));
 }
 
 fn a_statement_on_a_stream_happens_once_under_an_idempotency_key(cluster: Cluster) {

@@ -20,6 +20,7 @@ use crate::statements::vacuum::vacuum;
 use crate::transaction::attempts::Attempts;
 use crate::{Answer, Event, Run, StatementContext};
 
+const OVERTAKEN: &str = "what this transaction has read has changed; nothing was stored, so run it again. It helps to read streams, views and rows FOR UPDATE first";
 const LATE: &str = "the statement has taken longer than its statement_timeout";
 
 impl Session {
@@ -155,6 +156,7 @@ impl Session {
     async fn begin(&mut self, call: Call<'_>, is_read_only: bool) -> Result<Answer, Error> {
         let run = &mut self.lend(call);
         run.txn.begin_statement();
+        run.txn.expect_busy_streams();
         run.txn.catalog().await?;
         self.block = Some(Block::new(run.cx, is_read_only, recall(run, call.at).await?));
         Ok(Answer::Began)
@@ -213,7 +215,9 @@ impl Session {
                 Err(error) if error.is_stale() => Err(error),
                 other => {
                     self.block = Some(block.stand_in());
-                    return Err(other.err().unwrap_or_else(Error::stale));
+                    return Err(other.err().unwrap_or_else(|| {
+                        Error::Conflict(SqlState::SERIALIZATION.with(OVERTAKEN))
+                    }));
                 }
             };
         }

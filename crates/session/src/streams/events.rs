@@ -6,6 +6,7 @@ use std::sync::Arc;
 use cortado_engine::sql::SqlState;
 use cortado_engine::zoned::{self, TimeZone};
 use cortado_engine::{Type, instant};
+use cortado_protocol::outbox::Probe;
 
 use cortado_protocol::limits::EVENT_BYTES;
 use cortado_sdk::Error;
@@ -17,6 +18,17 @@ use cortado_stream::{
 
 use crate::Rows;
 use crate::views::named::StreamSchema;
+
+/// Most events of a transaction that looks ids up.
+pub(crate) const INDEXED: u64 = 200_000;
+
+/// The error for more than [`INDEXED`] events.
+pub(crate) fn too_many() -> Error {
+    let message = format!(
+        "a transaction that looks keys up takes at most {INDEXED} events of a stream; insert fewer at once, or leave RETURNING out"
+    );
+    Error::coded(SqlState::LIMIT, message)
+}
 
 /// What the rows of a query are.
 #[derive(Clone)]
@@ -108,6 +120,17 @@ impl BadRow {
 type Values<'r> = [Option<&'r [u8]>];
 
 impl Events {
+    /// The ids and the times of some of them.
+    pub(crate) fn probes(&self, is_wanted: impl Fn(&Target) -> bool) -> Result<Vec<Probe>, Error> {
+        let mut probes = Vec::new();
+        self.visit(|Event { target, .. }| {
+            probes
+                .extend(is_wanted(&target).then_some(Probe { id: target.id, at_ms: target.at_ms }));
+            if probes.len() as u64 <= INDEXED { Ok(()) } else { Err(too_many()) }
+        })?;
+        Ok(probes)
+    }
+
     /// Gives `take` each event.
     ///
     /// # Errors

@@ -17,10 +17,8 @@ use cortado_stream::statement::{RECORD_BYTES, Record, Target};
 use cortado_stream::time_text;
 
 use super::events::{Effect, Event};
+use super::events::{INDEXED, too_many};
 use crate::{lock, temporary};
-
-/// Most events of a transaction that looks ids up.
-pub(crate) const INDEXED: u64 = 200_000;
 
 /// Events as lines. Full batches lie in a temporary file. A clone is a savepoint: lines that are added to it replace the
 /// later ones.
@@ -58,14 +56,6 @@ struct Ids {
 /// The key by which transactions that write an id conflict.
 pub(crate) fn key_of(id: &str) -> u64 {
     wide_hash(id.as_bytes()) as u64
-}
-
-/// The error for more than [`INDEXED`] events.
-pub(crate) fn too_many() -> Error {
-    let message = format!(
-        "INSERT with RETURNING takes at most {INDEXED} events of a stream in one transaction; insert fewer, or leave RETURNING out"
-    );
-    Error::coded(SqlState::LIMIT, message)
 }
 
 impl Lines {

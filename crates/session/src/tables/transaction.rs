@@ -253,7 +253,10 @@ impl CatalogTransaction {
     /// Its commit, without its events and without the numbers that name it.
     #[must_use]
     pub fn commit(&self) -> Transaction {
-        let tables = BTreeMap::from_iter(self.touched().map(|id| (id, self.access(id))));
+        // A snapshot has its moment, whatever becomes of the tables.
+        let tables = BTreeMap::from_iter(
+            self.touched().filter(|_| !self.is_leased).map(|id| (id, self.access(id))),
+        );
         let reads = tables.iter().map(|(id, access)| (*id, access.read.stripes())).collect();
         let mut commit = Commit {
             snapshot: if self.is_provisional { Commit::PROVISIONAL } else { self.version },

@@ -54,6 +54,8 @@ impl Transaction {
         }
         let catalog = self.catalog().await?;
         streams.keys().for_each(|stream| catalog.read_stream(*stream, &Keys::All));
+        let busy = streams.iter().filter(|(job, _)| self.contended.contains_key(job));
+        self.busy.extend(busy.map(|(job, stream)| (*job, stream.clone())));
         self.pin_cuts(streams.values().cloned().collect(), terms::random()).await
     }
 
@@ -80,6 +82,16 @@ impl Transaction {
             self.pins.insert(stream, pin);
         }
         Ok(())
+    }
+
+    /// The time before which the pinned cut of a stream has no events.
+    pub(crate) fn retired_ms(&self, stream: JobId) -> Option<i64> {
+        self.pins.get(&stream)?.from_ms
+    }
+
+    /// Lets a block begin with the busy streams of the last one. Its caller sees rows at once, so it could not move on later.
+    pub(crate) fn expect_busy_streams(&mut self) {
+        self.contended = std::mem::take(&mut self.busy);
     }
 
     /// Whether it has read or written a stream, so that it can lose its moment before its commit.
@@ -156,6 +168,7 @@ impl Transaction {
             if differs {
                 self.contended
                     .extend(cuts.iter().map(|(stream, _)| (stream.job(), stream.clone())));
+                self.busy.clone_from(&self.contended);
                 return Err(Error::stale());
             }
         }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use cortado_engine::sql::{Assignment, Change, Insert, OnConflict, Query, SqlState, quoted};
 use cortado_sdk::{Error, blocking};
 use cortado_stream::hidden_columns;
+use cortado_stream::time_text;
 
 use super::changed::{ChangedStream, check_upgraded, into_table, new_part};
 use crate::sources::EVENTS_OF;
@@ -50,15 +51,6 @@ async fn correct(
 ) -> Result<ChangedStream, Error> {
     let query = correction(change, &changed.validator.schema)?;
     let form = Form::Corrections(change.assignments.iter().map(|set| set.column.clone()).collect());
-    write_query(run, changed, query, form).await
-}
-
-async fn write_query(
-    run: &mut Run<'_>,
-    changed: ChangedStream,
-    query: Query,
-    form: Form,
-) -> Result<ChangedStream, Error> {
     let rows = Arc::new(Box::pin(run.rows_aside(query)).await?);
     let events = changed.events(run, vec![rows], form);
     changed.write(events, |_, _| Ok(true)).await
@@ -107,8 +99,17 @@ pub(super) async fn upsert(
         "{id} = {old_id} AND {old_time} - {time} BETWEEN -{horizon_ms} AND coalesce({old_horizon}, {usual})"
     );
     let old = format!("{} AS {}", quoted(&format!("{EVENTS_OF}{name}")), quoted(&alias));
-    let unmatched =
-        format!("SELECT {id}, {time}, {horizon}, {line} FROM {new} ANTI JOIN {old} ON {meet}");
+    let (events, row) = (format!("count({old_id})"), format!("{id}, {time}, {horizon}, {line}"));
+    let unmatched = format!(
+        "SELECT {events}, {row} FROM {new} LEFT JOIN {old} ON {meet} GROUP BY {row} HAVING {events} <> 1 ORDER BY 1 DESC"
+    );
+    let unmatched = Box::pin(run.rows_aside(Query::generated(unmatched))).await?;
+    if unmatched.values(1)?.iter().any(|first| first[0].as_deref() != Some("0")) {
+        let message = "a row is within the horizon of two events with its key; nothing was stored, so give it the time of one";
+        return Err(Error::coded(SqlState::CARDINALITY, message));
+    }
+    let unmatched = changed.events(run, vec![Arc::new(unmatched)], Form::Checked);
+    check_no_retired_twin(run, &changed, unmatched.clone()).await?;
     let condition =
         Some(format!("{meet} AND ({})", conflict.condition.as_deref().unwrap_or("true")));
     let update = Change {
@@ -119,8 +120,27 @@ pub(super) async fn upsert(
         condition,
         returning: None,
     };
-    let changed = correct(run, changed, &update).await?;
-    write_query(run, changed, Query::generated(unmatched), Form::Checked).await
+    correct(run, changed, &update).await?.write(unmatched, |_, _| Ok(true)).await
+}
+
+/// No query sees a retired event, and nothing can take it back. So a new event within its horizon would count twice.
+async fn check_no_retired_twin(
+    run: &mut Run<'_>,
+    changed: &ChangedStream,
+    new: Events,
+) -> Result<(), Error> {
+    let Some(retired_ms) = run.txn.retired_ms(changed.stream.job()) else { return Ok(()) };
+    let probes =
+        blocking(move || new.probes(|target| *new.validator.horizon(target).start() < retired_ms))
+            .await?;
+    let Some(at) = run.txn.taken_ids(&changed.stream, &probes).await?.pop_first() else {
+        return Ok(());
+    };
+    let time = probes.get(at).map(|probe| time_text(probe.at_ms)).unwrap_or_default();
+    let message = format!(
+        "the row of {time} may have the key of a retired event, which nothing can change; nothing was stored, so leave it out"
+    );
+    Err(Error::coded(SqlState::INVALID_ARGUMENT, message))
 }
 
 fn hidden_of(alias: &str) -> [String; 4] {

@@ -15,7 +15,7 @@ use super::correct::upsert;
 use crate::input::Input;
 use crate::sources::EVENTS_OF;
 use crate::streams::events::{Effect, Events, Form};
-use crate::streams::lines::{INDEXED, too_many};
+
 use crate::views::named::StreamSchema;
 use crate::{Answer, Kind, Rows, Run, Transaction};
 
@@ -67,17 +67,8 @@ async fn insert_new(
     events: Events,
     skips: bool,
 ) -> Result<ChangedStream, Error> {
-    if events.results.iter().map(|rows| rows.count).sum::<u64>() > INDEXED {
-        return Err(too_many());
-    }
-    let (probed, mut probes) = (events.clone(), Vec::new());
-    let probes = blocking(move || {
-        probed.visit(|event| {
-            probes.push(Probe { id: event.target.id, at_ms: event.target.at_ms });
-            Ok(())
-        })?;
-        Ok(probes)
-    });
+    let probed = events.clone();
+    let probes = blocking(move || probed.probes(|_| true));
     let taken = run.txn.taken_ids(&changed.stream, &probes.await?).await?;
     let (validator, mut row) = (Arc::clone(&changed.validator), 0);
     changed.write(events, move |lines, event| {
