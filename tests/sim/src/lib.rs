@@ -32,6 +32,7 @@ mod node;
 mod outage;
 mod parts;
 mod requests;
+mod restoring;
 mod round_trips;
 mod scale;
 mod scenario;

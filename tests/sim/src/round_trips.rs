@@ -2,12 +2,11 @@
 
 use std::cell::RefCell;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_protocol::rights::{Caller, Role};
+use cortado_session::Script;
 use cortado_session::inside::Inside;
-use cortado_session::{Options, OwnFiles, Script, Session};
 
 use crate::actor::Actor;
 use crate::hosted::{Hosted, Machine, SessionPort, elapsed};
@@ -33,8 +32,7 @@ pub fn round_trips(seed: u64, node: usize, script: &str) -> Result<Vec<u32>, Str
     let counted = Rc::clone(&counts);
     let program = async move |machine: Machine| {
         let inside = Inside::new(machine.connect(Some(node)), Caller::new("timer", Role::Client));
-        let (port, files) = (Arc::new(SessionPort::new(inside)), Arc::new(OwnFiles));
-        let mut session = Session::new(port, files, Arc::default(), Options::default()).served();
+        let mut session = SessionPort::new(inside).into_session().served();
         for at in 0..script.statements().len() {
             tokio::time::sleep(PAUSE).await;
             machine.tell(script.outline(at));

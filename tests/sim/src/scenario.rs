@@ -180,6 +180,8 @@ pub struct Scenario {
     pub writers: usize,
     /// Whether the writers change streams, too.
     pub metering: Option<Metering>,
+    /// Share of their transactions after which they make a snapshot or a backup.
+    pub moments: f64,
     /// Up to so long, each writer may wait once between storing its parts and committing them.
     pub hesitation: Option<Duration>,
     /// When clients begin.
@@ -291,6 +293,7 @@ impl Scenario {
             sessions: 0,
             writers: 0,
             metering: None,
+            moments: 0.0,
             hesitation: None,
             begin: Duration::from_millis(50)..Duration::from_millis(1_500),
             quick: false,
@@ -421,7 +424,13 @@ impl Scenario {
             self.strikes.extend(rng.random_bool(0.5).then_some(cut));
         }
         let metering = Some(Metering { retires, scope: Scope::DRAWN, transactions });
-        Self { metering, bad_calls: rng.random_bool(0.6), job_ttl: None, ..self }
+        Self {
+            metering,
+            moments: moments(seed),
+            bad_calls: rng.random_bool(0.6),
+            job_ttl: None,
+            ..self
+        }
     }
 
     /// The same with twins, if it has a stream on three nodes that lose no copies.
@@ -671,7 +680,12 @@ impl Scenario {
             _ => self.sessions / 2,
         };
         let hesitates = rng.random_bool(if self.steps.is_empty() { 0.2 } else { 0.6 });
-        Self { writers, hesitation: hesitates.then_some(Duration::from_secs(25)), ..self }
+        Self {
+            writers,
+            moments: moments(seed),
+            hesitation: hesitates.then_some(Duration::from_secs(25)),
+            ..self
+        }
     }
 
     pub(crate) fn has_joins(&self) -> bool {
@@ -858,6 +872,11 @@ fn upgrade(seed: u64) -> Option<(Duration, Duration)> {
     let mut time = |ms| Duration::from_millis(rng.random_range(ms));
     let upgrade = (time(100..3_000), time(100..1_500));
     rng.random_bool(0.2).then_some(upgrade)
+}
+
+/// A stream of its own: the writers of every third run make snapshots and backups.
+fn moments(seed: u64) -> f64 {
+    [0.0, 0.0, 0.15][StdRng::seed_from_u64(seed ^ 0xba_cc0b).random_range(0..3)]
 }
 
 fn index(seed: u64) -> usize {

@@ -10,4 +10,4 @@ pub(crate) use history::History;
 pub use history::Statements;
 pub(crate) use session::Session;
 pub use writing::{Changes, Metering, Scope};
-pub(crate) use writing::{Journal, writer};
+pub(crate) use writing::{Journal, restorer, writer};

@@ -331,6 +331,7 @@ impl World {
             }
         }
         self.settle()?;
+        self.restore_backups(limit)?;
         self.compare()
     }
 

@@ -487,6 +487,17 @@ fn statements_on_streams_are_serializable_under_mixed_faults() {
 }
 
 #[test]
+fn snapshots_and_restored_backups_have_what_was_committed_when_they_were_made() {
+    let mut all = Changes::default();
+    let scenario = |seed| Scenario { moments: 0.3, ..Scenario::with_metering(seed) };
+    for seed in 20..26 {
+        all += run(seed, scenario(seed)).changes;
+    }
+    assert!(all.snapshots > 5 && all.restores > 5, "{all:?}");
+    assert_eq!(run(22, scenario(22)), run(22, scenario(22)));
+}
+
+#[test]
 fn a_part_is_whole_although_its_disks_are_replaced_in_turn_before_its_commit() {
     let rehoused = |seed| {
         let (losing, hesitation) =

@@ -19,7 +19,7 @@ use cortado_sdk::publisher::{Outcome, Port as _};
 use cortado_sdk::upload::{Polling, PublisherPort, Read, Reads, Source, Uploader};
 use cortado_sdk::{Observer, Reply, Requests, terms};
 use cortado_session::inside::{Inside, STATUS_WAIT};
-use cortado_session::{Port, lock};
+use cortado_session::{Options, OwnFiles, Port, Session, lock};
 use futures_util::{StreamExt, stream};
 
 const POLLING: Polling = Polling { wait: STATUS_WAIT, every: Duration::from_millis(20) };
@@ -41,6 +41,11 @@ impl SessionPort {
     pub(crate) fn new(inside: Inside) -> Self {
         let (percent_on_nodes, hesitation, planted, stands_still) = Default::default();
         Self { inside: Arc::new(inside), percent_on_nodes, hesitation, planted, stands_still }
+    }
+
+    /// A session with caches of its own.
+    pub(crate) fn into_session(self) -> Session {
+        Session::new(Arc::new(self), Arc::new(OwnFiles), Arc::default(), Options::default())
     }
 
     async fn hesitate(&self) {

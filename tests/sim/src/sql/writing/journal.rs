@@ -13,6 +13,7 @@ use cortado_session::Shared;
 
 use super::answer::Answer;
 use super::model::Database;
+use super::moments::Backup;
 use super::script::{Metering, Usage};
 use super::serial::{self, Effect, Observed};
 
@@ -28,6 +29,10 @@ pub struct Changes {
     pub on_streams: usize,
     /// Statements that were refused because their events are retired.
     pub too_late: usize,
+    /// Snapshots that were read.
+    pub snapshots: usize,
+    /// Backups that were restored and read.
+    pub restores: usize,
     /// Tables that were vacuumed or compacted.
     pub merges: usize,
     /// Attempts that had to begin again.
@@ -47,6 +52,8 @@ impl std::ops::AddAssign for Changes {
         self.commits += other.commits;
         self.on_streams += other.on_streams;
         self.too_late += other.too_late;
+        self.snapshots += other.snapshots;
+        self.restores += other.restores;
         self.merges += other.merges;
         self.conflicts += other.conflicts;
         self.unknown += other.unknown;
@@ -61,6 +68,8 @@ impl std::ops::AddAssign for Changes {
 pub(crate) struct Journal {
     /// What the processes share, by the node at which they sit.
     pub(super) caches: BTreeMap<Option<usize>, Arc<Shared>>,
+    /// They are restored after the run.
+    pub(crate) backups: Vec<Backup>,
     pub(super) usage: Usage,
     /// When all running nodes first had protocol 25 in force.
     pub(crate) protocol_25_since: Option<Duration>,

@@ -32,7 +32,7 @@ pub struct Metering {
 pub enum Scope {
     /// Each statement on a stream is alone in its transaction, as lanes need it.
     Apart,
-    /// Transactions span tables and two streams, and insert with `ON CONFLICT`.
+    /// Transactions span tables and two streams, and insert with `ON CONFLICT`. Snapshots and backups have one moment.
     Spanning,
     /// Customers pay for new events from a credit that has a `CHECK`.
     Spending,
@@ -57,6 +57,9 @@ pub(super) enum Intent {
     Vacuum(&'static str),
     /// What the nodes' compactor does.
     Compact,
+    /// With the scope of its writer, if that has streams.
+    Snapshot(Option<Scope>),
+    Backup(Option<Scope>),
 }
 
 /// Creates the tables, unless another writer has.

@@ -11,9 +11,10 @@ use super::events::OnEvents;
 use super::model::{Database, Statement};
 
 /// What a transaction leaves behind.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Effect {
     /// Nothing, but its answers are those of one moment.
+    #[default]
     None,
     Committed,
     /// It commits at any time after its beginning, or never.

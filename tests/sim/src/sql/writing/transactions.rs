@@ -1,6 +1,7 @@
 //! Runs a transaction in a session, and keeps what its caller has seen, whenever the process dies.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -11,12 +12,14 @@ use cortado_session::{Event, Listener, Script, Session};
 use super::answer::Answer;
 use super::journal::Journal;
 use super::model::Statement;
+use super::moments::{Backup, snapshot};
 use super::script::Intent;
 use super::serial::{Effect, Observed};
 use super::tables::Action;
-use crate::hosted::elapsed;
+use crate::hosted::{Connection, elapsed};
 
 /// One attempt of a writer. The session may make several of its own.
+#[derive(Default)]
 pub(super) struct Attempt {
     began: Duration,
     /// When the last of the answers came.
@@ -26,6 +29,8 @@ pub(super) struct Attempt {
     is_in_block: bool,
     repeats: Repeats,
     merges: usize,
+    of_snapshot: Vec<Observed>,
+    backup: Option<Backup>,
 }
 
 /// Counts how often a session begins a statement again.
@@ -44,13 +49,13 @@ impl Listener for Repeats {
 
 impl Attempt {
     pub(super) fn new() -> Self {
-        let (began, (answers, is_in_block, repeats, merges)) = (elapsed(), Default::default());
-        Self { began, heard_at: began, answers, effect: Effect::None, is_in_block, repeats, merges }
+        Self { began: elapsed(), ..Self::default() }
     }
 
     pub(super) async fn run(
         &mut self,
         session: &mut Session,
+        connection: &Arc<Connection>,
         intent: &Intent,
     ) -> Result<(), Error> {
         if session.is_in_transaction() {
@@ -65,6 +70,12 @@ impl Attempt {
             Intent::Vacuum(table) => {
                 self.execute(session, &format!("VACUUM {table}")).await.map(|_| self.merges += 1)
             }
+            Intent::Snapshot(scope) => {
+                snapshot(session, *scope).await.map(|seen| self.of_snapshot = seen)
+            }
+            Intent::Backup(scope) => Backup::create(Arc::clone(connection), *scope)
+                .await
+                .map(|made| self.backup = Some(made)),
             Intent::Compact => {
                 for table in session.due_tables(&mut BTreeMap::new()).await? {
                     Box::pin(session.compact(table)).await?;
@@ -142,7 +153,10 @@ impl Attempt {
 
     /// Adds what was seen to the history.
     pub(super) fn end(self, journal: &mut Journal) {
-        let Self { began, heard_at, answers, effect, is_in_block, repeats, merges } = self;
+        let Self { began, heard_at, answers, effect, is_in_block, repeats, merges, .. } = self;
+        journal.backups.extend(self.backup);
+        journal.changes.snapshots += usize::from(!self.of_snapshot.is_empty());
+        self.of_snapshot.into_iter().for_each(|seen| journal.observe(seen));
         journal.changes.merges += merges;
         journal.changes.conflicts += repeats.0.into_inner();
         if is_in_block {

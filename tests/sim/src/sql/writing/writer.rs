@@ -21,6 +21,7 @@ use tokio::time::sleep;
 use super::events::definitions;
 use super::journal::{Journal, OWNER};
 use super::model::Statement;
+use super::moments::Backup;
 use super::script::{self, Intent, Metering, Scope};
 use super::serial::Effect;
 use super::tables::{Action, FILE};
@@ -51,6 +52,17 @@ pub(crate) fn writer(
         let folder = TempDir::new().map_err(|error| error.to_string())?;
         let (process, scope) = (None, Scope::Apart);
         Writer { machine, scenario, journal, rng, folder, hesitation, process, scope }.run().await
+    })
+}
+
+/// The client that restores a backup, and tells the journal of its writers what that has.
+pub(crate) fn restorer(backup: Backup, journal: Rc<RefCell<Journal>>) -> Hosted {
+    Hosted::new(async move |machine: Machine| {
+        let seen = backup.restore(machine.connect(None), caller()).await;
+        let journal = &mut *journal.borrow_mut();
+        seen.map_err(|error| error.to_string())?.into_iter().for_each(|seen| journal.observe(seen));
+        journal.changes.restores += 1;
+        Ok(())
     })
 }
 
@@ -99,6 +111,10 @@ impl Writer {
                 None => script::on_tables(&mut self.rng),
             };
             self.transact(&intent).await?;
+            if self.scenario.moments > 0.0 && self.rng.random_bool(self.scenario.moments) {
+                let keep = if self.rng.random() { Intent::Snapshot } else { Intent::Backup };
+                self.transact(&keep(self.scenario.metering.map(|_| self.scope))).await?;
+            }
         }
         self.journal.borrow_mut().writing -= 1;
         let is_last = self.journal.borrow().writing == 0;
@@ -152,7 +168,7 @@ impl Writer {
             sleep(pause).await;
             let mut process = self.process.take().unwrap_or_else(|| self.start_process());
             let mut attempt = Attempt::new();
-            let work = Box::pin(attempt.run(&mut process.session, intent));
+            let work = Box::pin(attempt.run(&mut process.session, &process.connection, intent));
             let (outcome, effect) = (self.machine.while_alive(work).await, attempt.effect);
             attempt.end(&mut self.journal.borrow_mut());
             self.machine.tell(format!("{intent:?}: {outcome:?}"));

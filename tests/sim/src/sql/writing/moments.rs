@@ -1,0 +1,117 @@
+//! Snapshots and backups. What is read from them later must be what queries could have seen while they were made.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cortado_backup::{Repository, Selection, Watcher};
+use cortado_protocol::rights::{Caller, Role};
+use cortado_sdk::{Error, terms};
+use cortado_session::inside::Inside;
+use cortado_session::{Script, Session};
+use tempfile::TempDir;
+
+use super::answer::Answer;
+use super::model::Statement;
+use super::script::{self, Scope};
+use super::serial::{Effect, Observed};
+use crate::hosted::{Connection, SessionPort, elapsed};
+
+/// When a snapshot or a backup was made, and the scope of its writer, if that has streams.
+struct Moment {
+    during: RangeInclusive<Duration>,
+    scope: Option<Scope>,
+}
+
+impl Moment {
+    /// Reads all objects, each name followed by `clause`. With lanes, each stream has a moment of its own.
+    async fn read(&self, session: &mut Session, clause: &str) -> Result<Vec<Observed>, Error> {
+        let mut moments = BTreeMap::<_, Vec<_>>::new();
+        let of_meters = self.scope.into_iter().flat_map(script::read_meters);
+        for read in script::read_tables().into_iter().chain(of_meters) {
+            let answer = Answer::of(execute(session, &(read.sql() + clause)).await)?;
+            let apart = match read {
+                Statement::Stream(stream, _) if self.scope == Some(Scope::Apart) => Some(stream),
+                _ => None,
+            };
+            moments.entry(apart).or_default().push((read, answer));
+        }
+        let observed =
+            |answers| Observed { during: self.during.clone(), answers, effect: Effect::None };
+        Ok(moments.into_values().map(observed).collect())
+    }
+}
+
+async fn execute(session: &mut Session, sql: &str) -> Result<cortado_session::Answer, Error> {
+    Box::pin(session.execute(&Script::parse(sql)?, 0, &())).await
+}
+
+/// Creates a snapshot, reads it while others go on writing, and drops it.
+pub(super) async fn snapshot(
+    session: &mut Session,
+    scope: Option<Scope>,
+) -> Result<Vec<Observed>, Error> {
+    let (name, began) = (format!("s{}", terms::random()), elapsed());
+    execute(session, &format!("CREATE SNAPSHOT {name}")).await?;
+    let moment = Moment { during: began..=elapsed(), scope };
+    let seen = moment.read(session, &format!(" AT (SNAPSHOT => '{name}')")).await?;
+    execute(session, &format!("DROP SNAPSHOT {name}")).await.map(|_| seen)
+}
+
+/// A backup of the whole cluster.
+pub(crate) struct Backup {
+    folder: TempDir,
+    moment: Moment,
+}
+
+impl Backup {
+    pub(super) async fn create(
+        connection: Arc<Connection>,
+        scope: Option<Scope>,
+    ) -> Result<Self, Error> {
+        let folder =
+            TempDir::new().map_err(|source| Error::io("create", "a folder".as_ref(), source))?;
+        let (target, all) =
+            (Repository::at(&folder.path().to_string_lossy())?, Selection::default());
+        let ((admin, mut session), began) = (operator(connection), elapsed());
+        Box::pin(cortado_backup::create(&admin, &mut session, &target, &all, &Traced)).await?;
+        Ok(Self { folder, moment: Moment { during: began..=elapsed(), scope } })
+    }
+
+    /// Restores it into an empty cluster, and reads what an owner has there.
+    pub(super) async fn restore(
+        &self,
+        connection: Arc<Connection>,
+        owner: Caller,
+    ) -> Result<Vec<Observed>, Error> {
+        let source = Repository::at(&self.folder.path().to_string_lossy())?;
+        let ((admin, mut session), all) = (operator(connection), Selection::default());
+        Box::pin(cortado_backup::restore(
+            &admin,
+            &mut session,
+            (&source, None),
+            &all,
+            false,
+            &Traced,
+        ))
+        .await?;
+        self.moment.read(&mut SessionPort::new(admin.acting_as(owner)).into_session(), "").await
+    }
+}
+
+fn operator(connection: Arc<Connection>) -> (Inside, Session) {
+    let admin = Inside::new(connection, Caller::new("operator", Role::Admin));
+    let admin = admin.with_patience(Duration::from_secs(10));
+    (admin.clone(), SessionPort::new(admin).into_session())
+}
+
+struct Traced;
+
+impl Watcher for Traced {
+    fn progress(&self, _: usize, _: usize, _: u64) {}
+
+    fn warn(&self, warning: &str) {
+        tracing::trace!("{warning}");
+    }
+}

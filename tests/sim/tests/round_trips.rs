@@ -1,0 +1,31 @@
+//! Between zones, round trips decide how long a statement takes. Loopback hides them, so the simulator counts them.
+
+const SETUP: &str = "
+    CREATE STREAM usage (id text PRIMARY KEY, time timestamptz, subject text, cost numeric) WITH (time = 'time');
+    CREATE TABLE credits (subject text PRIMARY KEY, balance numeric);
+    INSERT INTO credits VALUES ('acme', 100), ('zeta', 100);";
+
+/// Runs a statement some times at each node, with a new number for `#`. The first time fills the caches.
+fn assert_takes_at_most(most: u32, statement: &str) {
+    let numbered = (0..4).map(|number| statement.replace('#', &number.to_string()) + ";");
+    let script = SETUP.to_owned() + &String::from_iter(numbered);
+    let counts = [0, 1, 2]
+        .map(|node| *sim::round_trips(1, node, &script).unwrap().last_chunk::<3>().unwrap());
+    println!("{statement}: {counts:?}");
+    assert!(counts.iter().flatten().all(|count| (1..=most).contains(count)), "{counts:?}");
+}
+
+#[test]
+fn a_query_by_key() {
+    assert_takes_at_most(2, "SELECT balance FROM credits WHERE subject = 'acme'");
+}
+
+#[test]
+fn an_update_by_key() {
+    assert_takes_at_most(5, "UPDATE credits SET balance = balance - 1 WHERE subject = 'acme'");
+}
+
+#[test]
+fn an_insert_into_a_stream() {
+    assert_takes_at_most(21, "INSERT INTO usage VALUES ('e#', '2023-11-01 10:00:00Z', 'acme', 1)");
+}
