@@ -72,7 +72,7 @@ impl PartId {
         JobId(high ^ (kind as u128) << KIND_SHIFT | u128::from(low))
     }
 
-    /// The id for the events of a commit, which wait in an outbox. No mask has it.
+    /// The id for the events of a statement, which a vacuum purges. No mask has it.
     #[doc(hidden)]
     #[must_use]
     pub fn of_events(self) -> JobId {
@@ -168,7 +168,7 @@ impl Part {
     /// Whether it lists deleted rows.
     #[must_use]
     pub fn is_mask(&self) -> bool {
-        self.id.part_kind() == Some(PartKind::Mask)
+        self.id.part_kind() == Some(PartKind::Mask) && !self.id.has_events()
     }
 }
 

@@ -170,9 +170,10 @@ fn add_alerts(plan: &StreamPlan, known: &Known, batch: &mut OutputBatch) {
     }
 }
 
-fn statement_row(cut: &Cut, edge: Edge, record: &Record) -> OutputRow {
+fn statement_row(cut: &Cut, Fresh { edge, number, .. }: &Fresh, record: &Record) -> OutputRow {
+    let batch = if edge.is_outbox() { format!("-{number:x}") } else { String::new() };
     let mut row = json!(record).as_object().cloned().unwrap_or_default();
-    row.insert("statement_id".into(), format!("{:x}", edge.0).into());
+    row.insert("statement_id".into(), format!("{:x}{batch}", edge.0).into());
     row.insert("cut".into(), cut.hash_text().into());
     OutputRow::new(STATEMENTS, row)
 }

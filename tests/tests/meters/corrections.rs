@@ -53,7 +53,8 @@ fn corrections_show_in_every_view_and_retries_do_not_undo_them() {
         "{traced}"
     );
     meter.sql("UPDATE usage SET id = '9'").run().exits(2, &["belongs to the key or the time"]);
-    meter.sql("BEGIN; DELETE FROM usage; COMMIT").run().exits(2, &["outside of the transaction"]);
+    meter.csv("BEGIN; DELETE FROM usage; ROLLBACK");
+    assert_eq!(meter.csv("SELECT * FROM totals"), ["acme,10", "cedar,8"]);
 }
 
 fn updates_of_one_event_at_the_same_time_lose_none(cluster: Cluster) {

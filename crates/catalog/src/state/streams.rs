@@ -59,9 +59,7 @@ impl State {
 
     pub(super) fn takes(&self, stream: JobId, edit: &StreamEdit) -> bool {
         let is_fresh = match *edit {
-            StreamEdit::Append(events) => {
-                self.leases.is_open(events.part.version()) && events.part.version() >= self.purged
-            }
+            StreamEdit::Append(events) => self.is_open(events.part),
             // A recovery closes all versions. Without one, an outbox that was opened since then would still be open.
             StreamEdit::Open { unused_at, .. } => {
                 unused_at <= self.version && self.leases.is_open(unused_at)

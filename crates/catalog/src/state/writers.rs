@@ -30,7 +30,8 @@ impl State {
     /// Whether a written part can still be committed. Once this is false, it stays false.
     #[must_use]
     pub fn is_open(&self, part: JobId) -> bool {
-        self.leases.is_open(part.version()) || self.awaits(part)
+        let is_purged = part.has_events() && part.version() < self.purged;
+        !is_purged && (self.leases.is_open(part.version()) || self.awaits(part))
     }
 
     pub(super) fn has_opened(&self, writer: JobId) -> Result<bool, Conflict> {

@@ -146,7 +146,8 @@ impl Core {
             }
         }
         self.state_files.save(StateFile::Expiry, None);
-        self.copied_segments.add(&mut self.out, segment, self.tasks.keys().next_back().copied());
+        let reader = self.tasks.keys().next_back().filter(|_| !self.facts.retention.is_purging());
+        self.copied_segments.add(&mut self.out, segment, reader.copied());
     }
 
     /// The disk is at its reserve: nothing was written.

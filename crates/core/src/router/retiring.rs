@@ -146,7 +146,6 @@ impl Core {
     }
 
     pub(super) fn on_purged(&mut self, ticket: u64) {
-        self.copied_segments.release_all(&mut self.out);
         if let Some((job, (to, before_ms))) = self.facts.retention.end_purge(ticket) {
             self.out.send(to, PeerMessage::Purged { job, before_ms });
         }

@@ -236,6 +236,10 @@ impl Retention {
             .map(|(job, (_, asked))| (job, asked))
     }
 
+    pub(crate) fn is_purging(&self) -> bool {
+        !self.purges.is_empty()
+    }
+
     /// The first stream after the given one, and all promises about it, for a peer's [`Self::adopt`].
     pub(crate) fn promises_after(&self, after: Option<JobId>) -> Option<(JobId, Bytes)> {
         let (job, kept) = self.streams.iter().find(|(job, _)| Some(**job) > after)?;

@@ -7,7 +7,6 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use cortado_engine::sql::SqlState;
 use cortado_protocol::catalog::Keys;
 use cortado_protocol::limits::{EVENTS_BATCH_BYTES, EVENTS_PER_BATCH};
 use cortado_protocol::wide_hash;

@@ -8,12 +8,11 @@ use cortado_engine::sql::{SqlState, StreamCut};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{self, Commit, StreamEdit};
 use cortado_protocol::client::ClientRequest;
-use cortado_protocol::outbox::{Fence, OutboxRequest, OutboxStatus, Position, Probe, StoredEvents};
+use cortado_protocol::outbox::{Fence, OutboxStatus, Position, Probe, StoredEvents};
 
 use cortado_protocol::stream::{Publisher, StreamRequest};
 use cortado_sdk::{Error, terms};
 use cortado_stream::time_text;
-use futures_util::future::try_join_all;
 use tokio::time::Instant;
 
 use super::{LEADER_PAUSE, NewEvents, Transaction};

@@ -76,7 +76,9 @@ impl Transaction {
         let parts = tables.flat_map(|table| table.loads.iter_mut().chain(&mut table.masks));
         for part in Vec::from_iter(parts) {
             let Some(blocks) = self.private.get(&part.job).cloned() else { continue };
-            let id = self.new_id().await?.with(part.job.part_kind().unwrap_or(PartKind::Rows));
+            let (new, kind) =
+                (self.new_id().await?, part.job.part_kind().unwrap_or(PartKind::Rows));
+            let id = if part.job.has_events() { new.of_events() } else { new.with(kind) };
             (part.job, part.slots) = (*copies.entry(part.job).or_insert(id), self.terms().await?.0);
             self.blocks.insert(part.job, blocks);
         }

@@ -54,7 +54,7 @@ fn a_full_stream_refuses_an_insert_with_the_reason_and_takes_a_delete(cluster: C
 
 #[test]
 fn an_update_that_runs_out_of_time_frees_its_lock() {
-    let meter = Meter::up(1, &[&usage("horizon = '1d'"), TOTAL]);
+    let meter = Meter::on(Cluster::up_held(1, 24), &[&usage("horizon = '1d'"), TOTAL]);
     meter.csv("INSERT INTO usage VALUES ('a', now(), 1)");
     let slow = "SET statement_timeout = '1s'; UPDATE usage SET n =
         (SELECT count(*) FROM generate_series(1, 100000000000) AS s (i) WHERE i % 7 = 3)";

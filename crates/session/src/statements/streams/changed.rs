@@ -121,7 +121,7 @@ pub(super) async fn new_part(
     run: &mut Run<'_>,
     fields: Vec<EventColumn>,
 ) -> Result<TypedEvents, Error> {
-    let id = run.txn.new_id().await?.with(PartKind::Rows);
+    let id = run.txn.new_id().await?.of_events();
     let part = Part { id, slots: local::SLOTS, width: fields.len() as u16, ..Part::default() };
     let scratch = (TemporaryFiles::new(run.cx.folder(), run.txn.port()), Default::default());
     Ok(TypedEvents {

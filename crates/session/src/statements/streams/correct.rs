@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use cortado_engine::Type;
 use cortado_engine::sql::{Assignment, Change, Insert, OnConflict, Query, SqlState, quoted};
 use cortado_sdk::{Error, blocking};
 use cortado_stream::hidden_columns;
+use cortado_stream::parse_time;
 use cortado_stream::time_text;
 
 use super::changed::{ChangedStream, check_upgraded, into_table, new_part};
@@ -71,12 +73,16 @@ pub(super) async fn upsert(
         new_part(run, schema.columns.typed().into_iter().chain(hidden_columns()).collect()).await?;
     let new = blocking(move || {
         let mut packer = Packer::new(&mut new, &events.validator.schema.columns)?;
-        events.visit(|event| packer.push(&event))?;
+        let mut times = [i64::MAX, i64::MIN];
+        events.visit(|event| {
+            times = [times[0].min(event.target.at_ms), times[1].max(event.target.at_ms)];
+            packer.push(&event)
+        })?;
         packer.flush()?;
         drop(packer);
-        Ok(new)
+        Ok((new, times))
     });
-    let new = new.await?;
+    let (new, times) = new.await?;
     let sources = BTreeMap::from([(NEW.to_owned(), into_table(run, NEW, new).stored())]);
     let run = &mut run.reading(&sources);
     let (name, alias, usual) =
@@ -98,6 +104,7 @@ pub(super) async fn upsert(
     let meet = format!(
         "{id} = {old_id} AND {old_time} - {time} BETWEEN -{horizon_ms} AND coalesce({old_horizon}, {usual})"
     );
+    let meet = meet + &near(schema, &alias, times).unwrap_or_default();
     let old = format!("{} AS {}", quoted(&format!("{EVENTS_OF}{name}")), quoted(&alias));
     let (events, row) = (format!("count({old_id})"), format!("{id}, {time}, {horizon}, {line}"));
     let unmatched = format!(
@@ -141,6 +148,25 @@ async fn check_no_retired_twin(
         "the row of {time} may have the key of a retired event, which nothing can change; nothing was stored, so leave it out"
     );
     Err(Error::coded(SqlState::INVALID_ARGUMENT, message))
+}
+
+/// The condition that lets a scan skip the panes that are out of reach of these times.
+fn near(schema: &StreamSchema, alias: &str, [first, last]: [i64; 2]) -> Option<String> {
+    let reach_ms = schema.plan.with_options(&schema.columns).ok()?.reach_ms();
+    let [from, to] = [first.saturating_sub(reach_ms), last.saturating_add(reach_ms)]
+        .map(|ms| Some(time_text(ms)).filter(|text| parse_time(text) == Some(ms)));
+    let time = schema
+        .columns
+        .find(schema.columns.time()?)
+        .ok()
+        .filter(|time| time.ty() == Type::Timestamp)?;
+    Some(format!(
+        " AND {}.{} BETWEEN TIMESTAMPTZ '{}' AND TIMESTAMPTZ '{}'",
+        quoted(alias),
+        quoted(time.name()),
+        from?,
+        to?
+    ))
 }
 
 fn hidden_of(alias: &str) -> [String; 4] {

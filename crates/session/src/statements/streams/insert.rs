@@ -6,7 +6,6 @@ use cortado_engine::Field;
 use cortado_engine::sql::{
     Declared, Insert, Query, SqlState, StoredColumn, StreamTarget, Target, TargetColumn, Work,
 };
-use cortado_protocol::outbox::Probe;
 use cortado_sdk::{Error, blocking, terms};
 use cortado_stream::Column;
 
