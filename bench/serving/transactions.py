@@ -9,7 +9,9 @@ from tables import print_table
 from .postgres import Postgres
 
 CREDIT = 1_000_000_000
-CHARGES = "charges (id text PRIMARY KEY, time timestamptz, subject text NOT NULL, cost numeric NOT NULL CHECK (cost >= 0))"
+CHARGES = (
+    "charges (id text PRIMARY KEY, time timestamptz, subject text NOT NULL, cost numeric NOT NULL CHECK (cost >= 0))"
+)
 CREDITS = "CREATE TABLE credits (subject text PRIMARY KEY, balance numeric NOT NULL CHECK (balance >= 0))"
 SPENDING = """\\set id random(1, 4000000000000000000)
 \\set subject random(1, {customers})

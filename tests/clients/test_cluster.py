@@ -40,11 +40,25 @@ def test_events_commit_with_their_transaction_and_views_keep_their_settings(mete
         meter.execute("CREATE MATERIALIZED VIEW v AS SELECT count(*) FROM usage WHERE time > now()")
 
 
-@pytest.mark.parametrize("statement", ["CREATE TABLE t (n bigint)", "FROM daily", "FROM plain", "DELETE FROM usage"])
+@pytest.mark.parametrize("statement", ["FROM daily", "ALTER STREAM usage ADD COLUMN note text"])
 def test_what_would_not_be_atomic_is_refused(meter, statement):
     with pytest.raises(psycopg.Error, match="transaction"):
         meter.execute(f"INSERT INTO usage VALUES ('a', now(), 1); {statement}")
     assert meter.execute("SELECT count(*) FROM usage").fetchall() == [(0,)]
+
+
+def test_a_transaction_changes_a_stream_and_tables_and_keeps_its_cut(meter, url):
+    meter.execute(
+        "INSERT INTO usage VALUES ('a', now(), 2), ('b', now(), 4); DELETE FROM usage WHERE id = 'a';"
+        "CREATE TABLE t AS SELECT n FROM plain"
+    )
+    with psycopg.connect(url) as invoice:
+        assert invoice.execute("SELECT sum(n) FROM daily").fetchall() == [(2,)]
+        meter.execute("INSERT INTO usage VALUES ('c', now(), 8); UPDATE t SET n = n + 4")
+        both = "SELECT sum(n), (SELECT n FROM t) FROM daily"
+        assert invoice.execute(both).fetchall() == [(2, 2)]
+        invoice.commit()
+        assert invoice.execute(both).fetchall() == [(6, 6)]
 
 
 def test_a_transaction_runs_again_with_its_own_values_and_time(url):

@@ -204,13 +204,25 @@ fn outboxes(golden: &mut Golden) {
         let commit =
             Commit { id, snapshot: id, session: 2, reserves: vec![stream], ..Commit::default() };
         let keys = [(stream, Access { read: Keys::from_iter([3]), written })].into();
-        let transaction =
-            Transaction { commit, keys, streams: [(stream, edit)].into(), is_leased: true };
+        let transaction = Transaction {
+            commit,
+            keys,
+            streams: [(stream, edit)].into(),
+            is_leased: true,
+            only_reserves: false,
+        };
         Change::Transact { transaction: transaction.into(), client: Some("ci".into()) }
     };
     let mut all = vec![Change::Report(names())];
     all.extend((1..).zip(edits).map(transact));
     all.extend([Change::Fence(stream, fence), Change::Skip { stream, part }]);
+    for session in [11, 12] {
+        let commit = Commit { id: session, snapshot: 7, session, ..Commit::default() };
+        let keys =
+            [(stream, Access { read: Keys::from_iter([3]), written: Keys::from_iter([4]) })].into();
+        let transaction = Transaction { keys, only_reserves: true, ..commit.into() };
+        all.push(Change::Transact { transaction: transaction.into(), client: None });
+    }
     let mut state = State::default();
     all.iter().for_each(|change| state.apply(change));
     golden.value("Change", &all);

@@ -188,6 +188,9 @@ impl Session {
     /// Like [`Requests::ask`](crate::Requests::ask).
     pub async fn cancel(&mut self) -> Result<Option<JobStatus>, Error> {
         self.end_unless_in_block();
+        if self.block.as_ref().is_none_or(Block::is_doomed) {
+            self.txn.free().await;
+        }
         self.txn.cancel().await
     }
 

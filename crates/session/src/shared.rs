@@ -9,6 +9,7 @@ mod rounds;
 pub(crate) mod running;
 mod weighed;
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -16,6 +17,7 @@ use std::time::Duration;
 use cortado_engine::sql::StoredTable;
 use cortado_protocol::Edge;
 use cortado_protocol::JobId;
+use cortado_protocol::catalog::Footprint;
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::view::{Snapshot, ViewId};
 use cortado_sdk::Error;
@@ -53,6 +55,9 @@ pub struct Shared {
     /// What has last checked the events of each stream, with the publisher of its outbox then.
     pub(crate) validators: Weighed<JobId, (Edge, Arc<Validator>)>,
     pub(crate) running: Running,
+    /// The keys that its sessions hold or wait for, by the names under which they reserve.
+    pub(crate) contended: Mutex<BTreeMap<u64, Footprint>>,
+    merges: Weighed<JobId, Arc<tokio::sync::Mutex<()>>>,
     /// What system relations are made of, by the name of a caller and whether that is an admin.
     pub(crate) inventories: Weighed<(String, bool), (Arc<Known>, Arc<Shapes>)>,
     listings: Weighed<Sight, Arc<Listing>>,
@@ -96,6 +101,8 @@ impl Shared {
             descriptions: Weighed::within(bytes / 16),
             validators: Weighed::within(bytes / 16),
             running: Running::default(),
+            contended: Mutex::default(),
+            merges: Weighed::within(1 << 20),
             inventories: Weighed::within(INVENTORY_BYTES),
             listings: Weighed::within(bytes / 16),
             snapshots: Weighed::within(1 << 20),
@@ -134,6 +141,11 @@ impl Shared {
         times: &Range<i64>,
     ) -> SnapshotRounds {
         self.snapshots.get_or_default((Sight::of(caller), stream, views.to_vec(), times.clone()))
+    }
+
+    /// The writer that merges the small parts of a table has this lock.
+    pub(crate) fn merge_of(&self, table: JobId) -> Arc<tokio::sync::Mutex<()>> {
+        self.merges.get_or_default(table)
     }
 
     pub(crate) fn terms(&self) -> Option<Terms> {

@@ -138,7 +138,6 @@ impl Transaction {
 
     /// Frees the lane and cancels the job of a statement that was given up. Returns the state of that job.
     pub(crate) async fn cancel(&mut self) -> Result<Option<JobStatus>, Error> {
-        self.free().await;
         if let Some(withdrawal) = self.withdrawal.take() {
             withdrawal.send().await;
         }

@@ -123,9 +123,9 @@ pub fn publish(
             .filter(|(window, _)| plan.spans_of(window.key).any(|key| key == span.key));
         batch.rows.extend(Sum::new(rollup, span, own.map(|(_, total)| total)).rows(cut, batches));
     }
-    for included @ Fresh { edge, dead, record, .. } in fresh {
+    for included @ Fresh { dead, record, .. } in fresh {
         batch.rows.extend(dead.iter().map(|letter| letter_row(cut, included, letter)));
-        batch.rows.extend(record.iter().map(|record| statement_row(cut, *edge, record)));
+        batch.rows.extend(record.iter().map(|record| statement_row(cut, included, record)));
     }
     Ok(Made::Batch(batch))
 }

@@ -6,7 +6,7 @@ use cortado_core::PlantedBug;
 
 use crate::loss::{Loss, Step};
 use crate::scenario::{Fault, Scenario, Strike, Views};
-use crate::sql::{Metering, Scope};
+use crate::sql::Metering;
 
 /// A scenario that shows this bug if it is planted, and passes otherwise.
 #[must_use]
@@ -18,7 +18,7 @@ pub fn aimed_at(bug: PlantedBug, seed: u64) -> Scenario {
         Vec::from_iter((0..count).map(|nth| (ms(3_500 + nth * pause), fault)))
     };
     let lanes = |writers, retires| {
-        let metering = Some(Metering { retires, scope: Scope::Apart, transactions: 16 });
+        let metering = Some(Metering { retires, transactions: 16 });
         Scenario {
             sessions: writers,
             writers,

@@ -55,6 +55,6 @@ pub use scale::{Phase, run_at_scale};
 pub use scenario::{Fault, Lasting, Outcome, Retention, Scenario, Spilling, Strike, Views};
 pub use scratch::BadScratch;
 pub use shrink::{Shrunk, shrink};
-pub use sql::{Changes, Metering, Scope, Statements};
+pub use sql::{Changes, Metering, Statements};
 pub use versions::Upgraded;
 pub use world::World;

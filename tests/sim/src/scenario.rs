@@ -15,7 +15,7 @@ use crate::checked::Checked;
 use crate::loss::{self, Loss, Step};
 use crate::outage::Outage;
 use crate::scratch::BadScratch;
-use crate::sql::{Changes, Metering, Scope, Statements};
+use crate::sql::{Changes, Metering, Statements};
 use crate::versions::Upgraded;
 
 /// How a stream forgets.
@@ -423,7 +423,7 @@ impl Scenario {
             let cut = Strike { stage: "open", after: rng.random_range(0..4), fault: Fault::CutOff };
             self.strikes.extend(rng.random_bool(0.5).then_some(cut));
         }
-        let metering = Some(Metering { retires, scope: Scope::DRAWN, transactions });
+        let metering = Some(Metering { retires, transactions });
         Self {
             metering,
             moments: moments(seed),

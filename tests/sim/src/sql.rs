@@ -9,5 +9,5 @@ mod writing;
 pub(crate) use history::History;
 pub use history::Statements;
 pub(crate) use session::Session;
-pub use writing::{Changes, Metering, Scope};
+pub use writing::{Changes, Metering};
 pub(crate) use writing::{Journal, restorer, writer};

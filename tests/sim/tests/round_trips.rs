@@ -22,10 +22,22 @@ fn a_query_by_key() {
 
 #[test]
 fn an_update_by_key() {
-    assert_takes_at_most(5, "UPDATE credits SET balance = balance - 1 WHERE subject = 'acme'");
+    assert_takes_at_most(4, "UPDATE credits SET balance = balance - 1 WHERE subject = 'acme'");
 }
 
 #[test]
 fn an_insert_into_a_stream() {
-    assert_takes_at_most(21, "INSERT INTO usage VALUES ('e#', '2023-11-01 10:00:00Z', 'acme', 1)");
+    assert_takes_at_most(8, "INSERT INTO usage VALUES ('e#', '2023-11-01 10:00:00Z', 'acme', 1)");
+}
+
+#[test]
+fn a_spending() {
+    assert_takes_at_most(
+        10,
+        "WITH fresh AS (INSERT INTO usage VALUES ('e#', '2023-11-01 10:00:00Z', 'acme', 1)
+                        ON CONFLICT DO NOTHING RETURNING subject, cost),
+              paid AS (UPDATE credits SET balance = balance - cost FROM fresh
+                       WHERE credits.subject = fresh.subject RETURNING credits.subject, balance)
+         SELECT balance FROM fresh LEFT JOIN paid USING (subject)",
+    );
 }

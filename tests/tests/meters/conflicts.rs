@@ -51,14 +51,14 @@ fn only_a_shared_key_is_a_conflict(cluster: Cluster) {
             "UPDATE t SET k = 8 WHERE k = 1".into(),
         ),
         (&put(1), Some(put(2)), "DELETE FROM t WHERE n = 0".into()),
-        ("FROM pairs WHERE name = 'a' AND k = 1.5", Some(pair("2")), pair("1.50")),
+        ("SELECT * FROM pairs WHERE name = 'a' AND k = 1.5", Some(pair("2")), pair("1.50")),
         (spending, Some(put(2)), put(1)),
-        ("FROM pairs WHERE name = 'a'", None, pair("3")),
-        ("FROM t WHERE k = 7.0", None, put(7)),
-        ("FROM t WHERE k = 1 OR n = 1", None, put(7)),
-        ("FROM t a, t b WHERE a.k = 1", None, put(7)),
-        ("FROM t LEFT JOIN (VALUES (1)) v (k) USING (k)", None, put(7)),
-        ("FROM (FROM t ORDER BY k LIMIT 1) first WHERE k = 1", None, put(0)),
+        ("SELECT * FROM pairs WHERE name = 'a'", None, pair("3")),
+        ("SELECT * FROM t WHERE k = 7.0", None, put(7)),
+        ("SELECT * FROM t WHERE k = 1 OR n = 1", None, put(7)),
+        ("SELECT * FROM t a, t b WHERE a.k = 1", None, put(7)),
+        ("SELECT * FROM t LEFT JOIN (VALUES (1)) v (k) USING (k)", None, put(7)),
+        ("SELECT * FROM (SELECT * FROM t ORDER BY k LIMIT 1) first WHERE k = 1", None, put(0)),
     ] {
         for (change, code) in
             harmless.map(|change| (change, None)).into_iter().chain([(conflicting, Some("40001"))])
@@ -80,7 +80,7 @@ fn a_row_changes_twice_beside_another_commit(cluster: Cluster) {
     let add = |k| format!("UPDATE t SET n = n + 1 WHERE k = {k}");
     rows(one, &format!("BEGIN; {}; {}", add(1), add(1)));
     rows(other, &add(2));
-    assert_eq!(rows(one, "COMMIT; FROM t ORDER BY k"), ["1|2", "2|1", "3|0"]);
+    assert_eq!(rows(one, "COMMIT; SELECT * FROM t ORDER BY k"), ["1|2", "2|1", "3|0"]);
 }
 
 fn callers_take_turns_with_a_locked_row(cluster: Cluster) {

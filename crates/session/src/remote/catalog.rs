@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use cortado_engine::sql::SqlState;
 use cortado_protocol::JobId;
+use cortado_protocol::catalog::{Access, Footprint, Keys, Transaction};
 use cortado_protocol::catalog::{CatalogRequest, Commit, Fate, Lease, Verdict};
-use cortado_protocol::catalog::{Footprint, Transaction};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_sdk::Error;
 use cortado_sdk::views::has_protocol_25;
@@ -15,6 +15,7 @@ use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use crate::lock::lock;
 use crate::port::Port;
 use crate::shared::{Listed, Shared, round_time};
 use crate::terms;
@@ -229,6 +230,7 @@ impl CatalogClient {
     async fn await_turn(&mut self, reservation: &Transaction) -> Result<bool, Error> {
         self.port.step_aside().await?;
         self.has_keys = true;
+        lock(&self.shared.contended).insert(self.reserver, reservation.keys.clone());
         let began = Instant::now();
         loop {
             let next = Instant::now() + LONGEST_PAUSE;
@@ -249,6 +251,28 @@ impl CatalogClient {
         }
     }
 
+    /// Fails like a commit that has lost, if other sessions of this process queue for some keys of a table. So a change takes
+    /// its place behind them before it computes and stores rows in vain.
+    pub(crate) fn check_uncontended(&mut self, table: JobId, keys: Keys) -> Result<(), Error> {
+        let is_wanted = |other: &Footprint| {
+            other.get(&table).is_some_and(|access| access.written.overlaps(&keys))
+        };
+        if self.has_keys
+            || keys == Keys::All
+            || !lock(&self.shared.contended).values().any(is_wanted)
+        {
+            return Ok(());
+        }
+        self.refused = Some([(table, Access::exclusive(keys))].into());
+        Err(Error::stale())
+    }
+
+    fn forget_keys(&mut self) {
+        if std::mem::take(&mut self.has_keys) {
+            lock(&self.shared.contended).remove(&self.reserver);
+        }
+    }
+
     /// Ends all its reservations. If that fails, they end by themselves.
     pub(crate) async fn free(&mut self) {
         if let Some(freeing) = self.freeing() {
@@ -258,7 +282,8 @@ impl CatalogClient {
 
     fn freeing(&mut self) -> Option<impl Future<Output = ()> + use<>> {
         let mut helper = (self.has_keys || self.has_reserved).then(|| self.helper())?;
-        (self.reserver, self.has_keys, self.has_reserved) = (terms::random(), false, false);
+        self.forget_keys();
+        (self.reserver, self.has_reserved) = (terms::random(), false);
         Some(async move { drop(helper.send(&reservation(Footprint::new(), 0)).await) })
     }
 
@@ -274,7 +299,9 @@ impl CatalogClient {
             match self.send(&transaction).await? {
                 (Verdict::Committed, version) => {
                     self.has_reserved = !transaction.commit.reserves.is_empty();
-                    self.has_keys &= !is_change;
+                    if is_change {
+                        self.forget_keys();
+                    }
                     return Ok(version);
                 }
                 (Verdict::Busy, _) if std::mem::take(&mut may_reserve) => {
@@ -324,8 +351,8 @@ impl CatalogClient {
 
 impl Drop for CatalogClient {
     fn drop(&mut self) {
-        if let Ok(runtime) = Handle::try_current()
-            && let Some(freeing) = self.freeing()
+        if let Some(freeing) = self.freeing()
+            && let Ok(runtime) = Handle::try_current()
         {
             runtime.spawn(freeing);
         }

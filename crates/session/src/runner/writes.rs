@@ -53,6 +53,9 @@ impl Run<'_> {
         if let Some(name) = searched {
             let keys = self.txn.keys_read(&ready.prepared.plan, table, sources.get(name));
             self.txn.catalog().await?.read(table.id, &keys);
+            if let Some(remote) = self.txn.cluster().filter(|_| !cx.is_in_block) {
+                remote.catalog.check_uncontended(table.id, keys)?;
+            }
         }
         let unresumable = Unresumable(cx.listener);
         let cx = match self.with(cx).make_resumable(table, &mut ready).await? {

@@ -109,6 +109,11 @@ impl Block {
         self.repeatable().is_some_and(|ran| ran.iter().all(is_blank))
     }
 
+    /// Whether it can only be rolled back as a whole.
+    pub(super) const fn is_doomed(&self) -> bool {
+        self.has_failed && self.savepoints.is_empty()
+    }
+
     /// The answers of its changes, by their places.
     pub(super) fn answers(&self) -> Vec<(usize, Value)> {
         let changes = self.ran.iter().filter(|ran| ran.script.statements()[ran.at].is_change());

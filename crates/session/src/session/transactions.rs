@@ -107,7 +107,7 @@ impl Session {
         }
         loop {
             let outcome = match self.run_and_commit(call, is_change).await {
-                Err(error) if matches!(error, Error::Unreachable(_)) => Err(error),
+                Err(error @ Error::Unreachable(_)) => Err(error),
                 Err(error) => {
                     let error = self.txn.check_latest().await.err().unwrap_or(error);
                     Err(self.runner.give_up(&mut self.txn, error).await)

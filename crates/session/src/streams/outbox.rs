@@ -63,11 +63,13 @@ pub(crate) async fn await_stored(
     version: u64,
 ) -> Result<(), Error> {
     match port.ask(request(stream, OutboxRequest::Await(version))).await {
-// A stream that is dropped has no readers.
-Ok(_) | Err(Error::NotFound(_) | Error::Ended(_)) => Ok(()),
-Err(error) => Err(Error::Unreachable(SqlState::OUTCOME_UNKNOWN.with(format!(
-"the transaction is committed, so do not run it again; but its events do not count yet: {error}")))),
-}
+        // A stream that is dropped has no readers.
+        Ok(_) | Err(Error::NotFound(_) | Error::Ended(_)) => Ok(()),
+        Err(error) => Err(Error::Unreachable(SqlState::OUTCOME_UNKNOWN.with(format!(
+            "the transaction is committed, so do not run it again; but its events do not count \
+             yet: {error}"
+        )))),
+    }
 }
 
 /// Like [`await_stored`]. Returns how many events of a part do not count, if the stream can say that.

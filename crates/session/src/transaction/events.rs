@@ -135,7 +135,11 @@ impl Transaction {
         };
         let (edge, unused_at) = (publisher.edge(), publisher.skip);
         *reuses = true;
-        port.ask(ClientRequest::Stream(job, StreamRequest::Open(publisher))).await?;
+        match port.ask(ClientRequest::Stream(job, StreamRequest::Open(publisher))).await {
+            // Another session was faster.
+            Err(Error::Conflict(_)) => return Err(Error::stale()),
+            opened => opened?,
+        };
         *reuses = false;
         let (retired_ms, status) = self.after_barrier(stream).await?;
         let fence =

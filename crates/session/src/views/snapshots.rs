@@ -96,16 +96,24 @@ async fn snapshot(
     request: StreamRequest,
 ) -> Result<Option<Arc<Snapshot>>, Error> {
     match cluster.ask(ClientRequest::Stream(stream.job(), request)).await {
-Ok((ClientResponse::Stream(StreamResponse::View(ViewResponse::Snapshot(snapshot))), tail)) => {
-let (cut, late, unknown): (Cut, LateTimes, _) = frame::first_of_postcard(&tail).unwrap_or_default();
-Ok(Some(Arc::new(Snapshot { late, unknown, outbox: cut.outbox(), ..*snapshot })))
-}
-Ok((ClientResponse::Stream(StreamResponse::View(ViewResponse::Expired)), _)) | Err(Error::NotFound(_) | Error::Ended(_)) => Ok(None),
-Ok(_) => Err(Error::unexpected()),
-Err(Error::Unreachable(why)) => Err(Error::Unreachable(why.reworded(|why| format!(
-            "there is no answer, because it might lack acknowledged events of the stream '{}': {why}",
-            stream.name
-        )))),
+        Ok((
+            ClientResponse::Stream(StreamResponse::View(ViewResponse::Snapshot(snapshot))),
+            tail,
+        )) => {
+            let (cut, late, unknown): (Cut, LateTimes, _) =
+                frame::first_of_postcard(&tail).unwrap_or_default();
+            Ok(Some(Arc::new(Snapshot { late, unknown, outbox: cut.outbox(), ..*snapshot })))
+        }
+        Ok((ClientResponse::Stream(StreamResponse::View(ViewResponse::Expired)), _))
+        | Err(Error::NotFound(_) | Error::Ended(_)) => Ok(None),
+        Ok(_) => Err(Error::unexpected()),
+        Err(Error::Unreachable(why)) => Err(Error::Unreachable(why.reworded(|why| {
+            format!(
+                "there is no answer, because it might lack acknowledged events of the stream \
+                 '{}': {why}",
+                stream.name
+            )
+        }))),
         Err(error) => Err(error),
     }
 }
@@ -125,7 +133,8 @@ async fn await_filled(
         listener.tell(Event::Filling { view: &name, batches: total - left, total });
         if changed_at.elapsed() >= cluster.patience() {
             return Err(Error::unreachable(format!(
-                "the view '{name}' is not filled yet, and does not advance; see `cortado events status --stream {}`",
+                "the view '{name}' is not filled yet, and does not advance; see `cortado events \
+                 status --stream {}`",
                 stream.name
             )));
         }

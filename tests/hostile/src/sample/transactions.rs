@@ -56,6 +56,9 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
     let of_catalog = [
         CatalogRequest::Read { wanted: vec![JobId(1)], known: Some(2), may_lag: true },
         CatalogRequest::Transact(transaction.into()),
+        CatalogRequest::Transact(
+            Transaction { only_reserves: true, ..Transaction::default() }.into(),
+        ),
     ];
     [
         OutboxRequest::Admit(events()),

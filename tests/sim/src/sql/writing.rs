@@ -13,5 +13,5 @@ mod writer;
 
 pub use journal::Changes;
 pub(crate) use journal::{Journal, OWNER};
-pub use script::{Metering, Scope};
+pub use script::Metering;
 pub(crate) use writer::{restorer, writer};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use cortado_engine::sql::{SqlState, Statement, StoredColumn};
 use cortado_engine::view::EventColumn;
-use cortado_protocol::part::{Part, PartKind};
+use cortado_protocol::part::Part;
 use cortado_protocol::rights::Right;
 use cortado_protocol::{Rules, client_key};
 use cortado_sdk::publisher::{newest_rules, now_ms};

@@ -70,13 +70,21 @@ async fn insert_new(
     let probes = blocking(move || probed.probes(|_| true));
     let taken = run.txn.taken_ids(&changed.stream, &probes.await?).await?;
     let (validator, mut row) = (Arc::clone(&changed.validator), 0);
-    changed.write(events, move |lines, event| {
-let is_new = !taken.contains(&row) && !lines.has(&event.target.id, validator.horizon(&event.target))?;
-(row, event.effect) = (row + 1, Effect::Outranks);
-if is_new || skips { return Ok(is_new); }
-let message = format!("row {row}: the stream has or had an event with this key; nothing was stored. ON CONFLICT DO NOTHING skips such rows");
-Err(Error::coded(SqlState::UNIQUE, message))
-}).await
+    changed
+        .write(events, move |lines, event| {
+            let is_new = !taken.contains(&row)
+                && !lines.has(&event.target.id, validator.horizon(&event.target))?;
+            (row, event.effect) = (row + 1, Effect::Outranks);
+            if is_new || skips {
+                return Ok(is_new);
+            }
+            let message = format!(
+                "row {row}: the stream has or had an event with this key; nothing was stored. ON \
+                 CONFLICT DO NOTHING skips such rows"
+            );
+            Err(Error::coded(SqlState::UNIQUE, message))
+        })
+        .await
 }
 
 /// Computes the rows of the statement.

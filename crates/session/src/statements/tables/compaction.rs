@@ -2,6 +2,7 @@
 //! changes rows.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Keys, ObjectKind};
@@ -12,6 +13,9 @@ use crate::idempotency::kept_of;
 use crate::tables::{Table, compaction};
 use crate::transaction::attempts::Attempts;
 use crate::{Run, Transaction};
+
+/// How long a writer waits for the merge of another one.
+const MERGE_TIME: Duration = Duration::from_secs(1);
 
 /// What a merge takes.
 #[derive(Clone, Copy)]
@@ -58,6 +62,12 @@ pub(crate) async fn compact(run: &mut Run<'_>, table: JobId) -> Result<(), Error
 /// Merges the small parts of tables whose compaction is behind. That slows their writers down.
 pub(crate) async fn compact_crowded(run: &mut Run<'_>, tables: Vec<JobId>) {
     for table in tables {
+        let merge = run.txn.shared().merge_of(table);
+        let Ok(_turn) = merge.try_lock() else {
+            // Only one of them could commit.
+            drop(tokio::time::timeout(MERGE_TIME, merge.lock()).await);
+            continue;
+        };
         if let Err(error) = merge_for(run, table, Goal::Crowd).await {
             run.cx.warn(&format!(
                 "the change is stored, but a compaction after it has failed: {error}"

@@ -21,27 +21,20 @@ const CREDIT: i64 = 1_500;
 pub struct Metering {
     /// Whether the streams have a short retention, so that retirements race with statements.
     pub retires: bool,
-    /// What transactions do once protocol 25 is in force.
-    pub scope: Scope,
     /// The number of transactions of a writer.
     pub transactions: usize,
 }
 
-/// What a transaction may do with streams. Each includes the ones before.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Scope {
+/// What a transaction may do with streams.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Scope {
     /// Each statement on a stream is alone in its transaction, as lanes need it.
     Apart,
-    /// Transactions span tables and two streams, and insert with `ON CONFLICT`. Snapshots and backups have one moment.
+    /// From protocol 25 on, transactions span tables and streams, and snapshots and backups have one moment.
     Spanning,
-    /// Customers pay for new events from a credit that has a `CHECK`.
-    Spending,
 }
 
 impl Scope {
-    /// That of the drawn scenarios.
-    pub const DRAWN: Self = Self::Spending;
-
     pub(super) fn streams(self) -> &'static [&'static str] {
         if self == Self::Apart { &STREAMS[..1] } else { &STREAMS }
     }
@@ -84,7 +77,7 @@ pub(super) fn read_meters(scope: Scope) -> Vec<Statement> {
     let reads = |stream: &&'static str| {
         [OnEvents::Select, OnEvents::SelectView].map(|read| Statement::Stream(stream, read))
     };
-    let credits = (scope == Scope::Spending).then_some(Statement::Table(CREDITS, Action::Select));
+    let credits = (scope == Scope::Spanning).then_some(Statement::Table(CREDITS, Action::Select));
     scope.streams().iter().flat_map(reads).chain(credits).collect()
 }
 
@@ -142,21 +135,20 @@ pub(super) struct Usage(BTreeMap<i64, i64>);
 
 impl Usage {
     /// A transaction with a stream.
-    pub(super) fn intent(&mut self, rng: &mut StdRng, metering: Metering) -> Intent {
-        let streams = metering.scope.streams();
+    pub(super) fn intent(&mut self, rng: &mut StdRng, metering: Metering, scope: Scope) -> Intent {
+        let streams = scope.streams();
         let first = usize::from(rng.random_bool(0.2));
         let [own, other] = [first, first + 1]
             .map(|at| move |action| Statement::Stream(streams[at % streams.len()], action));
         let (table, up_to) = (TABLES[rng.random_range(0..2)], rng.random_range(0..KEYS));
         let pay = Statement::Table(table, Action::Add { up_to, amount: -rng.random_range(1..100) });
         let read = if rng.random() { OnEvents::Select } else { OnEvents::SelectView };
-        let kinds = match metering.scope {
+        let kinds = match scope {
             Scope::Apart => 8,
-            Scope::Spanning => 18,
-            Scope::Spending => 26,
+            Scope::Spanning => 26,
         };
         let kind = rng.random_range(0..kinds);
-        let mut change = || self.change(rng, metering);
+        let mut change = || self.change(rng, metering, scope);
         Intent::Run(match kind {
             0..6 => vec![own(change())],
             6..8 => vec![own(read)],
@@ -171,15 +163,15 @@ impl Usage {
             // It changes and reads its own events.
             15 => vec![own(change()), own(change()), own(OnEvents::Select)],
             16 => around_savepoint(own(change()), own(change()), pay),
-            17 => [read_tables(), read_meters(metering.scope)].concat(),
+            17 => [read_tables(), read_meters(scope)].concat(),
             18 => vec![Statement::Table(CREDITS, Action::Add { up_to, amount: CREDIT })],
             _ => vec![Statement::Spend(self.event(rng))],
         })
     }
 
-    fn change(&mut self, rng: &mut StdRng, metering: Metering) -> OnEvents {
+    fn change(&mut self, rng: &mut StdRng, metering: Metering, scope: Scope) -> OnEvents {
         let (id, amount) = (self.known(rng), rng.random_range(1..1_000) * 1_000);
-        match rng.random_range(0..if metering.scope == Scope::Apart { 8 } else { 13 }) {
+        match rng.random_range(0..if scope == Scope::Apart { 8 } else { 13 }) {
             0..4 => OnEvents::Insert(self.events(rng)),
             4 => OnEvents::Delete(id),
             8..10 => OnEvents::InsertFresh(self.events(rng)),

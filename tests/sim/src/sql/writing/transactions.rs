@@ -151,6 +151,13 @@ impl Attempt {
         outcome.inspect_err(|error| tracing::trace!("{sql}: {error}"))
     }
 
+    /// A node whose clock is behind refuses events with the same code as retired ones. That says only that none is stored.
+    pub(super) fn excuse_refusal(&mut self) {
+        self.answers.pop_if(|(statement, answer)| {
+            *answer == Answer::Retired && statement.changed_stream().is_some()
+        });
+    }
+
     /// Adds what was seen to the history.
     pub(super) fn end(self, journal: &mut Journal) {
         let Self { began, heard_at, answers, effect, is_in_block, repeats, merges, .. } = self;

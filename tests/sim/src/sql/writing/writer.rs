@@ -27,7 +27,7 @@ use super::serial::Effect;
 use super::tables::{Action, FILE};
 use super::transactions::Attempt;
 use crate::hosted::{Connection, Hosted, Machine, SessionPort, elapsed};
-use crate::scenario::Scenario;
+use crate::scenario::{Fault, Scenario};
 
 /// The longest pause between two transactions.
 const PAUSE: Duration = Duration::from_millis(400);
@@ -105,8 +105,7 @@ impl Writer {
             self.widen_scope().await?;
             let intent = match self.scenario.metering.filter(|_| self.rng.random_bool(0.85)) {
                 Some(metering) => {
-                    let metering = Metering { scope: self.scope, ..metering };
-                    self.journal.borrow_mut().usage.intent(&mut self.rng, metering)
+                    self.journal.borrow_mut().usage.intent(&mut self.rng, metering, self.scope)
                 }
                 None => script::on_tables(&mut self.rng),
             };
@@ -122,24 +121,24 @@ impl Writer {
     }
 
     async fn create_streams(&mut self) -> Result<(), String> {
-        let Some(Metering { retires, scope, .. }) = self.scenario.metering else { return Ok(()) };
+        let Some(Metering { retires, .. }) = self.scenario.metering else { return Ok(()) };
+        let scope = if self.scenario.stays_old { Scope::Apart } else { Scope::Spanning };
         for sql in scope.streams().iter().flat_map(|stream| definitions(stream, retires)) {
             self.transact(&Intent::Define(sql)).await?;
         }
         Ok(())
     }
 
-    /// Takes the scope of the scenario, in a new process, once protocol 25 is in force.
+    /// Lets transactions span streams, in a new process, once protocol 25 is in force.
     async fn widen_scope(&mut self) -> Result<(), String> {
         let since = self.journal.borrow().protocol_25_since;
-        if let Some(Metering { scope, .. }) = self.scenario.metering
-            && scope > self.scope
+        if self.scenario.metering.is_some()
+            && self.scope == Scope::Apart
             && since.is_some_and(|since| elapsed() > since + TERMS_TIME)
         {
-            (self.scope, self.process) = (scope, None);
-            if scope == Scope::Spending {
-                while self.transact(&script::create_credits()).await? == Effect::Unknown {}
-            }
+            (self.scope, self.process) = (Scope::Spanning, None);
+
+            while self.transact(&script::create_credits()).await? == Effect::Unknown {}
         }
         Ok(())
     }
@@ -170,6 +169,9 @@ impl Writer {
             let mut attempt = Attempt::new();
             let work = Box::pin(attempt.run(&mut process.session, &process.connection, intent));
             let (outcome, effect) = (self.machine.while_alive(work).await, attempt.effect);
+            if self.has_wrong_clocks() {
+                attempt.excuse_refusal();
+            }
             attempt.end(&mut self.journal.borrow_mut());
             self.machine.tell(format!("{intent:?}: {outcome:?}"));
             let is_alive = !matches!(outcome, None | Some(Err(Error::Unreachable(_))));
@@ -182,6 +184,12 @@ impl Writer {
                 Some(Err(error)) if error.is_stale() => {
                     self.journal.borrow_mut().changes.conflicts += 1
                 }
+                // `COMMIT` has refused events. A clock may stay wrong for good.
+                Some(Err(error))
+                    if error.code() == SqlState::INVALID_ARGUMENT && self.has_wrong_clocks() =>
+                {
+                    return Ok(effect);
+                }
                 Some(Err(error)) if !self.may_pass(&error) => {
                     return Err(format!("{error} ({}), in {intent:?}", error.code()));
                 }
@@ -189,6 +197,10 @@ impl Writer {
                 _ => {}
             }
         }
+    }
+
+    fn has_wrong_clocks(&self) -> bool {
+        self.scenario.faults.iter().any(|(_, fault)| *fault == Fault::ClockJump)
     }
 
     /// Whether the faults of the scenario explain an error.
