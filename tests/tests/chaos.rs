@@ -15,3 +15,11 @@ fn random_trouble_of_every_kind_leaves_every_result_exact() {
     assert!(!report.recoveries.is_empty(), "nobody was killed");
     assert!(report.clients.iter().all(|client| !client.jobs.is_empty()));
 }
+
+#[test]
+fn random_trouble_spares_the_last_node() {
+    let cluster = Cluster::up_for_trouble(1);
+    let before = cluster.processes();
+    cluster.cortado(&["chaos", "run", "--only", "kill", "--minutes", "0.01"]).run().ok();
+    assert_eq!(cluster.processes(), before);
+}

@@ -73,6 +73,11 @@ impl Chaos {
         }
     }
 
+    /// Whether no peer is left that could start this node again.
+    pub(super) fn is_last(&self, node: NodeId) -> bool {
+        self.nodes.keys().all(|other| *other == node || self.machines.is_dead(*other))
+    }
+
     /// Resumes a paused node. Does nothing to a node that was killed in the meantime.
     ///
     /// # Errors

@@ -34,6 +34,16 @@ impl Machines {
         Ok(Self::Containers { cluster: cluster.to_owned() })
     }
 
+    /// Whether a node is known to have no process. A container may run on another machine.
+    #[cfg_attr(not(target_os = "linux"), expect(unused_variables, reason = "no cluster is local"))]
+    pub(super) fn is_dead(&self, node: NodeId) -> bool {
+        match self {
+            #[cfg(target_os = "linux")]
+            Self::Local(folder) => folder.node(node).is_ok_and(|node| node.process().is_none()),
+            Self::Containers { .. } => false,
+        }
+    }
+
     pub(super) fn kill(&self, node: NodeId) -> Result<(), Error> {
         match self {
             #[cfg(target_os = "linux")]

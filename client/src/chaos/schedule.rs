@@ -63,6 +63,9 @@ impl Weather {
             let due = began + act.at;
             resume(chaos, &mut paused, due).await?;
             tokio::time::sleep_until(due).await;
+            if matches!(act.fault, Fault::Kill(node) if chaos.is_last(node)) {
+                continue;
+            }
             match chaos.inflict(&act.fault, act.lasts).await {
                 Ok(silent) if silent.is_empty() => {}
                 Ok(silent) => {

@@ -219,7 +219,8 @@ fn outboxes(golden: &mut Golden) {
     for session in [11, 12] {
         let commit = Commit { id: session, snapshot: 7, session, ..Commit::default() };
         let keys =
-            [(stream, Access { read: Keys::from_iter([3]), written: Keys::from_iter([4]) })].into();
+            [(stream, Access { read: Keys::from_iter([3]), written: Keys::from_iter([3, 4]) })]
+                .into();
         let transaction = Transaction { keys, only_reserves: true, ..commit.into() };
         all.push(Change::Transact { transaction: transaction.into(), client: None });
     }

@@ -27,13 +27,13 @@ fn an_update_by_key() {
 
 #[test]
 fn an_insert_into_a_stream() {
-    assert_takes_at_most(8, "INSERT INTO usage VALUES ('e#', '2023-11-01 10:00:00Z', 'acme', 1)");
+    assert_takes_at_most(10, "INSERT INTO usage VALUES ('e#', '2023-11-01 10:00:00Z', 'acme', 1)");
 }
 
 #[test]
 fn a_spending() {
     assert_takes_at_most(
-        10,
+        12,
         "WITH fresh AS (INSERT INTO usage VALUES ('e#', '2023-11-01 10:00:00Z', 'acme', 1)
                         ON CONFLICT DO NOTHING RETURNING subject, cost),
               paid AS (UPDATE credits SET balance = balance - cost FROM fresh

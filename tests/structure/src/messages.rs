@@ -17,9 +17,10 @@ const SAMPLES: &str = "tests/hostile/src/sample.rs";
 /// Lists the missing samples.
 pub(crate) fn wrong(root: &Path) -> Result<Vec<String>> {
     let read = |path: &str| std::fs::read_to_string(root.join(path)).context(path.to_owned());
-    let samples = read(SAMPLES)?
-        + &read("tests/hostile/src/sample/tables.rs")?
-        + &read("tests/hostile/src/sample/changes.rs")?;
+    let mut samples = read(SAMPLES)?;
+    for module in ["tables", "changes", "transactions"] {
+        samples += &read(&format!("tests/hostile/src/sample/{module}.rs"))?;
+    }
     let mut wrong = Vec::new();
     for (path, name) in MESSAGES {
         for variant in variants(&read(path)?, name)? {

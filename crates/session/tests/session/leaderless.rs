@@ -12,6 +12,7 @@ use cortado_protocol::catalog::{CatalogRequest, Keys, Object, Objects};
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::rights::{Caller, Role};
+use cortado_protocol::version::Versions;
 use cortado_sdk::Error;
 use cortado_session::tables::{CatalogTransaction, Table};
 use cortado_session::{Observer, Options, OwnFiles, Port, Reply, Requests, Session};
@@ -32,10 +33,10 @@ fn refusal<'a, T>() -> Reply<'a, T> {
 
 impl Requests for Lists {
     fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)> {
-        if matches!(request, ClientRequest::Catalog(CatalogRequest::Commit(_))) {
+        if matches!(request, ClientRequest::Catalog(CatalogRequest::Transact(_))) {
             return Box::pin(async { Err(Error::unreachable("no leader")) });
         }
-        if !matches!(request, ClientRequest::Catalog(CatalogRequest::List { .. })) {
+        if !matches!(request, ClientRequest::Catalog(CatalogRequest::Read { .. })) {
             self.offered.lock().unwrap().extend(request.job().map(|job| job.version()));
             return refusal();
         }
@@ -59,6 +60,11 @@ impl Requests for Lists {
             overdue: None,
         };
         Box::pin(async { Ok((view, Rules::NEWEST)) })
+    }
+
+    fn cluster_view(&self) -> Reply<'_, (ClusterView, Versions)> {
+        let versions = Versions { in_force: Some(25), members: Vec::new() };
+        Box::pin(async { Ok((self.terms().await?.0, versions)) })
     }
 
     fn caller(&self) -> &Caller {

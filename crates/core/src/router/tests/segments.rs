@@ -1,5 +1,8 @@
 //! When the log may delete a segment whose records it has copied.
 
+use cortado_protocol::Edge;
+use cortado_protocol::stream::Floors;
+
 use super::*;
 use crate::jobs::purpose::{Fetch, Purpose};
 
@@ -29,12 +32,23 @@ fn a_copied_segment_stays_for_the_tasks_that_began_before_the_copy() {
 }
 
 #[test]
-fn a_purge_and_a_full_disk_wait_for_no_task() {
-    for input in [Input::Purged(0), Input::AppendRefused(0)] {
-        let mut bench = Bench::new(1);
-        let _running = begin_reading(&mut bench);
-        copy(&mut bench, 1);
-        bench.input(input);
-        assert_eq!(bench.released, [1]);
-    }
+fn a_full_disk_waits_for_no_task() {
+    let mut bench = Bench::new(1);
+    let _running = begin_reading(&mut bench);
+    copy(&mut bench, 1);
+    bench.input(Input::AppendRefused(0));
+    assert_eq!(bench.released, [1]);
+}
+
+#[test]
+fn a_purge_waits_for_no_task() {
+    let mut bench = Bench::new(1);
+    let _running = begin_reading(&mut bench);
+    copy(&mut bench, 1);
+    let checkpoint = (Edge::output(node("b"), 1), 2);
+    let floors = Floors { before_ms: 20_000, checkpoint, generation: 0, floors: Vec::new() };
+    bench.core.facts.retention.retire(JobId(1), floors);
+    bench.core.purge(JobId(1), node("b"));
+    copy(&mut bench, 2);
+    assert_eq!(bench.released, [1, 2]);
 }
