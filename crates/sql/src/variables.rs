@@ -190,7 +190,17 @@ impl Variables {
     /// The limit of a statement, if there is one.
     #[must_use]
     pub fn timeout(&self) -> Option<Duration> {
-        millis(self.get("statement_timeout"))
+        self.limit("statement_timeout")
+    }
+
+    /// The limit of a wait for rows that others have locked, if there is one.
+    #[must_use]
+    pub fn lock_timeout(&self) -> Option<Duration> {
+        self.limit("lock_timeout")
+    }
+
+    fn limit(&self, name: &str) -> Option<Duration> {
+        millis(self.get(name))
             .filter(|millis| *millis > 0.0)
             .map(|millis| Duration::from_millis(millis as u64))
     }

@@ -106,5 +106,10 @@ fn callers_take_turns_with_a_locked_row(cluster: Cluster) {
     let mut late = connect(&meter, 1);
     let answer = late.query(&format!("SET statement_timeout = 500; {}", lock(2)));
     assert_eq!(answer.error.unwrap().0, "57014");
+    for statement in [&lock(2), "UPDATE t SET n = 1 WHERE k = 2"] {
+        let mut late = connect(&meter, 1);
+        rows(&mut late, "SET statement_timeout = '20s'; SET lock_timeout = 100");
+        assert_eq!(late.query(statement).error.unwrap().0, "55P03");
+    }
     assert_eq!(rows(&mut idle, "COMMIT; SELECT n FROM t WHERE k = 1"), ["36"]);
 }

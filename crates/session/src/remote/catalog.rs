@@ -11,6 +11,7 @@ use cortado_protocol::catalog::{CatalogRequest, Commit, Fate, Lease, Verdict};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_sdk::Error;
 use cortado_sdk::views::has_protocol_25;
+use futures_util::future::OptionFuture;
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -42,6 +43,8 @@ pub(crate) struct CatalogClient {
     /// Whether it has whole objects, and whether it may have keys or a place in their queue.
     has_reserved: bool,
     has_keys: bool,
+    /// How long it waits for keys, if that is less than its port's patience.
+    pub(crate) lock_timeout: Option<Duration>,
     /// The keys of the last commit, if that was stale.
     pub(crate) refused: Option<Footprint>,
     /// Whether the first list of the next transaction may lack the latest commits.
@@ -64,6 +67,7 @@ impl CatalogClient {
             session,
             reserver: session,
             has_keys: false,
+            lock_timeout: None,
             refused: None,
             may_lag: false,
             confirmation: JoinSet::new(),
@@ -220,7 +224,12 @@ impl CatalogClient {
         if keys.is_empty() {
             return Ok(true);
         }
-        let turn = self.await_turn(&reservation(keys, snapshot)).await;
+        let (wanted, limit) = (reservation(keys, snapshot), self.lock_timeout);
+        let turn = tokio::select! {
+            biased;
+            turn = self.await_turn(&wanted) => turn,
+            Some(()) = OptionFuture::from(limit.map(tokio::time::sleep)) => Err(refusal(Verdict::Busy)),
+        };
         if turn.is_err() {
             self.free().await;
         }

@@ -49,6 +49,7 @@ impl Session {
     ) -> Result<Answer, Error> {
         let Some(statement) = call.statement() else { return Ok(Answer::Unchanged) };
         let (may_end, limit) = (*statement != Statement::Commit, self.env.variables.timeout());
+        self.txn.set_lock_timeout(self.env.variables.lock_timeout());
         let why = tokio::select! {
             biased;
             answer = self.transact(call, statement) => return answer,

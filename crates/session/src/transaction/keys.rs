@@ -1,5 +1,7 @@
 //! The keys that statements read and write of tables. When in doubt, these are all keys.
 
+use std::time::Duration;
+
 use cortado_engine::keys::keys_in;
 use cortado_engine::sql::StoredTable;
 use cortado_engine::{Block, Plan};
@@ -49,6 +51,11 @@ impl Transaction {
             return Ok(None);
         }
         remote.catalog.reserve_keys(locks, catalog.version()).await.map(Some)
+    }
+
+    /// Limits each wait for keys.
+    pub(crate) fn set_lock_timeout(&mut self, limit: Option<Duration>) {
+        self.remote.iter_mut().for_each(|remote| remote.catalog.lock_timeout = limit);
     }
 
     /// Ends its reservations.
