@@ -40,10 +40,13 @@ def test_events_commit_with_their_transaction_and_views_keep_their_settings(mete
         meter.execute("CREATE MATERIALIZED VIEW v AS SELECT count(*) FROM usage WHERE time > now()")
 
 
-@pytest.mark.parametrize("statement", ["FROM daily", "ALTER STREAM usage ADD COLUMN note text"])
-def test_what_would_not_be_atomic_is_refused(meter, statement):
+def test_what_would_not_be_atomic_is_refused(meter):
+    insert = "INSERT INTO usage VALUES ('a', now(), 1)"
     with pytest.raises(psycopg.Error, match="transaction"):
-        meter.execute(f"INSERT INTO usage VALUES ('a', now(), 1); {statement}")
+        meter.execute(f"{insert}; FROM daily")
+    with pytest.raises(psycopg.Error, match="transaction"), meter.transaction():
+        meter.execute(insert)
+        meter.execute("ALTER STREAM usage ADD COLUMN note text")
     assert meter.execute("SELECT count(*) FROM usage").fetchall() == [(0,)]
 
 

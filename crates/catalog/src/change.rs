@@ -77,7 +77,7 @@ pub enum Change {
         client: Option<String>,
     },
     /// The coordinator of a stream raises the fence of its outbox.
-    Fence(JobId, Fence),
+    Fence(JobId, Box<Fence>),
     /// An admin gives up committed events that no disk has any more.
     Skip {
         /// Their stream.

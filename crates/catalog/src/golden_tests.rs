@@ -215,7 +215,7 @@ fn outboxes(golden: &mut Golden) {
     };
     let mut all = vec![Change::Report(names())];
     all.extend((1..).zip(edits).map(transact));
-    all.extend([Change::Fence(stream, fence), Change::Skip { stream, part }]);
+    all.extend([Change::Fence(stream, fence.into()), Change::Skip { stream, part }]);
     for session in [11, 12] {
         let commit = Commit { id: session, snapshot: 7, session, ..Commit::default() };
         let keys =

@@ -74,7 +74,9 @@ impl StreamOutbox {
                 self.pending.push_back(pending);
             }
             (StreamEdit::Append(_), None) => {}
-            (StreamEdit::Fence(fence), _) => self.raise(of_session(fence)),
+            (StreamEdit::Fence(fence), _) => {
+                self.raise(Fence { is_stopped: fence.is_stopped, ..of_session(fence) })
+            }
             (StreamEdit::Open { edge, fence, .. }, _) => {
                 (self.status.end, self.status.is_open) = (Some(Position { edge, number: 0 }), true);
                 self.raise(of_session(fence));

@@ -202,7 +202,7 @@ impl State {
             Change::Expire(load) => !matches!(self.phase(*load), Some(Phase::Retired { .. })),
             Change::Transaction { commit, .. } => self.verdict(commit).is_some(),
             Change::Transact { transaction, .. } => self.verdict(&transaction.commit).is_some(),
-            Change::Fence(stream, fence) => self.has_fence(*stream, *fence),
+            Change::Fence(stream, fence) => self.has_fence(*stream, **fence),
             Change::Skip { stream, part } => self.has_skipped(*stream, *part),
             Change::Hold(lease) => lease.version > self.version,
             Change::EndPeriod(period) => self.leases.period() != *period,
@@ -240,7 +240,7 @@ impl State {
                 self.decide(transaction, client.as_deref());
                 self.forget_unleased_verdicts();
             }
-            Change::Fence(stream, fence) => self.raise(*stream, *fence),
+            Change::Fence(stream, fence) => self.raise(*stream, **fence),
             Change::Skip { stream, part } => self.skip(*stream, *part),
             Change::Hold(lease) => self.hold(*lease),
             Change::EndPeriod(_) => self.begin_period(),

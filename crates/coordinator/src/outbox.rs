@@ -170,7 +170,8 @@ impl Stream {
         let has_gap =
             taken.is_some() && self.queries.are_held_up(facts.now, edge, self.state.read_of(edge));
         // The seal of that edge then voids what is lost.
-        (has_gap || self.stuck)
-            .then(|| CatalogChange::Fence(job, Fence { abandoned: Some(edge), ..Fence::default() }))
+        (has_gap || self.stuck).then(|| {
+            CatalogChange::Fence(job, Fence { abandoned: Some(edge), ..Fence::default() }.into())
+        })
     }
 }

@@ -199,7 +199,7 @@ impl Variables {
         self.limit("lock_timeout")
     }
 
-    fn limit(&self, name: &str) -> Option<Duration> {
+    fn limit(&self, name: &'static str) -> Option<Duration> {
         millis(self.get(name))
             .filter(|millis| *millis > 0.0)
             .map(|millis| Duration::from_millis(millis as u64))

@@ -9,8 +9,12 @@ const SETUP: &str = "
 fn assert_takes_at_most(most: u32, statement: &str) {
     let numbered = (0..4).map(|number| statement.replace('#', &number.to_string()) + ";");
     let script = SETUP.to_owned() + &String::from_iter(numbered);
-    let counts = [0, 1, 2]
-        .map(|node| *sim::round_trips(1, node, &script).unwrap().last_chunk::<3>().unwrap());
+    let counts = [0, 1, 2].map(|node| {
+        *sim::round_trips(1, node, &script)
+            .expect("the script runs")
+            .last_chunk::<3>()
+            .expect("three counts")
+    });
     println!("{statement}: {counts:?}");
     assert!(counts.iter().flatten().all(|count| (1..=most).contains(count)), "{counts:?}");
 }

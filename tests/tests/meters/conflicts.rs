@@ -17,6 +17,7 @@ tests::share_cluster!(
     3,
     [
         only_a_shared_key_is_a_conflict,
+        either_a_drop_or_a_new_view_of_its_stream_succeeds,
         a_row_changes_twice_beside_another_commit,
         callers_take_turns_with_a_locked_row
     ]
@@ -112,4 +113,21 @@ fn callers_take_turns_with_a_locked_row(cluster: Cluster) {
         assert_eq!(late.query(statement).error.unwrap().0, "55P03");
     }
     assert_eq!(rows(&mut idle, "COMMIT; SELECT n FROM t WHERE k = 1"), ["36"]);
+}
+
+fn either_a_drop_or_a_new_view_of_its_stream_succeeds(cluster: Cluster) {
+    let meter = Meter::on(cluster, &SCHEMA);
+    let [one, other] = &mut [0, 1].map(|node| connect(&meter, node));
+    for head_start in 0..8 {
+        let errors = std::thread::scope(|scope| {
+            let create =
+                "CREATE MATERIALIZED VIEW calls AS SELECT k, count(*) AS n FROM usage GROUP BY k";
+            let created = scope.spawn(|| one.query(create).error);
+            (0..head_start).for_each(|_| drop(rows(other, "SELECT n FROM t")));
+            [other.query("DROP STREAM usage").error, created.join().unwrap()]
+        });
+        assert_eq!(errors.iter().flatten().count(), 1, "{errors:?}");
+        rows(one, "DROP STREAM IF EXISTS usage CASCADE");
+        rows(one, SCHEMA[0]);
+    }
 }

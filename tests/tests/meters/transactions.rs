@@ -193,14 +193,20 @@ fn an_upsert_changes_one_event_and_counts_no_retired_one_again(cluster: Cluster)
     let meter = Meter::on(cluster, &SCHEMA);
     let upsert = |id| {
         meter.ask(&format!(
-            "INSERT INTO usage VALUES {} ON CONFLICT (id) DO UPDATE SET cost = excluded.cost",
-            row(id, 8)
+            "INSERT INTO usage VALUES ('{id}', '2024-11-06 00:00:00Z', 'acme', 8)
+            ON CONFLICT (id) DO UPDATE SET cost = excluded.cost"
         ))
     };
-    meter.post(&[event("a", "09:15", 1), event("a", "10:45", 2), event("b", "09:15", 4)]);
+    // This stream retires whole days.
+    let next_day = |id: &str, minute: &str, cost: u32| {
+        let mut event = event(id, minute, cost);
+        event["time"] = json!(format!("2024-11-06T{minute}:00Z"));
+        event
+    };
+    meter.post(&[event("a", "23:15", 1), next_day("a", "00:45", 2), event("b", "23:15", 4)]);
     assert!(upsert("a").body.contains("21000"));
-    meter.csv("ALTER STREAM usage SET (retention = '2h'); INSERT INTO usage VALUES ('c', '2024-11-05 12:00:30Z', 'acme', 0)");
-    meter.post(&[event("d", "12:05", 0)]);
+    meter.csv("ALTER STREAM usage SET (retention = '2h'); INSERT INTO usage VALUES ('c', '2024-11-06 02:00:30Z', 'acme', 0)");
+    meter.post(&[next_day("d", "02:05", 0)]);
     meter.await_retirement(3);
     assert!(upsert("b").body.contains("the key of a retired event"));
     assert_eq!((upsert("e").status, meter.csv("FROM spent")), (200, vec!["acme,15".to_owned()]));

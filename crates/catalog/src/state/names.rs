@@ -80,6 +80,7 @@ impl State {
             Some(_) if name.id.view.is_none() => Err(Conflict::Exists(full())),
             _ if self.is_taken(name, is_of_sql) => Err(Conflict::Exists(full())),
             Some(_) => Err(Conflict::Overtaken),
+            None if self.is_stopped(name.id.stream) => Err(Conflict::Overtaken),
             None if name.id.view.is_some() && name.id.view < self.last_view(name.id.stream) => {
                 Err(Conflict::Overtaken)
             }
@@ -95,13 +96,18 @@ impl State {
         }
     }
 
-    pub(super) fn reserve(&mut self, name: &Name, is_of_sql: bool) {
-        let lapsed = self.names_of(name.id.stream).find(|view| {
-            view.id.view.is_some() && view.state == NameState::Reserved && view.is_namesake(name)
+    /// Keeps some reserved views of a stream from being committed.
+    pub(super) fn drop_reserved_views(&mut self, stream: JobId, ends: impl Fn(&Name) -> bool) {
+        let lapsed = self.names_of(stream).filter(|view| {
+            view.id.view.is_some() && view.state == NameState::Reserved && ends(view)
         });
-        if let Some(lapsed) = lapsed.cloned() {
+        for lapsed in Vec::from_iter(lapsed.cloned()) {
             self.report(&Name { state: NameState::Dropped, ..lapsed });
         }
+    }
+
+    pub(super) fn reserve(&mut self, name: &Name, is_of_sql: bool) {
+        self.drop_reserved_views(name.id.stream, |view| view.is_namesake(name));
         let name = Name { state: NameState::Reserved, ..name.clone() };
         self.put_name(NameEntry { name, changed: self.version, is_of_sql, periods_left: PERIODS });
     }

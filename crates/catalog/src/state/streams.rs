@@ -36,6 +36,19 @@ impl State {
         outbox.raise(fence);
     }
 
+    pub(super) fn edit_outbox(&mut self, stream: JobId, edit: StreamEdit) {
+        self.outboxes.entry(stream).or_default().edit(self.version, edit);
+        if self.is_stopped(stream) {
+            self.drop_reserved_views(stream, |_| true);
+        }
+    }
+
+    /// Whether a stream is about to end, so that it takes no more statements and views.
+    #[must_use]
+    pub fn is_stopped(&self, stream: JobId) -> bool {
+        self.outbox(stream).is_some_and(|outbox| outbox.status.fence.is_stopped)
+    }
+
     pub(super) fn is_running(&self, stream: JobId) -> bool {
         self.name(NameId::of(stream)).is_some_and(|name| name.state == NameState::Live)
     }

@@ -103,9 +103,7 @@ impl State {
         commit.drops.iter().for_each(|id| self.drop_object(*id));
         commit.edits.iter().for_each(|edit| self.edit(edit));
         commit.closes.into_iter().for_each(|writer| self.close(writer, Fate::Committed));
-        for (stream, edit) in &transaction.streams {
-            self.outboxes.entry(*stream).or_default().edit(self.version, *edit);
-        }
+        transaction.streams.iter().for_each(|(stream, edit)| self.edit_outbox(*stream, *edit));
     }
 
     /// Returns whether there were more than those that always stay.

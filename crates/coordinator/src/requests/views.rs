@@ -248,7 +248,11 @@ fn create(
             let message = format!("the view '{}' exists", spec.name);
             return Err(ClientError::conflict(SqlState::DUPLICATE_TABLE.with(message)).into());
         }
-        None if log.stream().stopping => return Err(is_to_end().into()),
+        None if log.stream().stopping
+            || facts.applied_catalog().is_some_and(|catalog| catalog.is_stopped(job)) =>
+        {
+            return Err(is_to_end().into());
+        }
         None if all().count() >= VIEWS => {
             return Err(ClientError::bad_input(format!(
                 "a stream has at most {VIEWS} views: drop one"

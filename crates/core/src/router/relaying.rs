@@ -43,7 +43,9 @@ impl Core {
                 let batch = Batch { ticket, job, caller: Arc::new(caller), header, payload };
                 self.mapper.on_batch(&self.facts, &mut self.out, batch);
             }
-            Relayed::Raise(fence) => self.keep_up(job, Duty::Change(Change::Fence(job, fence))),
+            Relayed::Raise(fence) => {
+                self.keep_up(job, Duty::Change(Change::Fence(job, fence.into())))
+            }
         }
     }
 

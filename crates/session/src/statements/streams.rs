@@ -178,8 +178,12 @@ pub(super) async fn drop_stream(
     }
     let ids = Vec::from_iter(jobs.iter().map(|listed| listed.id.stream));
     drop_readers(run, &ids, None, cascade).await?;
-    // With views, the stream would first publish all their rows as final.
     if let Some(stream) = directory.stream(name).filter(NamedStream::is_running) {
+        if !cascade {
+            port.caller().may_with(Right::Change, &stream.listed.owner)?;
+            run.txn.fence_views(stream.job()).await?;
+        }
+        // With views, the stream would first publish all their rows as final.
         for view in directory.views_of(stream.job()) {
             match view.delete(&*port).await {
                 Err(Error::Ended(_)) => break,

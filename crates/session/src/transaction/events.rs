@@ -94,7 +94,7 @@ impl Transaction {
             let outbox = now.outboxes.get(&stream.job()).copied().unwrap_or_default();
             if outbox.fence.is_stopped {
                 return Err(Error::conflict(format!(
-                    "the stream '{}' is to end; nothing was stored",
+                    "the stream '{}' is to end, after a stop or a DROP; nothing was stored",
                     stream.name
                 )));
             }
@@ -164,6 +164,21 @@ impl Transaction {
             .or_else(|error| if error.is_stale() { Ok(()) } else { Err(error) })
     }
 
+    /// Keeps a stream from getting more statements and views. Fails as stale if a view may be missing from the transaction's list.
+    pub(crate) async fn fence_views(&mut self, stream: JobId) -> Result<(), Error> {
+        if !self.has_outboxes() {
+            return Ok(());
+        }
+        let commit = Commit {
+            snapshot: self.confirmed_version().await?,
+            reads_names: true,
+            ..Commit::default()
+        };
+        let edit = StreamEdit::Fence(Fence { is_stopped: true, ..Fence::default() });
+        let commit = catalog::Transaction { streams: [(stream, edit)].into(), ..commit.into() };
+        self.remote()?.catalog.commit(commit).await.map(drop)
+    }
+
     async fn edit_outbox(
         &mut self,
         stream: JobId,
@@ -213,7 +228,12 @@ impl Transaction {
     /// What the caller should know of the events of the last commit.
     pub(crate) fn take_note(&mut self) -> Option<String> {
         let repeats = std::mem::take(&mut self.repeats);
-        (repeats > 0).then(|| format!("{repeats} of these rows do not count, because the stream has or had events with their keys"))
+        (repeats > 0).then(|| {
+            format!(
+                "{repeats} of these rows do not count, because the stream has or had events with \
+                 their keys. ON CONFLICT DO UPDATE replaces such events, also deleted ones"
+            )
+        })
     }
 }
 

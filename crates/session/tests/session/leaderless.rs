@@ -22,6 +22,7 @@ use crate::bench::{Bench, run};
 /// A cluster that gives some lists, the last one first, and takes no job.
 struct Lists {
     caller: Caller,
+    protocol: u32,
     lists: Mutex<Vec<Objects>>,
     /// The versions of the jobs that it was offered.
     offered: Mutex<Vec<u64>>,
@@ -33,10 +34,16 @@ fn refusal<'a, T>() -> Reply<'a, T> {
 
 impl Requests for Lists {
     fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)> {
-        if matches!(request, ClientRequest::Catalog(CatalogRequest::Transact(_))) {
+        if matches!(
+            request,
+            ClientRequest::Catalog(CatalogRequest::Commit(_) | CatalogRequest::Transact(_))
+        ) {
             return Box::pin(async { Err(Error::unreachable("no leader")) });
         }
-        if !matches!(request, ClientRequest::Catalog(CatalogRequest::Read { .. })) {
+        if !matches!(
+            request,
+            ClientRequest::Catalog(CatalogRequest::List { .. } | CatalogRequest::Read { .. })
+        ) {
             self.offered.lock().unwrap().extend(request.job().map(|job| job.version()));
             return refusal();
         }
@@ -63,7 +70,7 @@ impl Requests for Lists {
     }
 
     fn cluster_view(&self) -> Reply<'_, (ClusterView, Versions)> {
-        let versions = Versions { in_force: Some(25), members: Vec::new() };
+        let versions = Versions { in_force: Some(self.protocol), members: Vec::new() };
         Box::pin(async { Ok((self.terms().await?.0, versions)) })
     }
 
@@ -118,7 +125,7 @@ fn table(not_null: bool) -> Object {
 async fn a_load_and_a_resumable_insert_wait_for_a_list_with_a_leader() {
     let bench = Bench::with(&[("new.csv", "n\n1\n")]);
     // A column without nulls needs more than a load.
-    for not_null in [false, true] {
+    for (not_null, protocol) in [(false, 24), (true, 24), (false, 25), (true, 25)] {
         let list = |version, is_provisional| Objects {
             version,
             is_provisional,
@@ -131,6 +138,7 @@ async fn a_load_and_a_resumable_insert_wait_for_a_list_with_a_leader() {
         ] {
             let cluster = Arc::new(Lists {
                 caller: Caller::new("me", Role::Client),
+                protocol,
                 lists: lists.into(),
                 offered: Mutex::default(),
             });
@@ -138,7 +146,7 @@ async fn a_load_and_a_resumable_insert_wait_for_a_list_with_a_leader() {
             let mut session =
                 Session::new(cluster.clone(), Arc::new(OwnFiles), Arc::default(), options);
             let failure = run(&mut session, "INSERT INTO t FROM 'new.csv'", &()).await.unwrap_err();
-            assert_eq!(failure.to_string(), error);
+            assert!(failure.to_string().contains(error), "{failure}");
             assert_eq!(*cluster.offered.lock().unwrap(), offered);
         }
     }

@@ -2,6 +2,7 @@ use cortado_protocol::catalog::{Access, Commit, Keys, Name, Transaction, Verdict
 use cortado_protocol::outbox::StoredEvents;
 use cortado_protocol::part::PartId;
 use cortado_protocol::stream::Publisher;
+use cortado_protocol::view::ViewId;
 use cortado_protocol::{Edge, frame};
 
 use super::*;
@@ -63,7 +64,7 @@ fn opened() -> State {
 
 fn take_all(state: &mut State) {
     let taken = state.outbox(STREAM).unwrap().status.end;
-    state.apply(&Change::Fence(STREAM, Fence { taken, ..Fence::default() }));
+    state.apply(&Change::Fence(STREAM, Fence { taken, ..Fence::default() }.into()));
 }
 
 #[test]
@@ -104,13 +105,15 @@ fn ids_conflict_within_the_window_and_any_write_beyond_it() {
 #[test]
 fn a_fence_refuses_what_could_not_count() {
     let (mut state, none) = (opened(), Fence::default());
-    let retiring = Change::Fence(STREAM, Fence { retiring: Some((5, 100)), ..none });
+    let retiring = Change::Fence(STREAM, Fence { retiring: Some((5, 100)), ..none }.into());
     state.apply(&retiring);
     assert_eq!([99, 100].map(|at| append(&mut state, at)), [Verdict::Stale, Verdict::Committed]);
     assert_eq!(state.outbox(STREAM).unwrap().fenced_at.unwrap().number, 0);
     // The checkpoint has retired less.
-    state
-        .apply(&Change::Fence(STREAM, Fence { checkpoint: Some(5), retired_ms: Some(50), ..none }));
+    state.apply(&Change::Fence(
+        STREAM,
+        Fence { checkpoint: Some(5), retired_ms: Some(50), ..none }.into(),
+    ));
     state.apply(&retiring);
     assert_eq!([49, 50].map(|at| append(&mut state, at)), [Verdict::Stale, Verdict::Committed]);
     for fence in [
@@ -119,7 +122,7 @@ fn a_fence_refuses_what_could_not_count() {
         Fence { purged: Some(1), ..none },
     ] {
         let (mut state, stored) = (state.clone(), events(state.version(), 200));
-        state.apply(&Change::Fence(STREAM, fence));
+        state.apply(&Change::Fence(STREAM, fence.into()));
         assert_eq!(edit(&mut state, stored), Verdict::Stale, "{fence:?}");
     }
 }
@@ -139,4 +142,18 @@ fn after_a_recovery_no_number_gets_a_second_content() {
     let verdicts = [opening(0, after), opening(1, before), opening(1, after), opening(2, after)]
         .map(|opening| edit(&mut state, opening));
     assert_eq!(verdicts, [Verdict::Stale, Verdict::Stale, Verdict::Committed, Verdict::Stale]);
+}
+
+#[test]
+fn a_stream_that_is_to_end_gets_no_view() {
+    let mut state = with_stream("ann");
+    let stream = state.name(NameId::of(STREAM)).unwrap().clone();
+    let [early, late] = [(1, "early"), (2, "late")]
+        .map(|(id, name)| stream.of_view(ViewId(id), name, NameState::Live));
+    state.apply(&Change::Reserve { name: early.clone(), is_of_sql: true });
+    let stop = StreamEdit::Fence(Fence { is_stopped: true, ..Fence::default() });
+    assert_eq!(edit(&mut state, stop), Verdict::Committed);
+    state.apply(&Change::Report(vec![early]));
+    assert_eq!(Vec::from_iter(state.names()), [&stream]);
+    assert!(state.has(&Change::Reserve { name: late, is_of_sql: true }).is_err());
 }
