@@ -487,6 +487,13 @@ fn statements_on_streams_are_serializable_under_mixed_faults() {
 }
 
 #[test]
+fn the_first_commit_of_an_outbox_keeps_the_correction_of_the_last_lane() {
+    for seed in [9_800_140, 9_800_321] {
+        assert!(run(seed, Scenario::with_metering(seed)).changes.on_streams > 0);
+    }
+}
+
+#[test]
 fn snapshots_and_restored_backups_have_what_was_committed_when_they_were_made() {
     let mut all = Changes::default();
     let scenario = |seed| Scenario { moments: 0.3, ..Scenario::with_metering(seed) };

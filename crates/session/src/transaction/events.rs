@@ -99,6 +99,7 @@ impl Transaction {
                 )));
             }
             if let Some(next) = outbox.next() {
+                self.check_no_lane_follows(stream.job()).await?;
                 let start = Position { number: 0, ..next };
                 self.catalog()
                     .await?
@@ -112,6 +113,16 @@ impl Transaction {
                 opened => opened?,
             }
         }
+    }
+
+    /// A lane can commit until the outbox opens, and the catalog sees no conflict with it. So an earlier cut is stale.
+    async fn check_no_lane_follows(&mut self, stream: JobId) -> Result<(), Error> {
+        if !self.pins.contains_key(&stream) {
+            return Ok(());
+        }
+        let status = streams::status(&*self.remote()?.port, stream).await?;
+        let has_lanes = status.publishers.iter().any(|listed| listed.publisher.edge().is_lane());
+        if has_lanes { Err(Error::stale()) } else { Ok(()) }
     }
 
     /// Opens a publisher in the stream's log, learns what is retired, and names both to the catalog. Sessions that begin
