@@ -80,6 +80,11 @@ impl Written {
     }
 }
 
+pub(crate) fn blocks_of(write: &Write, packed: Vec<Packed>) -> Blocks {
+    let ids = write.queries().map(|(kind, _)| write.writer.with(kind));
+    ids.zip(packed).map(|(id, part)| (id, (0..).zip(part.blocks).collect())).collect()
+}
+
 pub(crate) fn widen(columns: &mut [StoredColumn], misfits: &[(usize, Misfit)]) {
     for (place, misfit) in misfits {
         if let Misfit::Widened(ty) = misfit {
@@ -107,11 +112,7 @@ impl Plan {
     /// The blocks that its merge has made.
     #[must_use]
     pub fn written_blocks(&self, packed: Vec<Packed>) -> Blocks {
-        let ids = self
-            .write()
-            .into_iter()
-            .flat_map(|write| write.queries().map(|(kind, _)| write.writer.with(kind)));
-        ids.zip(packed).map(|(id, part)| (id, (0..).zip(part.blocks).collect())).collect()
+        self.write().map(|write| blocks_of(write, packed)).unwrap_or_default()
     }
 
     /// What it reads of each part, with the bytes of the whole part.

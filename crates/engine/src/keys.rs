@@ -25,20 +25,20 @@ pub type BlockAtHand<'b> = &'b dyn Fn(JobId, u64) -> Option<Block>;
 
 /// The scans of a plan's stored tables that have keys.
 #[derive(Debug, Default)]
-pub(crate) struct KeyScans(Vec<KeyScan>);
+pub(crate) struct KeyScans(Vec<KeyScan<BTreeSet<u64>>>);
 
 #[derive(Debug)]
-struct KeyScan {
+pub(crate) struct KeyScan<L> {
     /// Its place among the stored tables.
-    table: usize,
+    pub(crate) table: usize,
     /// For each column of the key, the values of the rows that matter.
-    key: Option<Vec<Values>>,
+    pub(crate) key: Option<Vec<Values<L>>>,
 }
 
 #[derive(Clone, Debug)]
-enum Values {
-    /// Those with these hashes.
-    Listed(BTreeSet<u64>),
+pub(crate) enum Values<L = BTreeSet<NodeId>> {
+    /// Those of some expressions that read no column.
+    Listed(L),
     /// Those in a column of a stored table.
     Stored { table: usize, column: usize },
 }
@@ -54,13 +54,18 @@ enum Guard<'p> {
 
 struct Search<'p> {
     plan: &'p Logical,
+    is_known: &'p dyn Fn(NodeId) -> bool,
     steps_left: usize,
 }
 
-impl KeyScans {
-    /// It spends no fuel, so all releases accept the same plans.
-    pub(crate) fn of(plan: &Logical) -> Self {
-        let (mut search, mut scans) = (Search { plan, steps_left: STEPS }, Vec::new());
+impl<L> KeyScan<L> {
+    /// The scans of a plan. `list` keeps the expressions that a key is equated to, if each of them `is_known`.
+    pub(crate) fn all(
+        plan: &Logical,
+        is_known: &dyn Fn(NodeId) -> bool,
+        list: impl Fn(BTreeSet<NodeId>) -> Option<L>,
+    ) -> Vec<Self> {
+        let (mut search, mut scans) = (Search { plan, is_known, steps_left: STEPS }, Vec::new());
         let mut open =
             Vec::from_iter(plan.outputs.iter().map(|output| (&output.relation, Vec::new())));
         while let Some((relation, mut guards)) = open.pop() {
@@ -89,7 +94,27 @@ impl KeyScans {
                 _ => open.extend(relation.inputs().into_iter().map(|input| (input, Vec::new()))),
             }
         }
-        Self(scans)
+        let kept = |values| match values {
+            Values::Listed(nodes) => list(nodes).map(Values::Listed),
+            Values::Stored { table, column } => Some(Values::Stored { table, column }),
+        };
+        scans
+            .into_iter()
+            .map(|KeyScan { table, key }| Self {
+                table,
+                key: key.and_then(|key| key.into_iter().map(kept).collect()),
+            })
+            .collect()
+    }
+}
+
+impl KeyScans {
+    /// It spends no fuel, so all releases accept the same plans.
+    pub(crate) fn of(plan: &Logical) -> Self {
+        let literal = |node| plan.scalars.program.literal(node);
+        Self(KeyScan::all(plan, &|node| literal(node).is_some(), |nodes| {
+            Some(nodes.into_iter().map(|node| Chunk::value_hash(literal(node))).collect())
+        }))
     }
 
     /// The keys that the scans read of one of the `stored` tables.
@@ -99,7 +124,7 @@ impl KeyScans {
         table: &StoredTable,
         block: BlockAtHand<'_>,
     ) -> Keys {
-        let longer = |hashes: Vec<u64>, values: &Values| {
+        let longer = |hashes: Vec<u64>, values: &Values<BTreeSet<u64>>| {
             let values = match values {
                 Values::Listed(values) => values.clone(),
                 Values::Stored { table, column } => {
@@ -190,7 +215,7 @@ impl<'p> Search<'p> {
         table: usize,
         columns: &[(ColumnId, usize)],
         guards: &[Guard<'p>],
-    ) -> Option<KeyScan> {
+    ) -> Option<KeyScan<BTreeSet<NodeId>>> {
         let (table, key) = self.stored(table).filter(|(_, key)| !key.is_empty())?;
         let values = |place| {
             let (column, _) = columns.iter().find(|(_, other)| *other == place)?;
@@ -211,9 +236,11 @@ impl<'p> Search<'p> {
         depth.checked_sub(1)
     }
 
-    fn literals(&self, nodes: impl ExactSizeIterator<Item = NodeId>) -> Option<BTreeSet<u64>> {
-        let hash = |node| Some(Chunk::value_hash(Some(self.plan.scalars.program.literal(node)?)));
-        (nodes.len() <= Keys::MOST).then_some(nodes)?.map(hash).collect()
+    fn literals(&self, nodes: impl ExactSizeIterator<Item = NodeId>) -> Option<BTreeSet<NodeId>> {
+        (nodes.len() <= Keys::MOST)
+            .then_some(nodes)?
+            .map(|node| (self.is_known)(node).then_some(node))
+            .collect()
     }
 
     /// The only values of a column for which a condition can be true.
@@ -222,7 +249,7 @@ impl<'p> Search<'p> {
         condition: NodeId,
         column: ColumnId,
         depth: usize,
-    ) -> Option<BTreeSet<u64>> {
+    ) -> Option<BTreeSet<NodeId>> {
         let (depth, scalars) = (self.descend(depth)?, &self.plan.scalars);
         let is_column = |node: &NodeId| scalars.as_column(*node) == Some(column);
         match scalars.op(condition) {

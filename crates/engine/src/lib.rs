@@ -13,6 +13,7 @@
 //! call waits, unless the caller lends its own stack.
 
 pub mod blocks;
+pub mod brief;
 mod checks;
 mod completion;
 pub mod csv;

@@ -6,6 +6,7 @@
 #![expect(missing_docs, reason = "inside the engine, an item whose name says it all has none")]
 
 pub mod accumulate;
+pub mod brief;
 pub mod chunk;
 pub mod dataflow;
 pub mod error;

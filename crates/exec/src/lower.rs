@@ -34,13 +34,13 @@ pub fn lower(
 ) -> Result<Dataflow, CompileError> {
     let Logical { scalars, tables, outputs, shared, .. } = plan;
     let shared = shared.iter().map(|groups| (groups, None)).collect();
-    let (dataflow, blooms, recursions) = Default::default();
-    let mut lowering = Lowering { scalars, tables, uploads, dataflow, blooms, recursions, shared };
-    let lines = outputs.iter().map(|output| lowering.output(output, marks_empty));
-    let lines = lines.collect::<Result<Vec<_>, _>>()?;
-    lowering.dataflow.add_merge(lines.into_iter());
-    text_memory::divide(&mut lowering.dataflow);
-    Ok(lowering.dataflow)
+    Lowering { uploads, shared, ..Lowering::new(scalars, tables) }.outputs(outputs, marks_empty)
+}
+
+/// The same without exchanges: each output is one fragment.
+pub fn lower_for_one_task(plan: &mut Logical) -> Result<Dataflow, CompileError> {
+    Lowering { is_one_task: true, ..Lowering::new(&mut plan.scalars, &plan.tables) }
+        .outputs(&plan.outputs, true)
 }
 
 /// The last fragment of a relation without uploads, with exactly these columns, and the fragments that it reads.
@@ -50,9 +50,7 @@ pub fn lower_fragment(
     scalars: &mut Scalars,
     tables: &[Table],
 ) -> Result<(Operator, Dataflow), CompileError> {
-    let (dataflow, blooms, recursions, shared) = Default::default();
-    let uploads = &|_| (Vec::new(), Mapped::Rows(Vec::new()));
-    let mut lowering = Lowering { scalars, tables, uploads, dataflow, blooms, recursions, shared };
+    let mut lowering = Lowering::new(scalars, tables);
     let flow = lowering
         .lower(relation, &columns.iter().copied().collect())?
         .pick(lowering.scalars, columns)?;
@@ -61,6 +59,14 @@ pub fn lower_fragment(
 }
 
 impl Lowering<'_> {
+    fn outputs(mut self, outputs: &[Output], marks_empty: bool) -> Result<Dataflow, CompileError> {
+        let lines = outputs.iter().map(|output| self.output(output, marks_empty));
+        let lines = lines.collect::<Result<Vec<_>, _>>()?;
+        self.dataflow.add_merge(lines.into_iter());
+        text_memory::divide(&mut self.dataflow);
+        Ok(self.dataflow)
+    }
+
     fn output(&mut self, output: &Output, marks_empty: bool) -> Result<usize, CompileError> {
         let Output { name, relation, select, order, offset, limit, is_unrounded, packing } = output;
         let needed =
@@ -102,7 +108,7 @@ impl Lowering<'_> {
 
     fn lower(&mut self, relation: &Relation, needed: &Needed) -> Result<Flow, CompileError> {
         fuel::check()?;
-        if self.is_local() && relation.open_recursions().is_empty() {
+        if !self.recursions.is_empty() && relation.open_recursions().is_empty() {
             return self.kept(relation, needed);
         }
         match relation {

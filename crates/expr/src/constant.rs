@@ -22,11 +22,11 @@ impl Program {
     pub(super) fn constant(&self, node: &Node) -> Option<Constant> {
         let mut alone = Self::default();
         let op = match node.op {
-            Op::Column(_) => return None,
+            Op::Column(_) | Op::Parameter(_) => return None,
             Op::Text(start, end) => return text(&self.literals[start as usize..end as usize]),
             _ => node.op.with_operands(|operand| alone.import(self, operand, |column| column)),
         };
-        if alone.nodes.iter().any(|node| matches!(node.op, Op::Column(_))) {
+        if alone.nodes.iter().any(|node| matches!(node.op, Op::Column(_) | Op::Parameter(_))) {
             return None;
         }
         let root = alone.add(op, node.ty, node.fallible);

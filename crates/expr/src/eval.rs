@@ -109,6 +109,8 @@ impl<'a> Evaluation<'a> {
                 Column { values: Values::Texts(vec![(0, 0); rows]), states: vec![NULL; rows] }
             }
             Op::Null => Column { values: Values::repeated(0, rows), states: vec![NULL; rows] },
+            // It has no value, so nothing can be computed.
+            Op::Parameter(_) => return Err(Full),
             Op::Compare(op, l, r) => {
                 conditions::compare(op, self.operand(l), self.operand(r), rows, self.texts())
             }

@@ -90,6 +90,8 @@ pub enum Op {
     /// Null in every row.
     Null,
     Call(Function, Box<[NodeId]>),
+    /// The value with this place among the [`Parameters`](crate::Parameters) of a generic plan.
+    Parameter(usize),
 }
 
 impl Op {
@@ -199,6 +201,17 @@ impl Program {
             self.nodes.push(node.clone());
             id
         })
+    }
+
+    /// A copy that takes no further nodes.
+    pub(super) fn without_index(&self) -> Self {
+        Self {
+            nodes: self.nodes.clone(),
+            literals: self.literals.clone(),
+            constants: self.constants.clone(),
+            matchers: self.matchers.clone(),
+            ..Self::default()
+        }
     }
 
     /// The value of a node that is a number or a text.

@@ -17,6 +17,10 @@ pub struct Remarks {
     pub context: Option<Context>,
     /// Whether the last error is for lack of the context.
     pub needs_context: bool,
+    /// Whether the plan is to hold for all values of its [parameters](crate::Parameters).
+    pub is_generic: bool,
+    /// Whether one of these is a text that stands for another type, which only a literal can.
+    pub needs_values: bool,
     /// By its node, the place of each parameter without a value, and the type that it has first met.
     pub parameters: BTreeMap<usize, (usize, Option<Type>)>,
 }

@@ -26,7 +26,11 @@ impl Op {
     pub fn with_operands(&self, mut other: impl FnMut(NodeId) -> NodeId) -> Self {
         let mut op = self.clone();
         match &mut op {
-            Self::Column(_) | Self::Number(_) | Self::Text(..) | Self::Null => {}
+            Self::Column(_)
+            | Self::Number(_)
+            | Self::Text(..)
+            | Self::Null
+            | Self::Parameter(_) => {}
             Self::Not(inner)
             | Self::IsNull(inner)
             | Self::Rescale(inner, _)

@@ -37,6 +37,7 @@ impl Program {
         let (before, between, behind) = match op {
             Op::Column(column) => return out.extend_from_slice(name(*column).as_bytes()),
             Op::Null => return out.extend_from_slice(b"null"),
+            Op::Parameter(_) => return out.push(b'?'),
             Op::Number(number) if ty.is_number() || ty == Type::Bool => {
                 return ty.write(*number, out);
             }

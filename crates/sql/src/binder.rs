@@ -24,7 +24,7 @@ mod locks;
 mod naming;
 mod nodes;
 mod origins;
-mod parameters;
+pub(crate) mod parameters;
 mod percentile;
 mod query;
 mod records;
@@ -45,7 +45,7 @@ use std::collections::BTreeSet;
 
 use cortado_expr::{Correction, fuel};
 use cortado_logical::{ColumnId, Logical, Output, Packing, StoredColumn};
-use cortado_types::{Choice, Language, Settings, SqlState};
+use cortado_types::{Choice, Language, Settings, SqlState, Type};
 use sqlparser::ast;
 use sqlparser::tokenizer::Span;
 
@@ -73,6 +73,20 @@ pub fn bind(work: &Work, catalog: &Catalog) -> Result<(Logical, Findings), Unpre
     let mut binder = Binder::new(catalog);
     binder.found.now_us = catalog.context.as_ref().map(|context| context.now_us);
     binder.work(work).map(|()| (binder.plan, binder.found))
+}
+
+/// Like [`bind`], for all values of some parameters that have this [signature](cortado_expr::Parameters::signature). `None`
+/// if the plan depends on the values.
+pub fn bind_generic(
+    work: &Work,
+    catalog: &Catalog,
+    signature: &[(Type, bool)],
+) -> Option<(Logical, Findings)> {
+    let mut binder = Binder { signature, ..Binder::new(catalog) };
+    let remarks = &mut binder.plan.scalars.program.remarks;
+    (remarks.is_generic, remarks.context) = (true, None);
+    binder.work(work).ok()?;
+    binder.plan.scalars.program.holds_for_all_values().then_some((binder.plan, binder.found))
 }
 
 /// Like [`bind`], for the query of a view. All its aggregates have states that can be merged.
@@ -108,6 +122,8 @@ struct Binder<'c> {
     reads: Vec<Read>,
     /// Where the current query has parameters.
     parameters: Vec<Span>,
+    /// That of the parameters of a generic plan; empty for any other.
+    signature: &'c [(Type, bool)],
     used: Used,
     /// The columns of files that have no value, and the columns of subqueries that pass them on.
     nulls: BTreeSet<ColumnId>,
@@ -143,6 +159,7 @@ impl<'c> Binder<'c> {
         Self {
             catalog,
             is_view: false,
+            signature: &[],
             inside: None,
             has_named_view: false,
             keyed: Vec::new(),

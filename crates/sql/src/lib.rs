@@ -23,6 +23,7 @@ mod values;
 mod variables;
 
 pub use self::binder::checks::{BoundCheck, bind_check};
+pub use self::binder::parameters::values_of;
 pub use self::binder::window::function_names;
 pub use self::catalog::{
     AtSnapshot, CHANGED_BY, Catalog, INPUT, NamedQuery, PUBLIC, Parameter, RESULT_FILE, TABLE_FILE,

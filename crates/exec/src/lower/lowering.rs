@@ -31,6 +31,8 @@ pub(super) struct Lowering<'l> {
     pub(super) tables: &'l [Table],
     pub(super) uploads: Uploads<'l>,
     pub(super) dataflow: Dataflow,
+    /// Whether one task has all rows of the plan.
+    pub(super) is_one_task: bool,
     /// The exchange of each Bloom filter.
     pub(super) blooms: BTreeMap<usize, usize>,
     /// The recursions around the operator that is being lowered, with their numbers and columns. Inside of one, all
@@ -40,10 +42,17 @@ pub(super) struct Lowering<'l> {
     pub(super) shared: Vec<(&'l Relation, Option<usize>)>,
 }
 
-impl Lowering<'_> {
+impl<'l> Lowering<'l> {
+    /// For a plan without uploads.
+    pub(super) fn new(scalars: &'l mut Scalars, tables: &'l [Table]) -> Self {
+        let (dataflow, is_one_task, blooms, recursions, shared) = Default::default();
+        let uploads = &|_| (Vec::new(), Mapped::Rows(Vec::new()));
+        Self { scalars, tables, uploads, dataflow, is_one_task, blooms, recursions, shared }
+    }
+
     /// Whether the operator that is being lowered needs no exchange.
     pub(super) fn is_local(&self) -> bool {
-        !self.recursions.is_empty()
+        self.is_one_task || !self.recursions.is_empty()
     }
 
     pub(super) fn expressions(

@@ -1,8 +1,10 @@
 //! Evaluates an operator's expressions over chunks. Views store the words of its errors, so the rules fix them.
 
+use std::borrow::Cow;
 use std::rc::Rc;
+use std::sync::Arc;
 
-use cortado_expr::{Evaluation, NodeId, Op, Program, fuel};
+use cortado_expr::{Evaluation, NodeId, Op, Parameters, Program, fuel};
 use cortado_logical::{ColumnId, Scalars};
 use cortado_types::batch::{Batch, Column, ERROR, Values};
 use cortado_types::budget::mebi;
@@ -22,7 +24,7 @@ pub struct Expressions {
     pub program: Program,
     pub roots: Vec<NodeId>,
     /// The columns of the chunks.
-    fields: Vec<Field>,
+    fields: Arc<[Field]>,
     /// Those that the program reads.
     pub(crate) reads: Vec<usize>,
     /// Most bytes of the texts that it makes for one chunk. The plan decides that, so all nodes can compute the same rows.
@@ -70,10 +72,20 @@ impl Expressions {
         (reads.last() != Some(&usize::MAX)).then(|| Self {
             program,
             roots,
-            fields: fields(scalars, columns),
+            fields: fields(scalars, columns).into(),
             reads,
             text_bytes: ROW_BYTES,
         })
+    }
+
+    /// The same with the values of their parameters.
+    pub fn with_values(&self, parameters: &Parameters) -> Cow<'_, Self> {
+        let Cow::Owned(program) = self.program.with_values(parameters) else {
+            return Cow::Borrowed(self);
+        };
+        let (roots, fields, reads) =
+            (self.roots.clone(), Arc::clone(&self.fields), self.reads.clone());
+        Cow::Owned(Self { program, roots, fields, reads, text_bytes: self.text_bytes })
     }
 
     pub fn can_fail(&self) -> bool {

@@ -13,7 +13,7 @@ use self::table::{ROW_BYTES, Table, Then};
 use super::expressions::{Expressions, example};
 use super::filter::passing;
 use super::key_set::KeySet;
-use crate::chunk::{Builder, CHUNK_ROWS, Chunk, Emit, Spooled, Vector, rows_where};
+use crate::chunk::{Builder, CHUNK_ROWS, Chunk, Emit, Feed, Spooled, Vector, rows_where};
 use crate::error::FinalError;
 use crate::spill::Space;
 
@@ -47,6 +47,20 @@ type Matches = Vec<u8>;
 impl HashJoin {
     pub fn input(&self, side: Side) -> &Input {
         if side == Side::Left { &self.left } else { &self.right }
+    }
+
+    /// Joins rows that are at hand with those of the other side.
+    pub(crate) fn run_in_memory(
+        &self,
+        built: Side,
+        rows: Chunk,
+        probing: Feed<'_>,
+        space: &Space<'_>,
+        emit: Emit<'_>,
+    ) -> Result<(), FinalError> {
+        let mut prober = self.prober(built, rows);
+        probing(&mut |chunk| prober.join(chunk, space, emit))?;
+        prober.finish(emit)
     }
 
     /// The column of the probing side that a column of the join copies. `None` unless rows of that side can be left out

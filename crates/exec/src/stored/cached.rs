@@ -74,23 +74,41 @@ impl CachedBlock {
             return Ok(0..rows);
         }
         let first = |is_reached: &dyn Fn(&Bound) -> bool| {
-            let (mut low, mut high) = (0, rows);
-            while low < high {
-                let middle = low.midpoint(high);
-                match decoded
-                    .vector
-                    .cell(middle)
-                    .map(bound_of)
-                    .is_some_and(|value| is_reached(&value))
-                {
-                    true => high = middle,
-                    false => low = middle + 1,
-                }
-            }
-            low
+            bisect(rows, |row| {
+                decoded.vector.cell(row).is_some_and(|value| is_reached(&bound_of(value)))
+            })
         };
         let start = from.as_ref().map_or(0, |from| first(&|value| value >= from));
         Ok(start..to.as_ref().map_or(rows, |to| first(&|value| value > to)))
+    }
+
+    /// The rows that have these values, each with the place and the type of its column.
+    pub fn rows_with(&self, values: &[(usize, Type, Cell<'_>)]) -> Result<Vec<usize>, FinalError> {
+        let rows = self.rows()?;
+        let Some(((column, ty, value), others)) = values.split_first() else {
+            return Ok((0..rows).collect());
+        };
+        let Decoded { vector, is_sorted, .. } = &*self.decoded(*column, *ty)?;
+        let is_equal = |row: &usize| vector.cell(*row) == Some(*value);
+        let mut found: Vec<_> = match is_sorted {
+            true => (bisect(rows, |row| vector.cell(row) >= Some(*value))..rows)
+                .take_while(is_equal)
+                .collect(),
+            false => (0..rows).filter(is_equal).collect(),
+        };
+        for (column, ty, value) in others {
+            let decoded = self.decoded(*column, *ty)?;
+            found.retain(|row| decoded.vector.cell(*row) == Some(*value));
+        }
+        Ok(found)
+    }
+
+    /// All rows of a column.
+    pub fn vector(&self, column: usize, ty: Type) -> Result<Cow<'_, Vector>, FinalError> {
+        Ok(match self.decoded(column, ty)? {
+            Cow::Borrowed(decoded) => Cow::Borrowed(&decoded.vector),
+            Cow::Owned(decoded) => Cow::Owned(decoded.vector),
+        })
     }
 
     /// Some rows of a column.
@@ -121,9 +139,21 @@ impl CachedBlock {
         let rows = self.rows()?;
         let is_sorted = rows > 1 && (0..rows).map(|row| vector.cell(row)).is_sorted_by(is_in_order);
         let new = Decoded { ty, vector, is_sorted };
-        known.get_or_init(|| new.clone());
-        Ok(Cow::Owned(new))
+        match known.set(new) {
+            Ok(()) => known.get().map(Cow::Borrowed).ok_or(FinalError::Damaged),
+            Err(new) => Ok(Cow::Owned(new)),
+        }
     }
+}
+
+/// The first of so many rows from which on a condition holds.
+fn bisect(rows: usize, holds: impl Fn(usize) -> bool) -> usize {
+    let (mut low, mut high) = (0, rows);
+    while low < high {
+        let middle = low.midpoint(high);
+        if holds(middle) { high = middle } else { low = middle + 1 }
+    }
+    low
 }
 
 impl Deref for CachedBlock {

@@ -6,6 +6,7 @@ use sqlparser::ast::Expr;
 use super::{Compiled, Compiler};
 use crate::call::{exactly, whole_literal};
 use crate::error::CompileError;
+use crate::generic::Parameters;
 use crate::program::Op;
 
 impl Compiler<'_> {
@@ -32,6 +33,10 @@ impl Compiler<'_> {
             return self.now(name, &[], ty).map(|now| self.rounded_time(now, digits as u8));
         }
         exactly::<0>(name, args)?;
+        if self.program.remarks.is_generic {
+            let node = self.program.parameter(Parameters::NOW, Type::Timestamp);
+            return self.convert(node, ty);
+        }
         let now = instant::from_nanos(i128::from(self.context(name)?.now_us) * 1_000)
             .ok_or("the clock is wrong")?;
         let node = self.program.apply(Op::Number(now.into()), Type::Timestamp);

@@ -4,7 +4,7 @@ use cortado_types::Type;
 use sqlparser::ast::Expr;
 
 use super::{Compiled, Compiler};
-use crate::program::NodeId;
+use crate::program::{NodeId, Op};
 
 impl Compiler<'_> {
     /// The value of a type that a text stands for.
@@ -28,6 +28,10 @@ impl Compiler<'_> {
 
     /// Gives a type to a parameter without a value. Any other node stays as it is.
     pub fn infer(&mut self, node: NodeId, wanted: Type) -> NodeId {
+        self.program.remarks.needs_values |=
+            matches!(self.program.nodes[node].op, Op::Parameter(_))
+                && self.ty(node) == Type::Text
+                && wanted != Type::Text;
         let Some((_, ty)) =
             self.program.remarks.parameters.get_mut(&node).filter(|_| wanted != Type::Text)
         else {

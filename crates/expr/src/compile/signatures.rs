@@ -99,7 +99,7 @@ impl Compiler<'_> {
     /// Whether it is a `NULL` or a text, which takes the type of what it meets.
     pub fn is_untyped(&self, node: NodeId) -> bool {
         self.ty(node) == Type::Text
-            && matches!(self.program.nodes[node].op, Op::Null | Op::Text(..))
+            && matches!(self.program.nodes[node].op, Op::Null | Op::Text(..) | Op::Parameter(_))
     }
 
     /// The type that holds all these values.

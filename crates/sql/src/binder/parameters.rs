@@ -1,15 +1,16 @@
 //! Parses a query with the values of its parameters.
 
 use cortado_expr::CompileError;
-use cortado_expr::{NodeId, fuel};
-use cortado_types::SqlState;
-use sqlparser::ast::{Query, SetExpr, Value, ValueWithSpan};
+use cortado_expr::{NodeId, Op, Parameters, fuel};
+use cortado_types::wire::Cell;
+use cortado_types::{SqlState, Type, instant};
+use sqlparser::ast::{Expr, Query, SetExpr, Value, ValueWithSpan};
 use sqlparser::tokenizer::Token;
 
 use super::Binder;
 use super::error::{Binding, coded};
 use crate::values::place_of;
-use crate::{Parameter, syntax};
+use crate::{Catalog, Origin, Parameter, Work, syntax};
 
 impl Binder<'_> {
     /// Parses a query, and puts the `WITH` of the catalog before it.
@@ -37,6 +38,10 @@ impl Binder<'_> {
         let known = self.parameters.len();
         for token in &mut tokens {
             if let Token::Placeholder(name) = &token.token {
+                if self.generic(name).is_some() {
+                    self.parameters.push(token.span);
+                    continue;
+                }
                 let literal = literal(name, &self.catalog.parameters);
                 token.token = literal
                     .map_err(|message| coded(SqlState::UNDEFINED_PARAMETER, message, token.span))?;
@@ -54,6 +59,12 @@ impl Binder<'_> {
         }
     }
 
+    /// The place and the type of a parameter whose value stays out of the plan.
+    fn generic(&self, name: &str) -> Option<(usize, Type)> {
+        let place = place_of(name)?.checked_add(Parameters::FIRST)?;
+        self.signature.get(place).filter(|(_, is_null)| !is_null).map(|(ty, _)| (place, *ty))
+    }
+
     /// Whether some parameters have no values yet, so that no plan is made.
     pub(super) fn only_describes(&self) -> bool {
         self.catalog.parameters.contains(&Parameter::Open)
@@ -62,6 +73,11 @@ impl Binder<'_> {
     /// The node of a parameter that no token stands for.
     pub(super) fn parameter(&mut self, value: &ValueWithSpan) -> Binding<Option<NodeId>> {
         let Value::Placeholder(name) = &value.value else { return Ok(None) };
+        if let Some((place, ty)) =
+            self.generic(name).filter(|_| self.parameters.contains(&value.span))
+        {
+            return Ok(Some(self.plan.scalars.program.parameter(place, ty)));
+        }
         let given = place_of(name)
             .filter(|_| self.parameters.contains(&value.span))
             .and_then(|at| Some((at, self.catalog.parameters.get(at)?)));
@@ -80,9 +96,6 @@ impl Binder<'_> {
 fn literal(name: &str, parameters: &[Parameter]) -> Result<Token, CompileError> {
     let index = place_of(name)
         .ok_or_else(|| format!("{name} is no parameter; expected $1, $2 and so on"))?;
-    let is_number = |text: &str| {
-        text.parse::<f64>().is_ok() && text.chars().all(|c| "0123456789+-.eE".contains(c))
-    };
     match parameters.get(index) {
         None => {
             Err(format!("parameter {name} has no value; {} are given", parameters.len()).into())
@@ -96,4 +109,46 @@ fn literal(name: &str, parameters: &[Parameter]) -> Result<Token, CompileError> 
             Err(format!("parameter {name} is no number: '{text}'").into())
         }
     }
+}
+
+fn is_number(text: &str) -> bool {
+    text.parse::<f64>().is_ok() && text.chars().all(|c| "0123456789+-.eE".contains(c))
+}
+
+/// The values for a generic plan of some work, at a time in microseconds since the Unix epoch. `None` if one is wrong.
+pub fn values_of(work: &Work, catalog: &Catalog, now_us: i64) -> Option<Parameters> {
+    let (mut binder, mut values) = (Binder::new(catalog), Parameters::default());
+    values.push(
+        Some(Cell::Number(instant::from_nanos(i128::from(now_us) * 1_000)?.into())),
+        Type::Timestamp,
+    );
+    let load = match work {
+        Work::Write(write) if let Origin::New(load) = write.origin => load.job().to_string(),
+        _ => String::new(),
+    };
+    values.push(Some(Cell::Text(load.as_bytes())), Type::Text);
+    for parameter in &catalog.parameters {
+        let mut compiler = binder.compiler();
+        let node = match parameter {
+            Parameter::Text(text) => {
+                values.push(Some(Cell::Text(text.as_bytes())), Type::Text);
+                continue;
+            }
+            Parameter::Null => compiler.null(Type::Text),
+            Parameter::Typed(ty, None) => compiler.null(*ty),
+            Parameter::Typed(ty, Some(text)) => compiler.typed_parameter(*ty, text).ok()?,
+            Parameter::Bool(value) => {
+                compiler.expression(&Expr::value(Value::Boolean(*value))).ok()?
+            }
+            Parameter::Number(text) if is_number(text) => {
+                compiler.expression(&Expr::value(Value::Number(text.clone(), false))).ok()?
+            }
+            Parameter::Number(_) | Parameter::Open => return None,
+        };
+        let scalars = &binder.plan.scalars;
+        let value =
+            if *scalars.op(node) == Op::Null { None } else { Some(scalars.program.literal(node)?) };
+        values.push(value, scalars.ty(node));
+    }
+    Some(values)
 }

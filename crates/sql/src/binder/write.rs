@@ -1,7 +1,7 @@
 //! Binds the queries whose rows become parts. A block has the columns of its table, then the load of each row, and
 //! after a compaction also its id.
 
-use cortado_expr::NodeId;
+use cortado_expr::{NodeId, Parameters};
 use cortado_logical::{Duplicates, LOAD_COLUMN, Packing, ROW_COLUMN, Relation, SortKey, key_of};
 use cortado_protocol::client_key;
 use cortado_protocol::part::PartKind;
@@ -62,10 +62,13 @@ impl Binder<'_> {
         let mut rows = self.rows_for(&write.target, query)?.cut();
         self.number_values(&mut rows);
         let (assigned, hidden) = match write.origin {
-            Origin::New(load) => (
-                usize::MAX,
-                vec![(LOAD_COLUMN.to_owned(), self.value_of_text(&format!("'{}'", load.job()))?)],
-            ),
+            Origin::New(load) => {
+                let id = match self.signature {
+                    [] => self.value_of_text(&format!("'{}'", load.job()))?,
+                    _ => self.plan.scalars.program.parameter(Parameters::LOAD, Type::Text),
+                };
+                (usize::MAX, vec![(LOAD_COLUMN.to_owned(), id)])
+            }
             Origin::Changed(assigned) => (assigned, self.take_hidden(&mut rows, &HIDDEN[..1])?),
             Origin::Merged => (0, self.take_hidden(&mut rows, &HIDDEN)?),
         };
