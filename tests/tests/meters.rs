@@ -3,6 +3,7 @@
 mod acknowledging;
 mod backfills;
 mod backups;
+mod brief_plans;
 mod changes;
 mod checks;
 mod compaction;
@@ -12,6 +13,7 @@ mod dependents;
 mod ending;
 mod erasure;
 mod faults;
+mod groups;
 mod guards;
 mod history;
 mod keys;

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::time::Duration;
 
 use cortado_dataset::Depth;
 use cortado_engine::sql::{
-    Constraints, OnConflict, Settings, SqlState, Statement, StoredTable, Variables,
+    Constraints, Context, OnConflict, Settings, SqlState, Statement, StoredTable, Variables,
 };
 use cortado_protocol::JobId;
 use cortado_sdk::Error;
@@ -28,6 +29,14 @@ pub(crate) struct Environment {
     pub(crate) is_served: bool,
     /// The rows for the present `COPY … FROM STDIN`.
     pub(crate) input: Option<Input>,
+}
+
+impl Environment {
+    /// Whether it has nothing to do with files, with the rows of a `COPY`, or with jobs that outlast the session.
+    pub(crate) fn is_plain(&self) -> bool {
+        let Options { types, read, detach, .. } = &self.options;
+        types.is_empty() && read.is_empty() && !detach && self.input.is_none()
+    }
 }
 
 /// The statement that runs. A step of it runs with a changed copy.
@@ -98,6 +107,17 @@ impl<'a> StatementContext<'a> {
     /// The context of a step that the user has not asked for, and hears nothing of.
     pub(crate) fn aside(self) -> Self {
         Self { listener: &(), is_aside: true, ..self }
+    }
+
+    /// What functions know of a user's session at a time, without the objects of the catalog.
+    pub(crate) fn facts(self, now: Duration, user: String) -> Context {
+        let variables = self
+            .env
+            .variables
+            .all()
+            .map(|(name, value)| (name.to_lowercase(), value.to_owned()))
+            .collect();
+        Context { now_us: now.as_micros() as i64, user, variables, objects: None }
     }
 
     /// The folder for the files that hold rows.

@@ -16,9 +16,11 @@ mod answer;
 
 mod context;
 mod csv;
+mod draft;
 mod error;
 mod files;
 mod finder;
+mod group;
 mod idempotency;
 mod input;
 pub mod inside;

@@ -103,6 +103,30 @@ impl Listener for Warnings<'_> {
     }
 }
 
+/// Holds the notes and the warnings of an attempt back, each with whether it is a warning.
+#[derive(Default)]
+pub(crate) struct Remarks(Mutex<Vec<(bool, String)>>);
+
+impl Remarks {
+    pub(crate) fn pass_on(self, to: &dyn Listener) {
+        for (is_warning, text) in lock(&self.0).iter() {
+            to.tell(if *is_warning { Event::Warning(text) } else { Event::Note(text) });
+        }
+    }
+}
+
+impl Observer for Remarks {
+    fn note(&self, _: Progress<'_>) {}
+}
+
+impl Listener for Remarks {
+    fn tell(&self, event: Event<'_>) {
+        if let Event::Note(text) | Event::Warning(text) = event {
+            lock(&self.0).push((matches!(event, Event::Warning(_)), text.to_owned()));
+        }
+    }
+}
+
 /// Listens to a job that only prepares a statement. Nobody is advised to resume that job, since its end stores nothing.
 pub(crate) struct Unresumable<'l>(pub(crate) &'l dyn Listener);
 

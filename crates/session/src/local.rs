@@ -32,7 +32,7 @@ pub(crate) const SLOTS: u8 = Recompute::SLOTS as u8;
 /// A receipt has to name some copies.
 pub(crate) const DURABILITY: Durability = Durability { replicas: 1, min_copies: 1 };
 /// Bytes that the operators of a brief plan may hold.
-const BRIEF_MEMORY: usize = 8 << 20;
+pub(crate) const BRIEF_MEMORY: usize = 8 << 20;
 
 /// Computes a job over its files and these blocks. Dropping the future ends the work at its next chunk.
 pub(crate) async fn run(

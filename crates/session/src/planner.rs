@@ -86,6 +86,10 @@ impl Planner {
         expected: &[String],
         prepare: impl Fn(&Catalog) -> Result<T, Unprepared>,
     ) -> Result<Option<(T, Sources)>, Error> {
+        txn.check_alone()?;
+        if !cx.only_binds {
+            txn.note_stages();
+        }
         let (options, finder) = (&cx.env.options, Arc::clone(&self.finder));
         let mut catalog = Catalog {
             parameters: options.parameters.clone(),

@@ -51,6 +51,14 @@ impl Remote {
         Self { port, temporary, catalog, shared, terms, directory, submission, running }
     }
 
+    /// The same cluster, for another transaction.
+    pub(crate) fn sibling(&self) -> Self {
+        let mut new =
+            Self::new(Arc::clone(&self.port), Arc::clone(&self.shared), self.temporary.clone());
+        (new.terms, new.catalog.lock_timeout) = (self.terms, self.catalog.lock_timeout);
+        new
+    }
+
     /// Forgets what an earlier statement has seen.
     pub(crate) fn begin_statement(&mut self) {
         (self.submission, self.running) = (None, None);
@@ -70,7 +78,7 @@ impl Remote {
         Ok(self.learn(names))
     }
 
-    fn learn(&mut self, names: Arc<[Name]>) -> Arc<Directory> {
+    pub(crate) fn learn(&mut self, names: Arc<[Name]>) -> Arc<Directory> {
         Arc::clone(self.directory.insert(Arc::new(Directory::new(self.port.caller(), names))))
     }
 
@@ -90,7 +98,7 @@ impl Remote {
         // A cluster that can't take new work says so first.
         self.terms().await?;
         self.catalog.has_outboxes = self.catalog.learn_protocol().await?;
-        let listed = self.catalog.first_list().await?;
+        let listed = self.catalog.list().await?;
         self.learn(Arc::clone(&listed.names));
         self.catalog.begin_lease(listed.version);
         Ok(listed)

@@ -1,5 +1,6 @@
 //! Runs the queries of a statement: has them planned, reads their streams at one cut each, and computes them.
 
+mod brief;
 pub(crate) mod copies;
 pub(crate) mod jobs;
 mod kept;
@@ -16,6 +17,7 @@ use cortado_engine::sql::{
     self, Catalog, Description, Prepared, Query, StoredTable, Unprepared, Work,
 };
 use cortado_engine::{Plan, Receipt, Type};
+use cortado_protocol::JobId;
 use cortado_protocol::catalog::Keys;
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::part::PartId;
@@ -133,17 +135,28 @@ impl Run<'_> {
     async fn note_reads(&mut self, plan: &Plan, sources: &Sources) -> Result<(), Error> {
         for (name, table) in &sources.tables {
             let keys = self.txn.keys_read(plan, table, sources.catalog.stored.get(name));
-            let catalog = self.txn.catalog().await?;
-            catalog.read(table.id, &keys);
-            if self.cx.is_in_block && self.cx.statement().is_some_and(sql::Statement::locks_rows) {
-                catalog.lock(table.id, keys);
-            }
-        }
-        // No commit validates what system relations show.
-        if sources.known.is_some() {
-            self.txn.check_latest().await?;
+            self.note_read(table.id, keys).await?;
         }
         Ok(())
+    }
+
+    async fn note_read(&mut self, table: JobId, keys: Keys) -> Result<(), Error> {
+        let catalog = self.txn.catalog().await?;
+        catalog.read(table, &keys);
+        if self.cx.is_in_block && self.cx.statement().is_some_and(sql::Statement::locks_rows) {
+            catalog.lock(table, keys);
+        }
+        Ok(())
+    }
+
+    /// The statement looks for the rows that it changes among these keys.
+    async fn note_search(&mut self, table: JobId, keys: Keys) -> Result<(), Error> {
+        self.txn.catalog().await?.read(table, &keys);
+        let may_queue = !self.cx.is_in_block && !self.txn.is_in_group();
+        self.txn
+            .cluster()
+            .filter(|_| may_queue)
+            .map_or(Ok(()), |remote| remote.catalog.check_uncontended(table, keys))
     }
 
     /// Plans a query that does not run.
@@ -228,7 +241,11 @@ impl Run<'_> {
     }
 
     pub(crate) async fn work_aside(&mut self, work: Work) -> Result<Rows, Error> {
-        let rows = self.with(StatementContext { is_aside: true, ..self.cx }).query(work).await?;
+        if let Some(rows) = self.brief_rows(&work).await? {
+            return Ok(rows);
+        }
+        let rows =
+            Box::pin(self.with(StatementContext { is_aside: true, ..self.cx }).query(work)).await?;
         if let Some(job) = rows.job.filter(|job| !job.keeps_nothing())
             && let Err(error) =
                 cortado_sdk::requests::delete(&*self.txn.remote()?.port, job, true).await

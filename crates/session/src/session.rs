@@ -1,6 +1,7 @@
 //! Runs statements one after the other.
 
 mod block;
+mod groups;
 mod services;
 mod transactions;
 

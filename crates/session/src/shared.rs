@@ -2,6 +2,7 @@
 //! in a [round](Rounds) that begins after the statement.
 
 mod blocks;
+pub(crate) mod briefs;
 mod listing;
 mod objects;
 mod plans;
@@ -24,6 +25,7 @@ use cortado_sdk::Error;
 use tokio::time::Instant;
 
 pub use self::blocks::BlockCache;
+use self::briefs::Briefs;
 pub(crate) use self::listing::is_running;
 pub use self::listing::{Listed, Listing};
 pub use self::objects::ObjectMap;
@@ -32,6 +34,7 @@ pub use self::rounds::Rounds;
 use self::running::Running;
 use self::weighed::Weighed;
 use crate::Script;
+use crate::group::{Queue, Subject};
 use crate::lock::lock;
 use crate::streams::events::Validator;
 use crate::system::{Known, Shapes};
@@ -42,6 +45,8 @@ use crate::views::cache::ViewCache;
 const ROUND_TIME: Duration = Duration::from_millis(100);
 /// Most bytes of the inventories. That of a full catalog fits.
 const INVENTORY_BYTES: usize = 48 << 20;
+/// The same for the lists. Without its list, each statement would fetch the whole catalog.
+const LISTING_BYTES: usize = 24 << 20;
 /// How long the terms of a cluster with the newest rules are believed.
 const TERMS_TIME: Duration = Duration::from_secs(1);
 
@@ -49,6 +54,7 @@ const TERMS_TIME: Duration = Duration::from_secs(1);
 pub struct Shared {
     pub(crate) views: ViewCache,
     pub(crate) plans: Plans,
+    pub(crate) briefs: Briefs,
     pub(crate) blocks: BlockCache,
     /// What loads say about themselves.
     pub(crate) descriptions: Weighed<JobId, StoredTable>,
@@ -61,6 +67,7 @@ pub struct Shared {
     /// What system relations are made of, by the name of a caller and whether that is an admin.
     pub(crate) inventories: Weighed<(String, bool), (Arc<Known>, Arc<Shapes>)>,
     listings: Weighed<Sight, Arc<Listing>>,
+    queues: Weighed<(Caller, Subject), Queue>,
     snapshots: Weighed<(Sight, JobId, Vec<ViewId>, Range<i64>), SnapshotRounds>,
     terms: Mutex<Option<(Terms, Instant)>>,
 }
@@ -91,20 +98,22 @@ impl Default for Shared {
 }
 
 impl Shared {
-    /// Caches that take about so many bytes, beside those of system relations.
+    /// Caches that take about so many bytes, beside those of the catalog.
     #[must_use]
     pub fn within(bytes: usize) -> Self {
         Self {
             views: ViewCache::default(),
-            plans: Plans::within(bytes / 4),
+            plans: Plans::within(bytes / 16 * 3),
+            briefs: Briefs::within(bytes / 8),
             blocks: BlockCache::within(bytes / 16 * 10),
             descriptions: Weighed::within(bytes / 16),
             validators: Weighed::within(bytes / 16),
             running: Running::default(),
             contended: Mutex::default(),
             merges: Weighed::within(1 << 20),
+            queues: Weighed::within(1 << 20),
             inventories: Weighed::within(INVENTORY_BYTES),
-            listings: Weighed::within(bytes / 16),
+            listings: Weighed::within(LISTING_BYTES),
             snapshots: Weighed::within(1 << 20),
             terms: Mutex::default(),
         }
@@ -141,6 +150,11 @@ impl Shared {
         times: &Range<i64>,
     ) -> SnapshotRounds {
         self.snapshots.get_or_default((Sight::of(caller), stream, views.to_vec(), times.clone()))
+    }
+
+    /// Where the small transactions of a caller meet.
+    pub(crate) fn queue(&self, caller: &Caller, subject: &Subject) -> Queue {
+        self.queues.get_or_default((caller.clone(), subject.clone()))
     }
 
     /// The writer that merges the small parts of a table has this lock.

@@ -15,3 +15,4 @@ pub use self::table::Table;
 pub(crate) use self::table::definition_of;
 pub(crate) use self::temporary::TemporaryTables;
 pub use self::transaction::CatalogTransaction;
+pub(crate) use self::transaction::TouchedKeys;

@@ -5,6 +5,7 @@ pub(crate) mod attempts;
 mod commit;
 mod entries;
 mod events;
+mod grouped;
 mod keys;
 mod lanes;
 mod moment;
@@ -29,9 +30,10 @@ use cortado_protocol::{JobId, Rules};
 use cortado_sdk::Error;
 use cortado_sdk::publisher::Withdrawal;
 
+use crate::draft::{Member, NewEvents, Saved};
+use crate::group::Fate;
 use crate::remote::Remote;
 use crate::shared::Listed;
-use crate::streams::lines::Lines;
 use crate::streams::port::StreamPort;
 use crate::tables::{CatalogTransaction, Table, TemporaryTables, definition_of};
 use crate::views::directory::Directory;
@@ -58,8 +60,14 @@ pub(crate) struct Transaction {
     /// What it has written to each stream, and had before the present statement.
     events: BTreeMap<JobId, NewEvents>,
     visible: BTreeMap<JobId, NewEvents>,
-    /// The events of the last commit that do not count.
-    repeats: u64,
+    /// The events of the last commit that do not count, and whether other transactions have shared that commit.
+    repeats: (u64, bool),
+    /// What it knows while it runs on the draft of a group.
+    member: Option<Member>,
+    /// The group whose commit has its changes.
+    joined: Option<Arc<Fate>>,
+    /// Whether a statement was too large for a brief plan.
+    has_stages: bool,
     /// The cuts at which it reads streams.
     pins: BTreeMap<JobId, Arc<Snapshot>>,
     /// The streams that were ahead of an earlier attempt.
@@ -74,27 +82,15 @@ pub(crate) struct Transaction {
     now: Duration,
 }
 
-/// Checked events that are not sent yet.
-#[derive(Clone)]
-pub(crate) struct NewEvents {
-    pub(crate) stream: NamedStream,
-    /// The schema set that has checked them.
-    pub(crate) set: u32,
-    /// The clock of that check, in milliseconds since the Unix epoch.
-    pub(crate) checked_at_ms: i64,
-    pub(crate) lines: Lines,
-}
-
-/// A transaction with its blocks and its events, as it was at a savepoint.
-#[derive(Clone)]
-pub(crate) struct Saved(CatalogTransaction, [Blocks; 2], BTreeMap<JobId, NewEvents>);
-
 impl Transaction {
     pub(crate) fn new(remote: Option<Remote>, shared: Arc<Shared>) -> Self {
         let (kept, blocks, temporary, private, catalog, events, withdrawal, now) =
             Default::default();
         let (visible, repeats, pins, contended, busy, is_restless) = Default::default();
         Self {
+            member: None,
+            joined: None,
+            has_stages: false,
             visible,
             repeats,
             pins,
@@ -127,17 +123,24 @@ impl Transaction {
 
     /// Forgets what an earlier statement has seen of the cluster.
     pub(crate) fn begin_statement(&mut self) {
+        if self.is_in_group() {
+            return;
+        }
         self.visible.clone_from(&self.events);
         self.remote.iter_mut().for_each(Remote::begin_statement);
     }
 
     /// From now on, a cancellation meets no commit of the statement.
     pub(crate) fn end_statement(&mut self) {
+        self.joined = None;
         self.remote.iter_mut().for_each(|remote| remote.catalog.has_sent = false);
     }
 
     /// Frees the lane and cancels the job of a statement that was given up. Returns the state of that job.
     pub(crate) async fn cancel(&mut self) -> Result<Option<JobStatus>, Error> {
+        if self.joined.take().is_some_and(|group| !group.abandon()) {
+            self.remote()?.catalog.has_sent = true;
+        }
         if let Some(withdrawal) = self.withdrawal.take() {
             withdrawal.send().await;
         }
@@ -263,7 +266,7 @@ impl Transaction {
     /// The version of the transaction, for a job that commits without it. The catalog takes that version for the state
     /// that the job has seen, so the statement begins again if its list had no leader.
     pub(crate) async fn confirmed_version(&mut self) -> Result<u64, Error> {
-        self.check_latest().await?;
+        self.check_alone()?;
         let transaction = self.catalog().await?;
         if !transaction.is_provisional() {
             return Ok(transaction.version());
@@ -273,22 +276,19 @@ impl Transaction {
         Err(Error::Unreachable(SqlState::SERIALIZATION.with(message)))
     }
 
-    /// Lets it begin at a version that may lack the latest commits, while the leader is asked. A commit is validated anyway.
-    /// Any other outcome or effect needs [`Transaction::check_latest`].
-    pub(crate) fn speculate(&mut self) {
-        self.remote.iter_mut().for_each(|remote| remote.catalog.may_lag = true);
+    /// Whether it has listed the catalog of a cluster, and no temporary table hides a name there.
+    pub(crate) fn takes_brief_plans(&self) -> bool {
+        let may_compute = |remote: &Remote| {
+            self.is_in_group()
+                || !remote.port.caller().name.is_empty() && !remote.port.prefers_nodes()
+        };
+        self.catalog.is_some()
+            && self.temporary().objects().len() == 0
+            && self.remote.as_ref().is_some_and(may_compute)
     }
 
-    /// Fails as stale unless its version has all that was committed before it began.
-    pub(crate) async fn check_latest(&mut self) -> Result<(), Error> {
-        let (Some(catalog), Some(remote)) = (&self.catalog, &mut self.remote) else {
-            return Ok(());
-        };
-        let latest = remote.catalog.confirm().await?;
-        latest
-            .is_none_or(|latest| latest == catalog.version())
-            .then_some(())
-            .ok_or_else(Error::stale)
+    pub(crate) const fn note_stages(&mut self) {
+        self.has_stages = true;
     }
 
     /// An id for a new object, or for new parts.

@@ -49,10 +49,10 @@ pub fn map_events(
     let is_statement = edge.is_statement() && plan.has_columns();
     let sent = Sent { edge, batch: number, at_ms: header.sent_at_ms, is_statement };
     let mut reader = Reader::new(plan, schemas, sent);
-    let (events, record) = match is_statement {
+    let (events, records) = match is_statement {
         true if edge.is_outbox() => Record::split(payload),
-        true if number == 0 => (&[][..], Record::decode(payload)),
-        _ => (payload, None),
+        true if number == 0 => (&[][..], Vec::from_iter(Record::decode(payload))),
+        _ => (payload, Vec::new()),
     };
     for (position, line) in lines_of(events) {
         match reader.read(position, line) {
@@ -74,7 +74,8 @@ pub fn map_events(
     let windows = windows.into_iter().map(|(key, events)| WindowCount { key, events }).collect();
     let bytes = u32::try_from(payload.len()).unwrap_or(u32::MAX);
     let received = valid + rejected;
-    let summary = Summary { header: header.clone(), received, valid, bytes, windows, dead, record };
+    let summary =
+        Summary { header: header.clone(), received, valid, bytes, windows, dead, records };
     let (encoded, summary) = (reader.deltas(&of_slots), summary.encode());
     // Whether a batch fits must not depend on the compressor.
     if summary.len() + encoded.iter().map(|(_, delta)| delta.plain_bytes).sum::<usize>()

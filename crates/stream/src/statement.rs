@@ -4,8 +4,8 @@
 //! for a *tombstone*.
 //!
 //! In a batch of the [outbox](cortado_protocol::outbox), the odd lines are corrections and the even ones are inserted
-//! events, so the place of an event tells its kind. Blank lines fill the gaps. The last batch of a commit ends with its
-//! [`Record`]. The first one is sent last: nothing behind a gap is read, so all of a commit is there or nothing.
+//! events, so the place of an event tells its kind. Blank lines fill the gaps. The last batch of a commit ends with a
+//! [`Record`] for each of its transactions. The first one is sent last: nothing behind a gap is read, so all of a commit is there or nothing.
 //!
 //! Under protocol 24, a statement is a generation of the publisher of a [lane](cortado_protocol::Edge::LANES), and lane 0
 //! has the corrections. Batch 0 has only the record. A statement that gives up sends the batch [`WITHDRAWAL`] instead,
@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 
 /// No JSON has this byte.
 const MARK: u8 = 0x1e;
-/// The first byte of a line with a record.
+/// The first byte of a record.
 const RECORD_MARK: u8 = 0x1c;
 
 /// The content of a tombstone.
@@ -82,13 +82,13 @@ impl Record {
         to.push_str(&String::from_utf8_lossy(&self.encode()));
     }
 
-    /// The lines of an outbox's batch, and the record behind them.
-    pub(crate) fn split(payload: &[u8]) -> (&[u8], Option<Self>) {
+    /// The lines of an outbox's batch, and the records behind them.
+    pub(crate) fn split(payload: &[u8]) -> (&[u8], Vec<Self>) {
         let (lines, last) =
             payload.split_at(memchr::memrchr(b'\n', payload).map_or(0, |at| at + 1));
         last.strip_prefix(&[RECORD_MARK])
-            .and_then(Self::decode)
-            .map_or((payload, None), |record| (lines, Some(record)))
+            .and_then(|all| all.split(|byte| *byte == RECORD_MARK).map(Self::decode).collect())
+            .map_or((payload, Vec::new()), |records| (lines, records))
     }
 
     /// The payload of a lane's batch 0.

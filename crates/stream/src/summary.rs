@@ -24,8 +24,8 @@ pub struct Summary {
     pub windows: Vec<WindowCount>,
     /// All other events.
     pub dead: DeadLetters,
-    /// The statement that the batch commits, if any.
-    pub record: Option<Record>,
+    /// The transactions that the batch commits.
+    pub records: Vec<Record>,
 }
 
 /// Valid events of a batch in one window.
@@ -38,22 +38,22 @@ pub struct WindowCount {
 }
 
 /// The fields of a summary as they are stored, with the letters that have sentences. Letters with codes follow
-/// as a second value, if there are any, and a record as a third.
+/// as a second value, if there are any, and records as a third.
 type Stored = (StreamHeader, u32, u32, u32, Vec<WindowCount>, Vec<DeadLetter>);
 
 impl Summary {
     /// The bytes of the delta.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        let Self { header, received, valid, bytes, windows, dead, record } = self;
+        let Self { header, received, valid, bytes, windows, dead, records } = self;
         let (explained, coded) = match dead {
             DeadLetters::Explained(letters) => (&letters[..], None),
             DeadLetters::Coded(letters) => (&[][..], Some(letters)),
         };
         let stored = (header, received, valid, bytes, windows, explained);
         match coded {
-            None if record.is_some() => {
-                frame::to_postcard(&(stored, Vec::<CodedLetter>::new(), record))
+            None if !records.is_empty() => {
+                frame::to_postcard(&(stored, Vec::<CodedLetter>::new(), records))
             }
             None => frame::to_postcard(&stored),
             Some(coded) => frame::to_postcard(&(stored, coded)),
@@ -70,14 +70,14 @@ impl Summary {
             return Err(malformed);
         };
         let (header, received, valid, bytes, windows, explained) = stored;
-        let (dead, record) = match rest {
-            [] => (DeadLetters::Explained(explained), None),
+        let (dead, records) = match rest {
+            [] => (DeadLetters::Explained(explained), Vec::new()),
             _ if explained.is_empty() => match frame::with_optional_tail(rest)? {
-                (coded, None) => (DeadLetters::Coded(coded), None),
-                (_, record) => (DeadLetters::Explained(explained), record),
+                (coded, none) if Vec::is_empty(&none) => (DeadLetters::Coded(coded), none),
+                (_, records) => (DeadLetters::Explained(explained), records),
             },
             _ => return Err(malformed),
         };
-        Ok(Self { header, received, valid, bytes, windows, dead, record })
+        Ok(Self { header, received, valid, bytes, windows, dead, records })
     }
 }

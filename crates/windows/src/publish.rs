@@ -32,8 +32,8 @@ pub struct Fresh {
     pub header: StreamHeader,
     /// Its dead letters.
     pub dead: Vec<DeadLetter>,
-    /// The statement that it commits, if any.
-    pub record: Option<Record>,
+    /// The transactions that it commits.
+    pub records: Vec<Record>,
 }
 
 /// What the coordinator knows beside the slots' parts.
@@ -123,9 +123,11 @@ pub fn publish(
             .filter(|(window, _)| plan.spans_of(window.key).any(|key| key == span.key));
         batch.rows.extend(Sum::new(rollup, span, own.map(|(_, total)| total)).rows(cut, batches));
     }
-    for included @ Fresh { dead, record, .. } in fresh {
+    for included @ Fresh { dead, records, .. } in fresh {
         batch.rows.extend(dead.iter().map(|letter| letter_row(cut, included, letter)));
-        batch.rows.extend(record.iter().map(|record| statement_row(cut, included, record)));
+        batch
+            .rows
+            .extend(records.iter().enumerate().map(|record| statement_row(cut, included, record)));
     }
     Ok(Made::Batch(batch))
 }
@@ -170,8 +172,12 @@ fn add_alerts(plan: &StreamPlan, known: &Known, batch: &mut OutputBatch) {
     }
 }
 
-fn statement_row(cut: &Cut, Fresh { edge, number, .. }: &Fresh, record: &Record) -> OutputRow {
-    let batch = if edge.is_outbox() { format!("-{number:x}") } else { String::new() };
+fn statement_row(
+    cut: &Cut,
+    Fresh { edge, number, .. }: &Fresh,
+    (at, record): (usize, &Record),
+) -> OutputRow {
+    let batch = if edge.is_outbox() { format!("-{number:x}-{at:x}") } else { String::new() };
     let mut row = json!(record).as_object().cloned().unwrap_or_default();
     row.insert("statement_id".into(), format!("{:x}{batch}", edge.0).into());
     row.insert("cut".into(), cut.hash_text().into());

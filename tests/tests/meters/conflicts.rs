@@ -23,12 +23,12 @@ tests::share_cluster!(
     ]
 );
 
-fn connect(meter: &Meter, caller: usize) -> Postgres {
+pub(super) fn connect(meter: &Meter, caller: usize) -> Postgres {
     let address = meter.cluster.nodes()[caller % 3].pg_addr().unwrap();
     Postgres::log_in(address, "billing", meter.token.trim_start_matches("Bearer ")).unwrap()
 }
 
-fn rows(connection: &mut Postgres, statements: &str) -> Vec<String> {
+pub(super) fn rows(connection: &mut Postgres, statements: &str) -> Vec<String> {
     let answer = connection.query(statements);
     assert_eq!(answer.error, None, "{statements}");
     answer.rows

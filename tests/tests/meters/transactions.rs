@@ -21,7 +21,7 @@ tests::share_cluster!(
     ]
 );
 
-const SCHEMA: [&str; 4] = [
+pub(super) const SCHEMA: [&str; 4] = [
     "CREATE STREAM usage (id text PRIMARY KEY, time timestamptz, subject text NOT NULL, cost bigint NOT NULL CHECK (cost >= 0))
         WITH (time = 'time', horizon = '1h')",
     "CREATE MATERIALIZED VIEW spent AS SELECT subject, sum(cost) AS cost FROM usage GROUP BY ALL",
@@ -29,7 +29,7 @@ const SCHEMA: [&str; 4] = [
     "INSERT INTO credits VALUES ('acme', 100)",
 ];
 
-fn row(id: &str, cost: u32) -> String {
+pub(super) fn row(id: &str, cost: u32) -> String {
     format!("('{id}', '2024-11-05 10:00:00Z', 'acme', {cost})")
 }
 
@@ -37,7 +37,7 @@ fn event(id: &str, minute: &str, cost: u32) -> Value {
     json!({ "id": id, "time": format!("2024-11-05T{minute}:00Z"), "subject": "acme", "cost": cost })
 }
 
-fn spending(id: &str, cost: u32) -> String {
+pub(super) fn spending(id: &str, cost: u32) -> String {
     format!(
         "WITH fresh AS (INSERT INTO usage VALUES {} ON CONFLICT DO NOTHING RETURNING subject, cost),
             paid AS (UPDATE credits SET balance = balance - cost FROM fresh WHERE credits.subject = fresh.subject

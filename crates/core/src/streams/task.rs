@@ -160,10 +160,10 @@ fn read_fresh(
 ) -> Result<Vec<Fresh>, Stop> {
     let mut all = Vec::with_capacity(fresh.len());
     for_each(fresh, records, |entry, _| {
-        let Summary { header, dead, record, .. } =
+        let Summary { header, dead, records, .. } =
             summary_of(&entry.delta(META_SLOT).unwrap_or_default())?;
         let (key, dead) = (entry.head.key, explained(dead, sets.get(&header.schema_set))?);
-        all.push(Fresh { edge: key.edge, number: key.number, header, dead, record });
+        all.push(Fresh { edge: key.edge, number: key.number, header, dead, records });
         Ok(())
     })?;
     Ok(all)
@@ -187,7 +187,7 @@ fn summaries(wanted: &[Located], records: &dyn Records) -> Result<StreamOutput, 
             schema_set: summary.header.schema_set,
             received: u64::from(summary.received),
             dead,
-            letters_bytes: if dead > 0 || summary.record.is_some() {
+            letters_bytes: if dead > 0 || !summary.records.is_empty() {
                 dead * LETTER_BYTES + delta.len() as u64
             } else {
                 0

@@ -45,7 +45,7 @@ impl TemporaryFiles {
     }
 
     /// Gives the job up if it needs a file, or takes long.
-    pub(super) fn brief(self) -> Self {
+    pub(crate) fn brief(self) -> Self {
         Self { brief: Some(Arc::new((Instant::now(), AtomicU32::new(0)))), ..self }
     }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cortado_engine::sql::{Context, Description};
+use cortado_engine::sql::Description;
 use cortado_protocol::rights::Role;
 use cortado_sdk::{Error, Reply, blocking};
 
@@ -20,15 +20,7 @@ impl Planner {
         cx: StatementContext<'_>,
         sources: &mut Sources,
     ) -> Result<(), Error> {
-        let variables = cx.env.variables.all();
-        let variables =
-            variables.map(|(name, value)| (name.to_lowercase(), value.to_owned())).collect();
-        let mut context = Context {
-            now_us: txn.now().as_micros() as i64,
-            user: txn.me(),
-            variables,
-            objects: None,
-        };
+        let mut context = cx.facts(txn.now(), txn.me());
         if sources.catalog.context.is_some() {
             let known = Box::pin(known_objects(txn, cx, sources)).await?;
             context.objects = Some(known.inventory.objects());

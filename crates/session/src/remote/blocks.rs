@@ -141,7 +141,7 @@ fn split(plan: &Plan, own: &Blocks, most: u64) -> Option<(Blocks, Vec<Wanted>)> 
 }
 
 /// Gives `keep` each block with its part and its number. Returns whether it has got all before `most` bytes were passed.
-async fn read_all(
+pub(crate) async fn read_all(
     port: &dyn Port,
     mut wanted: Vec<Wanted>,
     most: u64,

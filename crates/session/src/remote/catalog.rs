@@ -47,10 +47,6 @@ pub(crate) struct CatalogClient {
     pub(crate) lock_timeout: Option<Duration>,
     /// The keys of the last commit, if that was stale.
     pub(crate) refused: Option<Footprint>,
-    /// Whether the first list of the next transaction may lack the latest commits.
-    pub(crate) may_lag: bool,
-    /// Reads the list that such a transaction has not waited for.
-    confirmation: JoinSet<Result<(Listed, Instant), Error>>,
     /// Whether protocol 25 was in force when the transaction began.
     pub(crate) has_outboxes: bool,
     /// Whether a commit of the present statement may have taken effect.
@@ -69,8 +65,7 @@ impl CatalogClient {
             has_keys: false,
             lock_timeout: None,
             refused: None,
-            may_lag: false,
-            confirmation: JoinSet::new(),
+
             seen,
             lease,
             has_reserved,
@@ -103,42 +98,33 @@ impl CatalogClient {
     }
 
     /// Another client for a task of this session.
-    fn helper(&self) -> Self {
+    pub(crate) fn helper(&self) -> Self {
         let mut helper = Self::new(Arc::clone(&self.port), Arc::clone(&self.shared));
         (helper.reserver, helper.seen, helper.has_outboxes) =
             (self.reserver, self.seen, self.has_outboxes);
         helper
     }
 
-    /// The list with which a transaction begins.
-    pub(super) async fn first_list(&mut self) -> Result<Listed, Error> {
+    /// Lets its [helper](Self::helper) end its reservations.
+    pub(crate) fn pass_keys_to(&mut self, helper: &mut Self) {
+        (helper.has_keys, self.reserver) = (std::mem::take(&mut self.has_keys), terms::random());
+    }
+
+    /// Whether protocol 25 is known to be in force, and it has reserved nothing that its group would wait for.
+    pub(crate) fn may_join_group(&self) -> bool {
+        !self.has_keys
+            && !self.has_reserved
+            && self.shared.listing(self.port.caller()).has_outboxes()
+            && !self.port.prefers_nodes()
+    }
+
+    /// The list of one node, which may lack the latest commits.
+    pub(crate) async fn list_lagging(&self) -> Result<Listed, Error> {
         let listing = self.shared.listing(self.port.caller());
-        if std::mem::take(&mut self.may_lag)
-            && listing.is_leader_far()
-            && let Some(listed) = listing.list_lagging(|request| self.ask(request)).await?
-        {
-            self.shared.weigh_listing(self.port.caller(), listing, listed.bytes());
-            let mut helper = self.helper();
-            self.confirmation.spawn(async move { Ok((helper.list().await?, Instant::now())) });
-            return Ok(listed);
-        }
-        self.list().await
-    }
-
-    pub(crate) fn is_speculating(&self) -> bool {
-        !self.confirmation.is_empty()
-    }
-
-    /// The version that the transaction would have got by waiting for the leader. Only one call gets it.
-    pub(crate) async fn confirm(&mut self) -> Result<Option<u64>, Error> {
-        let Some(listed) = self.confirmation.join_next().await else { return Ok(None) };
-        let (listed, listed_at) =
-            listed.map_err(|error| Error::unreachable(error.to_string()))??;
-        if listed.is_provisional {
-            return Err(Error::stale());
-        }
-        self.seen = self.seen.max(Some((listed.version, listed_at)));
-        Ok(Some(listed.version))
+        let listed = listing.list_lagging(|request| self.ask(request)).await?;
+        let listed = listed.filter(|listed| !listed.is_provisional).ok_or_else(Error::stale)?;
+        self.shared.weigh_listing(self.port.caller(), listing, listed.bytes());
+        Ok(listed)
     }
 
     /// A list with the content of an object. The next lists have it, too.
@@ -180,7 +166,7 @@ impl CatalogClient {
     }
 
     /// Keeps a version until [`CatalogClient::end_lease`].
-    pub(super) fn begin_lease(&mut self, version: u64) {
+    pub(crate) fn begin_lease(&mut self, version: u64) {
         self.renew(ClientRequest::Catalog(CatalogRequest::Hold(Lease {
             version,
             session: self.reserver,
@@ -200,7 +186,7 @@ impl CatalogClient {
     }
 
     pub(crate) fn end_lease(&mut self) {
-        (self.lease, self.confirmation, self.may_lag) = Default::default();
+        self.lease = JoinSet::new();
     }
 
     /// Keeps other sessions from changing these tables until the next commit.
@@ -263,17 +249,23 @@ impl CatalogClient {
     /// Fails like a commit that has lost, if other sessions of this process queue for some keys of a table. So a change takes
     /// its place behind them before it computes and stores rows in vain.
     pub(crate) fn check_uncontended(&mut self, table: JobId, keys: Keys) -> Result<(), Error> {
-        let is_wanted = |other: &Footprint| {
-            other.get(&table).is_some_and(|access| access.written.overlaps(&keys))
-        };
-        if self.has_keys
-            || keys == Keys::All
-            || !lock(&self.shared.contended).values().any(is_wanted)
-        {
+        let wanted = [(table, Access::exclusive(keys))].into();
+        if self.has_keys || !self.is_contended(&wanted) {
             return Ok(());
         }
-        self.refused = Some([(table, Access::exclusive(keys))].into());
+        self.refused = Some(wanted);
         Err(Error::stale())
+    }
+
+    /// Whether sessions of this process hold one of some keys, or queue for it.
+    pub(crate) fn is_contended(&self, wanted: &Footprint) -> bool {
+        let others = lock(&self.shared.contended);
+        wanted.iter().filter(|(_, own)| own.read != Keys::All).any(|(table, own)| {
+            others
+                .values()
+                .filter_map(|other| other.get(table))
+                .any(|other| other.written.overlaps(&own.read))
+        })
     }
 
     fn forget_keys(&mut self) {
@@ -299,20 +291,10 @@ impl CatalogClient {
     /// Returns a version that includes the commit; 0 before protocol 25.
     pub(crate) async fn commit(&mut self, transaction: Transaction) -> Result<u64, Error> {
         let (began, is_change) = (Instant::now(), transaction.is_change());
-        // Without a leader nothing is sent, so the outcome is known.
-        if is_change {
-            self.confirm().await?;
-        }
         let mut may_reserve = self.has_outboxes && is_change;
         loop {
-            match self.send(&transaction).await? {
-                (Verdict::Committed, version) => {
-                    self.has_reserved = !transaction.commit.reserves.is_empty();
-                    if is_change {
-                        self.forget_keys();
-                    }
-                    return Ok(version);
-                }
+            match self.commit_once(&transaction).await? {
+                (Verdict::Committed, version) => return Ok(version),
                 (Verdict::Busy, _) if std::mem::take(&mut may_reserve) => {
                     self.reserve_keys(transaction.footprint(), 0).await?;
                 }
@@ -326,6 +308,21 @@ impl CatalogClient {
                 }
             }
         }
+    }
+
+    /// The verdict, and a version that includes it.
+    pub(crate) async fn commit_once(
+        &mut self,
+        transaction: &Transaction,
+    ) -> Result<(Verdict, u64), Error> {
+        let decided = self.send(transaction).await?;
+        if decided.0 == Verdict::Committed {
+            self.has_reserved = !transaction.commit.reserves.is_empty();
+            if transaction.is_change() {
+                self.forget_keys();
+            }
+        }
+        Ok(decided)
     }
 
     /// Has the catalog decide once, under a new id.

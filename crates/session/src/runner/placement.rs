@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_engine::Plan;
+use cortado_engine::blocks::Blocks;
 use cortado_engine::sql::{Prepared, SqlState, Statement};
 use cortado_protocol::rights::Role;
 use cortado_sdk::Error;
@@ -27,7 +28,7 @@ use crate::remote::blocks;
 use crate::{Port, Run, StatementContext, Transaction, local, terms};
 
 /// Most bytes of tables that a plan reads in this process, unless no node can take it.
-const TABLE_BYTES: u64 = 4 << 20;
+pub(super) const TABLE_BYTES: u64 = 4 << 20;
 /// Most bytes of views and temporary tables that it reads on this thread, and on another one. Sending rows to the nodes
 /// costs more than most queries.
 const VIEW_BYTES: (u64, u64) = (256 << 10, 512 << 20);
@@ -164,7 +165,7 @@ async fn at_once(
         Ok(Some(mut done)) if keeps => keep_result(run, spec, &mut done).await.map(|()| Some(done)),
         // The nodes keep a failure under its id.
         Err(_) if keeps => Ok(None),
-        done => Ok(done?.filter(can_be_stored)),
+        done => Ok(done?.filter(|done| can_be_stored(&done.blocks))),
     }
 }
 
@@ -184,7 +185,11 @@ async fn on_another_thread(
     if must {
         return computing.await.map(Some);
     }
-    Ok(tokio::time::timeout(TIME, computing).await.ok().transpose()?.filter(can_be_stored))
+    Ok(tokio::time::timeout(TIME, computing)
+        .await
+        .ok()
+        .transpose()?
+        .filter(|done| can_be_stored(&done.blocks)))
 }
 
 /// `EXPLAIN ANALYZE` shows what the nodes measure.
@@ -193,6 +198,6 @@ fn is_explain(cx: StatementContext<'_>) -> bool {
 }
 
 /// Whether a request can carry each of the new blocks.
-fn can_be_stored(done: &Done) -> bool {
-    done.blocks.values().flat_map(BTreeMap::values).all(|block| block.len() <= blocks::PUT_BYTES)
+pub(super) fn can_be_stored(new: &Blocks) -> bool {
+    new.values().flat_map(BTreeMap::values).all(|block| block.len() <= blocks::PUT_BYTES)
 }

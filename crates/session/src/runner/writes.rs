@@ -49,13 +49,43 @@ impl Run<'_> {
             Origin::Changed(_) => PLAN,
             Origin::Merged => "compaction",
         };
-        let mut ready = self.with(cx).ready(name, Work::Write(Box::new(write))).await?;
-        if let Some(name) = searched {
-            let keys = self.txn.keys_read(&ready.prepared.plan, table, sources.get(name));
-            self.txn.catalog().await?.read(table.id, &keys);
-            if let Some(remote) = self.txn.cluster().filter(|_| !cx.is_in_block) {
-                remote.catalog.check_uncontended(table.id, keys)?;
+        let work = Work::Write(Box::new(write));
+        let kept = first.filter(|_| {
+            self.runner.keeps
+                && table.temporary.is_none()
+                && !cx.is_in_block
+                && self.txn.port().is_some()
+        });
+        let brief = match kept.is_none() && table.temporary.is_none() && !table.columns.is_empty() {
+            true => self.with(cx).brief_parts(&work, searched.zip(Some(table))).await?,
+            false => None,
+        };
+        let written = match brief {
+            Some(written) => written,
+            None => {
+                Box::pin(self.with(cx).write_in_stages(table, (name, work), searched, kept)).await?
             }
+        };
+        check_lengths(cx, table, &written)?;
+        table.widen(&written.columns).map(|()| written)
+    }
+
+    /// If this process computes the load that is `kept`, it leaves a kept result.
+    async fn write_in_stages(
+        &mut self,
+        table: &Table,
+        (name, work): (&str, Work),
+        searched: Option<&str>,
+        kept: Option<PartId>,
+    ) -> Result<Written, Error> {
+        let (cx, mut ready) = (self.cx, self.ready(name, work).await?);
+        if let Some(name) = searched {
+            let keys = self.txn.keys_read(
+                &ready.prepared.plan,
+                table,
+                cx.sources.and_then(|all| all.get(name)),
+            );
+            self.note_search(table.id, keys).await?;
         }
         let unresumable = Unresumable(cx.listener);
         let cx = match self.with(cx).make_resumable(table, &mut ready).await? {
@@ -70,21 +100,7 @@ impl Run<'_> {
                 self.runner.intake.files.wrapping_add(content_hash(files.content_hash.as_bytes()));
         }
         let written: Written = done.loaded()?;
-        let too_long = written.misfits.iter().find(|(_, misfit)| *misfit == Misfit::TooLong);
-        if let Some(column) = too_long.and_then(|(at, _)| table.columns.get(*at))
-            && cx.env.variables.settings().has(Choice::StrictLength)
-        {
-            let (name, ty) = (&column.name, column.type_name());
-            let message = format!("a text is too long for the column '{name}', which is {ty}");
-            return Err(Error::coded(SqlState::TOO_LONG, message));
-        }
-        if let Some(load) = first.filter(|_| {
-            self.runner.keeps
-                && table.temporary.is_none()
-                && done.job.is_none()
-                && !cx.is_in_block
-                && self.txn.port().is_some()
-        }) {
+        if let Some(load) = kept.filter(|_| done.job.is_none()) {
             let job = Job { owner: table.owner.clone(), ..Job::without_files(prepared) };
             let spec = job.spec(load.job(), written.rows.slots);
             self.runner.own_load =
@@ -94,7 +110,7 @@ impl Run<'_> {
             Some(_) => self.txn.keep_temporary(&written, done.blocks, cx.folder()).await?,
             None => self.txn.keep(done.blocks).await?,
         }
-        table.widen(&written.columns).map(|()| written)
+        Ok(written)
     }
 
     /// Notes the rest of a statement in its plan, with the tables and views that it reads. Returns whether the statement
@@ -149,6 +165,18 @@ impl Runner {
             _ => error,
         }
     }
+}
+
+fn check_lengths(cx: StatementContext<'_>, table: &Table, written: &Written) -> Result<(), Error> {
+    let too_long = written.misfits.iter().find(|(_, misfit)| *misfit == Misfit::TooLong);
+    if let Some(column) = too_long.and_then(|(at, _)| table.columns.get(*at))
+        && cx.env.variables.settings().has(Choice::StrictLength)
+    {
+        let (name, ty) = (&column.name, column.type_name());
+        let message = format!("a text is too long for the column '{name}', which is {ty}");
+        return Err(Error::coded(SqlState::TOO_LONG, message));
+    }
+    Ok(())
 }
 
 /// Warns of the values that did not fit their columns.

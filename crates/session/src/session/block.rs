@@ -9,9 +9,10 @@ use cortado_protocol::ContentHasher;
 use cortado_sdk::Error;
 use serde_json::{Value, json};
 
+use crate::draft::Saved;
 use crate::input::Input;
 use crate::runner::Intake;
-use crate::transaction::{Saved, Transaction};
+use crate::transaction::Transaction;
 use crate::{Answer, Script, StatementContext};
 
 /// Most savepoints of a transaction that are not released.

@@ -3,7 +3,7 @@
 //! The statements since `BEGIN` run again at `COMMIT`. If each gives the answer that the caller has seen, the caller can't
 //! tell.
 
-use cortado_engine::sql::{Lifetime, Query, SqlState, Statement};
+use cortado_engine::sql::{Lifetime, SqlState, Statement};
 use cortado_protocol::JobId;
 use cortado_protocol::job::{JobState, JobStatus};
 use cortado_sdk::Error;
@@ -18,7 +18,7 @@ use crate::statements::tables::compaction::compact_crowded;
 use crate::statements::tables::returning::refuse_returning;
 use crate::statements::vacuum::vacuum;
 use crate::transaction::attempts::Attempts;
-use crate::{Answer, Event, Run, StatementContext};
+use crate::{Answer, Event, StatementContext};
 
 const OVERTAKEN: &str = "what this transaction has read has changed; nothing was stored, so run it again. It helps to read streams, views and rows FOR UPDATE first";
 const LATE: &str = "the statement has taken longer than its statement_timeout";
@@ -72,13 +72,19 @@ impl Session {
             Ok(Answer::Unchanged)
         };
         self.end_unless_in_block();
-        let Run { txn, cx, .. } = self.lend(call);
+        let cx = self.lend(call).cx;
         check_repeatable(cx)?;
         if cx.env.options.detach {
             refuse_returning(cx, "with --detach")?;
         }
+        if self.block.is_none()
+            && statement.is_change()
+            && let Some(answer) = Box::pin(self.autocommit_in_group(call)).await?
+        {
+            return Ok(answer);
+        }
         if statement.is_change() || matches!(statement, Statement::Vacuum(_)) {
-            txn.enter_slow_queue().await?;
+            self.txn.enter_slow_queue().await?;
         }
         match (statement, &self.block) {
             (Statement::Begin { .. }, Some(_)) => in_vain("a transaction has begun already"),
@@ -103,16 +109,9 @@ impl Session {
     /// Runs a statement in a transaction of its own.
     async fn autocommit(&mut self, call: Call<'_>, is_change: bool) -> Result<Answer, Error> {
         let mut attempts = Attempts::new(is_change);
-        if call.statement().is_some_and(is_cheap_to_repeat) && !self.env.options.detach {
-            self.txn.speculate();
-        }
         loop {
             let outcome = match self.run_and_commit(call, is_change).await {
-                Err(error @ Error::Unreachable(_)) => Err(error),
-                Err(error) => {
-                    let error = self.txn.check_latest().await.err().unwrap_or(error);
-                    Err(self.runner.give_up(&mut self.txn, error).await)
-                }
+                Err(error) => Err(self.runner.give_up(&mut self.txn, error).await),
                 outcome => outcome,
             };
             let error = outcome.as_ref().err();
@@ -130,7 +129,7 @@ impl Session {
         }
     }
 
-    async fn after_commit(&mut self, call: Call<'_>, crowded: Vec<JobId>) {
+    pub(super) async fn after_commit(&mut self, call: Call<'_>, crowded: Vec<JobId>) {
         self.txn.take_note().iter().for_each(|note| call.listener.tell(Event::Note(note)));
         compact_crowded(&mut self.lend(call), crowded).await;
     }
@@ -243,6 +242,9 @@ impl Session {
     }
 
     async fn commit_block(&mut self, call: Call<'_>, block: &Block) -> Result<Vec<JobId>, Error> {
+        if Box::pin(self.commit_block_in_group(call, block)).await?.is_some() {
+            return Ok(Vec::new());
+        }
         let mut attempts = Attempts::new(true);
         loop {
             let outcome = self.try_commit(call, block, !attempts.is_first()).await;
@@ -272,7 +274,7 @@ impl Session {
     }
 
     /// Runs the statements of a block again. Returns whether each gives the answer that the caller has seen.
-    async fn replay(&mut self, block: &Block) -> Result<bool, Error> {
+    pub(super) async fn replay(&mut self, block: &Block) -> Result<bool, Error> {
         let Some(statements) = block.repeatable() else { return Ok(false) };
         self.block = Some(block.stand_in());
         for ran in statements {
@@ -293,15 +295,5 @@ impl Session {
             }
         }
         Ok(true)
-    }
-}
-
-/// Whether a statement changes rows, and is no bulk load.
-fn is_cheap_to_repeat(statement: &Statement) -> bool {
-    match statement {
-        Statement::Insert(insert) => insert.query.as_ref().is_none_or(Query::is_list),
-        _ => {
-            matches!(statement, Statement::Change(_) | Statement::With(_)) && statement.is_change()
-        }
     }
 }

@@ -3,12 +3,15 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cortado_engine::blocks::CachedBlocks;
-use cortado_engine::{CachedBlock, FinalError};
+use cortado_engine::blocks::{Blocks, CachedBlocks};
+use cortado_engine::{Block, CachedBlock, FinalError};
 use cortado_protocol::JobId;
-use cortado_protocol::part::Wanted;
+use cortado_protocol::part::{Part, Wanted};
 
 use super::weighed::Weighed;
+
+/// Most bytes of a new block that is kept before anybody reads it.
+const SMALL_BYTES: usize = 32 << 10;
 
 /// Blocks by their parts and numbers. They are immutable, so no entry can be out of date.
 pub struct BlockCache(Weighed<(JobId, u64), Arc<CachedBlock>>);
@@ -35,6 +38,38 @@ impl BlockCache {
         bytes
     }
 
+    pub(crate) fn get(&self, key: (JobId, u64)) -> Option<Arc<CachedBlock>> {
+        self.0.get(&key)
+    }
+
+    /// Takes a block or its head.
+    pub(crate) fn open(
+        &self,
+        key: (JobId, u64),
+        bytes: Bytes,
+    ) -> Result<Arc<CachedBlock>, FinalError> {
+        let block = Arc::new(CachedBlock::open(bytes)?);
+        self.0.insert(key, Arc::clone(&block), block.memory());
+        Ok(block)
+    }
+
+    /// Takes the small ones among some new parts, since the next statements are likely to read them.
+    pub(crate) fn keep_small(&self, new: &Blocks) {
+        for (part, blocks) in new.iter().filter(|(_, blocks)| blocks.len() == 1) {
+            if let Some(Ok(bytes)) =
+                blocks.get(&0).filter(|block| block.len() <= SMALL_BYTES).map(Block::read)
+            {
+                // A damaged one fails where it is read.
+                let _ = self.open((*part, 0), bytes);
+            }
+        }
+    }
+
+    /// Drops the blocks of a part that nobody reads again.
+    pub(crate) fn forget(&self, part: &Part) {
+        (0..part.blocks).for_each(|number| self.0.remove(&(part.id, number)));
+    }
+
     /// Takes a block or its head from a node, and adds it to `found`.
     ///
     /// # Errors
@@ -45,8 +80,7 @@ impl BlockCache {
         bytes: Bytes,
         found: &mut CachedBlocks,
     ) -> Result<(), FinalError> {
-        let block = Arc::new(CachedBlock::open(bytes)?);
-        self.0.insert((part, number), Arc::clone(&block), block.memory());
+        let block = self.open((part, number), bytes)?;
         let found = found.entry(part).or_default();
         found.insert(found.partition_point(|(other, _)| *other < number), (number, block));
         Ok(())

@@ -1,10 +1,8 @@
 //! The list of the catalog that some callers see. A round fetches only what has changed.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::AtomicU8;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{CatalogRequest, Name, Objects};
@@ -12,7 +10,6 @@ use cortado_protocol::catalog::{NameId, NameState};
 use cortado_protocol::client::ClientResponse;
 use cortado_protocol::outbox::OutboxStatus;
 use cortado_sdk::Error;
-use tokio::time::Instant;
 
 use super::objects::ObjectMap;
 use super::rounds::Rounds;
@@ -20,8 +17,6 @@ use crate::lock::lock;
 
 /// Most contents that a list asks for.
 const WANTED: usize = 32;
-/// The leader counts as far once so many rounds in a row have taken so long.
-const FAR: (u8, Duration) = (64, Duration::from_millis(10));
 
 /// One version of the catalog. Cloning is cheap.
 #[derive(Clone, Debug, Default)]
@@ -67,8 +62,6 @@ pub struct Listing {
     has_outboxes: AtomicBool,
     /// The objects whose contents a list has lacked.
     wanted: Mutex<Vec<JobId>>,
-    /// For so many more slow rounds the leader counts as near.
-    near_for: AtomicU8,
     /// The last list, and what it was asked for.
     last: Mutex<Option<(Listed, CatalogRequest)>>,
 }
@@ -101,12 +94,8 @@ impl Listing {
         ask: impl FnOnce(CatalogRequest) -> F,
     ) -> Result<Option<Listed>, E> {
         let read = async {
-            let (wanted, began) = (lock(&self.wanted).clone(), Instant::now());
-            let listed = self.read(wanted, false, ask).await?;
-            let left = self.near_for.load(Ordering::Relaxed).saturating_sub(1);
-            self.near_for
-                .store(if began.elapsed() < FAR.1 { FAR.0 } else { left }, Ordering::Relaxed);
-            Ok(listed)
+            let wanted = lock(&self.wanted).clone();
+            self.read(wanted, false, ask).await
         };
         self.rounds.join(patience, read).await
     }
@@ -126,13 +115,6 @@ impl Listing {
             wanted.clone()
         };
         self.read(wanted, false, ask).await
-    }
-
-    /// Whether a round takes so long that a statement should not wait for it.
-    pub(crate) fn is_leader_far(&self) -> bool {
-        self.has_outboxes()
-            && self.near_for.load(Ordering::Relaxed) == 0
-            && lock(&self.last).is_some()
     }
 
     /// The list of one node, which may lack the latest commits.

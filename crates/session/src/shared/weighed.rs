@@ -43,6 +43,10 @@ impl<K: Eq + Hash, V: Clone> Weighed<K, V> {
         self.0.insert(key, (value, bytes));
     }
 
+    pub(super) fn remove(&self, key: &K) {
+        self.0.remove(key);
+    }
+
     pub(super) fn get_or_default(&self, key: K) -> V
     where
         V: Default,

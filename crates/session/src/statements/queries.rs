@@ -72,6 +72,10 @@ pub(super) async fn run_query(
     query: &Query,
     answer: impl FnOnce(Rows) -> Answer,
 ) -> Result<Answer, Error> {
+    let needs_no_receipt = run.cx.with.is_some() || run.cx.is_in_block && run.cx.env.is_served;
+    if needs_no_receipt && let Some(rows) = run.brief_rows(&work_of(query)).await? {
+        return Ok(answer(rows));
+    }
     let ready = run.ready(PLAN, work_of(query)).await?;
     if run.cx.env.options.detach {
         ready.check_public()?;

@@ -9,7 +9,7 @@ use cortado_engine::{Type, instant};
 use cortado_protocol::outbox::Probe;
 
 use cortado_protocol::limits::EVENT_BYTES;
-use cortado_sdk::Error;
+use cortado_sdk::{Error, blocking};
 
 use cortado_stream::statement::Target;
 use cortado_stream::{
@@ -21,6 +21,8 @@ use crate::views::named::StreamSchema;
 
 /// Most events of a transaction that looks ids up.
 pub(crate) const INDEXED: u64 = 200_000;
+/// Fewer bytes of rows take less time than the way to another thread.
+const FEW_BYTES: usize = 4 << 10;
 
 /// The error for more than [`INDEXED`] events.
 pub(crate) fn too_many() -> Error {
@@ -120,6 +122,17 @@ impl BadRow {
 type Values<'r> = [Option<&'r [u8]>];
 
 impl Events {
+    /// Does some work with them: on another thread, unless they are few.
+    pub(crate) async fn work<T: Send + 'static>(
+        self,
+        work: impl FnOnce(Self) -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Error> {
+        match &self.results[..] {
+            [rows] if rows.file.in_memory().is_some_and(|csv| csv.len() <= FEW_BYTES) => work(self),
+            _ => blocking(move || work(self)).await,
+        }
+    }
+
     /// The ids and the times of some of them.
     pub(crate) fn probes(&self, is_wanted: impl Fn(&Target) -> bool) -> Result<Vec<Probe>, Error> {
         let mut probes = Vec::new();

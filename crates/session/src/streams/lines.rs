@@ -33,7 +33,9 @@ pub(crate) struct Lines {
     has_arrival_times: bool,
     ids: Arc<Mutex<Ids>>,
     pub(crate) events: u64,
-    /// The kinds of statements that have written them.
+    /// In a group, the kinds of statements and the number of events of each earlier transaction.
+    earlier: Vec<(Arc<str>, u64)>,
+    /// The kinds of statements that have written the other events.
     statements: BTreeSet<&'static str>,
     /// Whether some may not count.
     pub(crate) may_repeat: bool,
@@ -78,7 +80,8 @@ impl Lines {
         let line = String::from_utf8(line)
             .map_err(|_| Error::bad_input("an event is no UTF-8; nothing was stored"))?;
         if self.open.1 + 2 > EVENTS_PER_BATCH
-            || self.open.0.len() + line.len() + 2 * RECORD_BYTES > EVENTS_BATCH_BYTES
+            || self.open.0.len() + line.len() + (2 + self.earlier.len()) * RECORD_BYTES
+                > EVENTS_BATCH_BYTES
         {
             self.spill()?;
         }
@@ -154,9 +157,27 @@ impl Lines {
         full.chain([Ok(self.open.0.clone())])
     }
 
-    /// What the output `audit.statements` says of them.
-    pub(crate) fn record(&self, by: String) -> Record {
-        let statement = Vec::from_iter(self.statements.iter().copied()).join(", ");
-        Record { statement, by, at: time_text(now_ms()), events: self.events }
+    /// Further events are those of another transaction.
+    pub(crate) fn end_transaction(&mut self) {
+        self.earlier.extend(self.last_transaction());
+        self.statements.clear();
+    }
+
+    fn last_transaction(&self) -> Option<(Arc<str>, u64)> {
+        let events = self.events - self.earlier.iter().map(|(_, events)| events).sum::<u64>();
+        (events > 0)
+            .then(|| (Vec::from_iter(self.statements.iter().copied()).join(", ").into(), events))
+    }
+
+    /// What the output `audit.statements` says of each transaction.
+    pub(crate) fn records(&self, by: &str) -> impl Iterator<Item = Record> {
+        let (all, at) =
+            (self.earlier.iter().cloned().chain(self.last_transaction()), time_text(now_ms()));
+        all.map(move |(kinds, events)| Record {
+            statement: (*kinds).to_owned(),
+            by: by.to_owned(),
+            at: at.clone(),
+            events,
+        })
     }
 }

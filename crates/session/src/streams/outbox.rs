@@ -39,7 +39,7 @@ pub(crate) async fn store(
     for (number, payload) in (0..).zip(lines.payloads()) {
         let (mut payload, is_last) = (payload?, number + 1 == u64::from(batches));
         if is_last {
-            lines.record(port.caller().name.clone()).write(&mut payload);
+            lines.records(&port.caller().name).for_each(|record| record.write(&mut payload));
         }
         let (_, bytes) = pack_text(payload, client_key(owner))
             .ok_or_else(|| Error::incomplete("a batch is too large for a block"))?;

@@ -113,7 +113,7 @@ impl Table {
 
     /// Lets a step read new rows, and the blocks that may have their keys.
     fn beside(&self, new: &Written, step: Step) -> Step {
-        step.reading(NEW, self.stored_in(&[new.rows]))
+        step.reading(NEW, without_key(self.stored_in(&[new.rows])))
             .reading(OLD, StoredTable { within: new.spans.clone(), ..self.stored() })
     }
 
@@ -215,12 +215,12 @@ impl Table {
         (query, sources.map(|(name, table)| (name.to_owned(), table)).into())
     }
 
-    /// A table with only the rows of some new parts. It has no key, so that a join to it can go by key.
+    /// A table with only the rows of some new parts.
     pub(crate) fn only(&self, parts: &[Part]) -> StoredTable {
         let mut rows = Self { content: Content::default(), ..self.clone() };
-        rows.columns.iter_mut().for_each(|column| column.constraints.key = None);
+
         parts.iter().for_each(|part| rows.append(*part));
-        rows.stored()
+        without_key(rows.stored())
     }
 
     /// A subquery for the rows of some parts in their order, and the table that it reads.
@@ -235,11 +235,27 @@ impl Table {
     /// masks say about other parts stays.
     #[must_use]
     pub fn merge(&self, parts: &[Part], condition: &str) -> Step {
-        let (merged, id) = (self.stored_in(parts), quoted(ROW_COLUMN));
+        let id = quoted(ROW_COLUMN);
         let rows =
             format!("SELECT {}, {id} FROM {} WHERE {condition}", self.all_of(OLD), quoted(OLD));
+        self.rewrite(parts, Origin::Merged, rows)
+    }
+
+    /// The same for parts that are not committed. Their rows get new ids, so the new mask names only committed rows.
+    pub(crate) fn squash(&self, parts: &[Part]) -> Step {
+        let rows = format!(
+            "SELECT {} FROM {} ORDER BY {}",
+            self.all_of(OLD),
+            quoted(OLD),
+            column(OLD, ROW_COLUMN)
+        );
+        self.rewrite(parts, Origin::Changed(0), rows)
+    }
+
+    fn rewrite(&self, parts: &[Part], origin: Origin, rows: String) -> Step {
+        let (merged, id) = (self.stored_in(parts), quoted(ROW_COLUMN));
         let mut step = self
-            .step(Origin::Merged, Vec::new(), Some(Query::generated(rows)))
+            .step(origin, Vec::new(), Some(Query::generated(rows)))
             .with(Duplicates::Keep)
             .unchecked();
         if !merged.masks.is_empty()
@@ -257,6 +273,12 @@ impl Table {
         }
         step.reading(OLD, merged)
     }
+}
+
+/// Rows without a key count as read whole, so a join to them can go by key.
+fn without_key(mut rows: StoredTable) -> StoredTable {
+    rows.columns.iter_mut().for_each(|column| column.constraints.key = None);
+    rows
 }
 
 fn column(source: &str, name: &str) -> String {

@@ -26,12 +26,10 @@ pub struct CatalogTransaction {
     listed: BTreeMap<JobId, Option<Object>>,
     /// What the comparison with those does not tell.
     edits: BTreeMap<JobId, Edit>,
-    reads: BTreeMap<JobId, Keys>,
-    writes: BTreeMap<JobId, Keys>,
+    keys: TouchedKeys,
     /// What it has read `FOR UPDATE`, and not reserved yet.
     locks: Footprint,
-    /// The ids that it has read of streams.
-    stream_reads: BTreeMap<JobId, Keys>,
+
     names: Arc<[Name]>,
     outboxes: Arc<BTreeMap<JobId, OutboxStatus>>,
     reads_names: bool,
@@ -39,6 +37,14 @@ pub struct CatalogTransaction {
     closes: Option<JobId>,
     /// The catalog learns nothing of these.
     pub(crate) temporary: TemporaryTables,
+}
+
+/// The keys that a transaction has read and written of tables, and the ids that it has read of streams.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct TouchedKeys {
+    reads: BTreeMap<JobId, Keys>,
+    writes: BTreeMap<JobId, Keys>,
+    stream_reads: BTreeMap<JobId, Keys>,
 }
 
 impl CatalogTransaction {
@@ -93,31 +99,34 @@ impl CatalogTransaction {
     /// It depends on the definition of an object, and on these of its rows.
     pub fn read(&mut self, id: JobId, rows: &Keys) {
         if !matches!(self.listed.get(&id), Some(None)) && self.temporary.get(id).is_none() {
-            self.reads.entry(id).or_default().add(rows);
+            self.keys.reads.entry(id).or_default().add(rows);
         }
     }
 
     /// The keys that it may have read of a table.
     pub(crate) fn keys_read(&self, id: JobId) -> Keys {
-        self.reads.get(&id).cloned().unwrap_or(Keys::All)
+        self.keys.reads.get(&id).cloned().unwrap_or(Keys::All)
     }
 
     /// A new mask names rows with these keys. The ids of its own rows hold only if no other commit appends first.
     pub(crate) fn mask(&mut self, id: JobId, rows: &Keys) {
-        if self.writes.get(&id).is_some_and(|own| own.overlaps(rows)) {
+        if self.keys.writes.get(&id).is_some_and(|own| own.overlaps(rows)) {
             self.read(id, &Keys::All);
         }
     }
 
     /// It depends on the events of a stream that have these ids.
     pub(crate) fn read_stream(&mut self, stream: JobId, ids: &Keys) {
-        self.stream_reads.entry(stream).or_default().add(ids);
+        self.keys.stream_reads.entry(stream).or_default().add(ids);
     }
 
     /// What another attempt will need, if it writes the streams that it has read.
     pub(crate) fn footprint(&self) -> Footprint {
-        let streams =
-            self.stream_reads.iter().map(|(stream, ids)| (*stream, Access::exclusive(ids.clone())));
+        let streams = self
+            .keys
+            .stream_reads
+            .iter()
+            .map(|(stream, ids)| (*stream, Access::exclusive(ids.clone())));
         self.commit().footprint().into_iter().chain(streams).collect()
     }
 
@@ -175,12 +184,37 @@ impl CatalogTransaction {
 
     /// An earlier state of it. It still depends on all that it has read, because its caller has seen that.
     pub(crate) fn rewound(self, earlier: Self) -> Self {
-        Self {
-            reads: self.reads,
-            stream_reads: self.stream_reads,
-            reads_names: self.reads_names,
-            ..earlier
+        let keys = TouchedKeys { writes: earlier.keys.writes, ..self.keys };
+        Self { keys, reads_names: self.reads_names, ..earlier }
+    }
+
+    /// Forgets its keys, so that those of the next member of a group can be told apart.
+    pub(crate) fn take_keys(&mut self) -> TouchedKeys {
+        std::mem::take(&mut self.keys)
+    }
+
+    /// Takes the keys of the earlier members back.
+    pub(crate) fn add_keys(&mut self, earlier: TouchedKeys) {
+        let own = std::mem::replace(&mut self.keys, earlier);
+        let TouchedKeys { reads, writes, stream_reads } = &mut self.keys;
+        for (all, own) in
+            [(reads, own.reads), (writes, own.writes), (stream_reads, own.stream_reads)]
+        {
+            own.iter().for_each(|(id, keys)| all.entry(*id).or_default().add(keys));
         }
+    }
+
+    /// What it has read of the tables that it changes.
+    pub(crate) fn changed_keys(&self) -> Footprint {
+        let read = self.keys.writes.keys().map(|id| (*id, self.keys_read(*id)));
+        read.filter(|(_, keys)| *keys != Keys::NONE)
+            .map(|(id, keys)| (id, Access::exclusive(keys)))
+            .collect()
+    }
+
+    /// Its streams and their views.
+    pub(crate) fn names(&self) -> Arc<[Name]> {
+        Arc::clone(&self.names)
     }
 
     /// It depends on which objects exist.
@@ -199,7 +233,7 @@ impl CatalogTransaction {
             self.temporary.put(table.object(), on_commit);
             return self.edits.entry(table.id).or_default();
         }
-        self.writes.entry(table.id).or_default().add(rows);
+        self.keys.writes.entry(table.id).or_default().add(rows);
         self.put(table.object())
     }
 
@@ -242,7 +276,7 @@ impl CatalogTransaction {
 
     /// The objects that it has read or changed.
     pub fn touched(&self) -> impl Iterator<Item = JobId> {
-        self.reads.keys().copied()
+        self.keys.reads.keys().copied()
     }
 
     /// Whether it has changed an object.
@@ -275,15 +309,15 @@ impl CatalogTransaction {
             (*stream, Access { read: read.clone(), ..Access::default() })
         };
         Transaction {
-            keys: self.stream_reads.iter().map(access).chain(tables).collect(),
+            keys: self.keys.stream_reads.iter().map(access).chain(tables).collect(),
             is_leased: self.is_leased,
             ..commit.into()
         }
     }
 
     fn access(&self, id: JobId) -> Access {
-        let [read, written] =
-            [&self.reads, &self.writes].map(|keys| keys.get(&id).cloned().unwrap_or_default());
+        let [read, written] = [&self.keys.reads, &self.keys.writes]
+            .map(|keys| keys.get(&id).cloned().unwrap_or_default());
         let mut access = Access { read, written };
         let old = self.listed.get(&id).and_then(|listed| listed.as_ref()?.content.as_ref());
         let new = self.objects.get(&id).and_then(|object| object.content.as_ref());

@@ -5,13 +5,15 @@ use std::collections::BTreeSet;
 use cortado_engine::blocks::Blocks;
 use cortado_engine::{Block, Plan};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Content, Object, ObjectKind};
+use cortado_protocol::catalog::{self, Content, Object, ObjectKind};
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::kept::KeptResult;
 use cortado_sdk::Error;
-use futures_util::future::{try_join_all, try_join3};
+use futures_util::future::{try_join, try_join_all};
 
 use super::Transaction;
+use super::events::Appended;
+use crate::Port;
 use crate::remote::blocks;
 use crate::streams::outbox;
 use crate::tables::{CatalogTransaction, compaction};
@@ -45,7 +47,8 @@ impl Transaction {
     pub(crate) async fn send(&mut self, parts: BTreeSet<JobId>) -> Result<(), Error> {
         let Some(remote) = &mut self.remote else { return Ok(()) };
         let slots = remote.terms().await?.slots;
-        let unsent = self.blocks.extract_if(.., |part, _| parts.contains(part)).collect();
+        let unsent: Blocks = self.blocks.extract_if(.., |part, _| parts.contains(part)).collect();
+        self.shared.blocks.keep_small(&unsent);
         blocks::put(&*remote.port, slots, unsent).await
     }
 
@@ -82,45 +85,49 @@ impl Transaction {
         {
             Box::pin(self.insert_by_lane(events)).await?;
         }
-        let Some(transaction) = self
-            .catalog
-            .as_ref()
-            .filter(|catalog| catalog.has_changes() || !self.events.is_empty())
-        else {
-            return self.check_latest().await.map(|()| Vec::new());
+        let Some(transaction) = self.catalog.as_ref().filter(|_| self.has_changes()) else {
+            return Ok(Vec::new());
         };
-        let mut whole = transaction.commit();
-        let commit = &whole.commit;
-        let is_crowded = |object: &&Object| {
-            let has_crowd = |content: &Content| !compaction::crowd(&content.parts).is_empty();
-            object.kind == ObjectKind::Table && object.content.iter().any(has_crowd)
-        };
-        let edited = commit.edits.iter().filter_map(|edit| transaction.object(edit.object));
-        let crowded = edited.filter(is_crowded).map(|object| object.id).collect();
-        if self.remote.is_none() {
+        let crowded = self.crowded_tables();
+        let Some(port) = self.port() else {
             self.kept = transaction.objects().cloned().collect();
             return Ok(crowded);
-        }
-        let port = self.remote()?.port.clone();
+        };
         let kept = try_join_all(result.map(|result| port.ask(ClientRequest::Keep(result.into()))));
-        let added = commit.edits.iter().flat_map(|edit| &edit.added).map(|part| part.id).collect();
+        let ((whole, appended), _) = try_join(self.store(), kept).await?;
+        let version = self.remote()?.catalog.commit(whole).await?;
+        self.repeats = (settle(&*port, &appended, version).await?, false);
+        Ok(crowded)
+    }
+
+    pub(super) fn has_changes(&self) -> bool {
+        self.catalog.as_ref().is_some_and(CatalogTransaction::has_changes)
+            || !self.events.is_empty()
+    }
+
+    /// Those of its tables whose compaction is behind.
+    pub(crate) fn crowded_tables(&self) -> Vec<JobId> {
+        let has_crowd = |content: &Content| !compaction::crowd(&content.parts).is_empty();
+        let changed = self.catalog.iter().flat_map(CatalogTransaction::changed);
+        changed
+            .filter(|object| {
+                object.kind == ObjectKind::Table && object.content.iter().any(has_crowd)
+            })
+            .map(|object| object.id)
+            .collect()
+    }
+
+    /// Puts its parts and its events on W disks. Returns the commit that lists them.
+    pub(super) async fn store(&mut self) -> Result<(catalog::Transaction, Appended), Error> {
+        let (mut whole, port) = (self.catalog().await?.commit(), self.remote()?.port.clone());
+        let added =
+            whole.commit.edits.iter().flat_map(|edit| &edit.added).map(|part| part.id).collect();
         let appended = self.append_events(&mut whole).await?;
         let events = try_join_all(appended.iter().map(|(new, events)| {
             outbox::store(&*port, new.stream.job(), &new.stream.listed.owner, &new.lines, *events)
         }));
-        try_join3(self.send(added), kept, events).await?;
-
-        let version = self.remote()?.catalog.commit(whole).await?;
-        let settled = appended.iter().map(|(new, events)| {
-            outbox::settle(
-                &*port,
-                new.stream.job(),
-                version,
-                new.lines.may_repeat.then_some(events.part),
-            )
-        });
-        self.repeats = try_join_all(settled).await?.into_iter().sum();
-        Ok(crowded)
+        try_join(self.send(added), events).await?;
+        Ok((whole, appended))
     }
 
     /// Goes on with a new transaction. The lease of this one stays, so that one can commit its parts.
@@ -131,10 +138,22 @@ impl Transaction {
     /// Forgets the transaction, committed or not. Its reservations stay.
     pub(crate) fn end(&mut self) {
         self.catalog = None;
-        (self.events, self.visible, self.pins) = Default::default();
+        (self.events, self.visible, self.pins, self.member, self.has_stages) = Default::default();
         self.drop_unlisted();
         self.remote.iter_mut().for_each(|remote| remote.catalog.end_lease());
     }
+}
+
+/// Waits until every later read sees the events of a commit. Returns how many of them do not count.
+pub(super) async fn settle(
+    port: &dyn Port,
+    appended: &Appended,
+    version: u64,
+) -> Result<u64, Error> {
+    let settled = appended.iter().map(|(new, events)| {
+        outbox::settle(port, new.stream.job(), version, new.lines.may_repeat.then_some(events.part))
+    });
+    Ok(try_join_all(settled).await?.into_iter().sum())
 }
 
 fn parts_of<'o>(objects: impl Iterator<Item = &'o Object>) -> BTreeSet<JobId> {

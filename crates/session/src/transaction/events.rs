@@ -74,6 +74,9 @@ impl Transaction {
         let (end, _) = self.open_outbox(stream).await?;
         let keys = probes.iter().map(|probe| key_of(&probe.id)).collect();
         self.catalog().await?.read_stream(stream.job(), &keys);
+        if self.assume_new(stream.job(), probes, true) {
+            return Ok(BTreeSet::new());
+        }
         outbox::find(&*self.remote()?.port, stream.job(), end, probes).await
     }
 
@@ -99,7 +102,10 @@ impl Transaction {
                 )));
             }
             if let Some(next) = outbox.next() {
-                self.check_no_lane_follows(stream.job()).await?;
+                // A lane can commit until the outbox opens, and the catalog sees no conflict with it.
+                if self.pins.contains_key(&stream.job()) {
+                    return Err(Error::stale());
+                }
                 let start = Position { number: 0, ..next };
                 self.catalog()
                     .await?
@@ -113,16 +119,6 @@ impl Transaction {
                 opened => opened?,
             }
         }
-    }
-
-    /// A lane can commit until the outbox opens, and the catalog sees no conflict with it. So an earlier cut is stale.
-    async fn check_no_lane_follows(&mut self, stream: JobId) -> Result<(), Error> {
-        if !self.pins.contains_key(&stream) {
-            return Ok(());
-        }
-        let status = streams::status(&*self.remote()?.port, stream).await?;
-        let has_lanes = status.publishers.iter().any(|listed| listed.publisher.edge().is_lane());
-        if has_lanes { Err(Error::stale()) } else { Ok(()) }
     }
 
     /// Opens a publisher in the stream's log, learns what is retired, and names both to the catalog. Sessions that begin
@@ -155,7 +151,7 @@ impl Transaction {
         let (retired_ms, status) = self.after_barrier(stream).await?;
         let fence =
             Fence { retired_ms, schema_set: status.schema_set.unwrap_or(0), ..Fence::default() };
-        self.edit_outbox(job, version, StreamEdit::Open { edge, unused_at, fence }).await
+        self.edit_outbox(job, (version, false), StreamEdit::Open { edge, unused_at, fence }).await
     }
 
     /// Keeps the events that an earlier schema set has checked from being committed.
@@ -170,7 +166,7 @@ impl Transaction {
             return Ok(());
         }
         // After the end of the stream or a recovery, its outbox takes nothing.
-        self.edit_outbox(stream, version, StreamEdit::Fence(fence))
+        self.edit_outbox(stream, (version, false), StreamEdit::Fence(fence))
             .await
             .or_else(|error| if error.is_stale() { Ok(()) } else { Err(error) })
     }
@@ -180,25 +176,20 @@ impl Transaction {
         if !self.has_outboxes() {
             return Ok(());
         }
-        let commit = Commit {
-            snapshot: self.confirmed_version().await?,
-            reads_names: true,
-            ..Commit::default()
-        };
-        let edit = StreamEdit::Fence(Fence { is_stopped: true, ..Fence::default() });
-        let commit = catalog::Transaction { streams: [(stream, edit)].into(), ..commit.into() };
-        self.remote()?.catalog.commit(commit).await.map(drop)
+        let (version, fence) =
+            (self.confirmed_version().await?, Fence { is_stopped: true, ..Fence::default() });
+        self.edit_outbox(stream, (version, true), StreamEdit::Fence(fence)).await
     }
 
     async fn edit_outbox(
         &mut self,
         stream: JobId,
-        snapshot: u64,
+        (snapshot, reads_names): (u64, bool),
         edit: StreamEdit,
     ) -> Result<(), Error> {
         let commit = catalog::Transaction {
             streams: [(stream, edit)].into(),
-            ..Commit { snapshot, ..Commit::default() }.into()
+            ..Commit { snapshot, reads_names, ..Commit::default() }.into()
         };
         self.remote()?.catalog.commit(commit).await.map(drop)
     }
@@ -238,10 +229,15 @@ impl Transaction {
 
     /// What the caller should know of the events of the last commit.
     pub(crate) fn take_note(&mut self) -> Option<String> {
-        let repeats = std::mem::take(&mut self.repeats);
+        let (repeats, is_shared) = std::mem::take(&mut self.repeats);
+        let rows = if is_shared {
+            "the rows that concurrent statements have committed with these"
+        } else {
+            "these rows"
+        };
         (repeats > 0).then(|| {
             format!(
-                "{repeats} of these rows do not count, because the stream has or had events with \
+                "{repeats} of {rows} do not count, because the stream has or had events with \
                  their keys. ON CONFLICT DO UPDATE replaces such events, also deleted ones"
             )
         })

@@ -1,10 +1,11 @@
 //! The keys that statements read and write of tables. When in doubt, these are all keys.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_engine::keys::keys_in;
 use cortado_engine::sql::StoredTable;
-use cortado_engine::{Block, Plan};
+use cortado_engine::{Block, CachedBlock, Plan};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::Keys;
 use cortado_protocol::part::Part;
@@ -63,6 +64,18 @@ impl Transaction {
         if let Some(remote) = &mut self.remote {
             remote.catalog.free().await;
         }
+    }
+
+    /// A block or its head, if this process has it.
+    pub(crate) fn open_block(&self, part: JobId, number: u64) -> Option<Arc<CachedBlock>> {
+        let cache = &self.shared.blocks;
+        cache.get((part, number)).or_else(|| {
+            let bytes = self.block(part, number)?.read().ok()?;
+            match self.private.contains_key(&part) {
+                true => CachedBlock::open(bytes).map(Arc::new).ok(),
+                false => cache.open((part, number), bytes).ok(),
+            }
+        })
     }
 
     fn block(&self, part: JobId, number: u64) -> Option<Block> {

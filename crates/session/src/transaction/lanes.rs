@@ -43,7 +43,7 @@ impl Transaction {
         self.publish(lane, is_kept.map(|()| events.lines)).await?;
         // The statement has taken effect, whether or not the coordinator can say this now.
         if let Ok((_, status)) = self.after_barrier(&stream).await {
-            self.repeats =
+            self.repeats.0 =
                 status.lateness.and_then(|late| late.repeats.get(&edge).copied()).unwrap_or(0);
         }
         Ok(())
@@ -84,7 +84,10 @@ impl Transaction {
                 return nothing.map(|_| 0);
             }
         };
-        let (record, newest_ms) = (lines.record(self.me()), lines.newest_ms.unwrap_or(i64::MIN));
+        let (record, newest_ms) = (
+            lines.records(&self.me()).next().ok_or_else(Error::unexpected)?,
+            lines.newest_ms.unwrap_or(i64::MIN),
+        );
         self.remote()?.catalog.has_sent = true;
         match lane.commit(&record, newest_ms).await.map_err(Error::from) {
             Ok(true) => Ok(lines.events),

@@ -19,7 +19,7 @@ use super::Transaction;
 use crate::Listener;
 use crate::shared::is_running;
 use crate::streams::outbox;
-use crate::tables::CatalogTransaction;
+
 use crate::views::named::NamedStream;
 use crate::views::snapshots;
 
@@ -37,9 +37,6 @@ impl Transaction {
         .await;
         let listed = self.remote()?.begin().await?;
         self.begin_at(listed);
-        if self.remote()?.catalog.is_speculating() {
-            self.catalog.iter_mut().for_each(CatalogTransaction::read_names);
-        }
         self.pin_cuts(streams, query).await
     }
 

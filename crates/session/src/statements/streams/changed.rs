@@ -12,6 +12,7 @@ use cortado_sdk::publisher::{newest_rules, now_ms};
 use cortado_sdk::{Error, blocking};
 use cortado_stream::SchemaSet;
 
+use crate::draft::NewEvents;
 use crate::local::scratch::TemporaryFiles;
 use crate::statements::tables::returning::returned_rows;
 use crate::streams::events::{Event, Events, Form, Validator};
@@ -19,7 +20,6 @@ use crate::streams::lines::Lines;
 use crate::streams::port::StreamPort;
 use crate::streams::typed::{Packer, TypedEvents};
 use crate::tables::Table;
-use crate::transaction::NewEvents;
 use crate::views::named::NamedStream;
 use crate::{Answer, Kind, Port, Rows, Run, local, streams};
 
@@ -165,24 +165,25 @@ impl ChangedStream {
         events: Events,
         mut admit: impl FnMut(&Lines, &mut Event) -> Result<bool, Error> + Send + 'static,
     ) -> Result<Self, Error> {
-        blocking(move || {
-            let columns = &events.validator.schema.columns;
-            let mut packer = self
-                .returned
-                .as_mut()
-                .map(|returned| Packer::new(returned, columns))
-                .transpose()?;
-            events.visit(|mut event| {
-                if !admit(&self.lines, &mut event)? {
-                    return Ok(());
-                }
-                packer.iter_mut().try_for_each(|packer| packer.push(&event))?;
-                self.lines.push(&event)
-            })?;
-            packer.into_iter().try_for_each(|mut packer| packer.flush())?;
-            Ok(Self { checked_at_ms: self.checked_at_ms.max(events.now_ms), ..self })
-        })
-        .await
+        events
+            .work(move |events| {
+                let columns = &events.validator.schema.columns;
+                let mut packer = self
+                    .returned
+                    .as_mut()
+                    .map(|returned| Packer::new(returned, columns))
+                    .transpose()?;
+                events.visit(|mut event| {
+                    if !admit(&self.lines, &mut event)? {
+                        return Ok(());
+                    }
+                    packer.iter_mut().try_for_each(|packer| packer.push(&event))?;
+                    self.lines.push(&event)
+                })?;
+                packer.into_iter().try_for_each(|mut packer| packer.flush())?;
+                Ok(Self { checked_at_ms: self.checked_at_ms.max(events.now_ms), ..self })
+            })
+            .await
     }
 
     /// Gives the transaction the events. Without `RETURNING`, the answer names the stream and their number.

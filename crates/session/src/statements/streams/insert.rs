@@ -6,7 +6,7 @@ use cortado_engine::Field;
 use cortado_engine::sql::{
     Declared, Insert, Query, SqlState, StoredColumn, StreamTarget, Target, TargetColumn, Work,
 };
-use cortado_sdk::{Error, blocking, terms};
+use cortado_sdk::{Error, terms};
 use cortado_stream::Column;
 
 use super::changed::ChangedStream;
@@ -54,6 +54,9 @@ pub(crate) async fn insert_events(
                     })
                     .await?
             }
+            None if has_key && run.txn.is_in_group() => {
+                insert_in_group(run, changed, events).await?
+            }
             None => changed.write(events, |_, _| Ok(true)).await?,
         };
     changed.finish(run, |table, rows| Answer::Inserted { table, rows }).await
@@ -66,8 +69,7 @@ async fn insert_new(
     events: Events,
     skips: bool,
 ) -> Result<ChangedStream, Error> {
-    let probed = events.clone();
-    let probes = blocking(move || probed.probes(|_| true));
+    let probes = events.clone().work(|events| events.probes(|_| true));
     let taken = run.txn.taken_ids(&changed.stream, &probes.await?).await?;
     let (validator, mut row) = (Arc::clone(&changed.validator), 0);
     changed
@@ -83,6 +85,22 @@ async fn insert_new(
                  CONFLICT DO NOTHING skips such rows"
             );
             Err(Error::coded(SqlState::UNIQUE, message))
+        })
+        .await
+}
+
+/// A statement with a repeated id leaves its group, so that the note about that id is its own.
+async fn insert_in_group(
+    run: &mut Run<'_>,
+    changed: ChangedStream,
+    events: Events,
+) -> Result<ChangedStream, Error> {
+    let probes = events.clone().work(|events| events.probes(|_| true)).await?;
+    run.txn.assume_new(changed.stream.job(), &probes, false);
+    changed
+        .write(events, |lines, event| match lines.has(&event.target.id, i64::MIN..=i64::MAX)? {
+            true => Err(Error::stale()),
+            false => Ok(true),
         })
         .await
 }

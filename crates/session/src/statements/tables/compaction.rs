@@ -130,6 +130,26 @@ async fn try_merge(run: &mut Run<'_>, id: JobId, goal: Goal<'_>) -> Result<Optio
     Ok(listed.iter().any(is_left).then_some(part))
 }
 
+/// Leaves one new part and one new mask in each table that so many transactions have changed. A mask of one may name the rows of
+/// another, whose ids the commit moves.
+pub(crate) async fn squash_parts(run: &mut Run<'_>, transactions: usize) -> Result<(), Error> {
+    for id in Vec::from_iter(run.txn.catalog().await?.changed().map(|table| table.id)) {
+        let mut table = run.txn.table(id, &Keys::NONE).await?;
+        let own = run.txn.catalog().await?.own_parts(&table);
+        if own.len() <= if transactions > 1 { 1 } else { 2 } {
+            continue;
+        }
+        let (step, fingerprint) = (table.squash(&own), table.content.counters.fingerprint);
+        let written = run.aside().write(&mut table, step).await?;
+        table.replace(&own, Default::default());
+        [written.mask, written.rows].into_iter().for_each(|part| table.append(part));
+        table.content.counters.fingerprint = fingerprint;
+        run.txn.catalog().await?.write(&table, &Keys::NONE);
+        own.iter().for_each(|part| run.txn.shared().blocks.forget(part));
+    }
+    Ok(())
+}
+
 /// Puts one part and one mask in the place of these. Returns the id of that part.
 pub(super) async fn merge_parts(
     run: &mut Run<'_>,

@@ -23,16 +23,19 @@ pub(crate) async fn returned_rows(
     let cx = StatementContext { sources: Some(&sources), ..run.cx.aside() };
     let reworded = |error| reworded(cx, error);
     if let Some(probe) = returning.probe(&rows) {
-        Box::pin(run.with(cx).plan_query(&probe)).await.map_err(reworded)?;
+        run.with(cx).check_query(&work_of(&probe)).await.map_err(reworded)?;
     }
     let work = work_of(&returning.query(&rows));
     if let Some(changed) = cx.with.and_then(|with| with.changed) {
         changed.set(table.only(parts)).map_err(|_| Error::unexpected())?;
         // The list must fail where it would, even if no part reads it.
         if !returning.computes {
-            Box::pin(run.with(cx).describe_work(&work)).await.map_err(reworded)?;
+            run.with(cx).check_query(&work).await.map_err(reworded)?;
             return Ok(None);
         }
+    }
+    if let Some(rows) = run.with(cx).brief_rows(&work).await? {
+        return Ok(Some(Answer::Rows(rows)));
     }
     let ready = Box::pin(run.with(cx).ready(PLAN, work)).await.map_err(reworded)?;
     let rows = Box::pin(run.with(cx).rows(ready)).await?;

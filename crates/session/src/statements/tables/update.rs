@@ -112,9 +112,10 @@ pub(super) async fn store_table(
     table: &mut Table,
     written: &Keys,
 ) -> Result<(), Error> {
-    let transaction = run.txn.catalog().await?;
+    let (is_in_group, transaction) = (run.txn.is_in_group(), run.txn.catalog().await?);
     let own = match table.temporary {
         Some(_) => compaction::of_temporary(&table.content.parts),
+        None if is_in_group => Vec::new(),
         None => compaction::crowd(&transaction.own_parts(table)),
     };
     if !own.is_empty() {

@@ -41,7 +41,7 @@ pub(crate) async fn changed_view(
     let (port, directory) = run.txn.streams().await?;
     let Some(named) = directory.view(name) else { return Ok(None) };
     run.cx.check_outside_of_transactions()?;
-    run.txn.check_latest().await?;
+    run.txn.check_alone()?;
     port.caller().may_with(Right::Change, &named.stream.listed.owner)?;
     named.stream.check_running()?;
     run.txn.shared().views.forget(port.caller(), name);

@@ -1,0 +1,51 @@
+//! Changes that are not committed, as a savepoint or a group keeps them.
+
+use std::collections::BTreeMap;
+
+use cortado_engine::blocks::Blocks;
+use cortado_protocol::JobId;
+use cortado_protocol::outbox::Probe;
+
+use crate::streams::lines::Lines;
+use crate::tables::{CatalogTransaction, TouchedKeys};
+use crate::views::named::NamedStream;
+
+/// Checked events that are not sent yet.
+#[derive(Clone)]
+pub(crate) struct NewEvents {
+    pub(crate) stream: NamedStream,
+    /// The schema set that has checked them.
+    pub(crate) set: u32,
+    /// The clock of that check, in milliseconds since the Unix epoch.
+    pub(crate) checked_at_ms: i64,
+    pub(crate) lines: Lines,
+}
+
+/// A transaction with its blocks and its events, as it was at a savepoint.
+#[derive(Clone)]
+pub(crate) struct Saved(
+    pub(crate) CatalogTransaction,
+    pub(crate) [Blocks; 2],
+    pub(crate) BTreeMap<JobId, NewEvents>,
+);
+
+/// What the members of a group have done so far.
+pub(crate) struct Draft {
+    pub(crate) saved: Saved,
+    pub(crate) assumed: Vec<Assumed>,
+}
+
+/// An event whose id is taken for new.
+pub(crate) struct Assumed {
+    pub(crate) stream: JobId,
+    pub(crate) probe: Probe,
+    /// Whether an answer depends on that. Otherwise only the note about repeated ids does.
+    pub(crate) decides: bool,
+}
+
+/// A transaction that runs on a draft.
+#[derive(Default)]
+pub(crate) struct Member {
+    pub(crate) earlier: TouchedKeys,
+    pub(crate) assumed: Vec<Assumed>,
+}

@@ -1,0 +1,161 @@
+//! Group commit. The small transactions of one caller that reach a process together take turns on one draft, each after
+//! the changes of the earlier ones. So they never conflict with each other, and share a part, a sync and a commit. No
+//! member has an answer before the catalog has validated all that the group has read.
+//!
+//! The first member leads. It keeps the turn while it commits, and the next group gathers meanwhile.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, OnceLock};
+
+use cortado_engine::sql::{Diagnostic, SqlState};
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::{Access, Footprint, Keys};
+use tokio::sync::{Mutex, OwnedMutexGuard, SetOnce};
+
+use crate::draft::Draft;
+
+/// Most members of a group.
+const MEMBERS: usize = 64;
+/// A group takes no further member once its draft has so many rows, or bytes.
+const FULL: (u64, usize) = (128, 256 << 10);
+
+/// What the transactions of a queue have in common.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(crate) enum Subject {
+    /// They change the tables and streams with these names. So trouble with one stream holds up no others.
+    Names(BTreeSet<String>),
+    /// They change keys for which others contend, so their leader reserves these.
+    Keys(Vec<(JobId, BTreeSet<u64>)>),
+}
+
+impl Subject {
+    /// `None` unless some transaction has changed tables, and by key.
+    pub(crate) fn of(changed: &Footprint) -> Option<Self> {
+        let keys = changed.iter().map(|(table, access)| match &access.read {
+            Keys::Some(hashes) => Some((*table, hashes.clone())),
+            Keys::All => None,
+        });
+        keys.collect::<Option<Vec<_>>>().filter(|keys| !keys.is_empty()).map(Self::Keys)
+    }
+
+    pub(crate) fn reserved(&self) -> Footprint {
+        let Self::Keys(keys) = self else { return Footprint::new() };
+        keys.iter()
+            .map(|(table, hashes)| (*table, Access::exclusive(Keys::Some(hashes.clone()))))
+            .collect()
+    }
+}
+
+/// Gives turns in the order of arrival.
+#[derive(Clone, Default)]
+pub(crate) struct Queue(Arc<Mutex<Option<Group>>>);
+
+/// The open group, if there is one.
+pub(crate) type Turn = OwnedMutexGuard<Option<Group>>;
+
+/// Transactions that commit together.
+pub(crate) struct Group {
+    pub(crate) draft: Draft,
+    /// Its rows and its bytes.
+    pub(crate) size: (u64, usize),
+    pub(crate) members: usize,
+    pub(crate) fate: Arc<Fate>,
+}
+
+/// What becomes of a group.
+#[derive(Default)]
+pub(crate) struct Fate {
+    /// Whether its commit is sent, or else never will be.
+    is_sent: OnceLock<bool>,
+    outcome: SetOnce<Outcome>,
+}
+
+/// Only the first two may have stored anything.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Outcome {
+    /// So many of the events of so many members do not count.
+    Committed {
+        repeats: u64,
+        members: usize,
+    },
+    Unknown(Diagnostic),
+    /// Another transaction has changed or reserved what it has read.
+    Conflict,
+    /// A stream has these ids, which members took for new ones. Without any, a member was cancelled.
+    Again(Arc<BTreeSet<String>>),
+    /// Each member has to find out for itself whether it is the reason.
+    Refused,
+}
+
+/// The leader's duty to tell the outcome. It is also done when the leader is cancelled.
+pub(crate) struct Lead(pub(crate) Arc<Fate>);
+
+impl Queue {
+    /// Waits until the caller may join a group, or begin one.
+    pub(crate) async fn turn(&self) -> Turn {
+        loop {
+            let mut turn = Arc::clone(&self.0).lock_owned().await;
+            turn.take_if(|group| group.fate.outcome.initialized());
+            if !turn.as_ref().is_some_and(Group::is_full) {
+                return turn;
+            }
+            // The leader is about to ask for the turn, or has asked.
+            drop(turn);
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// Lets all that wait join the leader's group, and closes it.
+    pub(crate) async fn gather(&self, mut turn: Turn) -> Option<(Group, Turn)> {
+        let mut members = 0;
+        while let Some(group) =
+            turn.as_ref().filter(|group| group.members > members && !group.is_full())
+        {
+            members = group.members;
+            drop(turn);
+            turn = Arc::clone(&self.0).lock_owned().await;
+        }
+        Some((turn.take()?, turn))
+    }
+}
+
+impl Group {
+    fn is_full(&self) -> bool {
+        self.members >= MEMBERS || self.size.0 >= FULL.0 || self.size.1 >= FULL.1
+    }
+}
+
+impl Fate {
+    /// Keeps the group from committing. Returns whether that was in time.
+    pub(crate) fn abandon(&self) -> bool {
+        !self.is_sent.get_or_init(|| false)
+    }
+
+    pub(crate) async fn outcome(&self) -> Outcome {
+        self.outcome.wait().await.clone()
+    }
+}
+
+impl Lead {
+    /// Whether the commit may be sent. From then on, no member can abandon it.
+    pub(crate) fn may_send(&self) -> bool {
+        *self.0.is_sent.get_or_init(|| true)
+    }
+
+    /// Only the first outcome counts.
+    pub(crate) fn tell(&self, outcome: Outcome) {
+        let _ = self.0.outcome.set(outcome);
+    }
+}
+
+impl Drop for Lead {
+    fn drop(&mut self) {
+        self.tell(match self.0.abandon() {
+            true => Outcome::Again(Arc::default()),
+            false => Outcome::Unknown(
+                SqlState::OUTCOME_UNKNOWN
+                    .with("the program stops, and the change may have taken effect"),
+            ),
+        });
+    }
+}

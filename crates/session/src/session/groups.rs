@@ -1,0 +1,206 @@
+//! Runs small transactions in [groups](crate::group). A block joins at its `COMMIT`, by running again.
+//!
+//! A group has only successes. A transaction that fails in one, or needs more than brief plans, leaves no trace there and
+//! runs alone.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cortado_engine::sql::{SqlState, Statement};
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::Footprint;
+use cortado_sdk::Error;
+
+use super::block::Block;
+use super::{Call, Session};
+use crate::Answer;
+use crate::group::{Lead, Outcome, Queue, Subject, Turn};
+use crate::listener::Remarks;
+use crate::runner::Intake;
+use crate::statements::tables::compaction::squash_parts;
+
+/// Most groups that a transaction joins.
+const ATTEMPTS: usize = 8;
+/// After so many conflicts it reserves its keys.
+const OPTIMISTIC: usize = 2;
+/// Most statements of a small block.
+const STATEMENTS: usize = 16;
+/// How long it waits for a turn before it runs alone.
+const PATIENCE: Duration = Duration::from_secs(1);
+
+/// What a transaction does after a turn.
+enum Next {
+    /// It is committed. The leader also has the tables whose compaction is behind.
+    Answer(Answer, Vec<JobId>),
+    Again,
+    /// Its group has lost a conflict. It has changed these keys.
+    Retry(Footprint),
+    /// Others queue for these keys.
+    Queue(Footprint),
+    Alone,
+}
+
+impl Session {
+    /// Commits a statement in a group; `None` if it has to run alone.
+    pub(super) async fn autocommit_in_group(
+        &mut self,
+        call: Call<'_>,
+    ) -> Result<Option<Answer>, Error> {
+        let Some(subject) = self.subject_of(call.statement()) else { return Ok(None) };
+        self.commit_in_group(call, None, subject).await
+    }
+
+    /// The same for a block. Its own transaction stays as it is.
+    pub(super) async fn commit_block_in_group(
+        &mut self,
+        call: Call<'_>,
+        block: &Block,
+    ) -> Result<Option<Answer>, Error> {
+        let ran = block.repeatable().filter(|ran| ran.len() <= STATEMENTS).unwrap_or_default();
+        let Some(subject) = self.subject_of(ran.iter().map(|ran| &ran.script.statements()[ran.at]))
+        else {
+            return Ok(None);
+        };
+        let sibling = self.txn.sibling();
+        let own = std::mem::replace(&mut self.txn, sibling);
+        let answer = self.commit_in_group(call, Some(block), subject).await;
+        self.txn = own;
+        answer
+    }
+
+    /// `None` unless these statements may be a small transaction.
+    fn subject_of<'s>(
+        &self,
+        statements: impl IntoIterator<Item = &'s Statement>,
+    ) -> Option<Subject> {
+        let mut names = BTreeSet::new();
+        for statement in statements {
+            match statement {
+                Statement::With(with) => {
+                    names.extend(with.parts().filter_map(|part| part.statement.target()))
+                }
+                Statement::Insert(_)
+                | Statement::Change(_)
+                | Statement::Query(_)
+                | Statement::Set(..) => names.extend(statement.target()),
+                _ => return None,
+            }
+        }
+        let may_join = !names.is_empty()
+            && self.env.is_plain()
+            && self.env.idempotency_key.is_none()
+            && self.txn.may_join_group();
+        may_join.then(|| Subject::Names(names.into_iter().map(str::to_owned).collect()))
+    }
+
+    async fn commit_in_group(
+        &mut self,
+        call: Call<'_>,
+        block: Option<&Block>,
+        mut subject: Subject,
+    ) -> Result<Option<Answer>, Error> {
+        let mut conflicts = 0;
+        for _ in 0..ATTEMPTS {
+            let remarks = Remarks::default();
+            let next = self.take_turn(Call { listener: &remarks, ..call }, block, &subject).await;
+            self.txn.end();
+            self.txn.free().await;
+            match next {
+                Ok(Next::Answer(answer, crowded)) => {
+                    remarks.pass_on(call.listener);
+                    self.after_commit(call, crowded).await;
+                    return Ok(Some(answer));
+                }
+                Ok(Next::Again) => {}
+                Ok(Next::Retry(_)) if conflicts + 1 < OPTIMISTIC => conflicts += 1,
+                Ok(Next::Retry(keys) | Next::Queue(keys)) => match Subject::of(&keys) {
+                    Some(keys) if keys != subject => subject = keys,
+                    _ => break,
+                },
+                // Another attempt would wait as long again, or repeat a commit.
+                Err(error) if !error.is_stale() && is_final(&error) => return Err(error),
+                Ok(Next::Alone) | Err(_) => break,
+            }
+        }
+        Ok(None)
+    }
+
+    async fn take_turn(
+        &mut self,
+        call: Call<'_>,
+        block: Option<&Block>,
+        subject: &Subject,
+    ) -> Result<Next, Error> {
+        let port = Arc::clone(&self.txn.remote()?.port);
+        port.step_aside().await?;
+        let queue = self.txn.shared().queue(port.caller(), subject);
+        let patience =
+            self.env.variables.lock_timeout().map_or(PATIENCE, |limit| limit.min(PATIENCE));
+        let Ok(mut turn) = tokio::time::timeout(patience, queue.turn()).await else {
+            return Ok(Next::Alone);
+        };
+        let open = turn.as_ref().map(|group| Arc::clone(&group.fate));
+        self.txn.enter_group(turn.as_ref().map(|group| &group.draft), subject.reserved()).await?;
+        self.runner.begin_statement(Intake::default());
+        let answer = match block {
+            Some(block) => {
+                self.replay(block).await.map(|is_same| is_same.then_some(Answer::Committed))
+            }
+            None => self.run(call).await.map(Some),
+        };
+        let answer = match answer {
+            Ok(Some(answer)) => answer,
+            Err(error) if error.is_stale() || is_final(&error) => return Err(error),
+            // The earlier members may be the reason. It must not overtake them, and spoil their commit.
+            Ok(None) | Err(_) => {
+                drop(turn);
+                if let Some(group) = open {
+                    let _ = tokio::time::timeout(patience, group.outcome()).await;
+                }
+                return Ok(Next::Alone);
+            }
+        };
+        let keys = self.txn.changed_keys();
+        if matches!(subject, Subject::Names(_)) && self.txn.remote()?.catalog.is_contended(&keys) {
+            return Ok(Next::Queue(keys));
+        }
+        let (fate, share) = self.txn.join_group(&mut turn);
+        let crowded = match open {
+            None => Box::pin(self.lead(call, &queue, (Lead(Arc::clone(&fate)), turn))).await?,
+            Some(_) => {
+                drop(turn);
+                Vec::new()
+            }
+        };
+        let outcome = fate.outcome().await;
+        self.txn.leave_group(&outcome, &share);
+        Ok(match outcome {
+            Outcome::Committed { .. } => Next::Answer(answer, crowded),
+            Outcome::Unknown(why) => return Err(Error::Unreachable(why)),
+            Outcome::Conflict => Next::Retry(keys),
+            Outcome::Again(taken) if !share.has_any(&taken) => Next::Again,
+            Outcome::Again(_) | Outcome::Refused => Next::Alone,
+        })
+    }
+
+    /// Closes its group, and sends the commit. Returns the tables whose compaction is behind.
+    async fn lead(
+        &mut self,
+        call: Call<'_>,
+        queue: &Queue,
+        (lead, turn): (Lead, Turn),
+    ) -> Result<Vec<JobId>, Error> {
+        let (group, turn) = queue.gather(turn).await.ok_or_else(Error::unexpected)?;
+        let (members, lookups) = (group.members, self.txn.take_draft(group));
+        squash_parts(&mut self.lend(call), members)
+            .await
+            .inspect_err(|_| lead.tell(Outcome::Refused))?;
+        let crowded = self.txn.crowded_tables();
+        self.txn.commit_group((lead, turn), members, lookups).await.map(|()| crowded)
+    }
+}
+
+fn is_final(error: &Error) -> bool {
+    matches!(error, Error::Unreachable(_)) || error.code() == SqlState::LOCKED
+}
