@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use cortado_engine::blocks::Blocks;
 use cortado_protocol::JobId;
+use cortado_protocol::catalog::Keys;
 use cortado_protocol::outbox::Probe;
 
 use crate::streams::lines::Lines;
@@ -33,6 +34,19 @@ pub(crate) struct Saved(
 pub(crate) struct Draft {
     pub(crate) saved: Saved,
     pub(crate) assumed: Vec<Assumed>,
+}
+
+impl Draft {
+    /// By table and by stream.
+    pub(crate) fn written_keys(&self) -> BTreeMap<JobId, Keys> {
+        let Saved(catalog, _, events) = &self.saved;
+        catalog
+            .written_keys()
+            .clone()
+            .into_iter()
+            .chain(events.iter().map(|(stream, new)| (*stream, new.lines.keys.clone())))
+            .collect()
+    }
 }
 
 /// An event whose id is taken for new.

@@ -2,15 +2,18 @@
 //! the changes of the earlier ones. So they never conflict with each other, and share a part, a sync and a commit. No
 //! member has an answer before the catalog has validated all that the group has read.
 //!
-//! The first member leads. It keeps the turn while it commits, and the next group gathers meanwhile.
+//! The first member leads. It closes the group once the one before has its verdict. So one group runs while another one
+//! commits, and a transaction that needs the changes of that one waits for the next draft.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use cortado_engine::sql::{Diagnostic, SqlState};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Access, Footprint, Keys};
 use tokio::sync::{Mutex, OwnedMutexGuard, SetOnce};
+use tokio::time::timeout;
 
 use crate::draft::Draft;
 
@@ -48,10 +51,16 @@ impl Subject {
 
 /// Gives turns in the order of arrival.
 #[derive(Clone, Default)]
-pub(crate) struct Queue(Arc<Mutex<Option<Group>>>);
+pub(crate) struct Queue(Arc<Mutex<Groups>>);
 
-/// The open group, if there is one.
-pub(crate) type Turn = OwnedMutexGuard<Option<Group>>;
+pub(crate) type Turn = OwnedMutexGuard<Groups>;
+
+#[derive(Default)]
+pub(crate) struct Groups {
+    pub(crate) open: Option<Group>,
+    /// The group whose changes the open draft may lack, with the keys that it writes.
+    pub(crate) previous: Option<(Arc<Fate>, BTreeMap<JobId, Keys>)>,
+}
 
 /// Transactions that commit together.
 pub(crate) struct Group {
@@ -67,6 +76,9 @@ pub(crate) struct Group {
 pub(crate) struct Fate {
     /// Whether its commit is sent, or else never will be.
     is_sent: OnceLock<bool>,
+    closed: SetOnce<()>,
+    /// The verdict comes before the events are in their streams.
+    decided: SetOnce<()>,
     outcome: SetOnce<Outcome>,
 }
 
@@ -95,27 +107,40 @@ impl Queue {
     pub(crate) async fn turn(&self) -> Turn {
         loop {
             let mut turn = Arc::clone(&self.0).lock_owned().await;
-            turn.take_if(|group| group.fate.outcome.initialized());
-            if !turn.as_ref().is_some_and(Group::is_full) {
-                return turn;
-            }
-            // The leader is about to ask for the turn, or has asked.
+            turn.open.take_if(|group| group.fate.outcome.initialized());
+            let full = match &turn.open {
+                Some(group) if group.is_full() => Arc::clone(&group.fate),
+                Some(_) => return turn,
+                None => {
+                    turn.previous.take_if(|(fate, _)| fate.decided.initialized());
+                    return turn;
+                }
+            };
             drop(turn);
-            tokio::task::yield_now().await;
+            full.closed().await;
         }
     }
 
-    /// Lets all that wait join the leader's group, and closes it.
-    pub(crate) async fn gather(&self, mut turn: Turn) -> Option<(Group, Turn)> {
-        let mut members = 0;
-        while let Some(group) =
-            turn.as_ref().filter(|group| group.members > members && !group.is_full())
-        {
-            members = group.members;
-            drop(turn);
-            turn = Arc::clone(&self.0).lock_owned().await;
+    /// Lets others join the leader's group until the previous one has its verdict. Then it closes the group.
+    pub(crate) async fn gather(&self, turn: Turn, patience: Duration) -> Option<Group> {
+        let previous = turn.previous.as_ref().map(|(fate, _)| Arc::clone(fate));
+        drop(turn);
+        if let Some(previous) = previous {
+            let _ = timeout(patience, previous.decided.wait()).await;
         }
-        Some((turn.take()?, turn))
+        let mut turn = self.0.lock().await;
+        let group = turn.open.take()?;
+        turn.previous = Some((Arc::clone(&group.fate), group.draft.written_keys()));
+        let _ = group.fate.closed.set(());
+        Some(group)
+    }
+}
+
+impl Groups {
+    /// Lets the next draft have the changes of the previous group. Returns whether that has got its verdict in time.
+    pub(crate) async fn await_previous(&mut self, patience: Duration) -> bool {
+        let Some((fate, _)) = self.previous.take() else { return true };
+        timeout(patience, fate.decided.wait()).await.is_ok()
     }
 }
 
@@ -131,6 +156,10 @@ impl Fate {
         !self.is_sent.get_or_init(|| false)
     }
 
+    pub(crate) async fn closed(&self) {
+        self.closed.wait().await;
+    }
+
     pub(crate) async fn outcome(&self) -> Outcome {
         self.outcome.wait().await.clone()
     }
@@ -144,7 +173,12 @@ impl Lead {
 
     /// Only the first outcome counts.
     pub(crate) fn tell(&self, outcome: Outcome) {
-        let _ = self.0.outcome.set(outcome);
+        let _ = (self.0.outcome.set(outcome), self.0.closed.set(()));
+        self.note_verdict();
+    }
+
+    pub(crate) fn note_verdict(&self) {
+        let _ = self.0.decided.set(());
     }
 }
 

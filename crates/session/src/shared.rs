@@ -38,6 +38,7 @@ use crate::group::{Queue, Subject};
 use crate::lock::lock;
 use crate::streams::events::Validator;
 use crate::system::{Known, Shapes};
+use crate::tables::ParsedDefinition;
 use crate::terms::Terms;
 use crate::views::cache::ViewCache;
 
@@ -56,6 +57,7 @@ pub struct Shared {
     pub(crate) plans: Plans,
     pub(crate) briefs: Briefs,
     pub(crate) blocks: BlockCache,
+    pub(crate) definitions: Weighed<JobId, Arc<ParsedDefinition>>,
     /// What loads say about themselves.
     pub(crate) descriptions: Weighed<JobId, StoredTable>,
     /// What has last checked the events of each stream, with the publisher of its outbox then.
@@ -106,7 +108,8 @@ impl Shared {
             plans: Plans::within(bytes / 16 * 3),
             briefs: Briefs::within(bytes / 8),
             blocks: BlockCache::within(bytes / 16 * 10),
-            descriptions: Weighed::within(bytes / 16),
+            definitions: Weighed::within(bytes / 32),
+            descriptions: Weighed::within(bytes / 32),
             validators: Weighed::within(bytes / 16),
             running: Running::default(),
             contended: Mutex::default(),

@@ -11,8 +11,8 @@ mod transaction;
 
 pub use self::steps::Step;
 pub(crate) use self::steps::clauses_of;
-pub use self::table::Table;
 pub(crate) use self::table::definition_of;
+pub use self::table::{ParsedDefinition, Table};
 pub(crate) use self::temporary::TemporaryTables;
 pub use self::transaction::CatalogTransaction;
 pub(crate) use self::transaction::TouchedKeys;

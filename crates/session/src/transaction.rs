@@ -324,7 +324,15 @@ impl Transaction {
             None => Vec::new(),
         };
         let temporary = self.temporary().get(object.id).map(|(_, on_commit)| on_commit);
-        Ok(Table { temporary, ..Table::of(object, &loads)? })
+        let table = Table::read(object, &loads, self.shared.definitions.get(&object.id))?;
+        if let Some(new) = table.parsed.as_ref().filter(|parsed| Arc::strong_count(parsed) == 1) {
+            self.shared.definitions.insert(
+                table.id,
+                Arc::clone(new),
+                3 * table.content.definition.len(),
+            );
+        }
+        Ok(Table { temporary, ..table })
     }
 
     /// The plain view with an id.

@@ -1,7 +1,7 @@
 //! Finds a few rows of a table: first in its parts, and then their ids in its masks. Both are sorted, so the cost does not
 //! grow with the rows of the table, nor with those that are deleted.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cortado_exec::chunk::{Builder, COPY_BYTES, Chunk};
@@ -98,28 +98,27 @@ impl<'l> Lookup<'l> {
             }
             Ok(())
         })?;
-        let mut live = BTreeMap::new();
-        for row in rows {
-            if live.insert(row.id(width)?, row).is_some() {
-                return Err(Halt::Declined);
-            }
-        }
+        let rows = rows
+            .into_iter()
+            .map(|row| Ok((row.id(width)?, row)))
+            .collect::<Result<Vec<_>, Halt>>()?;
+        let mut live = BTreeSet::from_iter(rows.iter().map(|(id, _)| *id));
         let probe = |id: &i64| (0, Type::Int, Cell::Number((*id).into()));
         let ids = match live.len() {
-            ..=SCANS => live.keys().map(|id| vec![probe(id)]).collect(),
+            ..=SCANS => live.iter().map(|id| vec![probe(id)]).collect(),
             _ => vec![Probe::new()],
         };
         self.search(&self.table.masks, 1, &ids, |_, _, block| {
             let (least, most) =
                 block.range(0).filter(|(least, most)| least <= most).ok_or(Halt::Declined)?;
-            for id in Vec::from_iter(live.range(least..=most).map(|(id, _)| *id)) {
+            for id in Vec::from_iter(live.range(least..=most).copied()) {
                 if !block.rows_with(&[probe(&id)])?.is_empty() {
                     live.remove(&id);
                 }
             }
             Ok(())
         })?;
-        self.chunk_of(&live)
+        self.chunk_of(rows.iter().filter(|(id, _)| live.contains(id)))
     }
 
     /// Visits the blocks that may match a probe, of a table with so many columns. It sees the heads of all blocks, and
@@ -176,7 +175,7 @@ impl<'l> Lookup<'l> {
     }
 
     /// The columns of the table, the load and the id.
-    fn chunk_of(&self, rows: &BTreeMap<i64, Row<'_>>) -> Result<Chunk, Halt> {
+    fn chunk_of<'r>(&self, rows: impl Iterator<Item = &'r (i64, Row<'r>)>) -> Result<Chunk, Halt> {
         let width = self.table.columns.len();
         let types = || self.table.columns.iter().map(|column| column.ty).chain([Type::Text]);
         let mut all = Builder::of_types(types().chain([Type::Int]));

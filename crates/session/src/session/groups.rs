@@ -140,16 +140,14 @@ impl Session {
         let Ok(mut turn) = tokio::time::timeout(patience, queue.turn()).await else {
             return Ok(Next::Alone);
         };
-        let open = turn.as_ref().map(|group| Arc::clone(&group.fate));
-        self.txn.enter_group(turn.as_ref().map(|group| &group.draft), subject.reserved()).await?;
-        self.runner.begin_statement(Intake::default());
-        let answer = match block {
-            Some(block) => {
-                self.replay(block).await.map(|is_same| is_same.then_some(Answer::Committed))
-            }
-            None => self.run(call).await.map(Some),
-        };
-        let answer = match answer {
+        let open = turn.open.as_ref().map(|group| Arc::clone(&group.fate));
+        if matches!(subject, Subject::Keys(_)) && !turn.await_previous(patience).await {
+            return Ok(Next::Alone);
+        }
+        self.txn
+            .enter_group(turn.open.as_ref().map(|group| &group.draft), subject.reserved())
+            .await?;
+        let answer = match self.run_on_draft(call, block).await {
             Ok(Some(answer)) => answer,
             Err(error) if error.is_stale() || is_final(&error) => return Err(error),
             // The earlier members may be the reason. It must not overtake them, and spoil their commit.
@@ -165,7 +163,10 @@ impl Session {
         if matches!(subject, Subject::Names(_)) && self.txn.remote()?.catalog.is_contended(&keys) {
             return Ok(Next::Queue(keys));
         }
-        let (fate, share) = self.txn.join_group(&mut turn);
+        if turn.previous.as_ref().is_some_and(|(_, written)| self.txn.depends_on(written)) {
+            return Ok(await_next_draft(turn, patience).await);
+        }
+        let (fate, share) = self.txn.join_group(&mut turn.open);
         let crowded = match open {
             None => Box::pin(self.lead(call, &queue, (Lead(Arc::clone(&fate)), turn))).await?,
             Some(_) => {
@@ -184,6 +185,19 @@ impl Session {
         })
     }
 
+    /// `None` if a statement of a block gives another answer there.
+    async fn run_on_draft(
+        &mut self,
+        call: Call<'_>,
+        block: Option<&Block>,
+    ) -> Result<Option<Answer>, Error> {
+        self.runner.begin_statement(Intake::default());
+        match block {
+            Some(block) => Ok(self.replay(block).await?.then_some(Answer::Committed)),
+            None => self.run(call).await.map(Some),
+        }
+    }
+
     /// Closes its group, and sends the commit. Returns the tables whose compaction is behind.
     async fn lead(
         &mut self,
@@ -191,14 +205,26 @@ impl Session {
         queue: &Queue,
         (lead, turn): (Lead, Turn),
     ) -> Result<Vec<JobId>, Error> {
-        let (group, turn) = queue.gather(turn).await.ok_or_else(Error::unexpected)?;
+        let group = queue.gather(turn, PATIENCE).await.ok_or_else(Error::unexpected)?;
         let (members, lookups) = (group.members, self.txn.take_draft(group));
         squash_parts(&mut self.lend(call), members)
             .await
             .inspect_err(|_| lead.tell(Outcome::Refused))?;
         let crowded = self.txn.crowded_tables();
-        self.txn.commit_group((lead, turn), members, lookups).await.map(|()| crowded)
+        self.txn.commit_group(lead, members, lookups).await.map(|()| crowded)
     }
+}
+
+/// Without an open group it keeps the turn, since those behind it are likely to need the same keys.
+async fn await_next_draft(mut turn: Turn, patience: Duration) -> Next {
+    let is_in_time = match turn.open.as_ref().map(|group| Arc::clone(&group.fate)) {
+        None => turn.await_previous(patience).await,
+        Some(open) => {
+            drop(turn);
+            tokio::time::timeout(patience, open.closed()).await.is_ok()
+        }
+    };
+    if is_in_time { Next::Again } else { Next::Alone }
 }
 
 fn is_final(error: &Error) -> bool {

@@ -1,7 +1,7 @@
 //! Turns the rows of a statement's query into checked events.
 
 use std::ops::RangeInclusive;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use cortado_engine::sql::SqlState;
 use cortado_engine::zoned::{self, TimeZone};
@@ -58,7 +58,7 @@ pub(crate) enum Effect {
 }
 
 /// An event that a statement writes, or the one that it deletes.
-#[derive(PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Event {
     pub(crate) target: Target,
     pub(crate) json: Vec<u8>,
@@ -91,6 +91,8 @@ pub(crate) struct Events {
     pub(crate) zone: TimeZone,
     /// When they arrive, in milliseconds since the Unix epoch.
     pub(crate) now_ms: i64,
+    /// What a visit has given, if they are few.
+    pub(crate) made: Arc<OnceLock<Vec<Event>>>,
 }
 
 /// Why a row gives no event.
@@ -127,10 +129,11 @@ impl Events {
         self,
         work: impl FnOnce(Self) -> Result<T, Error> + Send + 'static,
     ) -> Result<T, Error> {
-        match &self.results[..] {
-            [rows] if rows.file.in_memory().is_some_and(|csv| csv.len() <= FEW_BYTES) => work(self),
-            _ => blocking(move || work(self)).await,
-        }
+        if self.are_few() { work(self) } else { blocking(move || work(self)).await }
+    }
+
+    fn are_few(&self) -> bool {
+        matches!(&self.results[..], [rows] if rows.file.in_memory().is_some_and(|csv| csv.len() <= FEW_BYTES))
     }
 
     /// The ids and the times of some of them.
@@ -152,6 +155,21 @@ impl Events {
         &self,
         mut take: impl FnMut(Event) -> Result<(), Error>,
     ) -> Result<(), Error> {
+        if self.are_few() && self.made.get().is_none() {
+            let mut all = Vec::new();
+            self.make(&mut |event| {
+                all.push(event);
+                Ok(())
+            })?;
+            self.made.get_or_init(|| all);
+        }
+        match self.made.get() {
+            Some(all) => all.iter().cloned().try_for_each(take),
+            None => self.make(&mut take),
+        }
+    }
+
+    fn make(&self, mut take: &mut dyn FnMut(Event) -> Result<(), Error>) -> Result<(), Error> {
         let (mut number, mut before) = (0_u64, None::<Event>);
         for rows in &self.results {
             let writer = Writer::new(self, rows)?;

@@ -11,7 +11,6 @@ use cortado_engine::sql::{
     Assignment, Change, Duplicates, LOAD_COLUMN, OnConflict, Origin, Query, ROW_COLUMN, SqlState,
     StoredTable, Write, quoted,
 };
-use cortado_protocol::catalog::Content;
 use cortado_protocol::part::{Part, PartId};
 use cortado_sdk::Error;
 
@@ -217,7 +216,8 @@ impl Table {
 
     /// A table with only the rows of some new parts.
     pub(crate) fn only(&self, parts: &[Part]) -> StoredTable {
-        let mut rows = Self { content: Content::default(), ..self.clone() };
+        let (name, owner, columns) = (self.name.clone(), self.owner.clone(), self.columns.clone());
+        let mut rows = Self { name, owner, columns, ..Self::default() };
 
         parts.iter().for_each(|part| rows.append(*part));
         without_key(rows.stored())

@@ -1,5 +1,7 @@
 //! A table as a transaction sees it.
 
+use std::sync::Arc;
+
 use cortado_engine::Field;
 use cortado_engine::blocks::Written;
 use cortado_engine::sql::{
@@ -13,7 +15,7 @@ use cortado_sdk::Error;
 use serde::{Deserialize, Serialize};
 
 /// The definition of a table in the catalog.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Definition {
     columns: Vec<StoredColumn>,
     began_empty: bool,
@@ -45,6 +47,13 @@ impl Definition {
     }
 }
 
+/// A definition with its text, so that statements neither parse nor write one that is unchanged.
+#[derive(Debug)]
+pub struct ParsedDefinition {
+    text: String,
+    definition: Definition,
+}
+
 /// A table whose definition is read, and all of whose loads are parts.
 #[derive(Clone, Debug, Default)]
 pub struct Table {
@@ -64,6 +73,8 @@ pub struct Table {
     pub content: Content,
     /// `None` unless only its session has it.
     pub temporary: Option<OnCommit>,
+    /// The definition with which it was read.
+    pub parsed: Option<Arc<ParsedDefinition>>,
 }
 
 impl Table {
@@ -77,17 +88,34 @@ impl Table {
     /// # Errors
     /// If these do not fit each other.
     pub fn of(object: &Object, loads: &[StoredTable]) -> Result<Self, Error> {
+        Self::read(object, loads, None)
+    }
+
+    /// The same, given a definition that the table has had.
+    pub(crate) fn read(
+        object: &Object,
+        loads: &[StoredTable],
+        known: Option<Arc<ParsedDefinition>>,
+    ) -> Result<Self, Error> {
         let Object { id, name, owner, content, .. } = object.clone();
         let mut table =
             Self { id, name, owner, content: content.unwrap_or_default(), ..Self::default() };
         match loads.first().filter(|_| table.content.definition.is_empty()) {
             Some(head) => table.began_empty = head.rows() == 0,
             None => {
+                let text = &table.content.definition;
+                let parsed = match known.filter(|known| known.text == *text) {
+                    Some(known) => known,
+                    None => Arc::new(ParsedDefinition {
+                        text: text.clone(),
+                        definition: Definition::of(object)?,
+                    }),
+                };
                 Definition {
                     columns: table.columns,
                     began_empty: table.began_empty,
                     checks: table.checks,
-                } = Definition::of(object)?
+                } = table.parsed.insert(parsed).definition.clone();
             }
         }
         table.content.loads.clear();
@@ -114,8 +142,16 @@ impl Table {
 
     /// What the catalog keeps of it.
     pub(crate) fn object(&self) -> Object {
-        let Self { id, name, owner, columns, began_empty, checks, content, .. } = self.clone();
-        let definition = Definition { columns, began_empty, checks }.into_text();
+        let Self { id, began_empty, ref columns, ref checks, .. } = *self;
+        let is_same = |old: &Definition| {
+            (&old.columns, old.began_empty, &old.checks) == (columns, began_empty, checks)
+        };
+        let definition = match &self.parsed {
+            Some(parsed) if is_same(&parsed.definition) => parsed.text.clone(),
+            _ => Definition { columns: columns.clone(), began_empty, checks: checks.clone() }
+                .into_text(),
+        };
+        let (name, owner, content) = (self.name.clone(), self.owner.clone(), self.content.clone());
         Object {
             id,
             name,

@@ -212,6 +212,14 @@ impl CatalogTransaction {
             .collect()
     }
 
+    pub(crate) const fn written_keys(&self) -> &BTreeMap<JobId, Keys> {
+        &self.keys.writes
+    }
+
+    pub(crate) fn has_read(&self, table: JobId, keys: &Keys) -> bool {
+        self.keys.reads.get(&table).is_some_and(|own| own.overlaps(keys))
+    }
+
     /// Its streams and their views.
     pub(crate) fn names(&self) -> Arc<[Name]> {
         Arc::clone(&self.names)

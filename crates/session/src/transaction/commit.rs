@@ -56,7 +56,7 @@ impl Transaction {
     pub(crate) fn drop_unlisted(&mut self) {
         let listed = parts_of(self.temporary.objects().chain(self.temporary().objects()));
         self.private.retain(|part, _| listed.contains(part));
-        if !self.blocks.is_empty() {
+        if !self.blocks.is_empty() && !self.is_in_group() {
             let changed = self.catalog.iter().flat_map(CatalogTransaction::changed);
             let listed = parts_of(self.kept.iter().chain(changed));
             self.blocks.retain(|part, _| listed.contains(part));

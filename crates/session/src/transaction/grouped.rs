@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Footprint, Verdict};
+use cortado_protocol::catalog::{Footprint, Keys, Verdict};
 use cortado_protocol::outbox::{Position, Probe};
 use cortado_sdk::Error;
 use futures_util::future::{try_join_all, try_join3};
@@ -16,8 +16,9 @@ use super::Transaction;
 use super::commit::settle;
 use crate::Port;
 use crate::draft::{Assumed, Draft, Member, Saved};
-use crate::group::{Fate, Group, Lead, Outcome, Turn};
+use crate::group::{Fate, Group, Lead, Outcome};
 use crate::remote::catalog::unknown_outcome;
+use crate::streams::lines::key_of;
 use crate::streams::outbox;
 use crate::tables::CatalogTransaction;
 
@@ -104,6 +105,19 @@ impl Transaction {
         self.catalog.as_ref().map(CatalogTransaction::changed_keys).unwrap_or_default()
     }
 
+    /// Whether it depends on some keys of tables or streams.
+    pub(crate) fn depends_on(&self, written: &BTreeMap<JobId, Keys>) -> bool {
+        let is_written = |Assumed { stream, probe, .. }: &Assumed| {
+            written
+                .get(stream)
+                .is_some_and(|keys| keys.overlaps(&Keys::from_iter([key_of(&probe.id)])))
+        };
+        self.catalog
+            .iter()
+            .any(|catalog| written.iter().any(|(id, keys)| catalog.has_read(*id, keys)))
+            || self.member.iter().flat_map(|member| &member.assumed).any(is_written)
+    }
+
     /// Makes its copy the draft of the open group, or of a new one.
     pub(crate) fn join_group(&mut self, open: &mut Option<Group>) -> (Arc<Fate>, Share) {
         let Member { earlier, assumed: own } = self.member.take().unwrap_or_default();
@@ -166,7 +180,7 @@ impl Transaction {
     /// If nothing was sent.
     pub(crate) async fn commit_group(
         &mut self,
-        (lead, turn): (Lead, Turn),
+        lead: Lead,
         members: usize,
         lookups: Lookups,
     ) -> Result<(), Error> {
@@ -187,7 +201,8 @@ impl Transaction {
             self.remote()?.catalog.pass_keys_to(&mut catalog);
             tokio::spawn(async move {
                 let decided = catalog.commit_once(&whole).await;
-                drop((catalog, turn));
+                drop(catalog);
+                lead.note_verdict();
                 let unknown = |error: Error| Outcome::Unknown(error.diagnostic());
                 lead.tell(match decided {
                     Ok((Verdict::Committed, version)) => settle(&*port, &appended, version)

@@ -156,6 +156,7 @@ impl ChangedStream {
             form,
             zone: run.cx.env.variables.zone(),
             now_ms: now_ms(),
+            made: Arc::default(),
         }
     }
 
