@@ -329,6 +329,8 @@ fn messages_keep_their_bytes() {
         Message::Lag(Some(crate::Lag::Behind)),
         Message::Lag(Some(crate::Lag::Diverged)),
         Message::Lag(None),
+        Message::Read { id: 1, term: 9 },
+        Message::Synced(crate::message::Synced { voter: VoterId(2), last: AT, answers: Some(1) }),
     ] {
         golden.value(
             "Envelope",

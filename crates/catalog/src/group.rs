@@ -11,7 +11,7 @@ use noraft::Action;
 
 use crate::leader::Leader;
 use crate::log::Log;
-use crate::message::{Epoch, Held, Lag, Message, Outgoing, Position, Raft, Snapshot};
+use crate::message::{Epoch, Held, Lag, Message, Outgoing, Position, Raft, Snapshot, Synced};
 use crate::state::State;
 use crate::view::View;
 use crate::voter_id::{VoterId, hash};
@@ -34,6 +34,8 @@ pub(crate) struct Group {
     followed: Option<(NodeId, Duration)>,
     /// The index that this leader has applied.
     pub(crate) leaders_index: u64,
+    /// What the leader has on its disk, until this disk has it, too.
+    synced: Option<Synced>,
     /// When a leader sends its next heartbeat, or another voter campaigns.
     timer: Option<Duration>,
     /// The voters that would vote for this one, during a pre-vote.
@@ -62,6 +64,7 @@ impl Group {
             me,
             leading,
             led: None,
+            synced: None,
             followed,
             leaders_index,
             timer,
@@ -163,8 +166,21 @@ impl Group {
                 }
                 match self.log.last() == before {
                     true => leader.on_ask(view, &self.log, (node, id), out),
-                    false => leader.on_appended(&self.log, node, id),
+                    false => leader.answer_when_applied(&self.log, node, id),
                 }
+            }
+            (Message::Read { id, term }, Some(leader)) => {
+                let both = [voter_id, self.log.voter_id()];
+                let is_confirmed = term == self.log.term()
+                    && self.log.config().is_majority(|voter| both.contains(&voter));
+                if !is_confirmed {
+                    leader.on_ask(view, &self.log, (node, id), out);
+                } else if !leader.has(node, id) {
+                    leader.answer_when_applied(&self.log, node, id);
+                }
+            }
+            (Message::Synced(synced), None) if synced.voter == self.log.voter_id() => {
+                self.synced = Some(synced)
             }
             (Message::Confirm { term, round }, _) if term == self.log.term() => {
                 out.push((node, Message::Confirmed { term, round }))
@@ -190,8 +206,22 @@ impl Group {
         }
         if let Some(leader) = &mut self.leading {
             leader.answer(&self.log, out);
+            leader.tell_synced(view, &self.log, durable, out);
         }
+        self.apply_synced(durable, out);
         self.log.compact();
+    }
+
+    /// Applies what both the leader and this voter have on disk. After a vote in a later term, that proves no commit.
+    fn apply_synced(&mut self, durable: Position, out: &mut Outgoing) {
+        if let Some(Synced { last, answers, .. }) =
+            self.synced.take_if(|synced| synced.last <= durable)
+            && last.term == self.log.term()
+            && self.log.contains(durable)
+        {
+            self.log.apply_committed(last.index);
+            out.extend(answers.map(|id| (self.me, Message::Answer { id, index: last.index })));
+        }
     }
 
     fn lead(&mut self, view: &View, durable: Position) {

@@ -8,8 +8,6 @@ use cortado_protocol::NodeId;
 use crate::message::{Lag, Message, Outgoing};
 use crate::view::View;
 
-/// The first protocol with [`Message::Lag`].
-const SINCE: u32 = 25;
 /// Pause before a report is sent again.
 const REPEAT: Duration = Duration::from_millis(500);
 /// A report that is not repeated counts for so long.
@@ -26,7 +24,7 @@ impl LagReports {
     /// Reports a change of this node's lag, and repeats that while it lags.
     pub(crate) fn tell(&mut self, view: &View, lag: Option<Lag>, out: &mut Outgoing) {
         let (last, at) = self.sent;
-        if view.protocol >= SINCE && (lag != last || lag.is_some() && view.now >= at + REPEAT) {
+        if view.has_protocol_25() && (lag != last || lag.is_some() && view.now >= at + REPEAT) {
             self.sent = (lag, view.now);
             out.extend(view.reachable.iter().map(|node| (*node, Message::Lag(lag))));
         }

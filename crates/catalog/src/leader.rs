@@ -6,7 +6,7 @@ use std::time::Duration;
 use cortado_protocol::NodeId;
 
 use crate::log::Log;
-use crate::message::{Message, Outgoing};
+use crate::message::{Message, Outgoing, Position, Synced};
 use crate::view::View;
 use crate::voter_id::{Configuration, VoterId};
 use crate::voters::{self, Claim};
@@ -37,12 +37,14 @@ pub(crate) struct Leader {
     /// The last round that each voter has confirmed.
     confirmed: BTreeMap<VoterId, u64>,
     chosen_at: Duration,
+    /// The last index of which the voters were told that this disk has it.
+    synced: u64,
 }
 
 impl Leader {
     pub(crate) fn new(now: Duration) -> Self {
         let (heard, asked, confirmed) = Default::default();
-        Self { since: now, heard, asked, round: 0, confirmed, chosen_at: now }
+        Self { since: now, heard, asked, round: 0, confirmed, chosen_at: now, synced: 0 }
     }
 
     pub(crate) fn hears(&mut self, now: Duration, node: NodeId, voter_id: VoterId) {
@@ -74,8 +76,8 @@ impl Leader {
         );
     }
 
-    /// Takes a request whose changes were just appended. Their commit proves what a round would.
-    pub(crate) fn on_appended(&mut self, log: &Log, node: NodeId, id: u64) {
+    /// Takes a request that needs no round: its sender has confirmed this leader, or the commit of its changes will.
+    pub(crate) fn answer_when_applied(&mut self, log: &Log, node: NodeId, id: u64) {
         self.asked.insert(node, Asked { id, index: log.last().index, round: None });
     }
 
@@ -96,6 +98,37 @@ impl Leader {
         out.extend(
             due.map(|(node, Asked { id, index, .. })| (node, Message::Answer { id, index })),
         );
+    }
+
+    /// Tells the other two of three voters how far this disk has come. Each of them is a majority with the leader, so it
+    /// learns of a commit one round trip before the leader could say so.
+    pub(crate) fn tell_synced(
+        &mut self,
+        view: &View,
+        log: &Log,
+        last: Position,
+        out: &mut Outgoing,
+    ) {
+        let told = std::mem::replace(&mut self.synced, last.index);
+        // Copies prove the commit only of an entry of this term.
+        if last.index <= told.max(log.applied().position.index) || last.term != log.term() {
+            return;
+        }
+        let [config] = &log.configs()[..] else { return };
+        let is_one_of_three =
+            config.voters.len() == 3 && config.next.is_empty() && config.votes(log.voter_id());
+        if !is_one_of_three || view.needed() > 2 || !view.has_protocol_25() {
+            return;
+        }
+        for &voter in config.voters.iter().filter(|voter| **voter != log.voter_id()) {
+            let Some(node) = voter.among(&view.reachable) else { continue };
+            let asked = self
+                .asked
+                .get(&node)
+                .filter(|asked| asked.round.is_none() && asked.index <= last.index);
+            let answers = asked.map(|asked| asked.id);
+            out.push((node, Message::Synced(Synced { voter, last, answers })));
+        }
     }
 
     /// Whether a majority has answered lately. Otherwise the heartbeats of this leader only keep others from voting.

@@ -170,7 +170,12 @@ impl Log {
 
     /// Applies the committed entries up to an index.
     pub(crate) fn apply(&mut self, index: u64) {
-        while self.applied.position.index < index.min(self.raft.commit_index().get())
+        self.apply_committed(index.min(self.raft.commit_index().get()));
+    }
+
+    /// Applies the entries up to an index that is committed, whether `raft` knows that or not.
+    pub(crate) fn apply_committed(&mut self, index: u64) {
+        while self.applied.position.index < index
             && let Some(place) = self.place(self.applied.position.index + 1)
         {
             self.applied.position.index += 1;

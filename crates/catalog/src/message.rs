@@ -86,6 +86,21 @@ pub(crate) enum Message {
     },
     /// Whether the sender lags.
     Lag(Option<Lag>),
+    /// An [`Message::Ask`] without changes, whose sender confirms that it knows no later term.
+    Read {
+        id: u64,
+        term: u64,
+    },
+    Synced(Synced),
+}
+
+/// The leader's disk has its log up to `last`. That part takes effect as soon as the disk of `voter` has it, too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Synced {
+    pub(crate) voter: VoterId,
+    pub(crate) last: Position,
+    /// The request of that voter which is answered then.
+    pub(crate) answers: Option<u64>,
 }
 
 /// Why a replica can't answer, although the catalog has a leader.

@@ -196,7 +196,7 @@ impl Replica {
                 ready = self.requests.take_ready(group.epoch, group.log.applied().position.index);
             }
             if let Some(leader) = group.leader(view.now).filter(|_| !is_mixed) {
-                self.requests.ask(view, leader, &mut self.outgoing);
+                self.requests.ask(view, leader, group.log.term(), &mut self.outgoing);
                 self.founder.rest(view.now);
                 (self.founder.verdict, self.identity.is_copy) = (None, false);
             }

@@ -1,7 +1,7 @@
 //! The reads and changes that wait at this node. Those that arrive while the leader is asked share the next question.
 //!
 //! A read sees every earlier change, without a clock: the node asks the leader for an index, a majority confirms that
-//! leader, and the node answers from its own replica.
+//! leader, and the node answers from its own replica. Of three voters, the leader and the node are that majority.
 //!
 //! A voter that is in every majority, such as one of two, reads alone when no leader answers, since its log has every
 //! commit of its epoch. It leaves out the changes that it has proposed as the leader and not applied, because these
@@ -69,7 +69,7 @@ impl Requests {
     }
 
     /// Asks the leader, if that is due.
-    pub(crate) fn ask(&mut self, view: &View, leader: NodeId, out: &mut Outgoing) {
+    pub(crate) fn ask(&mut self, view: &View, leader: NodeId, term: u64, out: &mut Outgoing) {
         if self.question.is_none() {
             // A change that can't reach W disks would hold up the reads behind it.
             let may_change = view.reachable.len() >= view.needed();
@@ -87,8 +87,13 @@ impl Requests {
             && question.sent.is_none_or(|(asked, at)| asked != leader || view.now >= at + REPEAT)
         {
             question.sent = Some((leader, view.now));
-            let changes = question.batch.values().flatten().cloned().collect();
-            out.push((leader, Message::Ask { id: question.id, changes }));
+            let (id, changes) =
+                (question.id, Vec::from_iter(question.batch.values().flatten().cloned()));
+            let is_read = changes.is_empty() && view.has_protocol_25();
+            out.push((
+                leader,
+                if is_read { Message::Read { id, term } } else { Message::Ask { id, changes } },
+            ));
         }
     }
 }

@@ -110,6 +110,8 @@ const fn vouches_for_no_change(message: &Message) -> bool {
         Message::Raft(Raft::Append { .. })
             | Message::Lag(_)
             | Message::Ask { .. }
+            | Message::Read { .. }
+            | Message::Synced(_)
             | Message::Answer { .. }
             | Message::Confirm { .. }
             | Message::Confirmed { .. }

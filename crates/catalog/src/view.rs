@@ -35,6 +35,11 @@ pub struct View {
 }
 
 impl View {
+    /// Whether all members read `Lag`, `Read` and `Synced`.
+    pub(crate) const fn has_protocol_25(&self) -> bool {
+        self.protocol >= 25
+    }
+
     /// The disks that a change needs.
     pub(crate) fn needed(&self) -> usize {
         self.min_copies.min(self.members.len()).max(1)
