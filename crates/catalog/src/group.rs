@@ -94,13 +94,26 @@ impl Group {
         Held { epoch: self.epoch, last: self.log.last(), configs: self.log.configs() }
     }
 
-    /// The state after the entries that may have taken effect, if no majority can do without this node. A change takes
-    /// effect at its leader first, or else with an entry of a later term.
-    pub(crate) fn possible_state(&self) -> State {
-        match self.led == Some(self.log.last().term) {
+    /// The state for readers, if no majority can do without this node. `None` if they would see a change of which it can't
+    /// tell whether that has taken effect. A change does so at its leader first, or else with an entry of a later term.
+    pub(crate) fn certain_state(&self) -> Option<State> {
+        let possible = match self.led == Some(self.log.last().term) {
             true => self.log.state_before_last_term(),
             false => self.log.stored().into_last_state(),
-        }
+        };
+        let is_alone = self
+            .log
+            .configs()
+            .iter()
+            .all(|config| config.is_majority(|voter| voter == self.log.voter_id()));
+        let applied = &self.log.applied().state;
+        (is_alone || applied.reads_like(&possible)).then_some(possible)
+    }
+
+    /// The applied index, if this node needs it after a restart to read without the other one of two voters.
+    pub(crate) fn index_to_store(&self) -> Option<u64> {
+        let Snapshot { config, position, .. } = self.log.applied();
+        (config.voters.len() == 2).then_some(position.index)
     }
 
     pub(crate) fn snapshot(&self) -> Message {

@@ -233,6 +233,7 @@ impl Replica {
             .as_ref()
             .map(|group| (group.epoch, group.log.hard_state()))
             .unwrap_or_default();
-        Version { identity: self.identity, epoch, term, vote, last }
+        let applied = self.group.as_ref().and_then(Group::index_to_store);
+        Version { identity: self.identity, epoch, term, vote, last, applied }
     }
 }

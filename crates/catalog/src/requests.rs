@@ -5,9 +5,8 @@
 //!
 //! A voter that is in every majority, such as one of two, reads alone when no leader answers, since its log has every
 //! commit of its epoch. It leaves out the changes that it has proposed as the leader and not applied, because these
-//! have taken effect nowhere. It must show all others, because they may be acknowledged. So two voters can differ by
-//! a change that was under way when they were cut apart, or that a restarted leader finds in its log. A transaction
-//! that has read such a list begins again before it writes.
+//! have taken effect nowhere. Any other change that it has not applied may or may not be acknowledged, so it
+//! does not read alone with one that a query would see. A transaction that has read alone begins again before it writes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

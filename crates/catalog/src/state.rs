@@ -185,6 +185,18 @@ impl State {
         listed
     }
 
+    /// Whether queries find the same objects, rows and events in a later state.
+    pub(crate) fn reads_like(&self, later: &Self) -> bool {
+        let ends = |state: &Self| {
+            Vec::from_iter(state.outboxes().filter_map(|(_, outbox)| outbox.status.end))
+        };
+        later.named <= self.version
+            && later.objects.values().all(|entry| entry.changed() <= self.version)
+            && later.names().eq(self.names())
+            && ends(later) == ends(self)
+            && later.loads().map(|(load, _)| load).all(|load| self.loads.contains_key(&load))
+    }
+
     /// Whether the state has the effect of a change already.
     ///
     /// # Errors

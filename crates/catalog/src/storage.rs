@@ -35,7 +35,7 @@ pub(crate) struct Identity {
     pub(crate) is_copy: bool,
 }
 
-/// What tells two versions of the file apart. The applied index does not, since the leader repeats it.
+/// What tells two versions of the file apart.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Version {
     pub(crate) identity: Identity,
@@ -43,6 +43,8 @@ pub(crate) struct Version {
     pub(crate) term: u64,
     pub(crate) vote: Option<VoterId>,
     pub(crate) last: Position,
+    /// Only one of two voters stores each applied index. The others wait until a leader repeats it.
+    pub(crate) applied: Option<u64>,
 }
 
 pub(crate) type Letters = Vec<(NodeId, Envelope)>;
@@ -66,8 +68,8 @@ impl Storage {
         log: Option<&Log>,
         letters: impl Iterator<Item = (NodeId, Envelope)>,
     ) -> bool {
-        let last = self.durable.last;
-        let lacks_only_changes = Version { last, ..version } == self.durable
+        let Version { last, applied, .. } = self.durable;
+        let lacks_only_changes = Version { last, applied, ..version } == self.durable
             && log.is_some_and(|log| log.has_only_changes_after(last));
         for (to, envelope) in letters {
             // The leader would answer each outdated end of the log with its entries, and get another one for these.

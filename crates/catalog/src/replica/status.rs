@@ -29,8 +29,8 @@ impl Replica {
         if node == self.me { self.group.as_ref()?.lag(now) } else { self.lags.of(node, now) }
     }
 
-    /// A state with every change that has taken effect, if no majority can do without this node, as of two voters. No
-    /// leader can be elected that lacks an entry of this log, so all of them will take effect unless this disk is lost.
+    /// A state with exactly the changes that have taken effect, if this node can tell them, and no majority can do without
+    /// it, as of two voters.
     #[must_use]
     pub fn state_without_leader(&self, view: &View) -> Option<State> {
         let group = self
@@ -41,7 +41,7 @@ impl Replica {
             .configs
             .iter()
             .all(|config| config.need(|voter_id| voter_id == self.voter_id()));
-        is_needed.then(|| group.possible_state())
+        is_needed.then(|| group.certain_state())?
     }
 
     /// Whether it waits for a founding or an election, so that its timers matter.

@@ -41,7 +41,10 @@ fn storm(seed: u64) {
         cluster.run(pause);
         assert!(!cluster.lags_of(node).contains(&Some(Lag::Diverged)));
         let alone = cluster.read_alone(node).filter(|_| lost.is_none());
-        assert!(alone.is_none_or(|tables| tables.is_superset(&cluster.shown)));
+        if let Some(tables) = alone {
+            assert!(tables.is_superset(&cluster.shown));
+            cluster.shown = tables;
+        }
     }
     (cluster.cut, cluster.loss) = Default::default();
     for node in 0..cluster.nodes.len() {
@@ -99,6 +102,27 @@ fn two_voters_that_are_cut_apart_both_leave_out_a_later_change() {
     assert!(!cluster.answers(leader, true, EVER));
     assert!(cluster.status(leader).unwrap().lag > 0);
     for node in 0..2 {
+        assert_eq!(cluster.read_alone(node).unwrap(), cluster.shown);
+    }
+}
+
+#[test]
+fn neither_of_two_voters_shows_a_change_that_the_other_may_leave_out() {
+    let mut cluster = running(1, 2);
+    let leader = cluster.leader();
+    cluster.cut.insert((1 - leader, leader));
+    assert!(!cluster.answers(leader, true, EVER));
+    assert_eq!(cluster.read_alone(leader).unwrap(), cluster.shown);
+    assert_eq!(cluster.read_alone(1 - leader), None);
+    cluster.start(leader);
+    assert_eq!(cluster.read_alone(leader), None);
+}
+
+#[test]
+fn either_of_two_voters_reads_alone_after_a_restart() {
+    let mut cluster = running(1, 2);
+    for node in 0..2 {
+        cluster.start(node);
         assert_eq!(cluster.read_alone(node).unwrap(), cluster.shown);
     }
 }
