@@ -1,8 +1,8 @@
 //! The read barrier: finds the batches that a query has to wait for.
 //!
-//! An acknowledged batch has its summary on W disks, so any N − W + 1 members know of it. The members are asked twice,
-//! because a copy that is handed off meanwhile may be in no answer of one round. Queries that come at one time share
-//! their rounds.
+//! An acknowledged batch has its summary on W disks, so any N − W + 1 members know of it. But a copy that is handed off
+//! meanwhile may be in no answer of one round. So the members are asked twice, unless their marks show that they have
+//! handed nothing off since before the round. Queries that come at one time share their rounds.
 //!
 //! The silent members of one zone count as one. If a missing batch holds queries up for 2 s, its publisher is sealed,
 //! and the batches behind the gap count.
@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use cortado_core::PlantedBug;
 use cortado_core::coordinator::Pending;
-use cortado_core::coordinator::{Facts, Held, Origin, Outbox};
+use cortado_core::coordinator::{Facts, HandoffMark, Held, Origin, Outbox};
 use cortado_protocol::outbox::{Position, Probe};
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::view::ViewId;
@@ -24,7 +24,7 @@ use cortado_stream::Cut;
 pub(super) const PATIENCE: Duration = Duration::from_millis(2_500);
 /// Time for which queries wait for a missing batch before its publisher is sealed.
 const GAP_PATIENCE: Duration = Duration::from_secs(2);
-/// How often the members are asked.
+/// How often the members are asked at most.
 const ROUNDS: u8 = 2;
 /// Most queries that wait.
 const QUERIES: usize = 1_024;
@@ -86,11 +86,29 @@ pub(super) struct Queries {
     all: Vec<Query>,
     /// Overdue queries that had passed the barrier, oldest first. Their clients ask again.
     passed: VecDeque<Query>,
-    /// The number of the round in progress, and the members that have answered.
-    round: u64,
-    answered: BTreeSet<NodeId>,
+    round: Round,
+    /// The last mark of each member.
+    marks: BTreeMap<NodeId, HandoffMark>,
     /// The first batch of each publisher that queries have waited for, and since when.
     gaps: BTreeMap<Edge, (u64, Duration)>,
+}
+
+/// One question to the members.
+#[derive(Default)]
+struct Round {
+    id: u64,
+    /// The members when it began, each with its last mark.
+    members: BTreeMap<NodeId, Option<HandoffMark>>,
+    answered: BTreeSet<NodeId>,
+    /// Those that have answered with that mark.
+    steady: BTreeSet<NodeId>,
+}
+
+impl Round {
+    /// Whether its answers have all that was acknowledged before it. A member that leaves hands off without an answer.
+    fn is_proof(&self, facts: &Facts) -> bool {
+        facts.are_read_quorum(&self.steady) && facts.roster.all().eq(self.members.keys().copied())
+    }
 }
 
 impl Query {
@@ -138,8 +156,10 @@ impl Queries {
             && self.all.iter().any(|query| query.needs().is_none())
         {
             self.all.iter_mut().for_each(|query| query.is_in_round = query.needs().is_none());
-            (self.round, self.answered) = (out.fresh_id(), BTreeSet::new());
-            let question = PeerMessage::AskHeld { job, round: self.round };
+            let members =
+                facts.roster.all().map(|node| (node, self.marks.get(&node).copied())).collect();
+            self.round = Round { id: out.fresh_id(), members, ..Round::default() };
+            let question = PeerMessage::AskHeld { job, round: self.round.id };
             out.send_to_all(facts.members.reachable.iter().copied(), &question);
         }
         self.gaps.retain(|edge, (number, _)| read.of(*edge) == *number);
@@ -165,12 +185,25 @@ impl Queries {
     }
 
     /// A member answers.
-    pub(super) fn heard(&mut self, facts: &Facts, from: NodeId, round: u64, held: &Held) {
-        if round != self.round {
+    pub(super) fn heard(
+        &mut self,
+        facts: &Facts,
+        from: NodeId,
+        round: u64,
+        held: &Held,
+        mark: Option<HandoffMark>,
+    ) {
+        self.marks.extend(mark.map(|mark| (from, mark)));
+        if round != self.round.id {
             return;
         }
-        self.answered.insert(from);
-        let is_enough = facts.are_read_quorum(&self.answered);
+        self.round.answered.insert(from);
+        if mark.is_some() && self.round.members.get(&from) == Some(&mark) {
+            self.round.steady.insert(from);
+        }
+        let is_enough = facts.are_read_quorum(&self.round.answered);
+        let rounds =
+            if is_enough && self.round.is_proof(facts) { ROUNDS } else { is_enough.into() };
         for query in self.all.iter_mut().filter(|query| query.is_in_round) {
             let fixed = query.scope.kind.end().map(|end| end.edge);
             query
@@ -178,7 +211,7 @@ impl Queries {
                 .ends
                 .join(&held.ends.edges().filter(|(edge, _)| Some(*edge) != fixed).collect());
             query.held.retired_ms = query.held.retired_ms.max(held.retired_ms);
-            (query.rounds, query.is_in_round) = (query.rounds + u8::from(is_enough), !is_enough);
+            (query.rounds, query.is_in_round) = (query.rounds + rounds, !is_enough);
         }
     }
 
@@ -236,8 +269,9 @@ mod tests {
             queries.heard(
                 facts,
                 node.parse().unwrap(),
-                queries.round,
+                queries.round.id,
                 &Held { ends: cut(*batches), retired_ms: None },
+                None,
             );
         }
     }
@@ -250,6 +284,28 @@ mod tests {
         assert!(!queries.need_only(&cut(9)));
         answer(&facts, &mut out, &mut queries, &[("c", 4)]);
         assert!(queries.need_only(&cut(5)) && !queries.need_only(&cut(4)));
+    }
+
+    #[test]
+    fn one_round_is_enough_while_no_member_hands_off_or_restarts() {
+        let (facts, mut out, mut queries) = begin();
+        for (boot, handoffs, is_enough) in
+            [(1, 0, false), (1, 0, true), (1, 1, false), (2, 1, false), (2, 1, true)]
+        {
+            queries.go_on(&facts, &mut out, JobId(1), &Cut::default());
+            let own = HandoffMark { boot: 1, handoffs: 0 };
+            for (node, mark) in [("a", own), ("b", HandoffMark { boot, handoffs })] {
+                queries.heard(
+                    &facts,
+                    node.parse().unwrap(),
+                    queries.round.id,
+                    &Held::default(),
+                    Some(mark),
+                );
+            }
+            assert_eq!(queries.take(|_| true)[0].needs().is_some(), is_enough);
+            queries.add(&facts, (facts.config.node, 1), 7, Scope::default());
+        }
     }
 
     #[test]

@@ -39,9 +39,9 @@ impl StreamCoordinator for Streams {
             Event::Output { job, attempt, slot, part, bytes } => {
                 return self.on_output(facts, out, (job, attempt, slot), part, bytes);
             }
-            Event::Held { from, job, round, held } => {
+            Event::Held { from, job, round, held, mark } => {
                 if let Some(stream) = self.all.get_mut(&job) {
-                    stream.queries.heard(facts, from, round, &held);
+                    stream.queries.heard(facts, from, round, &held, mark);
                 }
                 return self.drive(facts, out, job);
             }

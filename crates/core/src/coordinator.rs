@@ -22,7 +22,7 @@ pub use crate::outbox::{Outbox, Relayed};
 pub use crate::storage::ledger::Ledger;
 pub use crate::storage::ledger::index::EdgeIndex;
 pub use crate::streams::definition::DefinitionError;
-pub use crate::streams::holdings::Held;
+pub use crate::streams::holdings::{HandoffMark, Held};
 pub use crate::streams::log::StreamLog;
 pub use crate::streams::retention::{Promised, Retention};
 pub use crate::streams::task::compacting::{Archiving, Assembling};

@@ -16,7 +16,7 @@ use crate::jobs::purpose::{Follower, Origin};
 use crate::jobs::task::TaskOutput;
 use crate::metrics::StreamMetrics;
 use crate::outbox::Outbox;
-use crate::streams::holdings::Held;
+use crate::streams::holdings::{HandoffMark, Held};
 use crate::streams::retention::Promised;
 use crate::streams::vote::Vote;
 
@@ -91,7 +91,7 @@ pub enum Event<'e> {
 
     // Questions to all members.
     /// A member says which batches it holds.
-    Held { from: NodeId, job: JobId, round: u64, held: Held },
+    Held { from: NodeId, job: JobId, round: u64, held: Held, mark: Option<HandoffMark> },
     /// A member says which contents it has.
     Compared { from: NodeId, job: JobId, round: u64, holdings: Vec<Holding> },
     /// A member has promised to take no new batch of a publisher, and says which ones it has.

@@ -95,7 +95,8 @@ impl Core {
             }
             PeerMessage::Held { job, round, ends, retired_ms } => {
                 let held = Held { ends: Cut::from_iter(ends), retired_ms };
-                self.tell_streams(Event::Held { from, job, round, held });
+                let mark = frame::from_postcard(&tail).ok();
+                self.tell_streams(Event::Held { from, job, round, held, mark });
             }
             PeerMessage::Compare { job, round, asked } => {
                 self.out.send(from, holdings::compared(&self.facts, job, round, &asked));

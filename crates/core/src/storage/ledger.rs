@@ -70,6 +70,8 @@ pub struct Ledger {
     leaving: BTreeMap<JobId, BTreeSet<Group>>,
     /// The nodes that wait for an entry to be durable here, and for which slots.
     waiting: BTreeMap<EntryKey, Vec<(NodeId, SlotSet)>>,
+    /// How often this process has dropped a meta slot that it has handed off.
+    pub(crate) handoffs: u64,
 }
 
 struct Appending {
@@ -235,6 +237,7 @@ impl Ledger {
 
     /// Drops the slots of a job that their owners have.
     pub(crate) fn release(&mut self, out: &mut Outbox, job: JobId, slots: SlotSet) {
+        self.handoffs += u64::from(slots.contains_all(SlotSet::META));
         let held = self.job_mut(job);
         let before = BTreeSet::from_iter(held.block_groups(job));
         held.drop_slots(slots);

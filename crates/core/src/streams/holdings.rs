@@ -1,8 +1,9 @@
 //! What a member tells a stream's coordinator about the batches that it holds.
 
 use cortado_protocol::peer::PeerMessage;
-use cortado_protocol::{Coverage, Edge, JobId, NodeId};
+use cortado_protocol::{Coverage, Edge, JobId, NodeId, frame};
 use cortado_stream::Cut;
+use serde::{Deserialize, Serialize};
 
 use crate::facts::Facts;
 use crate::outbox::Outbox;
@@ -16,6 +17,15 @@ pub struct Held {
     pub retired_ms: Option<i64>,
 }
 
+/// The tail of [`PeerMessage::Held`]. Between two answers with the same mark, a member has handed no summary off.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HandoffMark {
+    /// The member's process.
+    pub boot: u64,
+    /// The handoffs of that process.
+    pub handoffs: u64,
+}
+
 /// Answers [`PeerMessage::AskHeld`]. It first passes on a promise that it has made to another coordinator.
 pub(crate) fn say_held(facts: &Facts, out: &mut Outbox, to: NodeId, job: JobId, round: u64) {
     if let Some(promise) = facts.retention.unfinished(job, to).filter(|_| to != facts.config.node) {
@@ -26,7 +36,9 @@ pub(crate) fn say_held(facts: &Facts, out: &mut Outbox, to: NodeId, job: JobId, 
         (edge, if edge.is_lane() { held.meta().contains(0).into() } else { held.meta().end() })
     });
     let retired_ms = facts.retention.floors(job).map(|floors| floors.before_ms);
-    out.send(to, PeerMessage::Held { job, round, ends: ends.collect(), retired_ms });
+    let mark = HandoffMark { boot: facts.config.boot, handoffs: facts.ledger.handoffs };
+    let held = PeerMessage::Held { job, round, ends: ends.collect(), retired_ms };
+    out.send_with(to, held, frame::to_postcard(&mark));
 }
 
 /// The answer to [`PeerMessage::Compare`].
