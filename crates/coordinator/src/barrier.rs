@@ -14,11 +14,14 @@ use std::time::Duration;
 use cortado_core::PlantedBug;
 use cortado_core::coordinator::Pending;
 use cortado_core::coordinator::{Facts, HandoffMark, Held, Origin, Outbox};
-use cortado_protocol::outbox::{Position, Probe};
+use cortado_protocol::client::ClientError;
+use cortado_protocol::outbox::{Found, Position, Probe};
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::view::ViewId;
 use cortado_protocol::{Edge, JobId, NodeId};
 use cortado_stream::Cut;
+
+use crate::previews::Preview;
 
 /// Time after which a query is told what it waits for. Its entry node waits a little longer.
 pub(super) const PATIENCE: Duration = Duration::from_millis(2_500);
@@ -36,6 +39,8 @@ pub(super) struct Scope {
     /// The times of its events.
     pub(super) times: Range<i64>,
     pub(super) kind: Kind,
+    /// What it is for, if no client waits for it.
+    pub(super) preview: Option<Preview>,
 }
 
 /// What a query gets.
@@ -77,7 +82,17 @@ pub(super) struct Query {
     /// The rounds that began after it came, and have ended.
     rounds: u8,
     is_in_round: bool,
-    held: Held,
+    /// What it has to include, as far as the members have answered.
+    pub(super) held: Held,
+    pub(super) attempt: Option<Attempt>,
+}
+
+/// The work of the slots for a search.
+pub(super) struct Attempt {
+    pub(super) id: u64,
+    /// What the stream had read when it began.
+    pub(super) read: Held,
+    pub(super) outcome: Option<Result<Found, ClientError>>,
 }
 
 /// The queries of one stream that wait.
@@ -137,7 +152,16 @@ impl Queries {
         let has_passed = earlier.is_some() || facts.config.planted == Some(PlantedBug::SkipBarrier);
         let rounds = if has_passed { ROUNDS } else { 0 };
         let (since, held) = (facts.now, earlier.map(|query| query.held).unwrap_or_default());
-        self.all.push(Query { origin, id, scope, since, rounds, is_in_round: false, held });
+        self.all.push(Query {
+            origin,
+            id,
+            scope,
+            since,
+            rounds,
+            is_in_round: false,
+            held,
+            attempt: None,
+        });
         true
     }
 
@@ -222,9 +246,13 @@ impl Queries {
             .filter_map(|query| if let Kind::Pin(end) = query.scope.kind { end } else { None })
     }
 
-    /// Whether some query waits for no batch beyond this cut.
+    /// Whether some query waits for a fold, and for no batch beyond this cut.
     pub(super) fn need_only(&self, cut: &Cut) -> bool {
-        self.all.iter().filter_map(Query::needs).any(|held| cut.reaches(&held.ends))
+        let of_views = self
+            .all
+            .iter()
+            .filter(|query| matches!(query.scope.kind, Kind::Snapshot | Kind::Pin(_)));
+        of_views.filter_map(Query::needs).any(|held| cut.reaches(&held.ends))
     }
 
     /// The publishers' ends that queries wait for.
@@ -237,6 +265,10 @@ impl Queries {
         self.gaps
             .get(&edge)
             .is_some_and(|(first, since)| *first == number && now >= *since + GAP_PATIENCE)
+    }
+
+    pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Query> {
+        self.all.iter_mut()
     }
 
     /// Removes some queries.

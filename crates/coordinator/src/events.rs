@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_core::coordinator::{Facts, Origin, Outbox};
-use cortado_protocol::client::{ClientResponse, ErrorKind, TableCoverage};
+use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind, TableCoverage};
 use cortado_protocol::limits::CLIENT_FRAME_BYTES;
 use cortado_protocol::outbox::Found;
 use cortado_protocol::peer::EdgeCoverage;
@@ -57,6 +57,15 @@ pub(super) struct Reads {
     /// Answers for the coordinators of streams: which batches of a publisher are complete, if that could be
     /// found out.
     checked: Vec<(JobId, Edge, Option<Coverage>)>,
+    /// The searches that have ended.
+    pub(super) searched: Vec<Searched>,
+}
+
+/// The end of a search of ids.
+pub(super) struct Searched {
+    pub(super) job: JobId,
+    pub(super) id: u64,
+    pub(super) outcome: Result<Found, ClientError>,
 }
 
 impl Reads {
@@ -128,22 +137,20 @@ impl Reads {
         self.ask(facts, out, origin, Read::whole_of(facts, (job, edge), there))
     }
 
-    /// A transaction searches ids.
+    /// Begins a search of ids, if there is room. Returns the number under which it ends.
     pub(super) fn search(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
-        (origin, job): (Origin, JobId),
+        job: JobId,
         slots: SlotRound,
-    ) {
-        if let Some(refusal) = self.ask(
-            facts,
-            out,
-            origin,
-            Read::new(facts, job, Edge::JOB, slots, RequestKind::Search),
-        ) {
-            out.answer(origin, refusal, Bytes::new());
-        }
+    ) -> Option<u64> {
+        let read = Read {
+            for_stream: true,
+            ..Read::new(facts, job, Edge::JOB, slots, RequestKind::Search)
+        };
+        let id = out.fresh_id();
+        self.ask(facts, out, (facts.config.node, id), read).is_none().then_some(id)
     }
 
     /// Checks for a stream's coordinator which batches are complete in all slots.
@@ -228,7 +235,9 @@ impl Reads {
         let done =
             |_: &Origin, read: &mut Read| read.slots.open.is_empty() || !fits(read.slots.bytes);
         for (origin, read) in self.all.extract_if(.., done) {
-            if read.for_stream {
+            if matches!(read.wanted, RequestKind::Search) {
+                self.searched.push(Searched { job: read.job, id: origin.1, outcome: read.found() });
+            } else if read.for_stream {
                 self.checked.push((read.job, read.edge, read.whole(facts)));
             } else {
                 read.finish(facts, out, origin);
@@ -289,6 +298,10 @@ impl Reads {
         let failed = |_: &Origin, read: &mut Read| read.slots.give_up(attempt);
         for (origin, read) in self.all.extract_if(.., failed) {
             match read.wanted {
+                RequestKind::Search => {
+                    let outcome = Err(ClientError::ended(why));
+                    self.searched.push(Searched { job: read.job, id: origin.1, outcome });
+                }
                 _ if read.for_stream => self.checked.push((read.job, read.edge, None)),
                 // The events of several batches may take too much memory.
                 RequestKind::Events { from, next, prefix, gone, .. } if next - from > 1 => {
@@ -312,6 +325,10 @@ impl Reads {
             facts.now >= read.since + PATIENCE || !facts.is_coordinator(read.job)
         };
         for (origin, read) in self.all.extract_if(.., late) {
+            // Its query has a shorter patience.
+            if matches!(read.wanted, RequestKind::Search) {
+                continue;
+            }
             if read.for_stream {
                 self.checked.push((read.job, read.edge, None));
                 continue;
@@ -355,30 +372,20 @@ impl Read {
         }
     }
 
+    /// What all slots of a search have found.
+    fn found(&self) -> Result<Found, ClientError> {
+        let all = self.slots.done.values().try_fold(Found::default(), |all, answer| {
+            let Found { taken, repeats } = frame::from_postcard(answer).ok()?;
+            Some(Found { taken: [all.taken, taken].concat(), repeats: all.repeats + repeats })
+        });
+        all.filter(|_| self.slots.open.is_empty())
+            .ok_or_else(|| ClientError::unavailable("a slot's ids could not be read: try again"))
+    }
+
     fn finish(self, facts: &Facts, out: &mut Outbox, origin: Origin) {
         match self.wanted {
-            RequestKind::Search => {
-                let all = self.slots.done.values().try_fold(Found::default(), |all, answer| {
-                    let Found { taken, repeats } = frame::from_postcard(answer).ok()?;
-                    Some(Found {
-                        taken: [all.taken, taken].concat(),
-                        repeats: all.repeats + repeats,
-                    })
-                });
-                match all.filter(|_| self.slots.open.is_empty()) {
-                    Some(all) => out.answer(
-                        origin,
-                        ClientResponse::Stream(StreamResponse::Found(all)),
-                        Bytes::new(),
-                    ),
-                    None => refuse(
-                        out,
-                        origin,
-                        ErrorKind::Unavailable,
-                        "a slot's ids could not be read: try again",
-                    ),
-                }
-            }
+            // Its stream answers.
+            RequestKind::Search => {}
             RequestKind::Part => {
                 let delta = self.slots.done.into_values().next().unwrap_or_default();
                 out.answer(origin, ClientResponse::Stream(StreamResponse::Part), delta);

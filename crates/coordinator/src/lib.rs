@@ -61,6 +61,7 @@ mod moments;
 mod new_views;
 mod outbox;
 mod pace;
+mod previews;
 mod promises;
 mod reading;
 mod refusals;
@@ -81,7 +82,7 @@ mod vacuum;
 
 mod views;
 
-use events::Reads;
+use events::{Reads, Searched};
 use stream::{Step, Stream, new_edge};
 
 /// Pause after a step that failed.
@@ -155,8 +156,11 @@ impl Streams {
         stream.send_unsent(job)
     }
 
-    /// Passes the committed batches of publishers to the streams that asked for them.
+    /// Passes the committed batches of publishers and the outcomes of searches to the streams that asked for them.
     fn take_checked(&mut self, facts: &Facts) {
+        for Searched { job, id, outcome } in self.reads.searched.drain(..) {
+            self.all.entry(job).and_modify(|stream| stream.on_searched(id, outcome));
+        }
         for (job, edge, whole) in self.reads.take_checked() {
             if let Some(stream) = self.all.get_mut(&job) {
                 stream.committed.found(edge, whole, facts.is_closed(job, edge));
@@ -245,6 +249,7 @@ impl Streams {
         bytes: &Bytes,
     ) -> Next {
         self.reads.on_output(facts, out, (job, attempt, slot), part, bytes);
+        let has_searched = !self.reads.searched.is_empty();
         self.take_checked(facts);
         let Some(stream) = self.all.get_mut(&job) else { return Next::Nothing };
         match &mut stream.step {
@@ -252,7 +257,10 @@ impl Streams {
                 stream.step = Step::Idle;
                 stream.gathering.ended(facts.now);
             }
-            Step::Fold { slots, .. } => slots.take(attempt, slot, part, bytes.clone()),
+            Step::Fold { slots, .. } if slots.asked.contains_key(&attempt) => {
+                slots.take(attempt, slot, part, bytes.clone())
+            }
+            _ if has_searched => {}
             _ => return Next::Nothing,
         }
         self.drive(facts, out, job)

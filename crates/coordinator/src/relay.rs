@@ -11,14 +11,15 @@ use cortado_core::coordinator::{Facts, Origin, Outbox, Pending, Relayed};
 use cortado_engine::blocks::unpack_text;
 use cortado_protocol::client::{BatchOutcome, ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::job::BatchHeader;
-use cortado_protocol::outbox::{Position, StoredEvents};
+use cortado_protocol::outbox::{Found, Position, StoredEvents};
 use cortado_protocol::part::{Piece, Wanted};
 use cortado_protocol::rights::{Caller, Role};
-use cortado_protocol::stream::{Publisher, StreamHeader};
+use cortado_protocol::stream::{Publisher, StreamHeader, StreamResponse};
 use cortado_protocol::{Coverage, JobId, content_hash, frame};
 
 use crate::barrier::PATIENCE;
 use crate::committed::Committed;
+use crate::previews::Previews;
 use crate::state::State;
 
 /// Most batches on their way: of one commit, and of all.
@@ -38,6 +39,7 @@ pub(super) struct Relay {
     stored: VecDeque<Pending>,
     waiting: Vec<Waiting>,
     report_at: Duration,
+    pub(super) previews: Previews,
 }
 
 /// A batch whose block is being read, or which is being replicated.
@@ -57,6 +59,8 @@ struct Flight {
 struct Waiting {
     origin: Origin,
     version: u64,
+    /// The part whose repeats it wants to know.
+    part: Option<JobId>,
     since: Duration,
 }
 
@@ -101,9 +105,15 @@ impl Relay {
     }
 
     /// Answers a session once the commits up to a version are stored. Returns whether there is room for it.
-    pub(super) fn wait(&mut self, since: Duration, origin: Origin, version: u64) -> bool {
+    pub(super) fn wait(
+        &mut self,
+        since: Duration,
+        origin: Origin,
+        version: u64,
+        part: Option<JobId>,
+    ) -> bool {
         let has_room = self.waiting.len() < SESSIONS;
-        self.waiting.extend(has_room.then_some(Waiting { origin, version, since }));
+        self.waiting.extend(has_room.then_some(Waiting { origin, version, part, since }));
         has_room
     }
 
@@ -147,14 +157,21 @@ impl Relay {
                 false => {}
             }
         }
-        self.answer(facts.now, out, version);
+        self.answer(facts, out, job, version);
     }
 
-    fn answer(&mut self, now: Duration, out: &mut Outbox, stored: u64) {
-        for Waiting { origin, .. } in
-            self.waiting.extract_if(.., |session| session.version <= stored)
+    fn answer(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, stored: u64) {
+        let now = facts.now;
+        for Waiting { origin, part, .. } in
+            Vec::from_iter(self.waiting.extract_if(.., |session| session.version <= stored))
         {
-            out.answer(origin, ClientResponse::Accepted, Bytes::new());
+            let response = match part.and_then(|part| self.commit_of(part)) {
+                Some(commit) if self.previews.rule_out_repeats(facts, job, &commit) => {
+                    ClientResponse::Stream(StreamResponse::Found(Found::default()))
+                }
+                _ => ClientResponse::Accepted,
+            };
+            out.answer(origin, response, Bytes::new());
         }
         for Waiting { origin, .. } in
             Vec::from_iter(self.waiting.extract_if(.., |session| now >= session.since + PATIENCE))

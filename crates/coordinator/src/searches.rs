@@ -1,21 +1,93 @@
-//! Searches of ids for transactions. They need no fold, so they run beside the stream's steps, once it has read the batches
-//! of their barrier.
+//! Searches of ids for transactions. They need no fold, so they run beside the stream's steps.
+//!
+//! A search begins while the members are asked for its barrier. It is repeated if they name a batch that it has lacked.
 
 use std::collections::BTreeSet;
 
-use cortado_core::coordinator::StreamLog;
+use bytes::Bytes;
+use cortado_core::coordinator::{Facts, Held, Outbox, StreamLog};
+use cortado_protocol::client::{ClientError, ClientResponse};
+use cortado_protocol::outbox::Found;
+use cortado_protocol::stream::StreamResponse;
 use cortado_protocol::view::BatchSet;
-use cortado_protocol::{Coverage, frame};
+use cortado_protocol::{Coverage, JobId, frame};
 use cortado_stream::{batch_set, slots_of};
 use cortado_views::{FoldRequest, Scope};
 
-use crate::barrier::Search;
+use crate::barrier::{Attempt, Kind, Query, Search};
+use crate::events::Reads;
 use crate::slot_round::SlotRound;
 use crate::stream::Stream;
 
+fn includes(read: &Held, held: &Held) -> bool {
+    read.ends.reaches(&held.ends) && read.retired_ms >= held.retired_ms
+}
+
 impl Stream {
+    /// Begins the searches whose batches are read, and answers those that have ended.
+    pub(super) fn serve_searches(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        reads: &mut Reads,
+    ) {
+        let read = Held { ends: self.state.cut(), retired_ms: self.state.gone_before() };
+        let mut queries = std::mem::take(&mut self.queries);
+        for query in queries.iter_mut() {
+            let Kind::Search(search) = &query.scope.kind else { continue };
+            // A checkpoint may have replaced the batches that the slots look for.
+            query.attempt.take_if(|attempt| {
+                attempt.outcome.is_none() && attempt.read.retired_ms != read.retired_ms
+            });
+            if query.needs().is_some() {
+                query.attempt.take_if(|attempt| !includes(&attempt.read, &query.held));
+            }
+            if query.attempt.is_none()
+                && self.state.manifest().is_some()
+                && includes(&read, &query.held)
+            {
+                let slots = self.search(facts.jobs[job].stream(), search);
+                query.attempt = reads.search(facts, out, job, slots).map(|id| Attempt {
+                    id,
+                    read: read.clone(),
+                    outcome: None,
+                });
+            }
+        }
+        self.queries = queries;
+        let has_ended = |query: &Query| {
+            query.needs().is_some()
+                && query.attempt.as_ref().is_some_and(|attempt| attempt.outcome.is_some())
+        };
+        for Query { origin, scope, attempt, .. } in self.queries.take(has_ended) {
+            match (scope.preview, attempt.and_then(|attempt| attempt.outcome)) {
+                (Some(preview), Some(Ok(found))) if found.taken.is_empty() => {
+                    self.relay.previews.add(preview)
+                }
+                (None, Some(outcome)) => {
+                    let found = outcome.map(StreamResponse::Found);
+                    out.answer(
+                        origin,
+                        found.map_or_else(ClientResponse::Error, ClientResponse::Stream),
+                        Bytes::new(),
+                    );
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// The slots have ended a search.
+    pub(super) fn on_searched(&mut self, id: u64, outcome: Result<Found, ClientError>) {
+        let mut attempts = self.queries.iter_mut().flat_map(|query| &mut query.attempt);
+        if let Some(attempt) = attempts.find(|attempt| attempt.id == id) {
+            attempt.outcome = Some(outcome);
+        }
+    }
+
     /// The work of the slots for a search.
-    pub(super) fn search(&self, log: &StreamLog, search: Search) -> SlotRound {
+    fn search(&self, log: &StreamLog, search: &Search) -> SlotRound {
         let (cut, mut near, mut batches) = (self.state.cut(), BatchSet::new(), BatchSet::new());
         let mut reach = |first, last| {
             batch_set::extend(
@@ -31,7 +103,7 @@ impl Stream {
                 {
                     reach(close[0], close[close.len() - 1]);
                 }
-                (slots_of(&probes, self.slots.len()), Scope::Find(probes, end))
+                (slots_of(probes, self.slots.len()), Scope::Find(probes.clone(), *end))
             }
             Search::Repeats(commit) => {
                 commit

@@ -130,7 +130,11 @@ fn obstacle(
         return Some("the stream's coordinator has just begun");
     }
     if matches!(query.scope.kind, Kind::Search(_)) {
-        return (!state.cut().reaches(&held.ends)).then_some(UNCOUNTED);
+        return Some(if query.attempt.is_some() {
+            "the ids are being looked up"
+        } else {
+            UNCOUNTED
+        });
     }
     let is_whole = |cut: &Cut| cut.reaches(&held.ends) && !state.is_torn(cut);
     if !manifest.map_or_else(|| is_whole(&state.cut()), |manifest| is_whole(&manifest.cut)) {
@@ -168,15 +172,10 @@ impl Stream {
         let (log, read) = (facts.jobs[job].stream(), self.state.cut());
         let for_all = self.obstacle_for_all(facts, job);
         let mut ready = Vec::new();
-        for query in self.queries.take(|query| {
-            for_all.is_none() && obstacle(&self.state, &self.plan, log, query).is_none()
-        }) {
-            match query.scope.kind {
-                Kind::Search(search) => {
-                    reads.search(facts, out, (query.origin, job), self.search(log, search))
-                }
-                _ => ready.push(query),
-            }
+        if for_all.is_none() {
+            self.serve_searches(facts, out, job, reads);
+            ready =
+                self.queries.take(|query| obstacle(&self.state, &self.plan, log, query).is_none());
         }
         for alike in ready.chunk_by(|a, b| a.scope.times == b.scope.times) {
             let is_wanted = |view| alike.iter().any(|query| query.scope.views.contains(&view));
@@ -188,7 +187,8 @@ impl Stream {
                 moment.into_iter().for_each(|moment| self.moments.keep(facts.now, id, moment));
             }
         }
-        for query in self.queries.take(|query| query.is_overdue(facts.now)) {
+        let overdue = self.queries.take(|query| query.is_overdue(facts.now));
+        for query in overdue.into_iter().filter(|query| query.scope.preview.is_none()) {
             let failure = self.relay.failure(facts.now).filter(|_| query.needs().is_some());
             let why = for_all.as_deref().or(failure.as_deref()).or(obstacle(
                 &self.state,

@@ -244,6 +244,7 @@ impl Stream {
     pub(super) fn begin_again(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
         let (edge, plan) = (new_edge(facts, out, job), Arc::clone(&self.plan));
         let new = Self::new(facts.now, edge, (plan, self.slots), self.span.clone());
+        self.queries.iter_mut().for_each(|query| query.attempt = None);
         *self = Self { queries: std::mem::take(&mut self.queries), set: self.set, ..new };
     }
 

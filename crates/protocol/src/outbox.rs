@@ -13,6 +13,9 @@ use crate::{Edge, JobId};
 /// Most ids of one [`OutboxRequest::Find`].
 pub const PROBES: usize = crate::limits::EVENTS_PER_BATCH;
 
+/// Most ids of one [`OutboxRequest::Admit`].
+pub const PREVIEWED: usize = 64;
+
 /// The place before a batch of an outbox. A later edge follows all batches of the earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Position {
@@ -120,7 +123,8 @@ pub struct Probe {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OutboxRequest {
     /// Asks before a commit whether the stream has room for these events, and whether their clock is right.
-    Admit(StoredEvents),
+    /// If they may repeat and are few, it names all their ids, which the stream looks up while they are committed.
+    Admit(StoredEvents, Vec<Probe>),
     /// Waits until the stream has all that was committed up to this version of the catalog, on W disks.
     Await(u64),
     /// Keeps the stream for a moment from reading later commits, so that a list of the catalog can catch up with it.
@@ -155,6 +159,13 @@ pub enum OutboxRequest {
     Repeats {
         /// The query.
         query: u64,
+        /// [`StoredEvents::part`].
+        part: JobId,
+    },
+    /// Like [`OutboxRequest::Await`]. The answer is a [`Found`] if the stream knows that no event of a commit repeats.
+    Settle {
+        /// A version that includes the commit.
+        version: u64,
         /// [`StoredEvents::part`].
         part: JobId,
     },

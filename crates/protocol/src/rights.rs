@@ -163,7 +163,8 @@ impl ClientRequest {
                     | OutboxRequest::Await(_),
                 ) => Right::Look,
                 StreamRequest::Outbox(
-                    OutboxRequest::Admit(_)
+                    OutboxRequest::Admit(..)
+                    | OutboxRequest::Settle { .. }
                     | OutboxRequest::Find { .. }
                     | OutboxRequest::Repeats { .. },
                 ) => Right::Change,

@@ -5,15 +5,16 @@ const SETUP: &str = "
     CREATE TABLE credits (subject text PRIMARY KEY, balance numeric);
     INSERT INTO credits VALUES ('acme', 100), ('zeta', 100);";
 
-/// Runs a statement some times at each node, with a new number for `#`. The first time fills the caches.
+/// Runs a statement some times at each node, with a new number for `#`. The first time opens the outbox, and the
+/// second one fills the caches that depend on it.
 fn assert_takes_at_most(most: u32, statement: &str) {
-    let numbered = (0..4).map(|number| statement.replace('#', &number.to_string()) + ";");
+    let numbered = (0..7).map(|number| statement.replace('#', &number.to_string()) + ";");
     let script = SETUP.to_owned() + &String::from_iter(numbered);
     let counts = [0, 1, 2].map(|node| {
         *sim::round_trips(1, node, &script)
             .expect("the script runs")
-            .last_chunk::<3>()
-            .expect("three counts")
+            .last_chunk::<5>()
+            .expect("five counts")
     });
     println!("{statement}: {counts:?}");
     assert!(counts.iter().flatten().all(|count| (1..=most).contains(count)), "{counts:?}");
@@ -21,23 +22,23 @@ fn assert_takes_at_most(most: u32, statement: &str) {
 
 #[test]
 fn a_query_by_key() {
-    assert_takes_at_most(2, "SELECT balance FROM credits WHERE subject = 'acme'");
+    assert_takes_at_most(1, "SELECT balance FROM credits WHERE subject = 'acme'");
 }
 
 #[test]
 fn an_update_by_key() {
-    assert_takes_at_most(4, "UPDATE credits SET balance = balance - 1 WHERE subject = 'acme'");
+    assert_takes_at_most(2, "UPDATE credits SET balance = balance - 1 WHERE subject = 'acme'");
 }
 
 #[test]
 fn an_insert_into_a_stream() {
-    assert_takes_at_most(10, "INSERT INTO usage VALUES ('e#', '2023-11-01 10:00:00Z', 'acme', 1)");
+    assert_takes_at_most(4, "INSERT INTO usage VALUES ('e#', '2023-11-01 10:00:00Z', 'acme', 1)");
 }
 
 #[test]
 fn a_spending() {
     assert_takes_at_most(
-        12,
+        6,
         "WITH fresh AS (INSERT INTO usage VALUES ('e#', '2023-11-01 10:00:00Z', 'acme', 1)
                         ON CONFLICT DO NOTHING RETURNING subject, cost),
               paid AS (UPDATE credits SET balance = balance - cost FROM fresh

@@ -1,15 +1,18 @@
 //! Answers the requests of transactions.
 
+use std::collections::BTreeSet;
+
 use cortado_core::coordinator::{Answer, Facts, Origin, Outbox};
 use cortado_engine::sql::SqlState;
 use cortado_protocol::JobId;
 use cortado_protocol::client::{BatchOutcome, ClientError, ClientResponse};
-use cortado_protocol::outbox::{OutboxRequest, PROBES, StoredEvents};
+use cortado_protocol::outbox::{OutboxRequest, PREVIEWED, PROBES, Probe, StoredEvents};
 use cortado_protocol::stream::StreamResponse;
 use cortado_protocol::view::{ALL_TIMES, ViewResponse};
 
 use super::answer::now;
 use crate::barrier::{Kind, Scope, Search};
+use crate::previews::Preview;
 use crate::stream::Stream;
 use crate::{Streams, outbox};
 
@@ -23,22 +26,33 @@ impl Streams {
     ) -> Result<Answer, ClientError> {
         let log = &facts.jobs[job];
         // A stream ends only when it has all commits.
-        if log.is_done() && matches!(request, OutboxRequest::Await(_)) {
+        if log.is_done()
+            && matches!(request, OutboxRequest::Await(_) | OutboxRequest::Settle { .. })
+        {
             return Ok(now(ClientResponse::Accepted));
         }
         let stream = self.running(log, job)?;
         let search = |search| Scope { kind: Kind::Search(search), ..Scope::default() };
+        let mut wait = |version, part| {
+            if !outbox::exists(log.stream()) || !stream.relay.wait(facts.now, origin, version, part)
+            {
+                return Err(ClientError::unavailable("the stream's coordinator is behind"));
+            }
+            stream.serve_outbox(facts, out, job);
+            Ok(Answer::Later)
+        };
         let (query, scope) = match request {
-            OutboxRequest::Admit(events) => {
-                return admit(facts, stream, &events).map(|()| now(ClientResponse::Accepted));
-            }
-            OutboxRequest::Await(version) => {
-                if !outbox::exists(log.stream()) || !stream.relay.wait(facts.now, origin, version) {
-                    return Err(ClientError::unavailable("the stream's coordinator is behind"));
+            OutboxRequest::Admit(events, probes) => {
+                admit(facts, stream, &events)?;
+                if let Some(scope) = preview(facts, job, events.part, probes) {
+                    let query = out.fresh_id();
+                    // Without a preview, the repeats are counted after the commit.
+                    let _ = stream.begin_query(facts, out, (origin, job), query, scope);
                 }
-                stream.serve_outbox(facts, out, job);
-                return Ok(Answer::Later);
+                return Ok(now(ClientResponse::Accepted));
             }
+            OutboxRequest::Await(version) => return wait(version, None),
+            OutboxRequest::Settle { version, part } => return wait(version, Some(part)),
             OutboxRequest::Pause { query } => {
                 outbox::end(facts, job)
                     .into_iter()
@@ -56,7 +70,7 @@ impl Streams {
             OutboxRequest::Pin { query, end } => {
                 stream.moments.end_pause(query);
                 let views = log.stream().views.current().map(|view| view.id).collect();
-                (query, Scope { views, times: ALL_TIMES, kind: Kind::Pin(end) })
+                (query, Scope { views, times: ALL_TIMES, kind: Kind::Pin(end), preview: None })
             }
             OutboxRequest::Find { query, end, probes } => {
                 if !(1..=PROBES).contains(&probes.len())
@@ -86,6 +100,16 @@ impl Streams {
         };
         stream.begin_query(facts, out, (origin, job), query, scope).map(|()| Answer::Later)
     }
+}
+
+/// The search that can rule out repeats among the events of a part.
+fn preview(facts: &Facts, job: JobId, part: JobId, probes: Vec<Probe>) -> Option<Scope> {
+    let (version, end) = (facts.applied_catalog()?.version(), outbox::end(facts, job)?);
+    let is_sound = (1..=PREVIEWED).contains(&probes.len())
+        && probes.iter().all(|probe| is_time(probe.at_ms))
+        && BTreeSet::from_iter(probes.iter().map(|probe| &probe.id)).len() == probes.len();
+    let (kind, preview) = (Kind::Search(Search::Ids(probes, end)), Some(Preview { part, version }));
+    is_sound.then(|| Scope { kind, preview, ..Scope::default() })
 }
 
 /// Whether an event can have this time.

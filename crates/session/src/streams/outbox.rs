@@ -10,7 +10,6 @@ use cortado_protocol::part::BlockRequest;
 use cortado_protocol::stream::{StreamRequest, StreamResponse};
 use cortado_protocol::{JobId, client_key};
 use cortado_sdk::{Error, Reply, terms};
-use futures_util::future::try_join;
 use futures_util::future::try_join_all;
 
 use super::lines::Lines;
@@ -33,8 +32,10 @@ pub(crate) async fn store(
     lines: &Lines,
     events: StoredEvents,
 ) -> Result<(), Error> {
+    let is_previewed = lines.may_repeat && lines.probes.len() as u64 == lines.events;
+    let probes = if is_previewed { lines.probes.clone() } else { Vec::new() };
     let mut requests: Vec<Reply<'_, _>> =
-        vec![port.ask(request(stream, OutboxRequest::Admit(events)))];
+        vec![port.ask(request(stream, OutboxRequest::Admit(events, probes)))];
     let StoredEvents { part, slots, batches, .. } = events;
     for (number, payload) in (0..).zip(lines.payloads()) {
         let (mut payload, is_last) = (payload?, number + 1 == u64::from(batches));
@@ -62,9 +63,15 @@ pub(crate) async fn await_stored(
     stream: JobId,
     version: u64,
 ) -> Result<(), Error> {
-    match port.ask(request(stream, OutboxRequest::Await(version))).await {
+    wait(port, stream, OutboxRequest::Await(version)).await.map(drop)
+}
+
+/// Returns the number of repeats, if the answer has it.
+async fn wait(port: &dyn Port, stream: JobId, wait: OutboxRequest) -> Result<Option<u64>, Error> {
+    match port.ask(request(stream, wait)).await {
+        Ok((ClientResponse::Stream(StreamResponse::Found(found)), _)) => Ok(Some(found.repeats)),
         // A stream that is dropped has no readers.
-        Ok(_) | Err(Error::NotFound(_) | Error::Ended(_)) => Ok(()),
+        Ok(_) | Err(Error::NotFound(_) | Error::Ended(_)) => Ok(None),
         Err(error) => Err(Error::Unreachable(SqlState::OUTCOME_UNKNOWN.with(format!(
             "the transaction is committed, so do not run it again; but its events do not count \
              yet: {error}"
@@ -79,14 +86,11 @@ pub(crate) async fn settle(
     version: u64,
     counted: Option<JobId>,
 ) -> Result<u64, Error> {
-    let stored = await_stored(port, stream, version);
-    let Some(part) = counted else { return stored.await.map(|()| 0) };
-    let count = || search(port, stream, OutboxRequest::Repeats { query: terms::random(), part });
-    let found = match try_join(stored, async { Ok(count().await) }).await?.1 {
-        // The request has overtaken the commit.
-        Err(Error::NotFound(_)) => count().await,
-        found => found,
-    };
+    let Some(part) = counted else { return await_stored(port, stream, version).await.map(|()| 0) };
+    if let Some(repeats) = wait(port, stream, OutboxRequest::Settle { version, part }).await? {
+        return Ok(repeats);
+    }
+    let found = search(port, stream, OutboxRequest::Repeats { query: terms::random(), part }).await;
     Ok(found.map_or(0, |found| found.repeats))
 }
 

@@ -61,7 +61,7 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
         ),
     ];
     [
-        OutboxRequest::Admit(events()),
+        OutboxRequest::Admit(events(), vec![Probe { id: "a".into(), at_ms: -4 }]),
         OutboxRequest::Await(2),
         OutboxRequest::Pause { query: 3 },
         OutboxRequest::Pin { query: 3, end: Some(position()) },
@@ -72,6 +72,7 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
             probes: vec![Probe { id: "a".into(), at_ms: -4 }],
         },
         OutboxRequest::Repeats { query: 3, part: events().part },
+        OutboxRequest::Settle { version: 2, part: events().part },
     ]
     .map(|request| ClientRequest::Stream(JobId(1), StreamRequest::Outbox(request)))
     .into_iter()
