@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex};
 
 use cortado_protocol::catalog::Keys;
 use cortado_protocol::limits::{EVENTS_BATCH_BYTES, EVENTS_PER_BATCH};
+use cortado_protocol::outbox::{PREVIEWED, Probe};
 use cortado_protocol::wide_hash;
 use cortado_sdk::Error;
 use cortado_sdk::publisher::now_ms;
@@ -18,6 +19,9 @@ use cortado_stream::time_text;
 use super::events::{Effect, Event};
 use super::events::{INDEXED, too_many};
 use crate::{lock, temporary};
+
+/// Most bytes of an id in [`Lines::probes`].
+const PROBED_ID_BYTES: usize = 1 << 10;
 
 /// Events as lines. Full batches lie in a temporary file. A clone is a savepoint: lines that are added to it replace the
 /// later ones.
@@ -39,6 +43,8 @@ pub(crate) struct Lines {
     statements: BTreeSet<&'static str>,
     /// Whether some may not count.
     pub(crate) may_repeat: bool,
+    /// The first ones with short ids.
+    pub(crate) probes: Vec<Probe>,
     /// The hashes of their ids.
     pub(crate) keys: Keys,
     /// The time of the oldest one, and of the newest inserted one, in milliseconds since the Unix epoch.
@@ -101,6 +107,9 @@ impl Lines {
                 ids.first.retain(|_, number| *number < self.events);
             }
             ids.first.entry((wide_hash(target.id.as_bytes()), target.at_ms)).or_insert(self.events);
+        }
+        if self.probes.len() < PREVIEWED && target.id.len() <= PROBED_ID_BYTES {
+            self.probes.push(Probe { id: target.id.clone(), at_ms: target.at_ms });
         }
         self.keys.extend([key_of(&target.id)]);
         (self.events, self.oldest_ms) = (self.events + 1, self.oldest_ms.min(target.at_ms));
