@@ -32,6 +32,7 @@ use crate::facts::Facts;
 use crate::jobs::log::BoundPlan;
 use crate::jobs::plan_cache::NotReady;
 use crate::jobs::purpose::{Purpose, WorkKey};
+use crate::jobs::slow::ASK_AGAIN_AFTER;
 use crate::jobs::sources::{Lack, of_log, outrun};
 use crate::jobs::task::{Task, TaskOutput};
 use crate::outbox::Outbox;
@@ -175,6 +176,9 @@ const LENT_FOR: Duration = Duration::from_secs(30);
 
 /// How long this node remembers that it has sent the outputs of some work.
 const SENT_FOR: Duration = Duration::from_secs(600);
+
+/// With more outputs than these, as under many searches of ids, it remembers only the latest.
+const MOST_SENT: usize = 1_024;
 
 /// Outputs that were queued for a coordinator.
 struct Sent {
@@ -517,7 +521,8 @@ impl SlotTasks {
 
     pub(crate) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
         let now = facts.now;
-        self.sent.retain(|_, sent| now < sent.at + SENT_FOR);
+        let sent_for = if self.sent.len() > MOST_SENT { ASK_AGAIN_AFTER } else { SENT_FOR };
+        self.sent.retain(|_, sent| now < sent.at + sent_for);
         self.exchange.tick(facts, out);
         self.lent.retain(|_, (used, _)| now < *used + LENT_FOR);
         self.ids.tick(facts);

@@ -15,6 +15,8 @@ use crate::batch_set::{contains, extend, intersects, minus};
 
 /// Most sightings that stay in memory.
 const RECENT: usize = 16 << 10;
+/// So many new sightings are kept apart, so that a small fold or search does not sort all recent ones.
+const UNMERGED: usize = 128;
 /// So many segments of a similar size are merged.
 const FAN_IN: usize = 8;
 /// Segments of so many sightings are not merged. That bounds the pause of a merge, and the old ids that stay.
@@ -40,10 +42,12 @@ impl Segment {
 /// The sightings of one slot by id, as far as they are cached.
 #[derive(Default)]
 pub(crate) struct IdIndex {
-    /// The newest sightings and their batches. They are sorted before each use.
+    /// The newest sightings and their batches.
     recent: Vec<Sighting>,
     recent_batches: BatchSet,
-    /// Those of them that no fold has needed since `aged`.
+    /// So many of these sightings are sorted. The others are sorted among themselves before each use.
+    merged: usize,
+    /// The recent batches that no fold has needed since `aged`.
     unneeded: BatchSet,
     aged: Duration,
     segments: Vec<Segment>,
@@ -79,6 +83,7 @@ impl IdIndex {
     pub(super) fn drop_cold(&mut self, since: Duration) {
         if self.aged < since {
             self.recent.retain(|sighting| !contains(&self.unneeded, sighting.batch()));
+            self.merged = 0;
             self.recent_batches = minus(&self.recent_batches, &self.unneeded);
             (self.unneeded, self.aged) = (self.recent_batches.clone(), self.used);
             self.recount();
@@ -92,12 +97,19 @@ impl IdIndex {
     /// Visits the sightings of some sorted ids: all those in the batches that the fold needs and that the index has
     /// afterwards, and maybe others.
     pub(super) fn find(&mut self, ids: &[IdHash], visit: &mut dyn FnMut(Sighting)) {
-        self.recent.sort();
-        for id in ids {
-            let rest = &self.recent[self.recent.partition_point(|sighting| sighting.id < *id)..];
-            rest.iter()
-                .take_while(|sighting| sighting.id == *id)
-                .for_each(|sighting| visit(*sighting));
+        if self.recent.len() > self.merged + UNMERGED {
+            self.recent.sort();
+            self.merged = self.recent.len();
+        }
+        let (older, newer) = self.recent.split_at_mut(self.merged);
+        newer.sort();
+        for sorted in [older, newer] {
+            for id in ids {
+                let rest = &sorted[sorted.partition_point(|sighting| sighting.id < *id)..];
+                rest.iter()
+                    .take_while(|sighting| sighting.id == *id)
+                    .for_each(|sighting| visit(*sighting));
+            }
         }
         let mut lost = None;
         self.segments.retain(|Segment { run, filter, used, .. }| {
@@ -142,6 +154,7 @@ impl IdIndex {
     fn flush(&mut self, scratch: &dyn Scratch) -> Result<(), ScratchError> {
         let (mut recent, batches) =
             (std::mem::take(&mut self.recent), std::mem::take(&mut self.recent_batches));
+        self.merged = 0;
         recent.sort();
         let mut new = self.segment(batches, recent.len(), recent.into_iter().map(Ok), scratch)?;
         loop {
@@ -251,6 +264,17 @@ mod tests {
             index.begin(&all, Duration::ZERO, memory);
             assert!(index.bytes() <= most, "{}", index.bytes());
             assert!((0..170).all(|batch| finds(&mut index, sighting(batch, 5))));
+        }
+    }
+
+    #[test]
+    fn single_ids_are_found_at_once_and_merged_seldom() {
+        let (mut index, disk) = (IdIndex::default(), MemoryScratch::new(1 << 30));
+        index.begin(&batches(0, 1_000), Duration::ZERO, 1 << 30);
+        for batch in 0..1_000 {
+            index.insert(&batches(batch, batch + 1), [sighting(batch, 0)].into_iter(), &disk);
+            assert!([batch, batch / 2].iter().all(|batch| finds(&mut index, sighting(*batch, 0))));
+            assert_eq!(index.merged % (UNMERGED + 1), 0);
         }
     }
 
