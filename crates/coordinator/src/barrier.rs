@@ -51,6 +51,8 @@ pub(super) enum Kind {
     /// A snapshot that stays, with the outbox up to this place.
     Pin(Option<Position>),
     Search(Search),
+    /// The batches of a publisher from a number on, once the last one that may be acknowledged is here.
+    Coverage(Edge, u64),
 }
 
 /// What a transaction wants to know of the ids.
@@ -62,10 +64,18 @@ pub(super) enum Search {
 }
 
 impl Kind {
+    /// Whether it waits for what the members hold of a publisher.
+    fn awaits(&self, edge: Edge) -> bool {
+        match self {
+            Self::Coverage(own, _) => edge == *own,
+            _ => self.end().is_none_or(|end| end.edge != edge),
+        }
+    }
+
     /// The place of the outbox that it waits for, whatever the members hold behind it.
     fn end(&self) -> Option<Position> {
         match self {
-            Self::Snapshot => None,
+            Self::Snapshot | Self::Coverage(..) => None,
             Self::Pin(end) => *end,
             Self::Search(Search::Ids(_, end)) => Some(*end),
             Self::Search(Search::Repeats(commit)) => Some(commit.end()),
@@ -229,11 +239,8 @@ impl Queries {
         let rounds =
             if is_enough && self.round.is_proof(facts) { ROUNDS } else { is_enough.into() };
         for query in self.all.iter_mut().filter(|query| query.is_in_round) {
-            let fixed = query.scope.kind.end().map(|end| end.edge);
-            query
-                .held
-                .ends
-                .join(&held.ends.edges().filter(|(edge, _)| Some(*edge) != fixed).collect());
+            let awaited = held.ends.edges().filter(|(edge, _)| query.scope.kind.awaits(*edge));
+            query.held.ends.join(&awaited.collect());
             query.held.retired_ms = query.held.retired_ms.max(held.retired_ms);
             (query.rounds, query.is_in_round) = (query.rounds + rounds, !is_enough);
         }

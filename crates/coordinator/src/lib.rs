@@ -53,6 +53,7 @@ mod ending;
 mod errors;
 mod events;
 mod folds;
+mod free_numbers;
 mod gaps;
 mod gate;
 mod gathering;

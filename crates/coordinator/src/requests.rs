@@ -23,6 +23,7 @@ use super::state::State;
 use super::status::{live_status, summaries};
 use super::stream::Stream;
 use super::{Streams, reading};
+use crate::barrier::{Kind, Scope};
 use crate::outbox;
 
 mod answer;
@@ -156,6 +157,14 @@ impl Streams {
             }
             StreamRequest::Coverage { edge, from, whole: true } => {
                 self.reads.check(facts, out, (origin, job), (edge, from)).map_or(Answer::Later, now)
+            }
+            StreamRequest::Coverage { edge, from, whole: false } if log.ended().is_none() => {
+                let (query, scope) = (
+                    out.fresh_id(),
+                    Scope { kind: Kind::Coverage(edge, from), ..Scope::default() },
+                );
+                self.running(log, job)?.begin_query(facts, out, (origin, job), query, scope)?;
+                Answer::Later
             }
             StreamRequest::Coverage { edge, from, whole: false } => {
                 now(ClientResponse::Coverage(facts.coverage((job, edge), from, None)))

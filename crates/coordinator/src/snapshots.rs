@@ -19,6 +19,7 @@ use super::gaps::hide_acknowledged;
 use super::state::State;
 use super::stream::Stream;
 use crate::events::Reads;
+use crate::free_numbers;
 use crate::moments::Moment;
 
 /// How long a snapshot is kept after its last use.
@@ -124,6 +125,9 @@ fn obstacle(
             "too few nodes answer, and the others may have acknowledged events: start them, or cortado forget",
         );
     };
+    if matches!(query.scope.kind, Kind::Coverage(..)) {
+        return Some("the publisher's last batches are on their way");
+    }
     let manifest = state.manifest();
     let has_begun = if plan.has_columns() { manifest.is_some() } else { state.has_caught_up() };
     if !has_begun || state.gone_before() < held.retired_ms {
@@ -170,6 +174,7 @@ impl Stream {
             return;
         }
         let (log, read) = (facts.jobs[job].stream(), self.state.cut());
+        free_numbers::answer(facts, out, job, &mut self.queries);
         let for_all = self.obstacle_for_all(facts, job);
         let mut ready = Vec::new();
         if for_all.is_none() {
@@ -213,10 +218,12 @@ impl Stream {
         id: u64,
         scope: Scope,
     ) -> Result<(), ClientError> {
+        if !matches!(scope.kind, Kind::Coverage(..)) {
+            self.pace.queried(facts.now);
+        }
         if !self.queries.add(facts, origin, id, scope) {
             return Err(ClientError::unavailable("many queries wait: try again"));
         }
-        self.pace.queried(facts.now);
         self.queries.go_on(facts, out, job, &self.state.cut());
         Ok(())
     }
