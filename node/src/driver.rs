@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::pin::pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -96,6 +97,8 @@ pub struct Driver {
     pub register: Register,
     /// Tokens and revocations, for HTTP.
     pub access: watch::Sender<Access>,
+    /// Tells HTTP of [`Core::may_lack_tokens`].
+    pub may_lack_tokens: Arc<AtomicBool>,
     /// The engine's threads.
     pub workers: Workers,
     /// Sends rows of streams.
@@ -215,6 +218,7 @@ impl Driver {
                     core.handle(start.elapsed(), unix_ms(), input, &mut effects);
                 }
             }
+            self.may_lack_tokens.store(lock(&self.core).may_lack_tokens(), Ordering::Release);
             self.forget_some();
         }
     }

@@ -7,6 +7,7 @@
 use std::collections::VecDeque;
 use std::io;
 use std::net::SocketAddr;
+use std::sync::atomic::AtomicBool;
 use std::sync::mpsc::RecvTimeoutError;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
@@ -197,6 +198,7 @@ pub async fn run(
     })??;
 
     let (access, tokens) = watch::channel(core.access().clone());
+    let may_lack_tokens = Arc::new(AtomicBool::new(true));
     let core = Arc::new(Mutex::new(core));
     let (to_peers, peer_events) = mpsc::channel(peers::EVENTS);
     let resume = {
@@ -247,6 +249,7 @@ pub async fn run(
             node: inside,
             views: gossip.views(),
             access: tokens,
+            may_lack_tokens: Arc::clone(&may_lack_tokens),
             data: settings.data.clone(),
             reserve: settings.disk_reserve_mib << 20,
         });
@@ -293,6 +296,7 @@ pub async fn run(
         keeper: keeper.keeper(),
         register,
         access,
+        may_lack_tokens,
         workers,
         webhooks,
         beat,

@@ -165,3 +165,21 @@ fn a_lone_node_whose_log_lacks_a_file_starts_only_as_restored() {
     cluster.kill("node-1");
     start().run().ok();
 }
+
+#[test]
+fn a_wiped_node_refuses_no_token_before_it_has_heard_the_members() {
+    let cluster = Cluster::up(2);
+    let token = cluster.token("billing", "admin");
+    cluster.kill_together(&["node-1", "node-2"]);
+    cluster.local("wipe-disk").args(&["node-1"]).run().ok();
+    cluster.start("node-1");
+    let ask = |token| cluster.http("node-1").try_get("/api/v1/jobs", &[("Authorization", token)]);
+    let early = wait_for("the node to start", 30, || {
+        ask(&token).filter(|answer| !answer.body.contains("reads its log"))
+    });
+    assert!(early.status == 503 && early.body.contains("tokens"), "{}", early.body);
+    cluster.start("node-2");
+    cluster.await_members();
+    await_refill(&cluster, "node-1");
+    assert_eq!([&token, "Bearer cortado_1_x"].map(|token| ask(token).unwrap().status), [200, 401]);
+}

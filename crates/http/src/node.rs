@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use cortado_membership::View;
@@ -91,6 +92,8 @@ pub struct Started {
     pub views: watch::Receiver<View>,
     /// Tokens.
     pub access: watch::Receiver<Access>,
+    /// Whether valid ones may be missing among them.
+    pub may_lack_tokens: Arc<AtomicBool>,
     /// The data folder.
     pub data: PathBuf,
     /// Free space below which no batch is taken, in bytes.

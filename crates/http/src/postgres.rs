@@ -64,7 +64,9 @@ fn starting(refused: Refused) -> Failure {
 
 /// The tokens with which a user may log in.
 fn tokens_of(site: &Site, user: &str) -> Result<Tokens, Failure> {
-    let access = site.access().map_err(starting)?;
+    let access = site
+        .access_with(|access| access.tokens().any(|token| token.name == user))
+        .map_err(starting)?;
     let own = access.tokens().filter(|token| token.name == user && token.role != Role::Publisher);
     Ok(own.map(|token| (token.id, access.scram_keys(token.id))).collect())
 }

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use axum::http::{HeaderMap, StatusCode};
@@ -141,12 +142,27 @@ impl Site {
         Ok(self.start()?.parts.access.borrow())
     }
 
+    /// The tokens, unless they lack one that `has` looks for and that this node may yet learn of.
+    pub(crate) fn access_with(
+        &self,
+        has: impl FnOnce(&Access) -> bool,
+    ) -> Result<watch::Ref<'_, Access>, Refused> {
+        let may_lack = self.start()?.parts.may_lack_tokens.load(Ordering::Acquire);
+        let message =
+            "this node has not got the tokens of all members yet: try again, or use another node";
+        Some(self.access()?)
+            .filter(|access| !may_lack || has(access))
+            .ok_or_else(|| Refused::new(StatusCode::SERVICE_UNAVAILABLE, message))
+    }
+
     /// The caller with this token, and the token's id; `None` if the token is not valid.
     pub(crate) fn holder(&self, token: &str) -> Result<Option<(u64, Caller)>, Refused> {
-        let access = self.access()?;
+        let parts = token.strip_prefix("cortado_").and_then(|rest| rest.split_once('_'));
+        let parts =
+            parts.and_then(|(id, secret)| Some((u64::from_str_radix(id, 16).ok()?, secret)));
+        let access = self.access_with(|access| parts.is_none_or(|(id, _)| access.knows(id)))?;
         let holder = || {
-            let (id, secret) = token.strip_prefix("cortado_")?.split_once('_')?;
-            let id = u64::from_str_radix(id, 16).ok()?;
+            let (id, secret) = parts?;
             let known = access.token(id)?;
             let shown = digest(&SHA256, secret.as_bytes());
             // Compares the hash of a random secret, so the time of the comparison reveals nothing

@@ -126,6 +126,11 @@ impl Refill {
         }
     }
 
+    /// Whether all members have answered the first step of this node's refill.
+    pub(crate) fn has_heard_all(&self) -> bool {
+        self.own.as_ref().is_some_and(|own| own.voided.is_some())
+    }
+
     /// Whether all members have answered both steps of this node's refill.
     pub(crate) fn is_proved(&self, facts: &Facts) -> bool {
         self.own.as_ref().is_some_and(|own| own.voided.is_some() && facts.are_all(&own.answered))

@@ -15,6 +15,12 @@ impl Core {
         &self.facts.access
     }
 
+    /// Whether the list may lack valid tokens, because this node has lost its own. A member sends its list when a link begins.
+    #[must_use]
+    pub fn may_lack_tokens(&self) -> bool {
+        !self.facts.vouches(self.facts.config.node) && !self.refill.has_heard_all()
+    }
+
     /// An admin sends a request.
     pub(super) fn on_access_request(&mut self, ticket: u64, request: AccessRequest) {
         match tokens::apply(&mut self.facts.access, request) {
