@@ -25,6 +25,8 @@ pub(super) struct Moments {
     pauses: BTreeMap<u64, (Position, Duration)>,
     /// With the times of their last use, by the ids of their snapshots.
     cuts: BTreeMap<u64, (Moment, Duration)>,
+    /// The snapshots for which no view is replaced, with the times of their last requests.
+    view_holders: BTreeMap<u64, Duration>,
 }
 
 /// What tells the events of some times at a cut, as long as no checkpoint has followed.
@@ -74,7 +76,19 @@ impl Moments {
         self.cuts.get(&snapshot).map(|(moment, _)| moment)
     }
 
+    pub(super) fn keep_views(&mut self, now: Duration, holder: u64, is_over: bool) {
+        self.view_holders.remove(&holder);
+        if !is_over && self.view_holders.len() < MOST.1 {
+            self.view_holders.insert(holder, now);
+        }
+    }
+
+    pub(super) fn keeps_views(&self) -> bool {
+        !self.view_holders.is_empty()
+    }
+
     pub(super) fn expire(&mut self, now: Duration) {
+        self.view_holders.retain(|_, asked| now < *asked + KEPT_FOR);
         self.pauses.retain(|_, (_, until)| now < *until);
         self.cuts.retain(|_, (_, used)| now < *used + KEPT_FOR);
     }

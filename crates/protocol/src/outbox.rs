@@ -169,6 +169,13 @@ pub enum OutboxRequest {
         /// [`StoredEvents::part`].
         part: JobId,
     },
+    /// Lets no replacement of a view begin for some seconds, so that a snapshot can copy the views.
+    KeepViews {
+        /// A random number, by which the request is renewed or ended.
+        holder: u64,
+        /// Whether it ends.
+        is_over: bool,
+    },
 }
 
 /// What a search of a stream's ids has found.

@@ -164,6 +164,7 @@ impl ClientRequest {
                 ) => Right::Look,
                 StreamRequest::Outbox(
                     OutboxRequest::Admit(..)
+                    | OutboxRequest::KeepViews { .. }
                     | OutboxRequest::Settle { .. }
                     | OutboxRequest::Find { .. }
                     | OutboxRequest::Repeats { .. },

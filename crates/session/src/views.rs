@@ -3,6 +3,7 @@
 pub(crate) mod cache;
 pub(crate) mod directory;
 pub(crate) mod gaps;
+pub(crate) mod keeping;
 pub(crate) mod late;
 pub(crate) mod named;
 pub(crate) mod options;

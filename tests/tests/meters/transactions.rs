@@ -17,6 +17,8 @@ tests::share_cluster!(
         an_upsert_from_a_snapshot_undoes_a_delete,
         an_upsert_changes_one_event_and_counts_no_retired_one_again,
         a_statement_on_a_stream_happens_once_under_an_idempotency_key,
+        snapshots_and_replacements_succeed_beside_refreshes,
+        a_small_insert_tells_of_each_kind_of_repeat,
         a_snapshot_has_the_row_that_came_before_an_event
     ]
 );
@@ -240,4 +242,30 @@ fn a_snapshot_has_the_row_that_came_before_an_event(cluster: Cluster) {
             assert_eq!(meter.csv(&format!("SELECT {rows} - {events} IN (0, 1)")), ["true"]);
         }
     });
+}
+
+fn snapshots_and_replacements_succeed_beside_refreshes(cluster: Cluster) {
+    let meter = Meter::on(cluster, &SCHEMA);
+    meter.post(&Vec::from_iter((0..5_000).map(|id| event(&id.to_string(), "10:00", 1))));
+    let refresh = |_| drop(meter.csv("REFRESH MATERIALIZED VIEW spent"));
+    beside(refresh, || (0..5).for_each(|at| drop(meter.csv(&format!("CREATE SNAPSHOT s{at}")))));
+    let replace = SCHEMA[1].replace("CREATE", "CREATE OR REPLACE");
+    let rivals =
+        [1, 2, 3].map(|at| meter.sql(&format!("{replace} HAVING count(*) > {at}")).spawn());
+    rivals.into_iter().for_each(|rival| drop(rival.wait().ok()));
+    assert_eq!(meter.csv("FROM spent"), ["acme,5000"]);
+}
+
+fn a_small_insert_tells_of_each_kind_of_repeat(cluster: Cluster) {
+    let meter = Meter::on(cluster, &SCHEMA);
+    meter.post(&[event("posted", "10:00", 1)]);
+    let insert = |ids: [&str; 2]| {
+        meter.sql(&format!("INSERT INTO usage VALUES {}", ids.map(|id| row(id, 1)).join(",")))
+    };
+    let rivals = [(); 4].map(|()| insert(["a", "b"]).spawn()).map(|rival| rival.wait().ok());
+    assert_eq!(rivals.iter().filter(|ran| ran.stderr.contains("2 of these rows")).count(), 3);
+    meter.csv("DELETE FROM usage WHERE id = 'b'");
+    for ids in [["posted", "c"], ["a", "d"], ["b", "e"], ["f", "f"]] {
+        insert(ids).run().exits(0, &["1 of these rows do not count"]);
+    }
 }

@@ -142,6 +142,10 @@ pub(super) fn replace(
     if views.all().any(|other| views.awaited(other) == Some(old.id)) {
         return Err(being_replaced().into());
     }
+    if stream.moments.keeps_views() {
+        let message = "a snapshot is copying the view: try again when it has ended";
+        return Err(ClientError::unavailable(message).into());
+    }
     may_checkpoint(facts, job, stream)?;
     let manifest = stream.state.manifest().ok_or_else(just_begun)?;
     if !succession.has_same_keys && manifest.has_retired_events(old.id) {

@@ -59,6 +59,10 @@ impl Streams {
                     .for_each(|end| stream.moments.pause(facts.now, query, end));
                 return Ok(now(ClientResponse::Accepted));
             }
+            OutboxRequest::KeepViews { holder, is_over } => {
+                stream.moments.keep_views(facts.now, holder, is_over);
+                return Ok(now(ClientResponse::Accepted));
+            }
             OutboxRequest::Narrow { snapshot, times } => {
                 stream.moments.renew(facts.now, snapshot);
                 let narrowed = stream.narrow(log.stream(), snapshot, &times);

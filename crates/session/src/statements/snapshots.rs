@@ -5,6 +5,7 @@ mod months;
 mod streams;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use cortado_engine::Type;
 use cortado_engine::sql::{AtSnapshot, Settings, SqlState};
@@ -23,17 +24,43 @@ use crate::planner::pins::resolve_plain_view;
 use crate::snapshot::{Definition, Member, PREFIX, Snapshot, snapshot_name};
 use crate::tables::definition_of;
 use crate::views::directory::Directory;
+use crate::views::keeping::keeping_views;
 use crate::views::named::NamedStream;
 use crate::{Answer, Kind, Run, StatementContext, Transaction};
 
 /// How often the tables are listed while they change, before the statement begins again.
 const LISTINGS: usize = 20;
 
+/// The attempts during which no view begins to be replaced. Each replacement that is under way may cost one.
+const GUARDED_ATTEMPTS: usize = 5;
+
+/// A replaced view makes a snapshot begin again. The next attempts hold replacements back, so that they can't starve it.
 pub(super) async fn create_snapshot(
     run: &mut Run<'_>,
     name: &str,
     if_not_exists: bool,
 ) -> Result<Answer, Error> {
+    match Box::pin(try_snapshot(run, name, if_not_exists)).await {
+        Err(error) if error.is_stale() && run.txn.has_outboxes() => {}
+        outcome => return outcome,
+    }
+    let port = Arc::clone(&run.txn.remote()?.port);
+    let streams = run.txn.streams().await?.1.with_data();
+    let attempts = async {
+        for _ in 0..GUARDED_ATTEMPTS {
+            run.txn.end();
+            run.txn.begin_statement();
+            match Box::pin(try_snapshot(run, name, if_not_exists)).await {
+                Err(error) if error.is_stale() => {}
+                outcome => return outcome,
+            }
+        }
+        Err(Error::stale())
+    };
+    keeping_views(&*port, &streams, attempts).await
+}
+
+async fn try_snapshot(run: &mut Run<'_>, name: &str, if_not_exists: bool) -> Result<Answer, Error> {
     let port = run.txn.port().ok_or_else(|| {
         Error::bad_input("snapshots need a cluster: name its profile with --cluster")
     })?;

@@ -14,6 +14,11 @@ use crate::listener::{Event, Listener};
 /// Pause between two looks at a view that is being filled.
 pub(super) const LOOK_EVERY: Duration = Duration::from_millis(50);
 
+/// A change that has waited for another one finds its view replaced. It begins again, and looks the name up anew.
+pub(crate) fn stale_if_gone(error: Error) -> Error {
+    if matches!(error, Error::NotFound(_)) { Error::stale() } else { error }
+}
+
 /// Repeats a [`ViewRequest::Replace`] until the successor has taken the view's place.
 pub(crate) async fn replace(
     cluster: &dyn Requests,
@@ -24,7 +29,7 @@ pub(crate) async fn replace(
 ) -> Result<(), Error> {
     let (request, mut total) = (ClientRequest::Stream(stream, StreamRequest::View(request)), None);
     loop {
-        match cluster.ask(request.clone()).await?.0 {
+        match cluster.ask(request.clone()).await.map_err(stale_if_gone)?.0 {
             ClientResponse::Stream(StreamResponse::View(ViewResponse::Filling(left))) => {
                 let total = *total.insert(left.max(total.unwrap_or(0)));
                 listener.tell(Event::Filling { view, batches: total - left, total });

@@ -73,6 +73,7 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
         },
         OutboxRequest::Repeats { query: 3, part: events().part },
         OutboxRequest::Settle { version: 2, part: events().part },
+        OutboxRequest::KeepViews { holder: 3, is_over: true },
     ]
     .map(|request| ClientRequest::Stream(JobId(1), StreamRequest::Outbox(request)))
     .into_iter()

@@ -41,7 +41,9 @@ pub(crate) async fn alter_view(
                 install_successor(run, &old, Successor { options, ..Successor::default() }).await?;
             } else {
                 let request = ViewRequest::Alter(named.id, options);
-                requests::record(&*port, named.stream.job(), request).await?;
+                requests::record(&*port, named.stream.job(), request)
+                    .await
+                    .map_err(requests::stale_if_gone)?;
             }
         }
         ViewChange::Rename(new) => {
