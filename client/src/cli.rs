@@ -23,6 +23,7 @@ mod lag_file;
 #[cfg(target_os = "linux")]
 mod local_command;
 mod log_command;
+mod lost_commits;
 mod output;
 mod progress_bar;
 mod publish_command;

@@ -123,6 +123,39 @@ fn after_the_loss_of_most_voters_jobs_go_on_and_tables_wait_for_a_recovery() {
 }
 
 #[test]
+fn a_recovery_names_the_statements_that_count_without_their_commits() {
+    let cluster = Cluster::up(3);
+    let insert = |ids| {
+        sql(
+            &cluster,
+            &format!(
+                "INSERT INTO s SELECT id, timestamp '2024-05-05 08:00:00' FROM (VALUES {ids}) v(id)"
+            ),
+        )
+    };
+    sql(&cluster, "CREATE STREAM s (id text PRIMARY KEY, time timestamp) WITH (time = 'time')");
+    insert("('a')");
+    cluster.cortado(&["sql", "SHOW TABLES", "--connect", &cluster.address("node-1")]).run().ok();
+    cluster.kill("node-1");
+    insert("('b'), ('c')");
+    cluster.kill_together(&["node-2", "node-3"]);
+    for node in &cluster.nodes()[1..] {
+        fs::remove_file(node.path().join("data/state-catalog")).unwrap();
+    }
+    ["node-1", "node-2", "node-3"].into_iter().for_each(|node| cluster.start(node));
+    cluster.await_members();
+    let named = cluster.json(&["recover"])["statements"].take();
+    let [lost] = &named.as_array().unwrap()[..] else { panic!("{named}") };
+    assert!(
+        lost["stream"] == "s" && lost["statement"] == "INSERT" && lost["events"] == 2,
+        "{lost}"
+    );
+    insert("('d')");
+    assert_eq!(cluster.json(&["recover"])["statements"], named);
+    assert_eq!(sql(&cluster, "SELECT count(*) FROM s"), "4");
+}
+
+#[test]
 fn a_lone_node_has_a_second_copy_of_its_catalog() {
     let cluster = Cluster::up(1);
     sql(&cluster, "CREATE TABLE t AS SELECT 7 AS n");

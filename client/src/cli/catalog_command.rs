@@ -8,6 +8,7 @@ use cortado_protocol::job::ListedJob;
 use cortado_protocol::{JobId, NodeId};
 use serde_json::json;
 
+use super::lost_commits::{self, LostCommit};
 use super::output::{Output, table, warn};
 use crate::cluster::unexpected;
 use crate::{Cluster, Error, job};
@@ -84,7 +85,17 @@ pub(super) async fn recover(
         text += "\nno table has these loads; `cortado delete JOB` frees their space\n";
         text += &table(&["JOB", "TABLE", "OWNER"], &[], rows.collect());
     }
-    output.show(&json!({ "recovered": is_recovered, "unlisted": loads }), |_| text.clone())
+    let was_recovered = is_recovered || after.is_some_and(|status| status.epoch > 1);
+    let lost = if was_recovered { lost_commits::list(cluster).await? } else { Vec::new() };
+    let report = json!({ "recovered": is_recovered, "unlisted": loads, "statements": lost });
+    if !lost.is_empty() {
+        let rows = lost.into_iter().map(|LostCommit { stream, record, .. }| {
+            vec![stream, record.at, record.by, record.statement, record.events.to_string()]
+        });
+        text += "\nthe events of these statements count, but their changes of tables are lost\n";
+        text += &table(&["STREAM", "AT", "BY", "STATEMENT", "EVENTS"], &[], rows.collect());
+    }
+    output.show(&report, |_| text.clone())
 }
 
 /// The loads and the parts of all tables.

@@ -228,6 +228,9 @@ fn outboxes(golden: &mut Golden) {
     all.iter().for_each(|change| state.apply(change));
     golden.value("Change", &all);
     golden.value("State", &state);
+    let mut recovered = state.outbox(stream).expect("an outbox").clone();
+    recovered.recover();
+    golden.value("StreamOutbox", &recovered);
 }
 
 fn entries() -> Vec<Entry> {

@@ -44,7 +44,7 @@ impl Pending {
 impl StreamOutbox {
     /// Whether the stream would count all of an edit.
     pub(crate) fn takes(&self, edit: &StreamEdit) -> bool {
-        let OutboxStatus { end, is_open, fence } = self.status;
+        let OutboxStatus { end, is_open, fence, .. } = self.status;
         match edit {
             StreamEdit::Fence(_) => true,
             _ if fence.is_stopped => false,
@@ -79,9 +79,20 @@ impl StreamOutbox {
             }
             (StreamEdit::Open { edge, fence, .. }, _) => {
                 (self.status.end, self.status.is_open) = (Some(Position { edge, number: 0 }), true);
+                self.status.reopened.get_or_insert(edge);
                 self.raise(of_session(fence));
             }
         }
+    }
+
+    /// Closes it after a recovery of the catalog, since lost commits may have the next numbers.
+    pub(crate) fn recover(&mut self) {
+        self.status = OutboxStatus {
+            is_open: false,
+            recovered_at: self.status.end,
+            reopened: None,
+            ..self.status
+        };
     }
 
     pub(crate) fn raise(&mut self, fence: Fence) {

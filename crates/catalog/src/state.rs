@@ -271,8 +271,7 @@ impl State {
         self.objects.begin_at(self.version);
         // Their commits may be among the lost changes.
         self.writers.clear();
-        // Lost commits may have the next numbers.
-        self.outboxes.values_mut().for_each(|outbox| outbox.status.is_open = false);
+        self.outboxes.values_mut().for_each(StreamOutbox::recover);
         // Their reports may be among the lost changes.
         self.names.retain(|_, entry| entry.name.state != NameState::Reserved);
     }

@@ -99,9 +99,21 @@ pub struct OutboxStatus {
     pub is_open: bool,
     /// What it takes no more.
     pub fence: Fence,
+    /// Its end at the last recovery of the catalog.
+    pub recovered_at: Option<Position>,
+    /// The first edge that it has opened since.
+    pub reopened: Option<Edge>,
 }
 
 impl OutboxStatus {
+    /// Whether the catalog has lost the commit of a batch, if the stream has that batch after a recovery.
+    #[must_use]
+    pub fn has_lost(&self, batch: Position) -> bool {
+        batch.edge.is_outbox()
+            && Some(batch) >= self.recovered_at
+            && self.reopened.is_none_or(|edge| batch.edge < edge)
+    }
+
     /// The place of the next commit, unless that needs a new edge.
     #[must_use]
     pub fn next(&self) -> Option<Position> {

@@ -81,8 +81,17 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
 }
 
 pub(super) fn responses() -> [ClientResponse; 3] {
-    let outboxes =
-        [(JobId(1), OutboxStatus { end: Some(position()), is_open: true, fence: fence() })].into();
+    let outboxes = [(
+        JobId(1),
+        OutboxStatus {
+            end: Some(position()),
+            is_open: true,
+            fence: fence(),
+            recovered_at: Some(Position { number: 77, ..position() }),
+            reopened: Some(position().edge),
+        },
+    )]
+    .into();
     [
         ClientResponse::Listing(Listing {
             objects: Objects { version: 2, ..Objects::default() },
