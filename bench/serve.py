@@ -24,6 +24,7 @@ TRANSACTIONS: dict[str, Callable[[Transactions], None]] = {
     "hot": lambda both: both.spending(1),
     "transfers": Transactions.transfers,
     "tables": lambda both: both.tables(5_000),
+    "aging": Transactions.aging,
 }
 MEASURES = ["rates", "beside", "million", *TRANSACTIONS]
 CLIENTS = 32
@@ -150,7 +151,7 @@ class Bench:
 
 def main() -> None:
     parser = parser_of("--serve")
-    parser.add_argument("--scale", type=float, default=1, help="multiplies the large data and the million queries")
+    parser.add_argument("--scale", type=float, default=1, help="multiplies the large data and the millions")
     parser.add_argument("--runs", type=int, default=3, help="turns of each kind of request")
     parser.add_argument("--seconds", type=int, default=5, help="length of a turn")
     arguments = parser.parse_args()
@@ -166,7 +167,8 @@ def main() -> None:
             turns = (arguments.runs, arguments.seconds)
             if measure in TRANSACTIONS:
                 with start_postgres() as postgres:
-                    TRANSACTIONS[measure](Transactions(port_of(meter), postgres, CLIENTS, *turns))
+                    both = Transactions(port_of(meter), postgres, CLIENTS, *turns, meter, arguments.scale)
+                    TRANSACTIONS[measure](both)
             else:
                 getattr(Bench(meter, arguments.work, arguments.scale, *turns), measure)()
 

@@ -3,11 +3,13 @@
 from dataclasses import dataclass
 from statistics import median
 
+from meter.nodes import Meter
 from meter.usage import check
 from tables import print_table
 
 from .postgres import Postgres
 
+COLUMNS = ("a second", "Cortado", "PostgreSQL", "ratio")
 CREDIT = 1_000_000_000
 CHARGES = (
     "charges (id text PRIMARY KEY, time timestamptz, subject text NOT NULL, cost numeric NOT NULL CHECK (cost >= 0))"
@@ -40,6 +42,8 @@ class Transactions:
     clients: int
     runs: int
     seconds: int
+    meter: Meter
+    scale: float
 
     def on_both(self, statements: str) -> list[str]:
         return [server.sql(statements) for server in [self.ours, self.theirs]]
@@ -47,7 +51,6 @@ class Transactions:
     def begin(self, customers: int) -> None:
         rows = f"SELECT n::text, {CREDIT} FROM generate_series(1, {customers}) AS numbers (n)"
         self.on_both(f"{CREDITS}; INSERT INTO credits {rows}; ANALYZE credits;")
-        print_table("a second", "Cortado", "PostgreSQL", "ratio")
 
     def compare(self, what: str, script: str) -> tuple[float, float]:
         load = (script, self.clients, self.seconds)
@@ -56,22 +59,44 @@ class Transactions:
         print(f"| {what} | {ours:,.0f} | {theirs:,.0f} | {ours / theirs:.2f} |", flush=True)
         return ours, theirs
 
-    def spending(self, customers: int) -> None:
+    def begin_spending(self, customers: int) -> str:
         self.ours.sql(f"CREATE STREAM {CHARGES} WITH (time = 'time')")
         self.theirs.sql(f"CREATE TABLE {CHARGES}")
         self.begin(customers)
-        self.compare(f"spendings, customers: {customers:,}", SPENDING.format(customers=customers))
+        return SPENDING.format(customers=customers)
+
+    def spending(self, customers: int) -> None:
+        script = self.begin_spending(customers)
+        print_table(*COLUMNS)
+        self.compare(f"spendings, customers: {customers:,}", script)
+        self.check_balances()
+
+    def aging(self) -> None:
+        script, spent = self.begin_spending(10_000), 0.0
+        print_table("spendings", "a second", "memory, MB")
+        for step in range(1, 6):
+            rates: list[float] = []
+            while not rates or spent < 1_000_000 * self.scale * step / 5:
+                rates.append(self.ours.per_second(script, self.clients, self.seconds))
+                spent += rates[-1] * self.seconds
+            memory = max(node.resident for node in self.meter.footprints())
+            print(f"| {spent:,.0f} | {median(rates):,.0f} | {memory / 1e6:.0f} |", flush=True)
+        self.check_balances()
+
+    def check_balances(self) -> None:
         spent = "(SELECT subject, sum(cost) AS cost FROM charges GROUP BY subject) AS spent"
         wrong = f"FROM credits LEFT JOIN {spent} USING (subject) WHERE balance + coalesce(cost, 0) <> {CREDIT}"
         check("each balance is its credit less its events", self.on_both(f"SELECT count(*) {wrong}"), ["0", "0"])
 
     def transfers(self) -> None:
         self.begin(1_000)
+        print_table(*COLUMNS)
         self.compare("transfers", TRANSFER)
         check("the sum stays", self.on_both(f"SELECT sum(balance - {CREDIT}) = 0 FROM credits"), ["t", "t"])
 
     def tables(self, count: int) -> None:
         self.begin(1_000)
+        print_table(*COLUMNS)
         few = self.compare("one-row commits, one table", ONE_ROW)
         others = [f"CREATE TABLE other_{n} (id bigint PRIMARY KEY, name text);" for n in range(1, count)]
         for first in range(0, len(others), 100):

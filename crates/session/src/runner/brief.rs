@@ -15,7 +15,7 @@ use crate::csv::Csv;
 use crate::local::scratch::TemporaryFiles;
 use crate::local::{BRIEF_MEMORY, failed};
 use crate::remote::blocks::read_all;
-use crate::shared::briefs::{Known, Template};
+use crate::shared::briefs::{Known, Template, Verdict};
 use crate::system::Layout;
 use crate::tables::Table;
 use crate::{Rows, Run, StatementContext};
@@ -101,24 +101,20 @@ impl Run<'_> {
                 return Ok(None);
             }
         }
-        let is_known = match known
-            .filter(|known| known.template == template)
-            .map(|known| known.plan.clone())
-        {
-            Some(None) => return Ok(None),
-            Some(Some(plan)) if plan.is_generic => {
-                return Ok(Some(Brief { plan, parameters, named }));
+        let verdict =
+            known.filter(|known| known.template == template).map(|known| known.verdict.clone());
+        let signature = match &verdict {
+            Some(Verdict::Stages) => return Ok(None),
+            Some(Verdict::Generic(plan)) => {
+                return Ok(Some(Brief { plan: Arc::clone(plan), parameters, named }));
             }
-            known => known.is_some(),
+            Some(Verdict::Seen) => Some(&template.signature[..]),
+            Some(Verdict::Custom) | None => None,
         };
         (template.catalog.parameters, template.catalog.context) =
             (given, Some(cx.facts(self.txn.now(), self.txn.me())));
         let plan = loop {
-            match BriefPlan::new(
-                work,
-                &template.catalog,
-                (!is_known).then_some(&template.signature),
-            ) {
+            match BriefPlan::new(work, &template.catalog, signature) {
                 Ok(plan) => break plan.map(Arc::new),
                 Err(Unprepared::NeedsTable(name, _)) if !names.contains(&name) => {
                     names.push(name.clone());
@@ -131,10 +127,14 @@ impl Run<'_> {
                 Err(_) => break None,
             }
         };
-        if !is_known {
-            (template.catalog.parameters, template.catalog.context) = Default::default();
-            shared.briefs.insert(key, Known { template, names, plan: plan.clone() });
-        }
+        let verdict = match (&plan, verdict) {
+            (None, _) => Verdict::Stages,
+            (Some(plan), _) if plan.is_generic => Verdict::Generic(Arc::clone(plan)),
+            (_, None) => Verdict::Seen,
+            (_, Some(_)) => Verdict::Custom,
+        };
+        (template.catalog.parameters, template.catalog.context) = Default::default();
+        shared.briefs.insert(key, Known { template, names, verdict });
         Ok(plan.map(|plan| Brief { plan, parameters, named }))
     }
 

@@ -29,8 +29,18 @@ pub(crate) struct Known {
     pub(crate) template: Template,
     /// The names that it has looked up.
     pub(crate) names: Vec<String>,
-    /// `None` if the work needs stages. One that is not generic only says that planning is worth it.
-    pub(crate) plan: Option<Arc<BriefPlan>>,
+    pub(crate) verdict: Verdict,
+}
+
+/// How some work is planned the next time.
+#[derive(Clone)]
+pub(crate) enum Verdict {
+    /// It has come once. A text with literals seldom comes again, so no generic plan was tried.
+    Seen,
+    Generic(Arc<BriefPlan>),
+    /// Its values decide its plan.
+    Custom,
+    Stages,
 }
 
 impl Template {
@@ -82,7 +92,7 @@ impl Briefs {
         let columns: usize = catalog.stored.values().map(|table| table.columns.len()).sum();
         let bytes = texts(work, catalog).map(String::len).sum::<usize>()
             + 512 * columns
-            + known.plan.as_ref().map_or(0, |plan| plan.bytes);
+            + if let Verdict::Generic(plan) = &known.verdict { plan.bytes } else { 0 };
         self.0.insert(key, Arc::new(known), bytes);
     }
 }
