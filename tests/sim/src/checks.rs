@@ -14,7 +14,7 @@ use cortado_stream::key_of;
 use crate::actor::Actor;
 use crate::checked::Checked;
 use crate::event::Event;
-use crate::scenario::Outcome;
+use crate::outcome::Outcome;
 use crate::world::World;
 
 /// How long owners may take to hold what they should once everything has healed: a sweep and some.

@@ -1,0 +1,82 @@
+//! Scenarios with sessions of SQL.
+
+use std::time::Duration;
+
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
+
+use super::draws::moments;
+use super::{Fault, Scenario, Strike};
+use crate::sql::Metering;
+
+impl Scenario {
+    /// The cluster and the faults of a seed, and writers of tables and streams as the only work.
+    #[must_use]
+    pub fn with_metering(seed: u64) -> Self {
+        let writers = 2 + seed as usize % 3;
+        Self { sessions: writers, writers, clients: 0, publishers: 0, ..Self::base(seed) }
+            .metered(seed)
+    }
+
+    /// The same with streams for its writers.
+    pub(super) fn metered(mut self, seed: u64) -> Self {
+        let rng = &mut StdRng::seed_from_u64(seed ^ 0x3e_7e12);
+        let (retires, transactions) = (rng.random(), rng.random_range(4..=8));
+        if self.steps.is_empty() {
+            // The streams are created first.
+            let later = Duration::from_millis(rng.random_range(0..8_000));
+            let times = self.faults.iter_mut().map(|(at, _)| at);
+            times.chain(self.upgrade.as_mut().map(|(at, _)| at)).for_each(|at| *at += later);
+            self.stays_old = self.upgrade.is_none() && rng.random_bool(0.15);
+            let cut = Strike { stage: "open", after: rng.random_range(0..4), fault: Fault::CutOff };
+            self.strikes.extend(rng.random_bool(0.5).then_some(cut));
+        }
+        let metering = Some(Metering { retires, transactions });
+        Self {
+            metering,
+            moments: moments(seed),
+            bad_calls: rng.random_bool(0.6),
+            job_ttl: None,
+            ..self
+        }
+    }
+
+    /// The same with sessions of SQL in place of most jobs, in every second run without a stream.
+    pub(super) fn with_sessions(mut self, seed: u64) -> Self {
+        let rng = &mut StdRng::seed_from_u64(seed ^ 0x5_91);
+        if self.publishers > 0 || self.clients > 3 || rng.random() {
+            return self;
+        }
+        (self.sessions, self.clients) = (rng.random_range(1..=4), rng.random_range(0..=1));
+        if rng.random() {
+            // They create their first table at the same moment.
+            let at = Duration::from_millis(rng.random_range(500..3_000));
+            self.begin = at..at + Duration::from_millis(20);
+        }
+        // Sessions take longer than jobs.
+        let stretch = rng.random_range(1..=4);
+        self.faults.iter_mut().for_each(|(at, _)| *at *= stretch);
+        self.strikes
+            .iter_mut()
+            .filter(|strike| strike.stage == "top")
+            .for_each(|strike| strike.stage = "window");
+        self
+    }
+
+    /// The same with writers among its sessions, in two of three runs.
+    pub(super) fn with_writers(self, seed: u64) -> Self {
+        let rng = &mut StdRng::seed_from_u64(seed ^ 0x3217_e125);
+        let writers = match rng.random_range(0..6) {
+            0 | 1 => 0,
+            3.. => self.sessions,
+            _ => self.sessions / 2,
+        };
+        let hesitates = rng.random_bool(if self.steps.is_empty() { 0.2 } else { 0.6 });
+        Self {
+            writers,
+            moments: moments(seed),
+            hesitation: hesitates.then_some(Duration::from_secs(25)),
+            ..self
+        }
+    }
+}
