@@ -205,12 +205,13 @@ async fn try_open(port: &impl Port, publisher: &Publisher) -> Result<bool, Clien
                 withdraw(port, publisher).await;
                 return Ok(false);
             }
+            // Another statement has the generation on some disk, even if the coordinator lists this one.
+            Err(refusal) if refusal.kind == ErrorKind::Conflict => return Ok(false),
             // The coordinator lists what its own disk has. Only an answer says that W disks have it.
             Err(_) if is_listed && Instant::now() < deadline => sleep(PAUSE).await,
             Err(refusal) => {
                 let is_overtaken = status.next_generation(&publisher.name) != publisher.generation;
-                let may_pass = is_overtaken
-                    || matches!(refusal.kind, ErrorKind::Unavailable | ErrorKind::Conflict);
+                let may_pass = is_overtaken || refusal.kind == ErrorKind::Unavailable;
                 return if may_pass && !is_listed { Ok(false) } else { Err(refusal) };
             }
         }

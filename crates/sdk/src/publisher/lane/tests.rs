@@ -16,12 +16,16 @@ enum Opening {
     CutOff,
     /// The other side of the cut has given the generation to another statement, and has the coordinator now.
     Overtaken,
+    /// The same, but the coordinator is still the one whose disk has this opening. The other statement ends soon.
+    Outvoted,
 }
 
 #[derive(Default)]
 struct Stream {
     publishers: Vec<PublisherStatus>,
     openings: VecDeque<Opening>,
+    /// The generation that the other disks have for another statement.
+    outvoted: Option<u32>,
     /// The generations that W disks have.
     durable: Vec<u32>,
     /// The numbers of the batches that get no answer.
@@ -46,14 +50,22 @@ impl Port for &Mutex<Stream> {
         let StreamRequest::Open(publisher) = request else {
             let (publishers, schema_set) = (stream.publishers.clone(), Some(0));
             let status = Box::new(StreamStatus { publishers, schema_set, ..Default::default() });
+            for listed in &mut stream.publishers {
+                listed.ended |= stream.outvoted == Some(listed.publisher.generation);
+            }
             return Ok((ClientResponse::Stream(StreamResponse::Status(status)), Bytes::new()));
         };
+        assert_ne!(stream.outvoted, Some(publisher.generation), "no repeat can open it");
         let mut listed = PublisherStatus { publisher, ..Default::default() };
         let answer = match stream.openings.pop_front() {
             Some(Opening::CutOff) => Err(ClientError::unavailable("1 of 2")),
             Some(Opening::Overtaken) => {
                 (listed.publisher.skip, listed.ended) = (listed.publisher.skip + 1, true);
                 Err(ClientError::conflict("other options"))
+            }
+            Some(Opening::Outvoted) => {
+                stream.outvoted = Some(listed.publisher.generation);
+                Err(ClientError::conflict("other content was recorded before"))
             }
             None => {
                 stream.durable.push(listed.publisher.generation);
@@ -97,6 +109,12 @@ async fn a_generation_that_only_the_coordinator_has_is_opened_again_before_its_f
 #[tokio::test]
 async fn a_generation_that_the_other_side_of_a_cut_has_used_gets_no_batch() {
     let (durable, sent) = insert([Opening::CutOff, Opening::Overtaken]).await;
+    assert_eq!((durable, sent), (vec![1], vec![(1, 1), (1, 2), (1, 0)]));
+}
+
+#[tokio::test]
+async fn a_generation_that_the_other_disks_refuse_is_given_up_although_the_coordinator_lists_it() {
+    let (durable, sent) = insert([Opening::CutOff, Opening::Outvoted]).await;
     assert_eq!((durable, sent), (vec![1], vec![(1, 1), (1, 2), (1, 0)]));
 }
 
