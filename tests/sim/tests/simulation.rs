@@ -483,6 +483,8 @@ fn statements_on_streams_are_serializable_under_mixed_faults() {
         all += run(seed, aimed_at(PlantedBug::RetireUnderStatement, seed)).changes;
     }
     assert!(all.on_streams > 100 && all.too_late > 0 && all.unknown > 5, "{all:?}");
+    assert!(all.in_crowds > 100 && all.overdrafts > 5 && all.cancelled > 5, "{all:?}");
+    assert!(all.repeated_keys > 0, "{all:?}");
     assert_eq!(run(7, Scenario::with_metering(7)), run(7, Scenario::with_metering(7)));
 }
 
@@ -500,7 +502,7 @@ fn snapshots_and_restored_backups_have_what_was_committed_when_they_were_made() 
     for seed in 20..26 {
         all += run(seed, scenario(seed)).changes;
     }
-    assert!(all.snapshots > 5 && all.restores > 5, "{all:?}");
+    assert!(all.snapshots > 5 && all.restores > 5 && all.repeated_restores > 0, "{all:?}");
     assert_eq!(run(22, scenario(22)), run(22, scenario(22)));
 }
 

@@ -65,7 +65,7 @@ impl Connection {
         let (answer, answered) = oneshot::channel();
         let call = Call { seat: self.seat, caller, message, answer };
         if self.is_closed.load(Ordering::Relaxed) || self.calls.send(call).is_err() {
-            return std::future::pending().await;
+            return Err(ClientError::unavailable("the process has ended"));
         }
         match timeout(ANSWER_TIMEOUT, answered).await {
             Ok(answer) => answer.map_err(|_| ClientError::unavailable("the connection broke")),

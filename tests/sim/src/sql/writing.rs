@@ -1,10 +1,14 @@
 //! Writers: shipped sessions that change the same tables and streams in transactions.
 
 mod answer;
+mod crowd;
 mod events;
 mod journal;
+mod keyed;
 mod model;
 mod moments;
+mod parameters;
+mod restorer;
 mod script;
 mod serial;
 mod tables;
@@ -13,5 +17,6 @@ mod writer;
 
 pub use journal::Changes;
 pub(crate) use journal::{Journal, OWNER};
+pub(crate) use restorer::restorer;
 pub use script::Metering;
-pub(crate) use writer::{restorer, writer};
+pub(crate) use writer::writer;

@@ -63,8 +63,8 @@ impl Answer {
         !matches!(self, Self::Changed(_) | Self::Rows(_) | Self::Unheard)
     }
 
-    /// Whether a statement that may change something says that it has not.
-    pub(super) fn is_nothing(&self) -> bool {
-        *self == Self::Changed(0) || *self == Self::Rows(Vec::new())
+    /// Whether a statement that may change something says that it has.
+    pub(super) fn shows_change(&self) -> bool {
+        ![Self::Changed(0), Self::Rows(Vec::new()), Self::Unheard].contains(self)
     }
 }

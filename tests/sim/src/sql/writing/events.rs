@@ -12,7 +12,7 @@ use super::answer::{Answer, Row};
 /// The names of the streams.
 pub(super) const STREAMS: [&str; 2] = ["usage", "refunds"];
 /// Events take so many customers in turn.
-pub(super) const CUSTOMERS: i64 = 2;
+pub(super) const CUSTOMERS: i64 = 3;
 /// A short retention spans so many ids.
 pub(super) const KEPT: i64 = 24;
 /// The time of the id 0, and the minutes from one id to the next.

@@ -9,6 +9,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{CatalogRequest, Object};
 use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::part::BlockRequest;
+use cortado_protocol::rights::{Caller, Role};
 use cortado_session::Shared;
 
 use super::answer::Answer;
@@ -20,6 +21,10 @@ use super::serial::{self, Effect, Observed};
 /// The client that all writers are.
 pub(crate) const OWNER: &str = "teller";
 
+pub(super) fn caller() -> Caller {
+    Caller::new(OWNER, Role::Client)
+}
+
 /// What writers have done.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Changes {
@@ -27,12 +32,22 @@ pub struct Changes {
     pub commits: usize,
     /// Those that have changed streams.
     pub on_streams: usize,
+    /// Those of sessions that have begun at the same instant in one process.
+    pub in_crowds: usize,
+    /// Statements that a `CHECK` has refused.
+    pub overdrafts: usize,
+    /// Statements that were cancelled before their commit.
+    pub cancelled: usize,
+    /// Attempts with an idempotency key whose outcome was unknown, and which were repeated.
+    pub repeated_keys: usize,
     /// Statements that were refused because their events are retired.
     pub too_late: usize,
     /// Snapshots that were read.
     pub snapshots: usize,
     /// Backups that were restored and read.
     pub restores: usize,
+    /// Those that took more than one attempt.
+    pub repeated_restores: usize,
     /// Tables that were vacuumed or compacted.
     pub merges: usize,
     /// Attempts that had to begin again.
@@ -51,6 +66,11 @@ impl std::ops::AddAssign for Changes {
     fn add_assign(&mut self, other: Self) {
         self.commits += other.commits;
         self.on_streams += other.on_streams;
+        self.in_crowds += other.in_crowds;
+        self.overdrafts += other.overdrafts;
+        self.cancelled += other.cancelled;
+        self.repeated_keys += other.repeated_keys;
+        self.repeated_restores += other.repeated_restores;
         self.too_late += other.too_late;
         self.snapshots += other.snapshots;
         self.restores += other.restores;
@@ -101,7 +121,10 @@ impl Journal {
         let has_stream = answers.iter().any(|(statement, _)| statement.changed_stream().is_some());
         match effect {
             Effect::None if answers.is_empty() => return,
-            Effect::None => self.changes.too_late += usize::from(answers[0].1 == Answer::Retired),
+            Effect::None => {
+                self.changes.too_late += usize::from(answers[0].1 == Answer::Retired);
+                self.changes.overdrafts += usize::from(answers[0].1 == Answer::Overdrawn);
+            }
             Effect::Unknown => self.changes.unknown += 1,
             Effect::Committed => {
                 self.changes.commits += 1;

@@ -34,7 +34,7 @@ impl Statement {
 
     pub(super) const fn is_change(&self) -> bool {
         match self {
-            Self::Table(_, action) => !matches!(action, Action::Select),
+            Self::Table(_, action) => !matches!(action, Action::Select | Action::Find { .. }),
             _ => self.changed_stream().is_some(),
         }
     }

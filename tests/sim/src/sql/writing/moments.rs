@@ -79,11 +79,12 @@ impl Backup {
         Ok(Self { folder, moment: Moment { during: began..=elapsed(), scope } })
     }
 
-    /// Restores it into an empty cluster, and reads what an owner has there.
+    /// Restores it into a new cluster, and reads what an owner has there. A repeat skips what exists.
     pub(super) async fn restore(
         &self,
         connection: Arc<Connection>,
         owner: Caller,
+        is_repeat: bool,
     ) -> Result<Vec<Observed>, Error> {
         let source = Repository::at(&self.folder.path().to_string_lossy())?;
         let ((admin, mut session), all) = (operator(connection), Selection::default());
@@ -92,7 +93,7 @@ impl Backup {
             &mut session,
             (&source, None),
             &all,
-            false,
+            is_repeat,
             &Traced,
         ))
         .await?;

@@ -12,7 +12,7 @@ use super::model::Statement;
 use super::tables::{Action, CREDITS, OnTaken, TABLES};
 
 /// Keys are below this, so writers often meet.
-const KEYS: i64 = 10;
+pub(super) const KEYS: i64 = 10;
 /// It pays for about three events.
 const CREDIT: i64 = 1_500;
 
@@ -118,7 +118,7 @@ fn create(rng: &mut StdRng, table: &'static str) -> [Statement; 2] {
         .map(|action| Statement::Table(table, action))
 }
 
-fn insert(rng: &mut StdRng) -> Action {
+pub(super) fn insert(rng: &mut StdRng) -> Action {
     let on_taken = [OnTaken::Fail, OnTaken::Fail, OnTaken::Skip, OnTaken::Add];
     Action::Insert(rows(rng, 2), on_taken[rng.random_range(0..on_taken.len())])
 }
@@ -191,7 +191,7 @@ impl Usage {
     }
 
     /// The newest event, a retry, or one at the end of a short retention.
-    fn event(&mut self, rng: &mut StdRng) -> Row {
+    pub(super) fn event(&mut self, rng: &mut StdRng) -> Row {
         let id = match rng.random_range(0..4) {
             0 => self.known(rng),
             1 => self.newest() - KEPT - rng.random_range(-4..KEPT / 2),

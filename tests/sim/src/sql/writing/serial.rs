@@ -48,7 +48,7 @@ impl Observed {
                 Statement::RollbackToSavepoint => has_changed = saved,
                 _ => {
                     has_changed |=
-                        statement.changed_stream() == Some(stream) && !answer.is_nothing()
+                        statement.changed_stream() == Some(stream) && answer.shows_change()
                 }
             }
         }
@@ -180,7 +180,7 @@ mod tests {
         let first = [
             credit(Action::Create { has_key: true }, 0),
             credit(Action::Insert(vec![(0, 10)], OnTaken::Fail), 1),
-            (Statement::Spend((2, 7)), Answer::Rows(vec![(0, 3)])),
+            (Statement::Spend((3, 7)), Answer::Rows(vec![(0, 3)])),
         ];
         let then = |id, answer| {
             passes(&[
@@ -188,8 +188,8 @@ mod tests {
                 observed([3, 4], Effect::None, &[(Statement::Spend((id, 7)), answer)]),
             ])
         };
-        assert!(then(2, Answer::Rows(Vec::new())) && then(4, Answer::Overdrawn));
-        assert!(!then(2, Answer::Overdrawn) && !then(4, Answer::Rows(vec![(0, -4)])));
+        assert!(then(3, Answer::Rows(Vec::new())) && then(6, Answer::Overdrawn));
+        assert!(!then(3, Answer::Overdrawn) && !then(6, Answer::Rows(vec![(0, -4)])));
     }
 
     #[test]

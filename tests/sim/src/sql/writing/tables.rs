@@ -58,12 +58,23 @@ pub(super) enum Action {
         up_to: i64,
         amount: i64,
     },
+    /// Subtracts from the value of one key, and may return its row.
+    Charge {
+        key: i64,
+        amount: i64,
+        returns: bool,
+    },
     Rekey {
         from: i64,
         to: i64,
     },
     Delete(i64),
     Select,
+    /// Reads one key, perhaps `FOR UPDATE`.
+    Find {
+        key: i64,
+        locks: bool,
+    },
 }
 
 impl Action {
@@ -89,6 +100,15 @@ impl Action {
             Self::Add { up_to, amount } => {
                 format!("UPDATE {table} SET v = v + {amount} WHERE k <= {up_to}")
             }
+            Self::Charge { key, amount, returns } => {
+                let (sign, amount) = (if *amount < 0 { '+' } else { '-' }, amount.abs());
+                let clause = if *returns { " RETURNING k, v" } else { "" };
+                format!("UPDATE {table} SET v = v {sign} {amount} WHERE k = {key}{clause}")
+            }
+            Self::Find { key, locks } => {
+                let clause = if *locks { " FOR UPDATE" } else { "" };
+                format!("SELECT k, v FROM {table} WHERE k = {key}{clause}")
+            }
             Self::Rekey { from, to } => format!("UPDATE {table} SET k = {to} WHERE k = {from}"),
             Self::Delete(key) => format!("DELETE FROM {table} WHERE k = {key}"),
             Self::Select => format!("SELECT k, v FROM {table}"),
@@ -102,10 +122,23 @@ impl Action {
             tables.insert(table, Rows { has_key, sorted: Vec::new() });
             return Answer::Changed(0);
         };
+        let with_key =
+            |rows: &[Row], key| Vec::from_iter(rows.iter().copied().filter(|(k, _)| *k == key));
         let mut changed = 0;
         match self {
             Self::Create { .. } => return Answer::NameTaken,
             Self::Select => return Answer::Rows(rows.clone()),
+            Self::Find { key, .. } => return Answer::Rows(with_key(rows, *key)),
+            Self::Charge { key, amount, returns } => {
+                rows.iter_mut().filter(|(k, _)| k == key).for_each(|(_, v)| *v -= amount);
+                let charged = with_key(rows, *key);
+                if table == CREDITS && charged.iter().any(|(_, v)| *v < 0) {
+                    return Answer::Overdrawn;
+                } else if *returns {
+                    return Answer::Rows(charged);
+                }
+                changed = charged.len();
+            }
             Self::Drop => {
                 tables.remove(table);
                 return Answer::Changed(0);

@@ -13,15 +13,31 @@ use super::answer::Answer;
 use super::journal::Journal;
 use super::model::Statement;
 use super::moments::{Backup, snapshot};
+use super::parameters;
 use super::script::Intent;
 use super::serial::{Effect, Observed};
 use super::tables::Action;
 use crate::hosted::{Connection, elapsed};
 
+/// How a caller sends the statements of a transaction.
+#[derive(Clone, Copy, Default)]
+pub(super) enum Manner {
+    /// Each as a text of its own.
+    #[default]
+    Plain,
+    /// All in one script, as an idempotency key needs it.
+    Script,
+    /// Each with parameters. It is cancelled if it takes longer than the limit.
+    Prepared { limit: Option<Duration> },
+}
+
 /// One attempt of a writer. The session may make several of its own.
 #[derive(Default)]
 pub(super) struct Attempt {
+    manner: Manner,
     began: Duration,
+    /// `None` if its process has died.
+    ended: Option<Duration>,
     /// When the last of the answers came.
     heard_at: Duration,
     answers: Vec<(Statement, Answer)>,
@@ -48,11 +64,23 @@ impl Listener for Repeats {
 }
 
 impl Attempt {
-    pub(super) fn new() -> Self {
-        Self { began: elapsed(), ..Self::default() }
+    pub(super) fn new(manner: Manner) -> Self {
+        Self { manner, ..Self::default() }
     }
 
     pub(super) async fn run(
+        &mut self,
+        session: &mut Session,
+        connection: &Arc<Connection>,
+        intent: &Intent,
+    ) -> Result<(), Error> {
+        self.began = elapsed();
+        let outcome = self.carry_out(session, connection, intent).await;
+        self.ended = Some(elapsed());
+        outcome
+    }
+
+    async fn carry_out(
         &mut self,
         session: &mut Session,
         connection: &Arc<Connection>,
@@ -113,18 +141,23 @@ impl Attempt {
         statements: &[Statement],
     ) -> Result<(), Error> {
         self.is_in_block = true;
-        self.execute(session, "BEGIN").await?;
-        for statement in statements {
-            let answer = Answer::of(self.execute(session, &statement.sql()).await)?;
+        let texts = statements.iter().map(Statement::sql);
+        let block = Vec::from_iter(
+            ["BEGIN".to_owned()].into_iter().chain(texts).chain(["COMMIT".to_owned()]),
+        );
+        let commit = block.len() - 1;
+        self.execute_in(session, &block, 0).await?;
+        for (at, statement) in (1..).zip(statements) {
+            let answer = Answer::of(self.execute_in(session, &block, at).await)?;
             if !self.hear(statement, answer) {
                 return self.execute(session, "ROLLBACK").await.map(drop);
             }
         }
         if !statements.iter().any(Statement::is_change) {
-            return self.execute(session, "COMMIT").await.map(drop);
+            return self.execute_in(session, &block, commit).await.map(drop);
         }
         self.effect = Effect::Unknown;
-        let outcome = self.execute(session, "COMMIT").await;
+        let outcome = self.execute_in(session, &block, commit).await;
         self.effect = match &outcome {
             Ok(_) => Effect::Committed,
             Err(error) if is_open(error) => Effect::Unknown,
@@ -146,8 +179,33 @@ impl Attempt {
         session: &mut Session,
         sql: &str,
     ) -> Result<cortado_session::Answer, Error> {
-        let script = Script::parse(sql)?;
-        let outcome = Box::pin(session.execute(&script, 0, &self.repeats)).await;
+        self.execute_in(session, &[sql.to_owned()], 0).await
+    }
+
+    /// Runs one of the statements of a transaction.
+    async fn execute_in(
+        &self,
+        session: &mut Session,
+        all: &[String],
+        at: usize,
+    ) -> Result<cortado_session::Answer, Error> {
+        let sql = &all[at];
+        let (text, at, limit) = match self.manner {
+            Manner::Plain => (sql.clone(), 0, None),
+            Manner::Script => (all.join("; "), at, None),
+            Manner::Prepared { limit } => {
+                let (text, values) = parameters::extract(sql);
+                session.bind(values);
+                (text, 0, limit)
+            }
+        };
+        let (script, cancelled) =
+            (Script::parse(&text)?, tokio::time::sleep(limit.unwrap_or(Duration::MAX)));
+        let outcome = Box::pin(session.execute_until(&script, at, &self.repeats, cancelled)).await;
+        if let Manner::Prepared { .. } = self.manner {
+            // The PostgreSQL port does this after each statement.
+            let _ = session.cancel().await;
+        }
         outcome.inspect_err(|error| tracing::trace!("{sql}: {error}"))
     }
 
@@ -158,12 +216,12 @@ impl Attempt {
         });
     }
 
-    /// Adds what was seen to the history.
-    pub(super) fn end(self, journal: &mut Journal) {
+    /// Tells the journal what it has done, and returns what it has seen.
+    pub(super) fn end(self, journal: &mut Journal) -> Vec<Observed> {
         let Self { began, heard_at, answers, effect, is_in_block, repeats, merges, .. } = self;
         journal.backups.extend(self.backup);
         journal.changes.snapshots += usize::from(!self.of_snapshot.is_empty());
-        self.of_snapshot.into_iter().for_each(|seen| journal.observe(seen));
+        let mut seen = self.of_snapshot;
         journal.changes.merges += merges;
         journal.changes.conflicts += repeats.0.into_inner();
         if is_in_block {
@@ -172,11 +230,13 @@ impl Attempt {
             let read =
                 answers.iter().take_while(|(statement, _)| statement.changed_stream().is_none());
             let (during, answers) = (began..=heard_at, read.cloned().collect());
-            journal.observe(Observed { during, answers, effect: Effect::None });
+            seen.push(Observed { during, answers, effect: Effect::None });
         }
         if !is_in_block || effect != Effect::None {
-            journal.observe(Observed { during: began..=elapsed(), answers, effect });
+            let during = began..=self.ended.unwrap_or_else(elapsed);
+            seen.push(Observed { during, answers, effect });
         }
+        seen
     }
 }
 

@@ -9,23 +9,24 @@ use cortado_core::PlantedBug;
 use cortado_engine::sql::SqlState;
 use cortado_protocol::catalog::CatalogRequest;
 use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
-use cortado_protocol::rights::{Caller, Role};
 use cortado_sdk::Error;
 use cortado_session::inside::{self, Inside};
 use cortado_session::{Options, OwnFiles, Session, Shared};
+use futures_util::future::join_all;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use tempfile::TempDir;
 use tokio::time::sleep;
 
+use super::crowd::{self, Errand};
 use super::events::definitions;
-use super::journal::{Journal, OWNER};
+use super::journal::{Journal, caller};
+use super::keyed::Keyed;
 use super::model::Statement;
-use super::moments::Backup;
 use super::script::{self, Intent, Metering, Scope};
 use super::serial::Effect;
 use super::tables::{Action, FILE};
-use super::transactions::Attempt;
+use super::transactions::{Attempt, Manner};
 use crate::hosted::{Connection, Hosted, Machine, SessionPort, elapsed};
 use crate::scenario::{Fault, Scenario};
 
@@ -34,6 +35,10 @@ const PAUSE: Duration = Duration::from_millis(400);
 /// Caches of so few bytes that blocks give way.
 const CACHE_BYTES: usize = 128 << 10;
 const PERCENT_ON_NODES: u64 = 12;
+/// The share of transactions that a crowd follows.
+const CROWDS: f64 = 0.2;
+/// Of the transactions that can have an idempotency key, this share does. As many of these run again after their commit.
+const KEYED: f64 = 0.3;
 /// Sessions may believe the protocol of their cluster for so long.
 const TERMS_TIME: Duration = Duration::from_secs(1);
 
@@ -55,17 +60,6 @@ pub(crate) fn writer(
     })
 }
 
-/// The client that restores a backup, and tells the journal of its writers what that has.
-pub(crate) fn restorer(backup: Backup, journal: Rc<RefCell<Journal>>) -> Hosted {
-    Hosted::new(async move |machine: Machine| {
-        let seen = backup.restore(machine.connect(None), caller()).await;
-        let journal = &mut *journal.borrow_mut();
-        seen.map_err(|error| error.to_string())?.into_iter().for_each(|seen| journal.observe(seen));
-        journal.changes.restores += 1;
-        Ok(())
-    })
-}
-
 struct Writer {
     machine: Machine,
     scenario: Scenario,
@@ -80,18 +74,16 @@ struct Writer {
 }
 
 struct Process {
-    session: Session,
+    /// The writer's own session, between two of its transactions.
+    session: Option<Session>,
     connection: Arc<Connection>,
+    shared: Arc<Shared>,
 }
 
 impl Drop for Process {
     fn drop(&mut self) {
         self.connection.close();
     }
-}
-
-fn caller() -> Caller {
-    Caller::new(OWNER, Role::Client)
 }
 
 impl Writer {
@@ -109,7 +101,13 @@ impl Writer {
                 }
                 None => script::on_tables(&mut self.rng),
             };
-            self.transact(&intent).await?;
+            match Keyed::of(&intent, self.scope).filter(|_| self.rng.random_bool(KEYED)) {
+                Some(keyed) => self.transact_once(&intent, keyed).await?,
+                None => drop(self.transact(&intent).await?),
+            }
+            if self.rng.random_bool(CROWDS) {
+                self.run_crowd().await?;
+            }
             if self.scenario.moments > 0.0 && self.rng.random_bool(self.scenario.moments) {
                 let keep = if self.rng.random() { Intent::Snapshot } else { Intent::Backup };
                 self.transact(&keep(self.scenario.metering.map(|_| self.scope))).await?;
@@ -157,45 +155,105 @@ impl Writer {
         self.list_parts().await
     }
 
-    /// Tries until the transaction has ended, or may have. So one that starves fails the run.
+    async fn run_crowd(&mut self) -> Result<(), String> {
+        let mut errands =
+            crowd::drawn(&mut self.rng, &mut self.journal.borrow_mut().usage, self.scope);
+        self.machine.tell(format!("a crowd of {}", errands.len()));
+        self.pause().await;
+        let process = self.process.take().unwrap_or_else(|| self.start_process());
+        let sessions =
+            join_all(errands.iter_mut().map(|own| {
+                crowd::run(self.open_session(&process).served(), &process.connection, own)
+            }));
+        self.process = self.machine.while_alive(sessions).await.map(|_| process);
+        for Errand { intent, attempt, outcome } in errands.into_iter().flatten() {
+            self.journal.borrow_mut().changes.in_crowds +=
+                usize::from(attempt.effect == Effect::Committed);
+            self.record(attempt, None)?;
+            self.judge(&intent, outcome.as_ref())?;
+        }
+        Ok(())
+    }
+
+    /// Repeats a transaction under its key until the outcome is known, and sometimes after that.
+    async fn transact_once(&mut self, intent: &Intent, mut keyed: Keyed) -> Result<(), String> {
+        while self.transact_under(intent, Some(&mut keyed)).await? == Effect::Unknown {
+            self.journal.borrow_mut().changes.repeated_keys += 1;
+        }
+        if keyed.is_committed && self.rng.random_bool(KEYED) {
+            self.transact_under(intent, Some(&mut keyed)).await?;
+        }
+        keyed.open.into_iter().for_each(|open| self.journal.borrow_mut().observe(open));
+        Ok(())
+    }
+
     async fn transact(&mut self, intent: &Intent) -> Result<Effect, String> {
+        self.transact_under(intent, None).await
+    }
+
+    /// Tries until the transaction has ended, or may have. So one that starves fails the run.
+    async fn transact_under(
+        &mut self,
+        intent: &Intent,
+        mut keyed: Option<&mut Keyed>,
+    ) -> Result<Effect, String> {
         self.write_file(intent).map_err(|error| error.to_string())?;
         self.machine.tell(format!("{intent:?}"));
         loop {
-            // The checker orders two transactions only if some time lies between them.
-            let pause = PAUSE.mul_f64(self.rng.random_range(-1.0..1.0_f64).max(0.001));
-            sleep(pause).await;
+            self.pause().await;
             let mut process = self.process.take().unwrap_or_else(|| self.start_process());
-            let mut attempt = Attempt::new();
-            let work = Box::pin(attempt.run(&mut process.session, &process.connection, intent));
+            let session = process.session.take().unwrap_or_else(|| self.open_session(&process));
+            let mut session = session.idempotent(keyed.as_ref().map(|keyed| keyed.key.clone()));
+            let mut attempt =
+                Attempt::new(if keyed.is_some() { Manner::Script } else { Manner::Plain });
+            let work = Box::pin(attempt.run(&mut session, &process.connection, intent));
             let (outcome, effect) = (self.machine.while_alive(work).await, attempt.effect);
-            if self.has_wrong_clocks() {
-                attempt.excuse_refusal();
-            }
-            attempt.end(&mut self.journal.borrow_mut());
-            self.machine.tell(format!("{intent:?}: {outcome:?}"));
+            self.record(attempt, keyed.as_deref_mut())?;
             let is_alive = !matches!(outcome, None | Some(Err(Error::Unreachable(_))));
+            process.session = Some(session);
             self.process = is_alive.then_some(process);
-            match outcome {
-                Some(Ok(())) if effect == Effect::Committed && self.rng.random() => {
-                    return self.list_parts().await.map(|()| effect);
+            if self.judge(intent, outcome.as_ref())? || effect == Effect::Unknown {
+                if effect == Effect::Committed && self.rng.random() {
+                    self.list_parts().await?;
                 }
-                Some(Ok(())) => return Ok(effect),
-                Some(Err(error)) if error.is_stale() => {
-                    self.journal.borrow_mut().changes.conflicts += 1
-                }
-                // `COMMIT` has refused events. A clock may stay wrong for good.
-                Some(Err(error))
-                    if error.code() == SqlState::INVALID_ARGUMENT && self.has_wrong_clocks() =>
-                {
-                    return Ok(effect);
-                }
-                Some(Err(error)) if !self.may_pass(&error) => {
-                    return Err(format!("{error} ({}), in {intent:?}", error.code()));
-                }
-                _ if effect == Effect::Unknown => return Ok(effect),
-                _ => {}
+                return Ok(effect);
             }
+        }
+    }
+
+    /// The checker orders two transactions only if some time lies between them.
+    async fn pause(&mut self) {
+        sleep(PAUSE.mul_f64(self.rng.random_range(-1.0..1.0_f64).max(0.001))).await;
+    }
+
+    /// Adds what an attempt has seen to the history.
+    fn record(&self, mut attempt: Attempt, mut keyed: Option<&mut Keyed>) -> Result<(), String> {
+        if self.has_wrong_clocks() {
+            attempt.excuse_refusal();
+        }
+        let journal = &mut *self.journal.borrow_mut();
+        for seen in attempt.end(journal) {
+            let seen = match &mut keyed {
+                Some(keyed) => keyed.sift(seen)?,
+                None => Some(seen),
+            };
+            seen.into_iter().for_each(|seen| journal.observe(seen));
+        }
+        Ok(())
+    }
+
+    /// Whether an outcome ends its transaction. An error that no fault explains fails the run.
+    fn judge(&self, intent: &Intent, outcome: Option<&Result<(), Error>>) -> Result<bool, String> {
+        self.machine.tell(format!("{intent:?}: {outcome:?}"));
+        let Some(Err(error)) = outcome else { return Ok(outcome.is_some()) };
+        let changes = &mut self.journal.borrow_mut().changes;
+        changes.conflicts += usize::from(error.is_stale());
+        changes.cancelled += usize::from(error.code() == SqlState::CANCELLED);
+        match error.code() {
+            // `COMMIT` has refused events. A clock may stay wrong for good.
+            SqlState::INVALID_ARGUMENT if self.has_wrong_clocks() => Ok(true),
+            _ if error.is_stale() || self.may_pass(error) => Ok(false),
+            code => Err(format!("{error} ({code}), in {intent:?}")),
         }
     }
 
@@ -225,12 +283,6 @@ impl Writer {
     fn start_process(&mut self) -> Process {
         let Scenario { nodes, planted, .. } = self.scenario;
         let seat = self.rng.random_bool(0.5).then(|| self.rng.random_range(0..nodes));
-        let connection = self.machine.connect(seat);
-        let patience = Duration::from_secs(self.rng.random_range(2..10));
-        let mut port =
-            SessionPort::new(Inside::new(connection.clone(), caller()).with_patience(patience));
-        (port.percent_on_nodes, port.planted) = (PERCENT_ON_NODES, planted);
-        port.hesitation = Arc::clone(&self.hesitation);
         let shared =
             Arc::clone(self.journal.borrow_mut().caches.entry(seat).or_insert_with(|| {
                 let shared = Shared::within(CACHE_BYTES);
@@ -239,9 +291,18 @@ impl Writer {
                 }
                 Arc::new(shared)
             }));
+        Process { session: None, connection: self.machine.connect(seat), shared }
+    }
+
+    fn open_session(&mut self, process: &Process) -> Session {
+        let patience = Duration::from_secs(self.rng.random_range(2..10));
+        let inside = Inside::new(process.connection.clone(), caller());
+        let mut port = SessionPort::new(inside.with_patience(patience));
+        (port.percent_on_nodes, port.planted) = (PERCENT_ON_NODES, self.scenario.planted);
+        port.hesitation = Arc::clone(&self.hesitation);
         let options = Options { data: self.folder.path().to_owned(), ..Options::default() };
-        let session = Session::new(Arc::new(port), Arc::new(OwnFiles), shared, options);
-        Process { session: session.keeping(self.rng.random_bool(0.3)), connection }
+        Session::new(Arc::new(port), Arc::new(OwnFiles), Arc::clone(&process.shared), options)
+            .keeping(self.rng.random_bool(0.3))
     }
 
     /// Tells the journal which parts the tables have.
