@@ -71,6 +71,13 @@ impl Streams {
                 Answer::Later
             }
             StreamRequest::Status => self.status(facts, job)?,
+            StreamRequest::Schemas
+                if log.stream().schemas.is_empty() && facts.misses_too_many() =>
+            {
+                return Err(ClientError::unavailable(
+                    "the stream's schemas may be on members that are away",
+                ));
+            }
             StreamRequest::Schemas => schemas(log.stream().schemas.last_key_value())?,
             StreamRequest::SchemaSet(set) => schemas(log.stream().schemas.get_key_value(&set))?,
             StreamRequest::View(request) => {

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_coordinator::Streams;
+use cortado_core::coordinator::{Answer, StreamCoordinator};
 use cortado_core::task::{Task, execute};
-use cortado_core::testing::{Out, config, node, outbox};
+use cortado_core::testing::{Out, config, enrol, facts_of, hear_of, node, outbox, reach};
 use cortado_core::{Budget, Config, Core, Effect, Input, Members, RecordRef};
-use cortado_protocol::client::{BatchOutcome, ClientRequest, ClientResponse};
+use cortado_protocol::client::{BatchOutcome, ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::crash::{Cause, Crash};
 use cortado_protocol::job::{BatchHeader, JobEntry, JobSpec};
 use cortado_protocol::rights::{Caller, Role};
@@ -272,4 +273,20 @@ fn a_mapper_gets_the_schema_sets_that_its_batches_name_however_many_there_are() 
     assert!(streams.admit(facts, &mut out, node("b"), JOB, &needs));
     let Some(Out::Send(_, _, tail)) = out.next() else { panic!("it answers") };
     assert!((500_000..600_000).contains(&tail.len()), "{}", tail.len());
+}
+
+#[test]
+fn a_coordinator_that_is_cut_off_does_not_deny_a_schema_set() {
+    let (mut facts, mut streams) = (facts_of(&["a", "b", "c"]), Streams::default());
+    enrol(&mut facts);
+    hear_of(&mut facts, JOB);
+    for (reached, kind) in
+        [(&["a", "b"][..], ErrorKind::NotFound), (&["a"], ErrorKind::Unavailable)]
+    {
+        reach(&mut facts, reached);
+        let answer =
+            streams.request(&facts, &mut outbox(), (node("a"), 1), JOB, StreamRequest::Schemas);
+        let Answer::Now(response, _) = answer else { panic!("it is answered at once") };
+        assert!(matches!(*response, ClientResponse::Error(error) if error.kind == kind));
+    }
 }
