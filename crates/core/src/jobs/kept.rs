@@ -61,9 +61,13 @@ pub(crate) fn of_query(facts: &Facts, job: JobId, manifest: Option<Manifest>) ->
 /// A chunk of such a query.
 pub(crate) fn chunk(facts: &Facts, key: EntryKey, bytes: Bytes) -> Option<Entry> {
     let log = facts.jobs.get(key.job)?;
-    let source =
-        source(&log.plan.as_ref()?.spec, (log.submitted_ms / 1_000) as u32, log.submitted_ms);
-    Some(Entry::new(key, source, SlotSet::META, &[(META_SLOT, bytes)]))
+    Some(chunk_entry(&log.plan.as_ref()?.spec, key, log.submitted_ms, bytes))
+}
+
+/// A repeated submission may reach another coordinator. Both take the time in the query's id, so that their chunks are equal.
+fn chunk_entry(spec: &JobSpec, key: EntryKey, submitted_ms: u64, bytes: Bytes) -> Entry {
+    let began = key.job.began_ms().unwrap_or(submitted_ms) / 1_000;
+    Entry::new(key, source(spec, began as u32, submitted_ms), SlotSet::META, &[(META_SLOT, bytes)])
 }
 
 fn source(spec: &JobSpec, made: u32, wall_ms: u64) -> Source {
@@ -130,7 +134,15 @@ impl KeptResults {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::facts_of;
+    use crate::testing::{facts_of, spec_of};
+
+    #[test]
+    fn a_query_that_is_submitted_twice_has_the_same_chunks() {
+        let query = JobId::query(1_000, true, 1);
+        let key = EntryKey { number: 0, ..EntryKey::of_kept(query)[0] };
+        let chunk = |submitted_ms| chunk_entry(&spec_of(query), key, submitted_ms, Bytes::new());
+        assert_eq!(chunk(2_000).encode(), chunk(7_000).encode());
+    }
 
     #[test]
     fn the_oldest_results_of_an_owner_give_way_and_all_end_with_their_time_to_live() {
