@@ -20,7 +20,6 @@ use cortado_stream::{Cut, EVENTS, EVENTS_SCHEMAS, SchemaSet, StreamPlan};
 use serde_json::Value;
 
 use crate::cluster::unexpected;
-use crate::dataset::Known;
 use crate::parts::Parts;
 use crate::{Cluster, Error, job, rules};
 
@@ -255,20 +254,6 @@ async fn record(cluster: &Cluster, job: JobId, request: StreamRequest) -> Result
 /// Like [`Cluster::request`].
 pub async fn status(cluster: &Cluster, job: JobId) -> Result<StreamStatus, Error> {
     Ok(streams::status(cluster, job).await?)
-}
-
-/// The batches of a publisher that have arrived, with the hashes of their content, and the number below which
-/// all batches are retired. With `whole`, incomplete batches that were not acknowledged are left out.
-///
-/// # Errors
-/// Like [`Cluster::request`].
-pub(crate) async fn known(
-    cluster: &Cluster,
-    job: JobId,
-    (edge, whole): (Edge, bool),
-) -> Result<(Known, u64), Error> {
-    let page = |from| ClientRequest::Stream(job, StreamRequest::Coverage { edge, from, whole });
-    Ok(requests::known_batches(cluster, page).await?)
 }
 
 /// Rows of an output.

@@ -6,6 +6,7 @@
 //! | [`terms`] | the id, the slots and the rules of new work |
 //! | [`upload`] | sends batches until each is durable |
 //! | [`publisher`] | cuts input into events, and sends them in numbered batches |
+//! | [`repeatable`] | publishes batches that can be made again, many at a time |
 //! | [`ambient`] | the wall clock, randomness and blocking work, which a simulator replaces |
 //! | [`Error`] | why a call has failed, by what the caller can do |
 //!
@@ -18,6 +19,7 @@ mod chunks;
 mod error;
 mod progress;
 pub mod publisher;
+pub mod repeatable;
 pub mod requests;
 pub mod streams;
 pub mod terms;

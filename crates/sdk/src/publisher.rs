@@ -6,8 +6,8 @@
 //!
 //! The [`Framer`] cuts JSON in any form into lines, and [`Events`] collects the lines of one batch. A publisher
 //! sends its batches in [`generation`]s. [`Live`] sends batches that can't be made again, such as those of a pipe
-//! or a request. Batches that can be made again may be sent in any order; the client does that, with the same
-//! generations and the same [`Watermark`]. All requests leave through a [`Port`].
+//! or a request. Batches that can be made again may be sent in any order; [`Repeatable`](crate::repeatable::Repeatable) does that,
+//! with the same generations and the same [`Watermark`]. All requests leave through a [`Port`].
 
 mod events;
 mod framer;
