@@ -201,11 +201,14 @@ impl World {
         let Config { replicas, min_copies, .. } = self.config;
         let mut views = Checked::default();
         for (number, client) in self.clients.iter().enumerate() {
-            let compared = client.compare(Durability { replicas, min_copies });
+            let compared = match client {
+                Actor::Job(user) => user.compare(Durability { replicas, min_copies }),
+                Actor::Owner(owner) => owner.compare(),
+                Actor::Hosted(_) | Actor::Analyst(_) => Ok(()),
+            };
             compared.map_err(|differs| format!("client {number}: {differs}"))?;
             if let Actor::Owner(owner) = client {
                 owner.rows().try_for_each(|row| self.webhook.check(key_of("rows", &row), &row))?;
-                self.clients.iter().try_for_each(|client| client.compare_sealed(owner))?;
                 for other in &self.clients {
                     if let Actor::Analyst(analyst) = other {
                         views += analyst.compare(owner, &self.webhook)?;
@@ -214,7 +217,7 @@ impl World {
             }
         }
         let is_aborted =
-            |actor: &&Actor| matches!(actor, Actor::Job(client) if client.is_aborted());
+            |actor: &&Actor| matches!(actor, Actor::Job(client) if client.fate.borrow().is_aborted);
         Ok(Outcome {
             aborted: self.clients.iter().filter(is_aborted).count(),
             statements: self.history.borrow().statements,
@@ -224,7 +227,7 @@ impl World {
             took: self.now,
             seen: self.seen,
             lost_disks: self.lost_disks,
-            acknowledged: self.clients.iter().map(|client| client.acknowledged()).sum(),
+            acknowledged: self.acknowledged.len(),
             frames: self.frames,
             upgraded: self.upgraded,
             slowest: self.clients.iter().map(Actor::took).max().unwrap_or_default(),

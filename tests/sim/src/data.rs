@@ -1,12 +1,17 @@
 //! A small dataset, cut into batches, and the answer a reference model gives.
 
 use std::fmt::Write;
+use std::sync::Arc;
 
 use bytes::Bytes;
+use cortado_dataset::Batch;
 use cortado_engine::csv::{Cut, Cutter, HeaderRead, read_header};
 use cortado_engine::{Durability, Plan, Recompute, ReportFile, TableSchema};
 use cortado_protocol::job::{BatchHeader, FileSpec, JobSpec, TableFiles, trace_id};
-use cortado_protocol::{JobId, content_hash, frame, limits};
+use cortado_protocol::{JobId, Rules, content_hash, frame, limits};
+use cortado_sdk::Reply;
+use cortado_sdk::upload::{Read, Reads, Source};
+use futures_util::{StreamExt, stream};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
@@ -22,18 +27,20 @@ pub struct Dataset {
     pub tables: Vec<Vec<(BatchHeader, Bytes)>>,
 }
 
-impl Dataset {
-    /// A batch of a table. Beyond the table's end it is the first one under another number: what a
-    /// broken client may send.
-    pub(crate) fn batch(&self, table: usize, number: u64) -> (BatchHeader, Bytes) {
-        let batches = &self.tables[table];
-        let known = batches.get(number as usize).cloned();
-        known.unwrap_or_else(|| {
-            let (header, payload) = batches[0].clone();
-            (BatchHeader { number, ..header }, payload)
-        })
+impl Source for Dataset {
+    fn read<'a>(&'a self, _: &'a Arc<JobSpec>, _: Rules, tables: Vec<u16>) -> Reply<'a, Reads> {
+        let mut reads = Vec::new();
+        for table in tables {
+            let all = &self.tables[usize::from(table)];
+            let read = |(header, payload)| Read::Batch(Batch { header, payload, lines: 0 });
+            reads.extend(all.iter().cloned().map(read));
+            reads.push(Read::End { table, batches: all.len() as u64 });
+        }
+        Box::pin(async { Ok(stream::iter(reads).boxed()) })
     }
+}
 
+impl Dataset {
     /// A coffee dataset drawn from a seed: fewer than so many transactions in small batches, with
     /// ties, anonymous users and rows that can't be read.
     #[must_use]

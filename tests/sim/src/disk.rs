@@ -301,7 +301,7 @@ impl World {
     fn is_deleted(&self, job: JobId) -> bool {
         let asks = |client: &Actor| client.job() == job && client.asked_to_delete();
         self.clients.iter().any(asks)
-            || self.history.borrow().is_dropped(job)
+            || self.history.borrow().may_be_gone(job)
             || self.journal.borrow().loads.contains_key(&job)
     }
 

@@ -5,12 +5,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_core::StateFile;
 use cortado_core::task::TaskOutput;
-use cortado_protocol::client::{BatchReply, ClientResponse};
+use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::peer::{Hello, LinkFrame};
 use cortado_protocol::version::Terms;
 use cortado_protocol::{JobId, frame};
 
-use crate::client::Sent;
 use crate::hosted::{Call, Returned};
 use crate::scenario::Fault;
 
@@ -95,21 +94,14 @@ pub(crate) enum Event {
     ClientTick(usize),
     Ask {
         client: usize,
-        life: u64,
         node: usize,
-        sent: Box<Sent>,
+        request: Box<ClientRequest>,
     },
     Answer {
         client: usize,
-        life: u64,
         ticket: u64,
         response: Box<ClientResponse>,
         tail: Bytes,
-    },
-    BatchAnswer {
-        client: usize,
-        life: u64,
-        reply: BatchReply,
     },
     /// Perhaps with the node at which it aims.
     Fault(Fault, Option<usize>),
@@ -174,11 +166,8 @@ impl Event {
             Self::Answer { client, response, .. } => {
                 format!("answer to client {client}: {:.200}", format!("{response:?}"))
             }
-            Self::BatchAnswer { client, reply, .. } => {
-                format!("answer to client {client}: {reply:?}")
-            }
-            Self::Ask { client, node, sent, .. } => {
-                format!("client {client} asks node-{}: {:.100}", node + 1, format!("{sent:?}"))
+            Self::Ask { client, node, request } => {
+                format!("client {client} asks node-{}: {:.100}", node + 1, format!("{request:?}"))
             }
             Self::Call { client, node, call } => {
                 format!(

@@ -104,7 +104,7 @@ impl World {
             Fault::Twins => self.some_running().map(|node| self.leave_twins(node)).is_some(),
             Fault::Resume => {
                 let client = self.rng.random_range(0..self.clients.len());
-                self.resume_client(client)
+                self.clients[client].resume()
             }
             Fault::BreakLink => {
                 let up: Vec<_> = self.net.links.keys().copied().collect();

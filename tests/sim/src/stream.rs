@@ -2,24 +2,22 @@
 //! publishers that die and come back; and a model that counts the same events in one set.
 
 mod asking;
+mod clients;
 mod clock;
 mod comparing;
 mod feed;
 mod lasting;
 mod letters;
 mod model;
-mod opening;
 mod owner;
 mod plans;
-mod publisher;
+mod producer;
+mod published;
 mod schemas;
 mod views;
 mod webhook;
 
-pub(crate) use clock::Clock;
-pub(crate) use feed::Feed;
-pub(crate) use lasting::Progress;
+pub(crate) use clients::StreamClients;
 pub(crate) use owner::StreamOwner;
-pub(crate) use publisher::SimPublisher;
 pub(crate) use views::{Analyst, Journal};
 pub(crate) use webhook::Webhook;

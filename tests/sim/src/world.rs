@@ -12,7 +12,6 @@ use bytes::Bytes;
 use cortado_core::Core;
 use cortado_core::task::execute;
 use cortado_core::{Budget, Config, Effect, Input};
-use cortado_protocol::client::{BatchOutcome, BatchReply};
 use cortado_protocol::topology::MemberMap;
 use cortado_protocol::version::Protocols;
 use cortado_protocol::{EntryKey, JobId, LogId, frame};
@@ -21,18 +20,18 @@ use rand::{RngExt, SeedableRng};
 
 use crate::actor::Actor;
 use crate::agenda::Agenda;
-use crate::client::SimClient;
 use crate::copies::Copies;
 use crate::data::{Dataset, SLOTS};
 use crate::event::Event;
-use crate::hosted::{Call, Host, Returned, START_MS};
+use crate::hosted::{Call, Host, Returned, START_MS, owner_of};
+use crate::job::{Habits, JobClient};
 use crate::loss;
 use crate::net::Net;
 use crate::node::{DiskCopy, SimNode, SimRecords};
 use crate::outcome::Outcome;
 use crate::scenario::{Fault, Scenario, Spilling};
-use crate::sql::{History, Journal, Session, writer};
-use crate::stream::{Analyst, Clock, Feed, Progress, SimPublisher, StreamOwner, Webhook};
+use crate::sql::{History, Journal, loader, writer};
+use crate::stream::{StreamClients, Webhook};
 use crate::versions::{OLD, Upgraded};
 
 /// A simulated cluster with its clients.
@@ -72,8 +71,10 @@ pub struct World {
     pub(crate) host: Host,
     /// The calls that nodes have not answered, by node and ticket, each with its client.
     pub(crate) calls: BTreeMap<(usize, u64), (usize, Box<Call>)>,
-    /// The batches that hosted clients have sent.
+    /// The batches that writers have sent.
     pub(crate) contents: BTreeMap<EntryKey, Bytes>,
+    /// The batches that nodes have acknowledged.
+    pub(crate) acknowledged: BTreeSet<EntryKey>,
     pub(crate) copies: Copies,
     /// What the sessions of SQL were told.
     pub(crate) history: Rc<RefCell<History>>,
@@ -85,8 +86,6 @@ pub struct World {
     /// Inputs that wait until the effects of the present one are carried out; `None` if there is none.
     inputs: Option<VecDeque<(usize, Input)>>,
     pub(crate) number: u64,
-    /// Whose question a ticket is: the client, and its process.
-    pub(crate) tickets: BTreeMap<u64, (usize, u64)>,
     /// The last request of each client: an answer to an earlier one is dropped.
     pub(crate) asked: BTreeMap<usize, u64>,
     /// Where rows of streams are sent.
@@ -101,8 +100,6 @@ pub struct World {
 const RESERVE_BYTES: u64 = 6 << 10;
 /// A run of a few minutes has some ten thousand events; many more are a storm of messages.
 const MOST_EVENTS: u64 = 2_000_000;
-/// Publishers that are short begin so long after each other.
-const SHORT: Duration = Duration::from_millis(500);
 /// No entry and no message of the simulated jobs has more bytes: a queue below its limit takes one more.
 const LARGEST: usize = 64 << 10;
 
@@ -133,53 +130,6 @@ fn memory(scenario: &Scenario) -> Budget {
         link,
         ..usual
     }
-}
-
-/// The clients of a stream: its publishers, those that send dead letters again, its analyst, and its owner.
-fn of_stream(seed: u64, scenario: &Scenario, job: JobId) -> Vec<Actor> {
-    let feed = |number| {
-        let wrong = scenario.wrong_clocks.then(|| Clock::drawn(seed, number));
-        let clock = wrong.unwrap_or_default().running(scenario.running_clocks);
-        Feed::drawn(seed, number, scenario).by(clock)
-    };
-    let mut feeds: Vec<_> = (0..scenario.publishers).map(feed).collect();
-    let (leaving, after) = scenario.leaving;
-    let publisher = |(number, feed): (usize, &Feed)| {
-        let leaves = (number < leaving).then_some(after);
-        let begins = if scenario.short { number as u32 * SHORT } else { Duration::ZERO };
-        let begins = begins + scenario.views.map_or(Duration::ZERO, |views| views.head_start);
-        let publisher = SimPublisher::new(job, feed.clone(), leaves, begins)
-            .paced(scenario.views.map(|views| views.pace));
-        publisher.resting(scenario.rests).watching(!scenario.schemas.is_empty())
-    };
-    let mut publishers: Vec<_> = feeds.iter().enumerate().map(publisher).collect();
-    for (number, begins) in scenario.replays.iter().enumerate() {
-        let feed = Feed::replay(number);
-        publishers.push(SimPublisher::replaying(job, feed.clone(), *begins));
-        feeds.push(feed);
-    }
-    if let Some(begins) = scenario.correction {
-        let feed = Feed::correcting(seed, &feeds);
-        publishers.push(SimPublisher::new(job, feed.clone(), None, begins));
-        feeds.push(feed);
-    }
-    let progress = scenario.lasting.map(|load| Progress::new(load, scenario.retention));
-    if let Some(feed) = progress.clone().map(Feed::lasting) {
-        publishers.push(SimPublisher::new(job, feed.clone(), None, Duration::ZERO));
-        feeds.push(feed);
-    }
-    let mut owner =
-        StreamOwner::new(job, feeds, 8, scenario.retention, leaving.min(scenario.publishers));
-    owner.progress = progress;
-    let mut analyst = None;
-    if scenario.views.is_some() {
-        let ending = Rc::default();
-        owner = owner.with_columns(Rc::clone(&ending), scenario.changes);
-        analyst = Some(Actor::Analyst(Box::new(Analyst::new(seed, job, scenario, ending))));
-    }
-    let owner = Actor::Owner(Box::new(owner.reloading(scenario.schemas.clone())));
-    let publishers = publishers.into_iter().map(|publisher| Actor::Publisher(Box::new(publisher)));
-    publishers.chain(analyst).chain([owner]).collect()
 }
 
 impl World {
@@ -213,25 +163,31 @@ impl World {
         let client = |number| {
             let data = Dataset::coffee(job(number), rng.random(), scenario.rows);
             let data = data.filled(scenario.filling_files);
-            let stop = scenario.stop.filter(|_| number == 0);
-            let deletes = number == 0 && scenario.rows.is_multiple_of(2);
-            let client =
-                SimClient::new(data, number < scenario.cancels, scenario.job_ttl.is_some());
-            let client = client.lasting(scenario.upload).stopping(stop).deleting(deletes);
-            let client = client.among_joining(scenario.has_joins()).quick(scenario.quick);
-            Actor::Job(Box::new(client.with_bad_scratch(scenario.bad_scratch.is_some())))
+            let habits = Habits {
+                cancels: number < scenario.cancels,
+                deletes: number == 0 && scenario.rows.is_multiple_of(2),
+                ends_early: rng.random(),
+                upload: scenario.upload,
+                stop: scenario.stop.filter(|_| number == 0),
+                may_expire: scenario.job_ttl.is_some(),
+                may_abort: scenario.bad_scratch.is_some(),
+                nodes_join: scenario.has_joins(),
+            };
+            Actor::Job(Box::new(JobClient::new(data, owner_of(job(number)), habits)))
         };
         let mut clients: Vec<_> = (0..scenario.clients).map(client).collect();
         let (history, journal) = (Rc::default(), Rc::default());
         let session = |number| match number + scenario.writers < scenario.sessions {
-            true => {
-                Actor::Session(Box::new(Session::new(seed, number, &scenario, Rc::clone(&history))))
-            }
+            true => Actor::Hosted(Box::new(loader(seed, number, &scenario, Rc::clone(&history)))),
             false => Actor::Hosted(Box::new(writer(seed, number, &scenario, Rc::clone(&journal)))),
         };
         clients.extend((0..scenario.sessions).map(session));
         if scenario.publishers > 0 {
-            clients.extend(of_stream(seed, &scenario, job(clients.len())));
+            let StreamClients { producers, analyst, owner } =
+                StreamClients::new(seed, &scenario, job(clients.len()));
+            clients.extend(producers.into_iter().map(Box::new).map(Actor::Hosted));
+            clients.extend(analyst.map(Box::new).map(Actor::Analyst));
+            clients.push(Actor::Owner(Box::new(owner)));
         }
         let protocols =
             if scenario.upgrade.is_some() || scenario.stays_old { OLD } else { Protocols::ALL };
@@ -256,7 +212,7 @@ impl World {
             events: Agenda::default(),
             inputs: None,
             number: 0,
-            tickets: BTreeMap::new(),
+            acknowledged: BTreeSet::new(),
             asked: BTreeMap::new(),
             webhook: Webhook::default(),
             paused: BTreeMap::new(),
@@ -466,27 +422,22 @@ impl World {
             }
             Event::HostTick => self.tick_host(),
             Event::Call { client, node, call } => self.call(client, node, call),
-            Event::Return { call, returned, .. } => self.return_call(*call, returned),
+            Event::Return { client, call, returned } => self.return_call(client, *call, returned),
             Event::Client(client) => self.client(client),
             Event::ClientTick(client) => {
                 self.client(client);
-                if !self.clients[client].is_over() {
+                let actor = &self.clients[client];
+                if matches!(actor, Actor::Owner(_) | Actor::Analyst(_)) && !actor.is_over() {
                     self.plan(Duration::from_millis(100), Event::ClientTick(client));
                 }
             }
-            Event::Ask { client, life, node, sent } if self.lives(client, life) => {
-                self.ask(client, node, *sent);
-            }
-            Event::Answer { client, life, ticket, response, tail }
-                if self.lives(client, life) && self.asked.get(&client) == Some(&ticket) =>
+            Event::Ask { client, node, request } => self.ask(client, node, *request),
+            Event::Answer { client, ticket, response, tail }
+                if self.asked.get(&client) == Some(&ticket) =>
             {
+                self.asked.remove(&client);
                 self.follow_advice(&response);
                 self.clients[client].on_response(self.now, *response, tail);
-                self.promise_loads();
-                self.client_soon(client);
-            }
-            Event::BatchAnswer { client, life, reply } if self.lives(client, life) => {
-                self.clients[client].on_batch_reply(self.now, reply);
                 self.client_soon(client);
             }
             _ => {}
@@ -647,19 +598,15 @@ impl World {
                 self.plan_at(done.max(earliest), Event::Task { node, boot, id, output });
             }
             Effect::Reply(ticket, response, tail) => {
-                if let Some((client, life)) = self.asker(ticket) {
+                if let Some((&client, _)) = self.asked.iter().find(|(_, last)| **last == ticket) {
                     let delay = self.delay(100, 2_000);
-                    self.plan(delay, Event::Answer { client, life, ticket, response, tail });
+                    self.plan(delay, Event::Answer { client, ticket, response, tail });
                 } else {
                     self.answer_call(node, ticket, Returned::Response(response, tail));
                 }
             }
             Effect::BatchReply(ticket, reply) => {
-                if let Some((client, _)) = self.asker(ticket) {
-                    self.batch_answer(node, client, reply);
-                } else {
-                    self.answer_call(node, ticket, Returned::Batch(reply.outcome));
-                }
+                self.answer_call(node, ticket, Returned::Batch(reply.outcome));
             }
             Effect::Unreached { nodes, cut_off } => self.unreached(node, nodes, cut_off),
             Effect::Departed { members, .. } => {
@@ -673,30 +620,6 @@ impl World {
             Effect::Draining => self.draining(node),
             Effect::Drained => self.leave(node),
         }
-    }
-
-    fn batch_answer(&mut self, node: usize, client: usize, reply: BatchReply) {
-        if let BatchOutcome::Durable { .. } = reply.outcome {
-            let job = self.clients[client].job();
-            let (edge, number) = (self.clients[client].edge(reply.table), reply.number);
-            self.promise(node, EntryKey { job, edge, number });
-            self.count_during_upgrade(edge);
-            if let Some(journal) = self.clients.iter_mut().find_map(Actor::journal) {
-                journal.acknowledged.push((edge, number));
-            }
-        }
-        let (delay, life) = (self.delay(100, 2_000), self.clients[client].life());
-        self.plan(delay, Event::BatchAnswer { client, life, reply });
-    }
-
-    /// Whose question was answered, if that process still runs.
-    fn asker(&mut self, ticket: u64) -> Option<(usize, u64)> {
-        let asker = self.tickets.remove(&ticket);
-        asker.filter(|(client, life)| self.lives(*client, *life))
-    }
-
-    fn lives(&self, client: usize, life: u64) -> bool {
-        self.clients[client].life() == life
     }
 }
 

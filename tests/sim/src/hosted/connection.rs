@@ -4,12 +4,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Sender;
 
 use bytes::Bytes;
-use cortado_protocol::JobId;
 use cortado_protocol::client::{
     ANSWER_TIMEOUT, BatchOutcome, ClientError, ClientRequest, ClientResponse,
 };
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::rights::Caller;
+use cortado_protocol::{Edge, EntryKey, JobId};
 use cortado_session::inside::{Answer, Node};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
@@ -26,6 +26,23 @@ pub(crate) enum Message {
 pub(crate) enum Returned {
     Response(Box<ClientResponse>, Bytes),
     Batch(BatchOutcome),
+}
+
+impl Returned {
+    pub(crate) fn response(&self) -> Option<&ClientResponse> {
+        if let Self::Response(response, _) = self { Some(response) } else { None }
+    }
+
+    pub(crate) const fn is_durable(&self) -> bool {
+        matches!(self, Self::Batch(BatchOutcome::Durable { .. }))
+    }
+}
+
+/// The key of a batch's entry.
+pub(crate) fn key_of(job: JobId, header: &BatchHeader) -> EntryKey {
+    let of_table = Edge::table(header.table.into());
+    let edge = header.stream.as_ref().map_or(of_table, |stream| stream.edge());
+    EntryKey { job, edge, number: header.number }
 }
 
 /// A message, and the way back for its answer. Dropping it breaks the connection.
@@ -54,6 +71,11 @@ pub(crate) struct Connection {
 impl Connection {
     pub(super) const fn new(calls: Sender<Call>, seat: Option<usize>) -> Self {
         Self { calls, seat, is_closed: AtomicBool::new(false) }
+    }
+
+    /// Another connection of the same client, to this node.
+    pub(super) fn to(&self, node: Option<usize>) -> Self {
+        Self::new(self.calls.clone(), node)
     }
 
     /// The process has ended, so the tasks that it has left send nothing more.

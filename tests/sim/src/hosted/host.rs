@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_sdk::ambient::{self, Ambient};
+use cortado_sdk::terms;
 use futures_util::StreamExt;
 use futures_util::future::LocalBoxFuture;
 use futures_util::stream::FuturesUnordered;
@@ -20,6 +21,20 @@ pub(crate) const START_MS: u64 = 1_700_000_000_000;
 /// The world's time, for a program that a host runs.
 pub(crate) fn elapsed() -> Duration {
     ambient::now() - Duration::from_millis(START_MS)
+}
+
+/// Does some work under another wall clock, which shows a function of the right time.
+pub(crate) async fn with_clock<T>(
+    shows: impl Fn(Duration) -> Duration,
+    work: impl Future<Output = T>,
+) -> T {
+    let (own, mut work) = (Seeded::new(terms::random()), Box::pin(work));
+    let poll = std::future::poll_fn(|context| {
+        own.now.set(shows(ambient::now()));
+        let _ambient = ambient::install(own.clone());
+        work.as_mut().poll(context)
+    });
+    poll.await
 }
 
 /// Runs programs, and the tasks that they spawn, on the world's thread.
@@ -37,9 +52,16 @@ struct Seeded {
     rng: RefCell<StdRng>,
 }
 
+impl Seeded {
+    fn new(seed: u64) -> Rc<Self> {
+        let now = Duration::from_millis(START_MS).into();
+        Rc::new(Self { now, rng: StdRng::seed_from_u64(seed).into() })
+    }
+}
+
 impl Ambient for Seeded {
     fn now(&self) -> Duration {
-        Duration::from_millis(START_MS) + self.now.get()
+        self.now.get()
     }
 
     fn random(&self) -> u64 {
@@ -58,8 +80,7 @@ impl Host {
             .on_thread_park(move || parked.notify_waiters())
             .build()
             .expect("a runtime without I/O needs nothing of the system");
-        let rng = StdRng::seed_from_u64(seed ^ 0x4057).into();
-        let seeded = Rc::new(Seeded { now: Cell::default(), rng });
+        let seeded = Seeded::new(seed ^ 0x4057);
         Self { programs: FuturesUnordered::new(), runtime, idle, seeded }
     }
 
@@ -74,6 +95,7 @@ impl Host {
     /// Moves the clocks to the world's time, and runs until everything waits.
     pub(crate) fn run(&mut self, now: Duration) {
         let _ambient = ambient::install(self.seeded.clone());
+        let now = Duration::from_millis(START_MS) + now;
         self.runtime.block_on(async {
             tokio::time::advance(now - self.seeded.now.replace(now)).await;
             loop {
@@ -97,7 +119,7 @@ impl Drop for Host {
 
 #[cfg(test)]
 mod tests {
-    use cortado_sdk::{blocking, terms};
+    use cortado_sdk::blocking;
     use tokio::time::{Instant, sleep};
 
     use super::*;

@@ -1,7 +1,6 @@
 //! The port of a hosted session. Its files and events pass through the shipped uploader.
 
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -16,31 +15,52 @@ use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{JobId, Rules};
 use cortado_sdk::publisher::{Outcome, Port as _};
-use cortado_sdk::upload::{Polling, PublisherPort, Read, Reads, Source, Uploader};
+use cortado_sdk::upload::{self, Polling, PublisherPort, Read, Reads, Source, Uploader};
 use cortado_sdk::{Observer, Reply, Requests, terms};
 use cortado_session::inside::{Inside, STATUS_WAIT};
 use cortado_session::{Options, OwnFiles, Port, Session, lock};
 use futures_util::{StreamExt, stream};
 
-const POLLING: Polling = Polling { wait: STATUS_WAIT, every: Duration::from_millis(20) };
+use super::host::elapsed;
+use super::outside::Outside;
+
+pub(crate) const POLLING: Polling = Polling { wait: STATUS_WAIT, every: Duration::from_millis(20) };
 /// About so many bytes make a batch of a file: one or two rows.
 const BATCH_BYTES: usize = 16;
 
 pub(crate) struct SessionPort {
     inside: Arc<Inside>,
+    /// The way of its batches.
+    uploads: Arc<dyn upload::Port>,
+    batch_bytes: usize,
     /// Of a hundred small plans, the nodes compute so many.
     pub(crate) percent_on_nodes: u64,
     /// Once, after it has stored a block, it waits for so long.
     pub(crate) hesitation: Arc<Mutex<Option<Duration>>>,
     pub(crate) planted: Option<PlantedBug>,
-    /// Whether the whole process waits, so that it renews no lease.
-    stands_still: AtomicBool,
+    /// Until when the whole session waits, so that it renews no lease.
+    stands_still: Mutex<Duration>,
 }
 
 impl SessionPort {
     pub(crate) fn new(inside: Inside) -> Self {
         let (percent_on_nodes, hesitation, planted, stands_still) = Default::default();
-        Self { inside: Arc::new(inside), percent_on_nodes, hesitation, planted, stands_still }
+        let inside = Arc::new(inside);
+        Self {
+            uploads: inside.clone(),
+            inside,
+            batch_bytes: BATCH_BYTES,
+            percent_on_nodes,
+            hesitation,
+            planted,
+            stands_still,
+        }
+    }
+
+    /// The port of a session outside the cluster, with batches of about so many bytes.
+    pub(crate) fn outside(outside: Outside, batch_bytes: usize) -> Self {
+        let requests = outside.requests.clone();
+        Self { uploads: Arc::new(outside), batch_bytes, ..Self::new(requests) }
     }
 
     /// A session with caches of its own.
@@ -50,9 +70,10 @@ impl SessionPort {
 
     async fn hesitate(&self) {
         let Some(time) = lock(&self.hesitation).take_if(|_| chance(30)) else { return };
-        self.stands_still.store(chance(30), Ordering::Relaxed);
+        if chance(30) {
+            *lock(&self.stands_still) = elapsed() + time;
+        }
         tokio::time::sleep(time).await;
-        self.stands_still.store(false, Ordering::Relaxed);
     }
 }
 
@@ -63,7 +84,7 @@ fn chance(percent: u64) -> bool {
 impl Requests for SessionPort {
     fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)> {
         Box::pin(async move {
-            while self.stands_still.load(Ordering::Relaxed) {
+            while elapsed() < *lock(&self.stands_still) {
                 tokio::time::sleep(STATUS_WAIT).await;
             }
             match request {
@@ -104,8 +125,10 @@ impl Port for SessionPort {
         root: &'a Path,
         observer: &'a dyn Observer,
     ) -> Reply<'a, ()> {
-        let uploader = Uploader::new(self.inside.clone(), spec.job, observer);
-        Box::pin(async move { uploader.send_missing(spec, &Folder(root)).await })
+        let uploader = Uploader::new(self.uploads.clone(), spec.job, observer);
+        Box::pin(async move {
+            uploader.send_missing(spec, &Folder { root, batch_bytes: self.batch_bytes }).await
+        })
     }
 
     fn wait<'a>(
@@ -114,12 +137,14 @@ impl Port for SessionPort {
         root: &'a Path,
         observer: &'a dyn Observer,
     ) -> Reply<'a, JobStatus> {
-        let uploader = Uploader::new(self.inside.clone(), spec.job, observer);
-        Box::pin(async move { uploader.wait(spec, &Folder(root), POLLING).await })
+        let uploader = Uploader::new(self.uploads.clone(), spec.job, observer);
+        Box::pin(async move {
+            uploader.wait(spec, &Folder { root, batch_bytes: self.batch_bytes }, POLLING).await
+        })
     }
 
     fn send_events(&self, job: JobId, header: BatchHeader, payload: Bytes) -> Reply<'_, Outcome> {
-        let port = PublisherPort::new(self.inside.clone(), job, &());
+        let port = PublisherPort::new(self.uploads.clone(), job, &());
         Box::pin(async move { Ok(port.send(header, payload).await?) })
     }
 
@@ -129,7 +154,10 @@ impl Port for SessionPort {
 }
 
 /// Files that are so small that they are read at once, without a thread.
-struct Folder<'a>(&'a Path);
+struct Folder<'a> {
+    root: &'a Path,
+    batch_bytes: usize,
+}
 
 impl Source for Folder<'_> {
     fn read<'a>(
@@ -143,9 +171,14 @@ impl Source for Folder<'_> {
             let (plan, mut reads) = (plan.expect("a node took the plan").under(rules), Vec::new());
             for table in tables {
                 let at = usize::from(table);
-                let mut reader =
-                    TableReader::new(self.0, spec.job, table, &plan.tables()[at], &spec.tables[at])
-                        .with_target(BATCH_BYTES);
+                let mut reader = TableReader::new(
+                    self.root,
+                    spec.job,
+                    table,
+                    &plan.tables()[at],
+                    &spec.tables[at],
+                )
+                .with_target(self.batch_bytes);
                 while let Some(batch) = reader.next_batch()? {
                     reads.push(Read::Batch(batch));
                 }

@@ -1,6 +1,6 @@
-//! What all sessions were told about loads, and when. Each later answer has to agree with it.
+//! What all loaders were told about loads, and when. Each later answer has to agree with it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cortado_protocol::JobId;
@@ -52,6 +52,8 @@ pub(crate) struct History {
     loads: BTreeMap<JobId, Load>,
     /// The loads that a client has asked to delete, and when that was confirmed.
     deletions: BTreeMap<JobId, Option<Duration>>,
+    /// The loads that a client has taken for abandoned.
+    aborted: BTreeSet<JobId>,
     /// The head of the table that each load was meant for.
     heads: BTreeMap<JobId, JobId>,
     /// Loads that are done, and whose copies were not checked yet.
@@ -62,7 +64,24 @@ pub(crate) struct History {
 impl History {
     /// A client is going to submit a load of the table with this head.
     pub(super) fn begins(&mut self, load: JobId, head: JobId) {
-        self.heads.insert(load, head);
+        self.heads.entry(load).or_insert(head);
+    }
+
+    /// A client declares the number of batches of a job, which may be a load.
+    pub(super) fn declares(&mut self, job: JobId, batches: u64) {
+        self.loads.entry(job).and_modify(|load| load.batches = batches);
+    }
+
+    /// A client asks the catalog to give a load up, unless that is done.
+    pub(super) fn aborts(&mut self, load: JobId) {
+        self.aborted.insert(load);
+    }
+
+    /// Whether a client has asked for something that removes this load.
+    pub(crate) fn may_be_gone(&self, job: JobId) -> bool {
+        self.is_dropped(job)
+            || self.aborted.contains(&job)
+                && self.loads.get(&job).is_none_or(|load| load.done_at.is_none())
     }
 
     pub(super) fn head_of(&self, load: JobId) -> JobId {
@@ -74,13 +93,13 @@ impl History {
         &mut self,
         now: Duration,
         spec: JobSpec,
-        (rows, batches): (&[Row], u64),
+        rows: &[Row],
     ) -> Result<(), String> {
         let job = spec.job;
         let new = Load {
             spec: spec.clone(),
             rows: rows.to_vec(),
-            batches,
+            batches: 0,
             submitted_at: now,
             done_at: None,
         };
@@ -120,7 +139,7 @@ impl History {
     }
 
     /// Whether a client has asked to drop the table of this load.
-    pub(crate) fn is_dropped(&self, job: JobId) -> bool {
+    fn is_dropped(&self, job: JobId) -> bool {
         self.deletions.contains_key(&self.head_of(job))
     }
 
@@ -142,9 +161,25 @@ impl History {
         self.stored().filter(|(job, _)| unchecked.contains(job)).collect()
     }
 
-    /// The rows of a load.
-    pub(super) fn rows(&self, job: JobId) -> &[Row] {
-        &self.loads[&job].rows
+    /// The rows that the name of a listed table may have had since that list was asked for: those of its loads, and of any
+    /// later ones. Or those of a successor, if it was dropped.
+    pub(super) fn states(&self, table: &Object, since: Duration) -> Vec<Vec<Row>> {
+        let listed = table.content.as_ref().map_or(&[][..], |content| &content.loads);
+        let mut states = BTreeMap::<JobId, Vec<Vec<Row>>>::new();
+        for (job, Load { spec, rows, done_at, .. }) in &self.loads {
+            let head = self.head_of(*job);
+            let may_follow = self.is_dropped(table.id)
+                && (&spec.owner, &spec.plan_name) == (&table.owner, &table.name)
+                && self.deletions.get(&head).copied().flatten().is_none_or(|at| at >= since);
+            if (head == table.id || may_follow) && (done_at.is_some() || self.is_dropped(*job)) {
+                let states = states.entry(head).or_insert_with(|| vec![Vec::new()]);
+                let without =
+                    if *job == head || listed.contains(job) { Vec::new() } else { states.clone() };
+                states.iter_mut().for_each(|state| state.extend(rows));
+                states.extend(without);
+            }
+        }
+        states.into_values().flatten().collect()
     }
 
     /// Checks the answer to a caller's question for the tables.

@@ -1,16 +1,10 @@
-//! The statements of a session, drawn from a seed, and the jobs that they become.
+//! The statements of a loader, drawn from a seed.
 
-use std::collections::VecDeque;
-
-use cortado_engine::sql::{
-    Catalog, FileTable, Language, Query, StoredTable, Target, Work, prepare,
-};
-use cortado_protocol::{JobId, Rules};
+use cortado_protocol::catalog::Object;
 use rand::RngExt;
 use rand::rngs::StdRng;
 
 use super::model::{self, Row, Shape};
-use crate::data::Dataset;
 
 /// The names of the stored tables. All sessions use the same ones.
 const TABLES: [&str; 2] = ["a", "b"];
@@ -18,7 +12,7 @@ const TABLES: [&str; 2] = ["a", "b"];
 const ROWS: usize = 150;
 
 /// A CSV file. No two files of a statement have the same name.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub(super) struct File {
     pub(super) name: String,
     pub(super) rows: Vec<Row>,
@@ -27,7 +21,7 @@ pub(super) struct File {
 }
 
 /// What a query reads.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub(super) enum Input {
     Stored(&'static str),
     File(File),
@@ -39,22 +33,22 @@ pub(super) enum Statement {
     Create(&'static str, File),
     Insert(&'static str, File),
     Query(Shape, Vec<Input>),
-    /// With `true`, the client deletes the job of each load. Otherwise it leaves all but the head to the nodes.
+    /// With `true`, the client deletes the job of each load. Otherwise it runs `DROP TABLE`.
     Drop(&'static str, bool),
 }
 
 /// A few statements. Most sessions begin by creating the same table.
-pub(super) fn drawn(rng: &mut StdRng, session: usize) -> VecDeque<Statement> {
+pub(super) fn drawn(rng: &mut StdRng, session: usize) -> Vec<Statement> {
     let mut files = 0;
     let mut file = |rng: &mut StdRng| {
         files += 1;
         let (rows, estimate) = (model::rows(rng, ROWS), [100, 1 << 40][rng.random_range(0..2)]);
         File { name: format!("f{session}_{files}.csv"), rows, estimate }
     };
-    let mut script = VecDeque::new();
+    let mut script = Vec::new();
     for at in 0..rng.random_range(3..=6) {
         let table = |rng: &mut StdRng| TABLES[usize::from(rng.random_bool(0.15))];
-        script.push_back(match rng.random_range(0..10) {
+        script.push(match rng.random_range(0..10) {
             0..8 if at == 0 => Statement::Create(table(rng), file(rng)),
             0 => Statement::Create(TABLES[rng.random_range(0..2)], file(rng)),
             1..=3 => Statement::Insert(table(rng), file(rng)),
@@ -86,63 +80,41 @@ impl Statement {
         }
     }
 
-    /// Its job, with batches of about `target` bytes, for these states of its tables; `None` if it has no job.
-    pub(super) fn job(
-        &self,
-        (job, rules): (JobId, Rules),
-        stored: &[StoredTable],
-        target: usize,
-    ) -> Option<Dataset> {
-        let mut catalog = Catalog { language: Language::of(rules), ..Catalog::default() };
-        let (name, work, files, owner) = match self {
-            Self::Drop(..) => return None,
-            Self::Create(table, file) | Self::Insert(table, file) => {
-                let (columns, owner) = stored
-                    .first()
-                    .map(|target| (target.columns.clone(), target.owner.clone()))
-                    .unwrap_or_default();
-                let query = Query::new(format!("SELECT k, v FROM '{}'", file.name));
-                let filled = Target { name: (*table).to_owned(), columns, ..Target::default() };
-                (*table, Work::Load(filled, query), vec![file], owner)
-            }
-            Self::Query(shape, inputs) => {
-                catalog.stored = stored
-                    .iter()
-                    .map(|stored_table| (stored_table.name.clone(), stored_table.clone()))
-                    .collect();
-                let mut files = Vec::new();
-                let [x, y] = [inputs.first()?, inputs.last()?].map(|input| match input {
-                    Input::Stored(table) => (*table).to_owned(),
-                    Input::File(file) => {
-                        files.push(file);
-                        format!("'{}'", file.name)
-                    }
-                });
-                let report = ("result.csv".to_owned(), Query::new(shape.sql(&x, &y)));
-                ("sql", Work::Reports(vec![report]), files, String::new())
-            }
-        };
-        catalog.files = files.iter().map(|file| (file.name.clone(), file.table())).collect();
-        let prepared = prepare(name, &work, &catalog).expect("the statement is valid");
-        let texts = prepared.plan.tables().iter().map(|table| {
-            let file = files.iter().find(|file| file.name == table.pattern);
-            let file = file.expect("the plan reads the statement's files");
-            (table.name.clone(), vec![(file.name.clone(), model::csv(&file.rows))])
-        });
-        let mut data = Dataset::of(job, (name, &prepared.text), texts.collect(), target);
-        data.spec.owner = owner;
-        Some(data)
+    pub(super) fn files(&self) -> Vec<&File> {
+        match self {
+            Self::Create(_, file) | Self::Insert(_, file) => vec![file],
+            Self::Query(_, inputs) => inputs
+                .iter()
+                .filter_map(|input| match input {
+                    Input::File(file) => Some(file),
+                    Input::Stored(_) => None,
+                })
+                .collect(),
+            Self::Drop(..) => Vec::new(),
+        }
     }
-}
 
-impl File {
-    fn table(&self) -> FileTable {
-        let columns = ["k", "v"].map(|name| (name.to_owned(), "int?".into())).into();
-        FileTable {
-            pattern: self.name.clone(),
-            columns,
-            rows: self.estimate,
-            ..FileTable::default()
+    /// Its text, which names these tables with their owners.
+    pub(super) fn sql(&self, tables: &[Object]) -> String {
+        let full = |name: &str| match tables.iter().find(|table| table.name == name) {
+            Some(table) => format!("\"{}:{name}\"", table.owner),
+            None => name.to_owned(),
+        };
+        match self {
+            Self::Create(table, file) => {
+                format!("CREATE TABLE {table} AS SELECT k, v FROM '{}'", file.name)
+            }
+            Self::Insert(table, file) => {
+                format!("INSERT INTO {} SELECT k, v FROM '{}'", full(table), file.name)
+            }
+            Self::Drop(table, _) => format!("DROP TABLE {}", full(table)),
+            Self::Query(shape, inputs) => {
+                let [x, y] = [0, inputs.len() - 1].map(|at| match &inputs[at] {
+                    Input::Stored(table) => full(table),
+                    Input::File(file) => format!("'{}'", file.name),
+                });
+                shape.sql(&x, &y)
+            }
         }
     }
 }

@@ -1,14 +1,11 @@
-//! How owner and publishers ask.
+//! How the owner and the analyst ask.
 
 use std::time::Duration;
 
-use cortado_protocol::NodeId;
 use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
 
-use crate::client::Sent;
-
-/// A request or batch without an answer is sent again after this.
-pub(super) const PATIENCE: Duration = Duration::from_secs(12);
+/// A request without an answer is sent again after this.
+const PATIENCE: Duration = Duration::from_secs(12);
 
 /// One question at a time, and a rest after "not now".
 #[derive(Default)]
@@ -24,13 +21,9 @@ impl Asking {
         now >= self.rest_until && self.asked_at.is_none_or(|at| now >= at + PATIENCE)
     }
 
-    pub(super) fn ask(
-        &mut self,
-        now: Duration,
-        request: ClientRequest,
-    ) -> Vec<(Option<NodeId>, Sent)> {
+    pub(super) fn ask(&mut self, now: Duration, request: ClientRequest) -> Option<ClientRequest> {
         self.asked_at = Some(now);
-        vec![(None, Sent::Request(request))]
+        Some(request)
     }
 
     /// Whether the answer is one to act on; an error is given back.

@@ -1,5 +1,7 @@
 //! The clocks of publishers.
 
+use std::time::Duration;
+
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
@@ -36,6 +38,15 @@ impl Clock {
             _ => HOUR_MS * (720 + rng.random_range(-80..80)),
         };
         Self { ahead_ms, stamps: rng.random(), runs: false }
+    }
+
+    /// The clock of a statement, which shows when other batches are sent.
+    pub(super) const LATER: Self = Self { ahead_ms: SENT_AFTER_MS, stamps: false, runs: true };
+
+    /// What it shows at a time since the Unix epoch.
+    pub(super) fn shows(self, now: Duration) -> Duration {
+        let right_ms = if self.runs { now.as_millis() as i64 } else { START_MS };
+        Duration::from_millis((right_ms + self.ahead_ms) as u64)
     }
 
     /// The same clock, which runs or stands still.

@@ -120,20 +120,19 @@ impl StreamOwner {
 
     /// Compares what was published with the model.
     pub(crate) fn compare(&self) -> Result<(), String> {
-        let counts = |feed: usize, batch: u64| {
-            let seal = self.seal_of(self.feeds[feed].edge());
-            batch < self.end_of(feed) && seal.is_none_or(|seal| seal.counts(batch))
-        };
-        let model = Model::of(&self.feeds, counts);
+        let published = self.published.borrow();
+        published.check(&self.seals)?;
+        let generations = &published.generations;
+        let model = Model::of(generations, |at, batch| self.counts(at, batch));
         // Whether acknowledged batches are on a disk is checked at every moment elsewhere.
         // Batches that do not count may have been read before that was known, as far as they are there.
-        let all = Model::of(&self.feeds, |_, _| true);
+        let all = Model::of(generations, |_, _| true);
         let known = self.events.iter().all(|(place, event)| all.valid.get(place) == Some(event));
         let got = self.events.keys().filter(|place| model.valid.contains_key(place)).count();
         let (expected, lost) = (model.valid.len(), self.lost as usize);
         let void = self.events.len() > got || lost > 0 && all.valid.len() > expected;
         let complete = got + lost == expected || void && got + lost >= expected;
-        let over = (0..self.feeds.len()).any(|feed| self.has_left(feed));
+        let over = (0..generations.len()).any(|at| self.has_left(at));
         if !known || !(complete || self.gone[1] > 0 || over) {
             let missing = model.valid.keys().find(|place| !self.events.contains_key(place));
             return Err(format!(

@@ -1,67 +1,34 @@
 //! The events of a publisher, drawn from a seed.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::fmt::Write;
-use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicU64};
-use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
-use bytes::Bytes;
-use cortado_protocol::job::BatchHeader;
-use cortado_protocol::stream::{Place, Publisher, Seal, StreamHeader};
-use cortado_protocol::{Edge, content_hash};
-use cortado_stream::statement::{Record, Target};
+use cortado_stream::statement::Target;
 use cortado_stream::{parse_time, time_text};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use serde_json::Value;
 
-use super::clock::{Clock, FUTURE_MS, SENT_AFTER_MS, START_MS};
+use super::clock::{Clock, SENT_AFTER_MS, START_MS};
 use super::lasting::Progress;
 use super::letters::REPLAY;
-use super::schemas;
 use crate::scenario::{Lasting, Scenario};
 
 /// The events of one publisher, cut into batches.
 #[derive(Clone)]
 pub(crate) struct Feed {
-    publisher: Publisher,
+    pub(super) name: String,
+    pub(super) backfill: bool,
     batches: Vec<(Vec<Line>, i64)>,
-    clock: Clock,
+    pub(super) clock: Clock,
     /// What ends its batches early, if they are lasting load.
     lasting: Option<Progress>,
-    /// What the publisher has learned, which the owner needs to know, too.
-    pub(super) learned: Arc<Learned>,
-}
-
-/// See [`Feed::learned`].
-#[derive(Default)]
-pub(super) struct Learned {
-    /// The generation with which it was opened: the cluster says which.
-    pub(super) generation: AtomicU32,
-    /// When it was opened, after the beginning of the run, in milliseconds: zero if its clock stands still.
-    pub(super) opened_ms: AtomicI64,
-    /// The schema set that its batches name: the one that was in force then.
-    pub(super) set: AtomicU32,
-    /// Batches below this number may have been sent.
-    pub(super) sent: AtomicU64,
-    /// How many batches it has, if the others are sent in the next generation.
-    end: OnceLock<u64>,
-    /// Whether it was opened.
-    pub(super) is_open: AtomicBool,
-    /// Whether all its batches are acknowledged.
-    pub(super) is_whole: AtomicBool,
-    /// Whether it will stand still, or does, and then goes on.
-    pub(super) is_away: AtomicBool,
-    /// Whether it was left open, and its publisher goes on under another name.
-    pub(super) is_left: AtomicBool,
-    /// What it sends in the next generation, or under another name, if it goes on there.
-    pub(super) next: OnceLock<Feed>,
+    /// So many batches were read. They stay, so that each process gets the same ones.
+    read: Cell<usize>,
 }
 
 /// A line of a batch.
-#[derive(Clone)]
+#[derive(Clone, PartialEq)]
 pub(super) enum Line {
     /// An event.
     Event { id: u64, content: u64, at_ms: i64 },
@@ -86,9 +53,8 @@ const MOVED: u64 = 1_000;
 const CROWDED: u64 = 10_000;
 /// Ids that differ by a multiple of this have the same time.
 const SAME_TIME: u64 = 100_000;
-/// Batches of lasting load, and the shortest pause between two: less than that between two rounds.
+/// Batches of lasting load.
 const LASTING: u64 = 1_500;
-const LASTING_PACE: Duration = Duration::from_millis(80);
 const DECADES_MS: i64 = 1_200_000_000_000;
 
 /// The key of an event with this content.
@@ -175,16 +141,14 @@ impl Feed {
             let low = time_of(batch * 6 + rng.random_range(0..12), 0);
             batches.push((lines, low));
         }
-        let (name, backfill) = (format!("p{number}"), rng.random_range(0..5) == 0);
-        let publisher = Publisher { name, opened_ms: START_MS, backfill, ..Publisher::default() };
-        Self::new(publisher, batches)
+        Self::new(format!("p{number}"), rng.random_range(0..5) == 0, batches)
     }
 
-    /// A statement that corrects some events of other feeds. Its first batch has only its record.
-    pub(crate) fn correcting(seed: u64, others: &[Self]) -> Self {
+    /// A statement that corrects some events of other feeds.
+    pub(crate) fn correcting<'f>(seed: u64, others: impl Iterator<Item = &'f Self>) -> Self {
         let rng = &mut StdRng::seed_from_u64(seed ^ 0xc0_44ec);
         let mut events = BTreeMap::new();
-        for (_, line) in others.iter().flat_map(Self::lines) {
+        for line in others.flat_map(|feed| &feed.batches).flat_map(|(lines, _)| lines) {
             if let &Line::Event { id, at_ms, .. } = line
                 && rng.random_bool(0.2)
                 && at_ms < START_MS + SENT_AFTER_MS
@@ -200,24 +164,12 @@ impl Feed {
             }
         }
         let lines = Vec::from_iter(events.into_values());
-        let batches = [&[][..]]
-            .into_iter()
-            .chain(lines.chunks(LETTERS))
-            .map(|lines| (lines.to_vec(), i64::MIN))
-            .collect();
-        Self::new(
-            Publisher {
-                name: Edge::name_of_lane(0),
-                opened_ms: START_MS,
-                backfill: true,
-                ..Publisher::default()
-            },
-            batches,
-        )
+        let batches = lines.chunks(LETTERS).map(|lines| (lines.to_vec(), i64::MIN)).collect();
+        Self { clock: Clock::LATER, ..Self::new("a statement".to_owned(), true, batches) }
     }
 
-    fn new(publisher: Publisher, batches: Vec<(Vec<Line>, i64)>) -> Self {
-        Self { publisher, batches, clock: Clock::default(), lasting: None, learned: Arc::default() }
+    fn new(name: String, backfill: bool, batches: Vec<(Vec<Line>, i64)>) -> Self {
+        Self { name, backfill, batches, clock: Clock::default(), lasting: None, read: Cell::new(0) }
     }
 
     /// Batches with a line that is no valid event, until the progress is seen.
@@ -236,50 +188,20 @@ impl Feed {
             }
         };
         let (name, batches) = ("lasting".to_owned(), (0..LASTING).map(batch).collect());
-        let publisher = Publisher { name, opened_ms: START_MS, ..Publisher::default() };
-        Self { lasting: Some(progress), ..Self::new(publisher, batches) }
-    }
-
-    /// The pause between two of its batches, if they are lasting load.
-    pub(super) fn pace(&self) -> Option<Duration> {
-        self.lasting.as_ref().map(|progress| match progress.load() {
-            Lasting::Invalid(pause) => pause.max(LASTING_PACE),
-            Lasting::Mixed => LASTING_PACE,
-        })
-    }
-
-    /// Drops the batches that were not sent, if they are lasting load that may end. Returns whether it has.
-    pub(super) fn end_early(&self) -> bool {
-        let sent = self.learned.sent.load(Relaxed);
-        let may_end = self.lasting.as_ref().is_some_and(Progress::is_seen) && sent <= self.end();
-        may_end && self.learned.end.set(sent).is_ok()
+        Self { lasting: Some(progress), ..Self::new(name, false, batches) }
     }
 
     /// What stands for dead letters that will be sent again.
     pub(crate) fn replay(number: usize) -> Self {
-        let name = format!("{REPLAY}{number}");
-        let publisher =
-            Publisher { name, opened_ms: START_MS, backfill: true, ..Publisher::default() };
-        Self::new(publisher, Vec::new())
+        Self::new(format!("{REPLAY}{number}"), true, Vec::new())
     }
 
-    /// Whether it sends dead letters again.
-    pub(super) fn is_replay(&self) -> bool {
-        self.publisher.name.starts_with(REPLAY)
-    }
-
-    /// Dead letters that are sent again, under another name; `None` if there are none.
-    pub(super) fn of_letters(&self, letters: &[String], life: u64) -> Result<Option<Self>, String> {
-        if letters.is_empty() {
-            return Ok(None);
-        }
-        let name = format!("{}-{life}", self.publisher.name);
-        let publisher = Publisher { name, ..self.publisher.clone() };
+    /// Takes these dead letters as its lines.
+    pub(super) fn fill(&mut self, letters: &[String]) -> Result<(), String> {
         let read = |text: &String| Line::read(text).ok_or(format!("nobody has sent {text}"));
         let lines: Vec<_> = letters.iter().map(read).collect::<Result<_, _>>()?;
-        let batches = lines.chunks(LETTERS).map(|lines| (lines.to_vec(), START_MS)).collect();
-        let next = Self { clock: self.clock, ..Self::new(publisher, batches) };
-        Ok(Some(self.learned.next.get_or_init(|| next).clone()))
+        self.batches = lines.chunks(LETTERS).map(|lines| (lines.to_vec(), START_MS)).collect();
+        Ok(())
     }
 
     /// The same events, of a publisher with this clock.
@@ -293,125 +215,26 @@ impl Feed {
                 }
             }
         }
-        self.publisher.opened_ms = START_MS + clock.ahead_ms;
         Self { clock, ..self }
     }
 
     /// The same events under another name, of a publisher whose clock is right.
     pub(super) fn set_right(&self) -> Self {
-        let name = format!("{} again", self.publisher.name);
-        let publisher = Publisher { name, ..self.publisher.clone() };
-        let next = Self { publisher, learned: Arc::default(), ..self.clone() };
-        self.learned.is_left.store(true, Relaxed);
-        self.learned.next.get_or_init(|| next.by(self.clock.right())).clone()
+        Self { name: format!("{} again", self.name), ..self.clone() }.by(self.clock.right())
     }
 
-    /// The batches that do not count by a seal, for the next generation.
-    pub(super) fn after(&self, seal: &Seal, generation: u32) -> Self {
-        let batches = (0..).zip(self.batches()).filter(|(number, _)| !seal.counts(*number));
-        let batches = batches.map(|(_, batch)| batch.clone()).collect();
-        let opened_ms = self.learned.opened_ms.load(Relaxed).into();
-        let learned = Learned { generation: generation.into(), opened_ms, ..Learned::default() };
-        let next = Self { batches, learned: Arc::new(learned), ..self.clone() };
-        self.learned.next.get_or_init(|| next).clone()
-    }
-
-    /// The batches that were not sent, for the next generation, which was opened because a newer schema set is in
-    /// force.
-    pub(super) fn follow(&self, next: &Publisher) -> &Self {
-        let sent = next.skip - self.publisher.skip;
-        let batches = self.batches[sent as usize..].to_vec();
-        let publisher = Publisher { skip: next.skip, ..self.publisher.clone() };
-        let learned = Learned {
-            generation: next.generation.into(),
-            opened_ms: (next.opened_ms - self.publisher.opened_ms).into(),
-            set: next.schema_set.into(),
-            is_open: true.into(),
-            ..Learned::default()
-        };
-        let next =
-            Self { clock: self.clock, learned: Arc::new(learned), ..Self::new(publisher, batches) };
-        self.learned.end.get_or_init(|| sent);
-        self.learned.next.get_or_init(|| next)
-    }
-
-    /// The publisher, as it was opened.
-    pub(super) fn publisher(&self) -> Publisher {
-        let generation = self.learned.generation.load(Relaxed);
-        let schema_set = self.learned.set.load(Relaxed);
-        let opened_ms = self.publisher.opened_ms + self.learned.opened_ms.load(Relaxed);
-        Publisher { generation, schema_set, opened_ms, ..self.publisher.clone() }
-    }
-
-    pub(super) fn edge(&self) -> Edge {
-        self.publisher().edge()
-    }
-
-    /// The last number is that of the batch that ends it.
-    pub(super) fn end(&self) -> u64 {
-        self.learned.end.get().copied().unwrap_or(self.batches.len() as u64)
-    }
-
-    /// It is opened now, or was opened before.
-    pub(super) fn open(&self, now: Duration, known: Option<&Publisher>) {
-        let now = if self.clock.runs { now } else { Duration::ZERO };
-        let ms = known
-            .map_or(now.as_millis() as i64, |earlier| earlier.opened_ms - self.publisher.opened_ms);
-        self.learned.opened_ms.store(ms, Relaxed);
-    }
-
-    /// Its batches, without the one that ends it: the lines of each, and the promise that no older ones follow.
-    pub(super) fn batches(&self) -> &[(Vec<Line>, i64)] {
-        &self.batches[..self.end() as usize]
-    }
-
-    /// The lines of its batches.
-    pub(super) fn lines(&self) -> impl Iterator<Item = (Place, &Line)> {
-        let edge = self.edge();
-        (0..).zip(self.batches()).flat_map(move |(batch, (lines, _))| {
-            (0..).zip(lines).map(move |(position, line)| (Place { edge, batch, position }, line))
+    /// Reads its batches: the lines of each, and the promise that no older ones follow.
+    pub(super) fn batches(&self) -> impl Iterator<Item = &(Vec<Line>, i64)> {
+        self.batches.iter().enumerate().map_while(|(at, batch)| {
+            if !self.lasting.as_ref().is_some_and(Progress::is_seen) {
+                self.read.set(self.read.get().max(at + 1));
+            }
+            (at < self.read.get()).then_some(batch)
         })
     }
 
-    fn sent_at_ms(&self) -> i64 {
+    /// The time that its batches name.
+    pub(super) fn sent_at_ms(&self) -> i64 {
         START_MS + SENT_AFTER_MS + self.clock.ahead_ms
-    }
-
-    /// Whether a line is a valid event.
-    pub(super) fn is_valid(&self, line: &Line) -> bool {
-        let Line::Event { content, at_ms, .. } = line else { return false };
-        let is_future = *at_ms > self.sent_at_ms() + FUTURE_MS;
-        !is_future && !schemas::refuses(self.learned.set.load(Relaxed), *content)
-    }
-
-    pub(super) fn batch(&self, number: u64) -> (BatchHeader, Bytes) {
-        let mut text = String::new();
-        let (mut low_watermark_ms, last) = (i64::MAX, number == self.end());
-        if let Some((lines, low)) = self.batches().get(number as usize) {
-            low_watermark_ms = *low;
-            lines.iter().for_each(|line| writeln!(text, "{}", line.text()).expect("a text"));
-        }
-        let record = Record {
-            statement: "UPDATE".to_owned(),
-            by: "sim".to_owned(),
-            at: time_text(START_MS),
-            events: 0,
-        };
-        let payload = if self.edge().is_statement() && number == 0 {
-            record.encode().into()
-        } else {
-            Bytes::from(text)
-        };
-        let Publisher { name, generation, schema_set, .. } = self.publisher();
-        let stream = StreamHeader {
-            publisher: name,
-            generation,
-            schema_set,
-            low_watermark_ms,
-            sent_at_ms: self.sent_at_ms(),
-            last,
-        };
-        let header = BatchHeader::of_events(stream, number, content_hash(&payload), number);
-        (header, payload)
     }
 }

@@ -13,6 +13,8 @@ use crate::scenario::{Lasting, Retention};
 
 /// Time for the progress, from the end of all other publishers. Every fault heals sooner.
 const WITHIN: Duration = Duration::from_secs(70);
+/// The shortest pause between two batches: less than that between two rounds.
+const PACE: Duration = Duration::from_millis(80);
 /// No valid event is later.
 const LATEST_MS: i64 = START_MS + 200_000;
 
@@ -35,6 +37,14 @@ impl Progress {
 
     pub(super) fn load(&self) -> Lasting {
         self.load
+    }
+
+    /// The pause between two batches of the load.
+    pub(super) fn pace(&self) -> Duration {
+        match self.load {
+            Lasting::Invalid(pause) => pause.max(PACE),
+            Lasting::Mixed => PACE,
+        }
     }
 
     /// Whether the load may end.

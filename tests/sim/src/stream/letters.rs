@@ -1,33 +1,53 @@
 //! Gathers the dead letters of a stream, as `cortado events dead replay` does.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_protocol::client::{ClientResponse, ErrorKind};
-use cortado_protocol::frame;
+use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::stream::{Cursor, Place, Row, StreamRequest, StreamResponse};
+use cortado_protocol::{JobId, frame};
+use cortado_sdk::{Error, Requests};
 use serde_json::Value;
 
 /// Publishers that send dead letters again have names that begin so.
 pub(super) const REPLAY: &str = "dead-replay-";
 
+/// The pause after an error.
+const PAUSE: Duration = Duration::from_millis(200);
 const OUTPUTS: [&str; 2] = ["deadletter.validation", "deadletter.processing"];
+
+/// The events of the dead letters of a stream, as they were sent.
+pub(super) async fn gather(cluster: &dyn Requests, job: JobId) -> Result<Vec<String>, Error> {
+    let mut letters = Letters::default();
+    while let Some(request) = letters.request() {
+        let (response, tail) = match cluster.ask(ClientRequest::Stream(job, request)).await {
+            Ok(answer) => answer,
+            Err(error) => {
+                tokio::time::sleep(PAUSE).await;
+                (ClientResponse::Error(error.into()), Bytes::new())
+            }
+        };
+        letters.take(&response, &tail).map_err(Error::incomplete)?;
+    }
+    Ok(letters.lines)
+}
 
 /// Dead letters, as far as they were read.
 #[derive(Default)]
-pub(super) struct Letters {
+struct Letters {
     /// The output that is read, and how far it was.
     output: usize,
     cursor: Cursor,
     /// Rows to ask for, by their place. Two coordinators may have reported the same event.
     rows: BTreeMap<Place, Value>,
     /// The events, as they were sent.
-    pub(super) lines: Vec<String>,
+    lines: Vec<String>,
 }
 
 impl Letters {
     /// The next request; `None` if all is known.
-    pub(super) fn request(&self) -> Option<StreamRequest> {
+    fn request(&self) -> Option<StreamRequest> {
         if let Some(output) = OUTPUTS.get(self.output) {
             let (output, after) = ((*output).to_owned(), self.cursor.clone());
             return Some(StreamRequest::Rows { output, after });
@@ -38,7 +58,7 @@ impl Letters {
     }
 
     /// Takes an answer in. After an error the same is asked again, unless a dead letter is not there any more.
-    pub(super) fn take(&mut self, response: &ClientResponse, tail: &Bytes) -> Result<(), String> {
+    fn take(&mut self, response: &ClientResponse, tail: &Bytes) -> Result<(), String> {
         match response {
             ClientResponse::Stream(StreamResponse::Rows { cursor, .. }) => {
                 let rows: Vec<Row> =

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use cortado_protocol::stream::{EventCounts, Place};
 use cortado_stream::time_text;
 
-use super::feed::{Feed, Line, key_of};
+use super::feed::{Line, key_of};
+use super::published::Generation;
 
 /// The windows of the plan, in milliseconds.
 const EVERY_MS: i64 = 1_000;
@@ -32,15 +33,16 @@ pub(super) struct Model {
 }
 
 impl Model {
-    /// `counts` says which batches of each feed count.
-    pub(super) fn of(feeds: &[Feed], counts: impl Fn(usize, u64) -> bool) -> Self {
+    /// `counts` says which batches of each generation count.
+    pub(super) fn of(generations: &[Generation], counts: impl Fn(usize, u64) -> bool) -> Self {
         let mut model = Self::default();
         let mut events: BTreeMap<u64, BTreeMap<(i64, Place), u64>> = BTreeMap::new();
-        for (feed_index, feed) in feeds.iter().enumerate() {
-            for (origin, line) in feed.lines().filter(|(place, _)| counts(feed_index, place.batch))
+        for (at, generation) in generations.iter().enumerate() {
+            for (origin, line, is_valid) in
+                generation.lines().filter(|(place, ..)| counts(at, place.batch))
             {
                 match line {
-                    Line::Event { id, content, at_ms } if feed.is_valid(line) => {
+                    Line::Event { id, content, at_ms } if is_valid => {
                         model.valid.insert(origin, (format!("e{id}"), line.text()));
                         events.entry(*id).or_default().insert((*at_ms, origin), *content);
                     }

@@ -1,10 +1,8 @@
 //! The owner of a stream.
 
-use std::cell::Cell;
-use std::collections::BTreeMap;
+use std::cell::{Cell, Ref, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
-use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -14,14 +12,13 @@ use cortado_protocol::job::{JobEntry, JobSpec};
 use cortado_protocol::stream::{
     Cursor, Place, Row, RowPages, Seal, StoredEvent, StreamRequest, StreamResponse, StreamStatus,
 };
-use cortado_protocol::{Edge, JobId, META_SLOT, NodeId, frame};
+use cortado_protocol::{Edge, JobId, META_SLOT, frame};
 use serde_json::Value;
 
 use super::asking::Asking;
-use super::feed::Feed;
 use super::lasting::Progress;
+use super::published::{Generation, Published};
 use super::{plans, schemas};
-use crate::client::Sent;
 use crate::scenario::Retention;
 
 /// How long the owner of a stream that forgets waits for that before it ends the stream.
@@ -56,7 +53,7 @@ pub(crate) struct Ending {
 /// A client that makes the stream, reads it and ends it.
 pub(crate) struct StreamOwner {
     job: JobId,
-    pub(super) feeds: Vec<Feed>,
+    pub(super) published: Rc<RefCell<Published>>,
     slots: u8,
     step: Owning,
     asking: Asking,
@@ -78,8 +75,6 @@ pub(crate) struct StreamOwner {
     /// Whether the stream keeps its events for a few seconds only, and then alerts have nothing to compare
     /// with.
     pub(super) retention: Retention,
-    /// How many publishers go for good.
-    leaving: usize,
     /// Batches of rows and of events that were gone before they were read.
     pub(super) gone: [u64; 2],
     /// The newest schema set, and when each later one is put in force.
@@ -92,7 +87,7 @@ pub(crate) struct StreamOwner {
     /// How the stream stood at its end.
     pub(super) end: Option<StreamStatus>,
     /// Which batches count of publishers that were sealed.
-    seals: BTreeMap<Edge, Seal>,
+    pub(super) seals: BTreeMap<Edge, Seal>,
     /// The publisher whose events are read.
     reads: usize,
     /// Only a stream with columns has it.
@@ -105,15 +100,8 @@ const NUMBERS: u64 = 1 << 20;
 const OUTPUTS: [&str; 3] = ["rows", "deadletter.validation", "sums"];
 
 impl StreamOwner {
-    pub(crate) fn new(
-        job: JobId,
-        feeds: Vec<Feed>,
-        slots: u8,
-        retention: Retention,
-        leaving: usize,
-    ) -> Self {
+    pub(crate) fn new(job: JobId, slots: u8, retention: Retention) -> Self {
         Self {
-            leaving,
             retention,
             gone: [0; 2],
             set: 0,
@@ -123,12 +111,12 @@ impl StreamOwner {
             end: None,
             seals: BTreeMap::new(),
             job,
-            read: vec![0; feeds.len()],
+            read: Vec::new(),
             events: BTreeMap::new(),
             reads: 0,
             ending: None,
             lost: 0,
-            feeds,
+            published: Rc::default(),
             slots,
             step: Owning::Submit,
             asking: Asking::default(),
@@ -185,20 +173,17 @@ impl StreamOwner {
         format!("owner of the stream {step}, {} rows", self.rows[0].len())
     }
 
-    /// Takes in the next generations of publishers that were sealed and returned.
-    fn follow(&mut self) {
-        let next = self.feeds.iter().filter_map(|feed| feed.learned.next.get().cloned());
-        let is_new =
-            |next: &Feed| !self.feeds.iter().any(|feed| Arc::ptr_eq(&feed.learned, &next.learned));
-        let next: Vec<_> = next.filter(is_new).collect();
-        self.feeds.extend(next);
-        self.read.resize(self.feeds.len(), 0);
+    fn generation(&self, at: usize) -> Ref<'_, Generation> {
+        Ref::map(self.published.borrow(), |published| &published.generations[at])
     }
 
-    pub(crate) fn poll(&mut self, now: Duration) -> Vec<(Option<NodeId>, Sent)> {
-        self.follow();
+    pub(crate) fn poll(&mut self, now: Duration) -> Option<ClientRequest> {
+        self.read.resize(self.published.borrow().generations.len(), 0);
+        if matches!(self.step, Owning::Events) && self.read.is_empty() {
+            self.step = self.after_events();
+        }
         if self.is_over() || !self.asking.may_ask(now) {
-            return Vec::new();
+            return None;
         }
         if matches!(self.step, Owning::Read)
             && self.reloads.get(self.set as usize).is_some_and(|at| now >= *at)
@@ -231,7 +216,7 @@ impl StreamOwner {
             }
             Owning::Look | Owning::Last => StreamRequest::Status,
             Owning::Events => {
-                let (edge, from) = (self.feeds[self.reads].edge(), self.read[self.reads]);
+                let (edge, from) = (self.generation(self.reads).edge, self.read[self.reads]);
                 StreamRequest::Events { edge, from, batches: 3 }
             }
             Owning::Stop => StreamRequest::Stop,
@@ -280,10 +265,11 @@ impl StreamOwner {
             (Owning::Submit, ClientResponse::Status(_)) => self.step = Owning::PutSchemas,
             (Owning::PutSchemas, ClientResponse::Status(_)) => self.step = Owning::Read,
             (Owning::Look, ClientResponse::Stream(StreamResponse::Status(status))) => {
-                let left = self.feeds.iter().filter(|feed| feed.learned.is_left.load(Relaxed));
-                let left: Vec<_> = left.map(Feed::edge).collect();
+                let Published { generations, running, .. } = &*self.published.borrow();
+                let whole = generations.iter().filter(|generation| generation.is_whole());
+                let whole = BTreeSet::from_iter(whole.map(|generation| generation.edge));
                 let ended = status.publishers.iter().filter(|listed| listed.ended);
-                let ended = ended.filter(|listed| !left.contains(&listed.publisher.edge())).count();
+                let ended = ended.filter(|listed| whole.contains(&listed.publisher.edge())).count();
                 let over = status.retired.map_or(0, |retired| retired.publishers) as usize;
                 let counts = status.events;
                 let found =
@@ -291,18 +277,16 @@ impl StreamOwner {
                 if counts.received != found {
                     self.failed = Some(format!("events are lost: {counts:?}"));
                 }
-                // A stream that forgets is given a while to do so.
-                let is_away = self.feeds.iter().any(|feed| feed.learned.is_away.load(Relaxed));
-                let open =
-                    (self.feeds.len() - self.leaving - left.len()).saturating_sub(ended + over);
-                let all_ended = !is_away && open == 0;
+                let open = running + whole.len().saturating_sub(ended + over);
+                let all_ended = open == 0;
                 match &mut self.progress {
                     Some(progress) if all_ended => progress.give_up(),
-                    Some(progress) if !is_away && open == 1 => {
+                    Some(progress) if open == 1 => {
                         self.failed = self.failed.take().or(progress.look(now, &status).err());
                     }
                     _ => {}
                 }
+                // A stream that forgets is given a while to do so.
                 let forgets = self.retention != Retention::None;
                 let lingers = forgets && over == 0;
                 let since = *self.ended_at.get_or_insert(now);
@@ -327,13 +311,7 @@ impl StreamOwner {
                 if let Err(message) = self.take_events(next, tail) {
                     self.failed = Some(message);
                 }
-                self.step = match (self.stopping, self.ended.iter().all(|ended| *ended)) {
-                    (false, _) => Owning::Read,
-                    (true, true) if self.end.is_none() => Owning::Last,
-                    (true, true) if self.has_all_events() => Owning::Over,
-                    (true, true) => Owning::Events,
-                    (true, false) => Owning::Drain,
-                };
+                self.step = self.after_events();
             }
             // A coordinator that has just begun may not know yet that the stream has ended, nor its publishers.
             (Owning::Last, ClientResponse::Stream(StreamResponse::Status(status)))
@@ -379,9 +357,19 @@ impl StreamOwner {
         }
     }
 
+    fn after_events(&self) -> Owning {
+        match (self.stopping, self.ended.iter().all(|ended| *ended)) {
+            (false, _) => Owning::Read,
+            (true, true) if self.end.is_none() => Owning::Last,
+            (true, true) if self.has_all_events() => Owning::Over,
+            (true, true) => Owning::Events,
+            (true, false) => Owning::Drain,
+        }
+    }
+
     /// Takes events in that were read, and turns to the next publisher of which some are missing.
     fn take_events(&mut self, next: u64, tail: &Bytes) -> Result<(), String> {
-        let edge = self.feeds[self.reads].edge();
+        let edge = self.generation(self.reads).edge;
         let parts = if tail.is_empty() {
             Vec::new()
         } else {
@@ -399,9 +387,9 @@ impl StreamOwner {
             }
         }
         self.read[self.reads] = next;
-        let count = self.feeds.len();
+        let count = self.read.len();
         let others = (1..=count).map(|turn| (self.reads + turn) % count);
-        self.reads = others.into_iter().find(|feed| !self.has_events(*feed)).unwrap_or(self.reads);
+        self.reads = others.into_iter().find(|at| !self.has_events(*at)).unwrap_or(self.reads);
         Ok(())
     }
 
@@ -422,47 +410,53 @@ impl StreamOwner {
     }
 
     /// Which batches of a publisher count, if it was sealed.
-    pub(crate) fn seal_of(&self, edge: Edge) -> Option<&Seal> {
+    fn seal_of(&self, edge: Edge) -> Option<&Seal> {
         self.seals.get(&edge)
     }
 
+    /// Whether a batch of a generation counts in the end.
+    pub(super) fn counts(&self, at: usize, batch: u64) -> bool {
+        let seal = self.seal_of(self.generation(at).edge);
+        batch < self.end_of(at) && seal.is_none_or(|seal| seal.counts(batch))
+    }
+
     /// Whether nothing was kept of a publisher in the end.
-    pub(super) fn has_left(&self, feed: usize) -> bool {
-        let edge = self.feeds[feed].edge();
+    pub(super) fn has_left(&self, at: usize) -> bool {
+        let edge = self.generation(at).edge;
         let is_gone = |end: &StreamStatus| {
             end.publishers.iter().all(|listed| listed.publisher.edge() != edge)
         };
-        self.feeds[feed].learned.is_open.load(Relaxed) && self.end.as_ref().is_some_and(is_gone)
+        self.generation(at).is_open && self.end.as_ref().is_some_and(is_gone)
     }
 
     /// Whether it is known of all publishers which batches count.
     pub(super) fn is_sure(&self) -> bool {
-        (0..self.feeds.len()).all(|feed| {
-            let is_known = self.seal_of(self.feeds[feed].edge()).is_some();
-            !self.has_left(feed) || is_known || self.feeds[feed].learned.is_whole.load(Relaxed)
+        (0..self.read.len()).all(|at| {
+            let is_known = self.seal_of(self.generation(at).edge).is_some();
+            !self.has_left(at) || is_known || self.generation(at).is_whole()
         })
     }
 
     /// How many batches there are of a publisher in the end: none if it never opened its edge.
-    pub(super) fn end_of(&self, feed: usize) -> u64 {
-        let edge = self.feeds[feed].edge();
+    fn end_of(&self, at: usize) -> u64 {
+        let edge = self.generation(at).edge;
         match (&self.end, self.seal_of(edge)) {
             (_, Some(seal)) => seal.end,
             (Some(end), None)
-                if !self.has_left(feed)
+                if !self.has_left(at)
                     && end.publishers.iter().all(|listed| listed.publisher.edge() != edge) =>
             {
                 0
             }
-            _ => self.feeds[feed].end() + 1,
+            _ => self.generation(at).end() + 1,
         }
     }
 
-    fn has_events(&self, feed: usize) -> bool {
-        self.read[feed] >= self.end_of(feed) || self.has_left(feed)
+    fn has_events(&self, at: usize) -> bool {
+        self.read[at] >= self.end_of(at) || self.has_left(at)
     }
 
     fn has_all_events(&self) -> bool {
-        (0..self.feeds.len()).all(|feed| self.has_events(feed))
+        (0..self.read.len()).all(|at| self.has_events(at))
     }
 }

@@ -56,8 +56,7 @@ pub(super) fn drawn(rng: &mut StdRng, usage: &mut Usage, scope: Scope) -> Vec<Ve
             9 => vec![Statement::Stream(STREAMS[0], OnEvents::Insert(vec![event(rng)]))],
             _ => vec![Statement::Spend(event(rng))],
         };
-        let limit = rng.random_bool(IMPATIENT).then(|| 1 << rng.random_range(0..9));
-        let attempt = Attempt::new(Manner::Prepared { limit: limit.map(Duration::from_millis) });
+        let attempt = Attempt::new(Manner::Prepared).impatient(rng, IMPATIENT);
         Errand { intent: Intent::Run(statements), attempt, outcome: None }
     };
     let sessions = 0..rng.random_range(3..=5);

@@ -8,6 +8,8 @@ use std::time::Duration;
 use cortado_engine::sql::SqlState;
 use cortado_sdk::{Error, Observer, Progress};
 use cortado_session::{Event, Listener, Script, Session};
+use rand::RngExt;
+use rand::rngs::StdRng;
 
 use super::answer::Answer;
 use super::journal::Journal;
@@ -27,14 +29,16 @@ pub(super) enum Manner {
     Plain,
     /// All in one script, as an idempotency key needs it.
     Script,
-    /// Each with parameters. It is cancelled if it takes longer than the limit.
-    Prepared { limit: Option<Duration> },
+    /// Each with parameters.
+    Prepared,
 }
 
 /// One attempt of a writer. The session may make several of its own.
 #[derive(Default)]
 pub(super) struct Attempt {
     manner: Manner,
+    /// A statement that takes longer is cancelled.
+    limit: Option<Duration>,
     began: Duration,
     /// `None` if its process has died.
     ended: Option<Duration>,
@@ -66,6 +70,12 @@ impl Listener for Repeats {
 impl Attempt {
     pub(super) fn new(manner: Manner) -> Self {
         Self { manner, ..Self::default() }
+    }
+
+    /// The same, and with this probability its statements are cancelled unless they are quick.
+    pub(super) fn impatient(self, rng: &mut StdRng, share: f64) -> Self {
+        let limit = Duration::from_millis(1 << rng.random_range(2..9));
+        Self { limit: rng.random_bool(share).then_some(limit), ..self }
     }
 
     pub(super) async fn run(
@@ -190,19 +200,19 @@ impl Attempt {
         at: usize,
     ) -> Result<cortado_session::Answer, Error> {
         let sql = &all[at];
-        let (text, at, limit) = match self.manner {
-            Manner::Plain => (sql.clone(), 0, None),
-            Manner::Script => (all.join("; "), at, None),
-            Manner::Prepared { limit } => {
+        let (text, at) = match self.manner {
+            Manner::Plain => (sql.clone(), 0),
+            Manner::Script => (all.join("; "), at),
+            Manner::Prepared => {
                 let (text, values) = parameters::extract(sql);
                 session.bind(values);
-                (text, 0, limit)
+                (text, 0)
             }
         };
         let (script, cancelled) =
-            (Script::parse(&text)?, tokio::time::sleep(limit.unwrap_or(Duration::MAX)));
+            (Script::parse(&text)?, tokio::time::sleep(self.limit.unwrap_or(Duration::MAX)));
         let outcome = Box::pin(session.execute_until(&script, at, &self.repeats, cancelled)).await;
-        if let Manner::Prepared { .. } = self.manner {
+        if let Manner::Prepared = self.manner {
             // The PostgreSQL port does this after each statement.
             let _ = session.cancel().await;
         }

@@ -204,8 +204,11 @@ impl Writer {
             let mut process = self.process.take().unwrap_or_else(|| self.start_process());
             let session = process.session.take().unwrap_or_else(|| self.open_session(&process));
             let mut session = session.idempotent(keyed.as_ref().map(|keyed| keyed.key.clone()));
-            let mut attempt =
-                Attempt::new(if keyed.is_some() { Manner::Script } else { Manner::Plain });
+            let mut attempt = match keyed {
+                // A cancellation often leaves the outcome unknown.
+                Some(_) => Attempt::new(Manner::Script).impatient(&mut self.rng, 0.6),
+                None => Attempt::new(Manner::Plain),
+            };
             let work = Box::pin(attempt.run(&mut session, &process.connection, intent));
             let (outcome, effect) = (self.machine.while_alive(work).await, attempt.effect);
             self.record(attempt, keyed.as_deref_mut())?;

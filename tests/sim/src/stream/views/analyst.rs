@@ -8,13 +8,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_engine::Plan;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::job::Manifest;
 use cortado_protocol::stream::Vacuum;
 use cortado_protocol::stream::{Cursor, Row, RowPages, StreamRequest, StreamResponse};
 use cortado_protocol::view::{
     PageRequest, Snapshot, ViewId, ViewOptions, ViewRequest, ViewResponse, ViewSpec, ViewStatus,
 };
-use cortado_protocol::{JobId, NodeId, frame};
+use cortado_protocol::{JobId, frame};
 use cortado_stream::Cut;
 use cortado_views::Baseline;
 use rand::rngs::StdRng;
@@ -25,7 +24,8 @@ use super::definitions::{self, Definition, Grouping, Life};
 use super::journal::Journal;
 use super::queries::{self, Filter};
 use super::rows::{self, Published, Table};
-use crate::client::{Sent, SimClient};
+use crate::hosted::{Hosted, owner_of};
+use crate::job::{Habits, JobClient};
 use crate::scenario::Scenario;
 use crate::stream::asking::Asking;
 use crate::stream::owner::Ending;
@@ -98,8 +98,8 @@ enum Step {
     Rows(usize),
     Snapshot,
     Pages(Paging),
-    /// Runs a job over the stream. The number is the length of its report.
-    Scan(Box<SimClient>, usize),
+    /// Runs a job over the stream.
+    Scan(Box<JobClient>),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -243,7 +243,7 @@ impl Analyst {
             Some(Step::Rows(view)) => format!("reading the rows of {}", name(view)),
             Some(Step::Snapshot) => "asking for a snapshot".to_owned(),
             Some(Step::Pages(paging)) => format!("reading the pages of {}", name(&paging.view)),
-            Some(Step::Scan(client, _)) => format!("scanning: {}", client.describe()),
+            Some(Step::Scan(client)) => format!("scanning: {}", client.hosted.describe()),
         };
         let awaited = self.unpublished().filter(|_| self.phase == Phase::Awaiting);
         format!(
@@ -325,16 +325,19 @@ impl Analyst {
         self.asking.rest_until = now + (now / 20).min(Duration::from_secs(1));
     }
 
-    pub(crate) fn poll(&mut self, now: Duration, live: &[NodeId]) -> Vec<(Option<NodeId>, Sent)> {
+    pub(crate) fn poll(&mut self, now: Duration) -> Option<ClientRequest> {
         if self.is_over() || !self.asking.may_ask(now) {
-            return Vec::new();
+            return None;
         }
         let request = match self.steps.front_mut() {
             None => {
                 self.plan_turn(now);
-                return Vec::new();
+                return None;
             }
-            Some(Step::Scan(client, _)) => return client.poll(now, live),
+            Some(Step::Scan(_)) => {
+                self.failed = self.end_scan().err();
+                return None;
+            }
             Some(Step::Rows(view)) => {
                 let view = &self.views[*view];
                 StreamRequest::Rows { output: view.spec.name.clone(), after: view.cursor.clone() }
@@ -376,13 +379,10 @@ impl Analyst {
     }
 
     pub(crate) fn on_response(&mut self, now: Duration, response: ClientResponse, tail: Bytes) {
-        let handled = match self.steps.front() {
-            Some(Step::Scan(..)) => self.on_scan(now, response, tail),
-            _ => self.asking.answered(now, &response).and_then(|is_answer| match is_answer {
-                true => self.on_answer(now, response, tail),
-                false => Ok(()),
-            }),
-        };
+        let handled = self.asking.answered(now, &response).and_then(|is_answer| match is_answer {
+            true => self.on_answer(now, response, tail),
+            false => Ok(()),
+        });
         if let Err(message) = handled {
             self.failed = Some(format!("{}: {message}", self.describe()));
         }
@@ -533,37 +533,36 @@ impl Analyst {
         if self.scans > 0 && snapshot.counted > 0 && self.rng.random_bool(0.4) {
             self.scans -= 1;
             let data = queries::scan(JobId::v7(1_800_000_000_000, self.scans), self.job, snapshot);
-            let client = SimClient::new(data, false, false).among_joining(true);
+            let habits =
+                Habits { nodes_join: true, may_abort: self.has_bad_scratch, ..Habits::default() };
             self.steps
-                .push_back(Step::Scan(Box::new(client.with_bad_scratch(self.has_bad_scratch)), 0));
+                .push_back(Step::Scan(JobClient::new(data, owner_of(self.job), habits).into()));
         }
     }
 
-    fn on_scan(
-        &mut self,
-        now: Duration,
-        response: ClientResponse,
-        tail: Bytes,
-    ) -> Result<(), String> {
-        let (Some(Step::Scan(client, bytes)), Some(reading)) =
-            (self.steps.front_mut(), self.readings.last_mut())
+    /// The program of the job over the stream, if that is its present step.
+    pub(crate) fn scan(&mut self) -> Option<&mut Hosted> {
+        if let Step::Scan(client) = self.steps.front_mut()? {
+            Some(&mut client.hosted)
+        } else {
+            None
+        }
+    }
+
+    /// Takes the result of that job, if it is over.
+    fn end_scan(&mut self) -> Result<(), String> {
+        let (Some(Step::Scan(client)), Some(reading)) =
+            (self.steps.front(), self.readings.last_mut())
         else {
             return Ok(());
         };
-        if let ClientResponse::Status(status) = &response
-            && let Some(Manifest::Done { files, .. }) = &status.manifest
-        {
-            *bytes = files.first().map_or(0, |file| file.bytes as usize);
-        }
-        client.on_response(now, response, tail);
-        match client.failure() {
+        match client.hosted.failure() {
             // A query may be overtaken by retention, if it says so.
             Some(failure) if failure.contains("retired") => {}
-            Some(failure) => return Err(failure.to_owned()),
-            None if !client.is_over() => return Ok(()),
+            Some(failure) => return Err(format!("a scan has failed: {failure}")),
+            None if !client.hosted.is_over() => return Ok(()),
             None => {
-                reading.scanned =
-                    client.result().map(|result| rows::of_csv(&result[..*bytes])).transpose()?
+                reading.scanned = client.report().map(|report| rows::of_csv(&report)).transpose()?
             }
         }
         self.steps.pop_front();

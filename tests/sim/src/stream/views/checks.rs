@@ -34,11 +34,8 @@ impl Analyst {
         webhook: &Webhook,
     ) -> Result<Checked, String> {
         let end = owner.end.as_ref().ok_or("the stream has not ended")?;
-        let model = Model::of(&owner.feeds, |feed, batch| {
-            let edge = owner.feeds[feed].edge();
-            let seal = owner.seal_of(edge);
-            batch < owner.end_of(feed) && seal.is_none_or(|seal| seal.counts(batch))
-        });
+        let model =
+            Model::of(&owner.published.borrow().generations, |at, batch| owner.counts(at, batch));
         let checkpoints = self
             .journal
             .checkpoints(end.retired.map_or(i64::MIN, |retired| retired.before_ms + PANE_MS));

@@ -7,8 +7,9 @@ use cortado_stream::Cut;
 
 use super::definitions::{Definition, Grouping};
 use super::rows::{Group, Table};
-use crate::stream::feed::{Feed, Line, key_of};
+use crate::stream::feed::{Line, key_of};
 use crate::stream::model::HORIZON_MS;
+use crate::stream::published::Generation;
 
 /// A valid event. The order puts the events of an id together, the earliest one first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,13 +45,15 @@ pub(super) struct Model {
 }
 
 impl Model {
-    /// `counts` says which batches of each feed count.
-    pub(super) fn of(feeds: &[Feed], counts: impl Fn(usize, u64) -> bool) -> Self {
+    /// `counts` says which batches of each generation count.
+    pub(super) fn of(generations: &[Generation], counts: impl Fn(usize, u64) -> bool) -> Self {
         let mut model = Self::default();
-        for (feed_index, feed) in feeds.iter().enumerate() {
-            for (place, line) in feed.lines().filter(|(place, _)| counts(feed_index, place.batch)) {
+        for (at, generation) in generations.iter().enumerate() {
+            for (place, line, is_valid) in
+                generation.lines().filter(|(place, ..)| counts(at, place.batch))
+            {
                 match *line {
-                    Line::Event { id, content, at_ms } if feed.is_valid(line) => {
+                    Line::Event { id, content, at_ms } if is_valid => {
                         model.events.push(Event { id, at_ms, place, content });
                     }
                     Line::Correction { id, content: Some(content), at_ms } => {
