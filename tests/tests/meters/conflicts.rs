@@ -19,6 +19,7 @@ tests::share_cluster!(
         only_a_shared_key_is_a_conflict,
         either_a_drop_or_a_new_view_of_its_stream_succeeds,
         a_row_changes_twice_beside_another_commit,
+        a_change_that_widens_its_returned_column_says_that_it_is_stored,
         callers_take_turns_with_a_locked_row
     ]
 );
@@ -82,6 +83,16 @@ fn a_row_changes_twice_beside_another_commit(cluster: Cluster) {
     rows(one, &format!("BEGIN; {}; {}", add(1), add(1)));
     rows(other, &add(2));
     assert_eq!(rows(one, "COMMIT; SELECT * FROM t ORDER BY k"), ["1|2", "2|1", "3|0"]);
+}
+
+fn a_change_that_widens_its_returned_column_says_that_it_is_stored(cluster: Cluster) {
+    let meter = Meter::on(cluster, &["CREATE TABLE c AS SELECT 1 AS n"]);
+    let own = &mut connect(&meter, 0);
+    assert_eq!(
+        own.execute("INSERT INTO c VALUES ($1::numeric) RETURNING n", &["2.25"]).error.unwrap().0,
+        "08007"
+    );
+    assert_eq!(rows(own, "SELECT sum(n) FROM c"), ["3.25"]);
 }
 
 fn callers_take_turns_with_a_locked_row(cluster: Cluster) {

@@ -42,6 +42,13 @@ fn no_portal(name: &str) -> Failure {
     Failure::new(SqlState::NO_SUCH_PORTAL, message)
 }
 
+/// Drivers run a statement again if it only says that its types have changed.
+fn stored_without_rows() -> Failure {
+    let message = "the change is stored, so do not run it again; but its rows have other types \
+                   than were described. Prepare the statement anew for later changes";
+    Failure::new(SqlState::OUTCOME_UNKNOWN, message)
+}
+
 /// A client names no format, one for all values, or one for each.
 fn codecs(
     types: impl ExactSizeIterator<Item = Type>,
@@ -219,7 +226,10 @@ impl Connection {
                 }
                 self.session.bind(std::mem::take(&mut portal.parameters));
                 let Some(rows) = self.run(&portal.script, 0).await? else { return Ok(()) };
-                portal.check_columns(&rows.columns)?;
+                let is_stored = statement.is_change() && !self.session.is_in_transaction();
+                portal
+                    .check_columns(&rows.columns)
+                    .map_err(|why| if is_stored { stored_without_rows() } else { why })?;
                 rows.into_reader()?
             }
         };
