@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use cortado_engine::blocks::Written;
 use cortado_engine::sql::{
     Assignment, Change, Duplicates, LOAD_COLUMN, OnConflict, Origin, Query, ROW_COLUMN, SqlState,
-    StoredTable, Write, quoted,
+    StoredColumn, StoredTable, Write, key_of, quoted,
 };
 use cortado_protocol::part::{Part, PartId};
 use cortado_sdk::Error;
@@ -70,9 +70,14 @@ impl Table {
             .join(", ")
     }
 
+    /// Equal values with other spellings are other keys.
     fn same_key(&self, left: &str, right: &str) -> String {
-        let equal = |name| format!("{} = {}", column(left, name), column(right, name));
-        Vec::from_iter(self.key().into_iter().map(equal)).join(" AND ")
+        let equal = |StoredColumn { name, ty, .. }: &StoredColumn| {
+            let cast = if ty.has_spellings() { "::text" } else { "" };
+            format!("{}{cast} = {}{cast}", column(left, name), column(right, name))
+        };
+        Vec::from_iter(key_of(&self.columns).into_iter().map(|at| equal(&self.columns[at])))
+            .join(" AND ")
     }
 
     /// The rows of a query that gives these columns.
