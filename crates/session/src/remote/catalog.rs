@@ -257,14 +257,14 @@ impl CatalogClient {
         Err(Error::stale())
     }
 
-    /// Whether sessions of this process hold one of some keys, or queue for it.
+    /// Whether sessions of this process hold one of some keys, or queue for it. One that waits for a whole table holds up nobody.
     pub(crate) fn is_contended(&self, wanted: &Footprint) -> bool {
         let others = lock(&self.shared.contended);
         wanted.iter().filter(|(_, own)| own.read != Keys::All).any(|(table, own)| {
             others
                 .values()
                 .filter_map(|other| other.get(table))
-                .any(|other| other.written.overlaps(&own.read))
+                .any(|other| other.written != Keys::All && other.written.overlaps(&own.read))
         })
     }
 
