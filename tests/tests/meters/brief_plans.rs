@@ -62,7 +62,7 @@ const STATEMENTS: [(&str, &[&str]); 15] = [
 
 #[test]
 fn changes_by_key_equal_those_of_a_temporary_table() {
-    let (meter, mut random) = (Meter::up(3, &[]), StdRng::seed_from_u64(1));
+    let (meter, mut random) = (Meter::up(3, &["SELECT 1"]), StdRng::seed_from_u64(1));
     // A session with a temporary table makes no brief plans.
     let mut both = ["CREATE", "CREATE TEMP"].map(|create| {
         let mut connection = connect(&meter, 0);

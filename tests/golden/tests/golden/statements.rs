@@ -72,7 +72,7 @@ fn statements_have_their_released_batches() {
         let mapped = map(lane, number, &payload);
         let (_, summary) = mapped.deltas.iter().find(|(slot, _)| *slot == META_SLOT).unwrap();
         golden.bytes(&format!("{name}: summary"), summary);
-        assert_eq!(Summary::decode(summary).unwrap().record.is_some(), number == 0);
+        assert_eq!(Summary::decode(summary).unwrap().records.len(), usize::from(number == 0));
         if let Some(identity) = mapped.identity(Slot(0)) {
             golden.text(&format!("{name}: identity of the delta"), identity);
         }
@@ -95,7 +95,7 @@ fn an_outbox_has_its_released_batches() {
     let schemas = SchemaSet::compile(&PLAN, &[], Rules::V3).unwrap();
     let mapped = map_events(&PLAN, &schemas, 1, &header, 7, payload.as_bytes()).unwrap();
     let (_, summary) = mapped.deltas.last().unwrap();
-    assert_eq!((Summary::decode(summary).unwrap().record, mapped.rejected), (Some(record), 0));
+    assert_eq!((Summary::decode(summary).unwrap().records, mapped.rejected), (vec![record], 0));
     golden.bytes("summary", summary);
     golden.text("identity of the delta", mapped.identity(Slot(0)).unwrap());
     golden.check();
