@@ -174,8 +174,8 @@ impl SlotWork {
 /// How long a plan that was lent is kept after the last request with it.
 const LENT_FOR: Duration = Duration::from_secs(30);
 
-/// How long this node remembers that it has sent the outputs of some work.
-const SENT_FOR: Duration = Duration::from_secs(600);
+/// How long this node remembers that it has sent the outputs of some work. A later request only computes them again.
+const SENT_FOR: Duration = Duration::from_secs(60);
 
 /// With more outputs than these, as under many searches of ids, it remembers only the latest.
 const MOST_SENT: usize = 1_024;
