@@ -234,6 +234,11 @@ fn a_node_that_is_half_dead_delays_no_job_for_longer_than_it_takes_to_notice() {
 }
 
 #[test]
+fn a_job_that_is_queued_for_longer_than_an_upload_may_idle_gets_its_place() {
+    run(1, Scenario { upload: Duration::from_secs(35), ..Scenario::calm(2, 9) });
+}
+
+#[test]
 fn mixed_faults_are_survived() {
     // scripts/test.sh runs those before with `simulate`.
     for seed in 300..350 {

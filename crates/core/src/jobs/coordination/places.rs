@@ -113,6 +113,9 @@ impl Coordination {
         place: u32,
     ) -> Next {
         let Some(round) = self.rounds.get_mut(&job) else { return Next::Nothing };
+        if round.is_queued() {
+            round.client_at = facts.now;
+        }
         // A running job never returns to the queue.
         if round.place != Some(0) {
             round.place = Some(place);

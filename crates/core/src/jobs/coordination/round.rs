@@ -98,11 +98,16 @@ impl Round {
         self.place == Some(0)
     }
 
-    /// Whether the job waits for its client, and the client has sent nothing for `limit`.
+    /// Whether the job waits for its client, and the client has sent nothing for `limit`. A client sends nothing while
+    /// its job is queued.
     pub(crate) fn is_idle(&self, now: Duration, limit: Duration, log: &JobLog) -> bool {
         let open = log.all_ends().is_none() || !self.missing.is_empty();
         let waits = open && matches!(self.phase, Phase::Collect { .. });
-        waits && now >= self.heard_at() + limit
+        waits && !self.is_queued() && now >= self.heard_at() + limit
+    }
+
+    pub(crate) fn is_queued(&self) -> bool {
+        self.place > Some(0)
     }
 
     /// When a batch or an entry of the job last arrived.
