@@ -3,6 +3,7 @@
 
 mod numbering;
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -11,12 +12,14 @@ use cortado_dataset::Known;
 use cortado_protocol::JobId;
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::stream::{Publisher, Seal, StreamRequest};
+use futures_util::StreamExt;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 pub use self::numbering::Numbering;
 use crate::publisher::Port as _;
 use crate::publisher::generation::{Opened, follow, go_on, open_repeatable};
-use crate::upload::{Port, PublisherPort, Reads, Sent, Uploader};
+use crate::upload::{Port, PublisherPort, Read, Reads, Sent, Uploader};
 use crate::{Error, Observer, requests, streams};
 
 /// Most batches under way, so that the next process knows which numbers this one may have sent.
@@ -40,6 +43,8 @@ pub struct Repeatable<'a> {
     may_follow: bool,
     /// Where the last numbering has left its generation.
     left: Arc<OnceLock<u64>>,
+    /// The batches of that numbering which the upload has not read.
+    unread: watch::Sender<BTreeSet<u64>>,
 }
 
 impl<'a> Repeatable<'a> {
@@ -70,6 +75,7 @@ impl<'a> Repeatable<'a> {
             _watcher: watcher,
             may_follow: true,
             left: Arc::default(),
+            unread: watch::Sender::default(),
         })
     }
 
@@ -92,7 +98,7 @@ impl<'a> Repeatable<'a> {
         }
         // The process before may have sent some more, which are on no disk that can be reached now.
         let unsent = sent.keys().max().map_or(floor, |newest| newest + 1 + UNDER_WAY as u64);
-        self.left = Arc::default();
+        (self.left, self.unread) = Default::default();
         Ok(Numbering {
             job,
             publisher: self.publisher.clone(),
@@ -104,6 +110,7 @@ impl<'a> Repeatable<'a> {
             set: Arc::clone(&self.set),
             stays_until: if self.may_follow { unsent } else { u64::MAX },
             left: Arc::clone(&self.left),
+            unread: self.unread.clone(),
             ..Numbering::default()
         })
     }
@@ -113,13 +120,21 @@ impl<'a> Repeatable<'a> {
     /// # Errors
     /// [`Error::Ended`] if the stream was stopped while the publisher was silent; otherwise like [`Uploader::publish`].
     pub async fn send(&mut self, reads: Reads) -> Result<bool, Error> {
-        match (self.uploader.publish(reads).await?, self.left.get()) {
+        let unread = self.unread.clone();
+        let reads = reads.inspect(move |read| {
+            if let Read::Batch(batch) = read {
+                unread.send_modify(|all| _ = all.remove(&batch.header.number));
+            }
+        });
+        match (self.uploader.publish(reads.boxed()).await?, self.left.get()) {
             (Sent::All, None) => return Ok(true),
             (Sent::All, Some(skip)) => match follow(&self.port, &self.publisher, *skip).await? {
                 Some(next) => (self.publisher, self.before) = (next, Vec::new()),
                 None => self.may_follow = false,
             },
             (Sent::Refused { first }, _) => {
+                // Batches come in any order, so the upload may not know of an earlier one.
+                let first = self.unread.borrow().iter().copied().fold(first, u64::min);
                 let Some((next, seal)) = go_on(&self.port, &self.publisher, first).await? else {
                     return Ok(true);
                 };

@@ -240,7 +240,7 @@ fn choose(
     let all = of_name(status, name);
     match all.split_last() {
         Some((newest, _)) if newest.sealed.is_some() => {
-            let (seals, first) = sealed(&all);
+            let (seals, first) = sealed(&all, newest.publisher.skip);
             let Publisher { opened_ms, skip, .. } = *first.unwrap_or(&next);
             Ok((Publisher { opened_ms, skip, ..next }, seals))
         }
@@ -253,18 +253,22 @@ fn choose(
                 );
                 return Err(ClientError::bad_input(message));
             }
-            Ok((newest.publisher.clone(), sealed(earlier).0))
+            Ok((newest.publisher.clone(), sealed(earlier, newest.publisher.skip).0))
         }
         _ => Ok((next, Vec::new())),
     }
 }
 
 /// The seals of a publisher's last generations, back to the first one that was not sealed, and the first
-/// of these generations. Each of them sent the batches that did not count before.
-fn sealed<'p>(generations: &[&'p PublisherStatus]) -> (Vec<Seal>, Option<&'p Publisher>) {
+/// of these generations. Each of them sent the batches that did not count before. One that has skipped
+/// fewer batches of the source says nothing about the later ones.
+fn sealed<'p>(
+    generations: &[&'p PublisherStatus],
+    skip: u64,
+) -> (Vec<Seal>, Option<&'p Publisher>) {
     let mut seals = Vec::new();
     let mut first = None;
-    for listed in generations.iter().rev() {
+    for listed in generations.iter().rev().take_while(|listed| listed.publisher.skip == skip) {
         let Some(seal) = &listed.sealed else { break };
         seals.insert(0, seal.clone());
         first = Some(&listed.publisher);
@@ -389,5 +393,8 @@ mod tests {
             (status.publishers[3].publisher.clone(), seals)
         );
         assert_eq!(choose(&status, "p", true).unwrap_err().kind, ErrorKind::BadInput);
+        // It has followed a generation that was sealed before its process could end it.
+        status.publishers[3].publisher.skip = 6;
+        assert_eq!(choose(&status, "p", false).unwrap().1, []);
     }
 }

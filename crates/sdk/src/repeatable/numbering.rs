@@ -4,6 +4,7 @@
 //! All batches name the schema set of their generation. Otherwise a batch that is there in part could differ when it is
 //! sent again. Once a newer set is in force, the generation is left.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -11,6 +12,7 @@ use bytes::Bytes;
 use cortado_dataset::{Batch, Known};
 use cortado_protocol::stream::{Digest, Publisher, Seal};
 use cortado_protocol::{JobId, content_hash};
+use tokio::sync::watch;
 
 use crate::Error;
 use crate::publisher::Stamp;
@@ -38,6 +40,8 @@ pub struct Numbering {
     pub(super) stays_until: u64,
     /// The number of batches that were made of the source when the generation was left.
     pub(super) left: Arc<OnceLock<u64>>,
+    /// The batches that it has given, and that the upload has not read yet.
+    pub(super) unread: watch::Sender<BTreeSet<u64>>,
     /// The number of the next batch.
     pub(super) number: u64,
     /// Batches that were made of the source, those of earlier generations included.
@@ -134,6 +138,7 @@ impl Numbering {
         if known.is_some() || number < self.floor {
             return Ok(Read::Known { bytes: payload.len() as u64 });
         }
+        self.unread.send_modify(|all| all.extend([number]));
         let schema_set = self.publisher.schema_set;
         let stamp = Stamp { number, schema_set, low_watermark_ms, sent_at_ms, last };
         let header = stamp.header(self.job, &self.publisher, &payload);
