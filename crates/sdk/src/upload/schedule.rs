@@ -101,6 +101,8 @@ struct Flying {
     first: NodeId,
     /// The second node that it was sent to, because the first is slow.
     second: Option<NodeId>,
+    /// When one of two nodes has last answered "not now". The other one then has its whole time again.
+    deferred: Option<Instant>,
     /// When it was first sent.
     began: Instant,
     bytes: usize,
@@ -203,7 +205,10 @@ impl Schedule {
         })?;
         let Waiting { key, bytes, returns, began, .. } = self.waiting.remove(at)?;
         let began = began.unwrap_or(now);
-        self.flying.insert(key, Flying { first: node, second: None, began, bytes, returns });
+        self.flying.insert(
+            key,
+            Flying { first: node, second: None, deferred: None, began, bytes, returns },
+        );
         Some((key, node))
     }
 
@@ -230,7 +235,7 @@ impl Schedule {
         let alone = self.flying.iter().filter(|(_, flying)| flying.second.is_none());
         alone.filter_map(|(key, flying)| {
             let node = self.nodes.get(&flying.first)?;
-            Some((*key, *node.owes.get(key)?))
+            Some((*key, flying.deferred.into_iter().fold(*node.owes.get(key)?, Instant::max)))
         })
     }
 
@@ -294,6 +299,8 @@ impl Schedule {
         if let Some(flying) = self.lost(node, key) {
             let pause = FIRST_PAUSE.saturating_mul(1 << flying.returns.min(10)).min(LONGEST_PAUSE);
             self.waiting.push_front(flying.back(key, Some(now + pause)));
+        } else if let Some(flying) = self.flying.get_mut(&key) {
+            flying.deferred = Some(now);
         }
     }
 

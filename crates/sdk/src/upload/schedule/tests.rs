@@ -187,6 +187,20 @@ fn what_a_lost_slow_node_had_is_not_sent_a_third_time() {
 }
 
 #[test]
+fn a_second_node_that_defers_a_slow_batch_gets_it_again_only_after_a_pause() {
+    let (now, other) = (Instant::now(), node(2));
+    let (mut schedule, sent) = busy(2, now);
+    sent.iter()
+        .filter(|(_, at)| *at == other)
+        .for_each(|(key, _)| _ = schedule.durable(now, other, *key));
+    let late = now + SLOW_AFTER;
+    let (key, _) = drain(&mut schedule, late)[0];
+    schedule.retry(late, other, key);
+    assert_eq!(schedule.next(late), None);
+    assert_eq!(schedule.next(late + SLOW_AFTER), Some((key, other)));
+}
+
+#[test]
 fn without_a_node_everything_waits() {
     let now = Instant::now();
     let mut schedule = schedule(1);
