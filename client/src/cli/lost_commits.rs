@@ -35,11 +35,14 @@ pub(super) struct LostCommit {
 }
 
 impl LostCommit {
-    /// The place of its last batch.
-    fn position(&self) -> Option<Position> {
-        let (edge, number) = self.statement_id.split_once('-')?;
-        let [edge, number] = [edge, number].map(|digits| u64::from_str_radix(digits, 16).ok());
-        Some(Position { edge: Edge(edge?), number: number? })
+    /// The place of its last batch, and its own place among the transactions of that batch.
+    fn position(&self) -> Option<(Position, u64)> {
+        let mut numbers =
+            self.statement_id.split('-').map(|digits| u64::from_str_radix(digits, 16).ok());
+        Some((
+            Position { edge: Edge(numbers.next()??), number: numbers.next()?? },
+            numbers.next()??,
+        ))
     }
 }
 
@@ -77,7 +80,7 @@ async fn collect(
     cluster: &Cluster,
     job: JobId,
     outbox: OutboxStatus,
-    found: &mut BTreeMap<Position, LostCommit>,
+    found: &mut BTreeMap<(Position, u64), LostCommit>,
 ) -> Result<(), Error> {
     // Behind the read barrier, the status has all acknowledged batches.
     let barrier = ViewRequest::Snapshot { query: terms::random(), views: Vec::new(), times: 0..0 };
@@ -96,10 +99,12 @@ async fn collect(
         let rows =
             page.rows.iter().filter_map(|row| serde_json::from_str::<LostCommit>(&row.json).ok());
         found.extend(
-            rows.filter_map(|row| Some((row.position().filter(|at| outbox.has_lost(*at))?, row))),
+            rows.filter_map(|row| {
+                Some((row.position().filter(|(at, _)| outbox.has_lost(*at))?, row))
+            }),
         );
         if page.cursor == cursor {
-            if awaited.iter().all(|last| found.contains_key(last)) {
+            if awaited.iter().all(|last| found.contains_key(&(*last, 0))) {
                 return Ok(());
             }
             sleep(PAUSE).await;
