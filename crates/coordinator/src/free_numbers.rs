@@ -1,7 +1,8 @@
 //! Tells a publisher that starts again which numbers its earlier generation has used.
 //!
-//! It ends that generation under the next number. A coordinator that is new, or has lost its disk, may lack acknowledged
-//! batches, whose numbers would then get a second content. So the question waits at the read barrier.
+//! It ends that generation under the next number. A member that has lost its disk can't refuse a second content for an
+//! acknowledged number, so the question waits at the read barrier while one recovers. At other times a publisher needs only
+//! W members.
 
 use bytes::Bytes;
 use cortado_core::coordinator::{Facts, Held, Outbox};

@@ -165,7 +165,9 @@ impl Streams {
             StreamRequest::Coverage { edge, from, whole: true } => {
                 self.reads.check(facts, out, (origin, job), (edge, from)).map_or(Answer::Later, now)
             }
-            StreamRequest::Coverage { edge, from, whole: false } if log.ended().is_none() => {
+            StreamRequest::Coverage { edge, from, whole: false }
+                if log.ended().is_none() && facts.recovering().next().is_some() =>
+            {
                 let (query, scope) = (
                     out.fresh_id(),
                     Scope { kind: Kind::Coverage(edge, from), ..Scope::default() },
