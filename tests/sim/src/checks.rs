@@ -128,11 +128,14 @@ impl World {
 
     /// A copy that an owner lacks, in a sentence.
     fn missing_copies(&self) -> Option<String> {
-        // A member stays out while the catalog waits for its recovery.
+        // While the catalog waits for its recovery, a member stays out, or on its way out. The others own its slots.
         let live: Vec<_> = self
             .nodes
             .iter()
-            .filter(|node| node.process.is_some() && !self.map.current.out.contains(&node.id))
+            .filter(|node| {
+                node.process.is_some()
+                    && self.map.topologies().all(|topology| !topology.out.contains(&node.id))
+            })
             .map(|node| node.id)
             .collect();
         let copies = usize::from(self.config.replicas);
