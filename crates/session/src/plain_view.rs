@@ -14,6 +14,8 @@ use crate::terms;
 
 /// The bits of a stream's id that a restore keeps: the time, from which the revisions of views follow, and 32 random ones.
 const KEPT_BITS: u128 = u128::MAX << 80 | 0xffff_ffff;
+/// The other random bits of a UUIDv7.
+const NEW_BITS: u128 = 0x0fff_3fff_ffff << 32;
 
 /// The definition of a plain view.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,7 +37,7 @@ impl PlainView {
 /// A new id for a stream that is restored.
 #[must_use]
 pub fn restored_id(stream: JobId) -> JobId {
-    JobId(stream.0 & KEPT_BITS | terms::new_job_id().0 & !KEPT_BITS)
+    JobId(stream.0 & KEPT_BITS | JobId::v7(0, 0).0 | u128::from(terms::random()) << 32 & NEW_BITS)
 }
 
 /// Whether two streams are one, or come from one by restores.
