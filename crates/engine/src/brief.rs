@@ -29,8 +29,8 @@ use cortado_sql::{Catalog, SqlError, Unprepared, Work};
 use cortado_types::Type;
 
 pub use self::halt::Halt;
-pub use self::lookup::BlockAtHand;
 use self::lookup::Lookup;
+pub use self::lookup::OpenBlock;
 use crate::blocks::{Blocks, Written};
 use crate::keys::{KeyScan, Values};
 
@@ -150,7 +150,7 @@ impl BriefPlan {
     pub fn run<'p>(
         &'p self,
         (work, parameters): (&Work, &Parameters),
-        (tables, block): (&BTreeMap<&str, &StoredTable>, BlockAtHand<'_>),
+        (tables, block): (&BTreeMap<&str, &StoredTable>, OpenBlock<'_>),
         read: &mut BTreeMap<&'p str, Keys>,
         space: &Space<'_>,
     ) -> Result<Made, Halt> {

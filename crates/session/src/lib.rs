@@ -69,7 +69,7 @@ pub use self::input::InputWriter;
 pub use self::job::parse_receipt;
 pub use self::json::JsonRows;
 pub use self::kind::Kind;
-pub use self::listener::{Event, Listener};
+pub use self::listener::{Event, Listener, Notices};
 pub use self::lock::lock;
 pub use self::plain_view::{follow_restore, restored_id};
 use self::planner::Planner;

@@ -103,26 +103,35 @@ impl Listener for Warnings<'_> {
     }
 }
 
-/// Holds the notes and the warnings of an attempt back, each with whether it is a warning.
+/// Collects the notes and the warnings of a statement's last attempt.
 #[derive(Default)]
-pub(crate) struct Remarks(Mutex<Vec<(bool, String)>>);
+pub struct Notices(Mutex<Vec<(bool, String)>>);
 
-impl Remarks {
+impl Notices {
+    /// Removes them, each with whether it is a warning.
+    pub fn take(&self) -> Vec<(bool, String)> {
+        std::mem::take(&mut lock(&self.0))
+    }
+
     pub(crate) fn pass_on(self, to: &dyn Listener) {
-        for (is_warning, text) in lock(&self.0).iter() {
+        for (is_warning, text) in &self.take() {
             to.tell(if *is_warning { Event::Warning(text) } else { Event::Note(text) });
         }
     }
 }
 
-impl Observer for Remarks {
+impl Observer for Notices {
     fn note(&self, _: Progress<'_>) {}
 }
 
-impl Listener for Remarks {
+impl Listener for Notices {
     fn tell(&self, event: Event<'_>) {
-        if let Event::Note(text) | Event::Warning(text) = event {
-            lock(&self.0).push((matches!(event, Event::Warning(_)), text.to_owned()));
+        let mut all = lock(&self.0);
+        match event {
+            Event::Note(text) => all.push((false, text.to_owned())),
+            Event::Warning(text) => all.push((true, text.to_owned())),
+            Event::Again => all.clear(),
+            _ => {}
         }
     }
 }

@@ -243,9 +243,12 @@ impl Transaction {
     }
 
     pub(crate) fn rewind(&mut self, Saved(earlier, blocks, events): Saved) {
-        self.events = events;
-        self.catalog = Some(self.catalog.take().unwrap_or_default().rewound(earlier));
-        [self.blocks, self.private] = blocks;
+        let catalog = self.catalog.take().unwrap_or_default().rewound(earlier);
+        self.adopt(Saved(catalog, blocks, events));
+    }
+
+    fn adopt(&mut self, Saved(catalog, blocks, events): Saved) {
+        (self.catalog, [self.blocks, self.private], self.events) = (Some(catalog), blocks, events);
     }
 
     /// Whether W nodes are there to keep a result. The transaction's list often tells that without another request.
@@ -324,13 +327,11 @@ impl Transaction {
             None => Vec::new(),
         };
         let temporary = self.temporary().get(object.id).map(|(_, on_commit)| on_commit);
-        let table = Table::read(object, &loads, self.shared.definitions.get(&object.id))?;
-        if let Some(new) = table.parsed.as_ref().filter(|parsed| Arc::strong_count(parsed) == 1) {
-            self.shared.definitions.insert(
-                table.id,
-                Arc::clone(new),
-                3 * table.content.definition.len(),
-            );
+        let definitions = &self.shared.definitions;
+        let known = definitions.get(&object.id).filter(|known| known.is_of(object));
+        let (is_new, table) = (known.is_none(), Table::read(object, &loads, known)?);
+        if let Some(new) = table.parsed.as_ref().filter(|_| is_new) {
+            definitions.insert(table.id, Arc::clone(new), 3 * table.content.definition.len());
         }
         Ok(Table { temporary, ..table })
     }

@@ -22,7 +22,7 @@ const WHOLE: (u64, u64) = (1_024, 1 << 20);
 const SCANS: usize = 8;
 
 /// Gives a block or its head by its part and number, if it is in this process.
-pub type BlockAtHand<'b> = &'b dyn Fn(JobId, u64) -> Option<Arc<CachedBlock>>;
+pub type OpenBlock<'b> = &'b dyn Fn(JobId, u64) -> Option<Arc<CachedBlock>>;
 
 /// The values that a row has to have, each with the place and the type of its column.
 type Probe<'v> = Vec<(usize, Type, Cell<'v>)>;
@@ -31,7 +31,7 @@ pub(super) struct Lookup<'l> {
     pub(super) table: &'l StoredTable,
     /// The columns that are read, also hidden ones. The others are null.
     pub(super) columns: &'l BTreeSet<usize>,
-    pub(super) block: BlockAtHand<'l>,
+    pub(super) block: OpenBlock<'l>,
 }
 
 /// A row of a block.

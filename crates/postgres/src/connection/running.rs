@@ -1,35 +1,14 @@
 //! Runs statements. Those of one query, or up to a Sync, commit together.
 
-use std::sync::Mutex;
 use std::time::Instant;
 
 use cortado_engine::sql::{Discarded, SqlState, Statement};
-use cortado_session::{Answer, Event, Listener, Observer, Progress, Rows, Script, Stage, lock};
+use cortado_session::{Answer, Notices, Rows, Script, Stage};
 use pgwire::messages::response::{CommandComplete, EmptyQueryResponse, NoticeResponse};
 
 use super::{Connection, tags};
 use crate::failure::{Failure, fields};
 use crate::values::Codec;
-
-/// The notes of a statement, each with whether it is a warning.
-#[derive(Default)]
-struct Notices(Mutex<Vec<(bool, String)>>);
-
-impl Observer for Notices {
-    fn note(&self, _: Progress<'_>) {}
-}
-
-impl Listener for Notices {
-    fn tell(&self, event: Event<'_>) {
-        let mut all = lock(&self.0);
-        match event {
-            Event::Note(text) => all.push((false, text.to_owned())),
-            Event::Warning(text) => all.push((true, text.to_owned())),
-            Event::Again => all.clear(),
-            _ => {}
-        }
-    }
-}
 
 /// Whether no transaction can have a statement.
 pub(super) fn stands_alone(statement: &Statement) -> bool {
@@ -189,7 +168,7 @@ impl Connection {
         let _ = self.session.cancel().await;
         self.is_implicit &= self.session.is_in_transaction();
         self.host.ran(script, at, began.elapsed(), answer.as_ref().err());
-        for (is_warning, text) in lock(&notices.0).drain(..) {
+        for (is_warning, text) in notices.take() {
             self.notice(is_warning, &text)?;
         }
         answer.map_err(|error| Failure::of(error, script.text()))

@@ -369,7 +369,7 @@ fn reservation(keys: Footprint, snapshot: u64) -> Transaction {
     Transaction { keys, only_reserves: true, ..Commit { snapshot, ..Commit::default() }.into() }
 }
 
-fn refusal(verdict: Verdict) -> Error {
+pub(crate) fn refusal(verdict: Verdict) -> Error {
     match verdict {
         Verdict::Committed | Verdict::Stale => Error::stale(),
         Verdict::Busy => Error::Conflict(SqlState::LOCKED.with(

@@ -16,7 +16,7 @@ use super::block::Block;
 use super::{Call, Session};
 use crate::Answer;
 use crate::group::{Lead, Outcome, Queue, Subject, Turn};
-use crate::listener::Remarks;
+use crate::listener::Notices;
 use crate::runner::Intake;
 use crate::statements::tables::compaction::squash_parts;
 
@@ -102,13 +102,13 @@ impl Session {
     ) -> Result<Option<Answer>, Error> {
         let mut conflicts = 0;
         for _ in 0..ATTEMPTS {
-            let remarks = Remarks::default();
-            let next = self.take_turn(Call { listener: &remarks, ..call }, block, &subject).await;
+            let notices = Notices::default();
+            let next = self.take_turn(Call { listener: &notices, ..call }, block, &subject).await;
             self.txn.end();
             self.txn.free().await;
             match next {
                 Ok(Next::Answer(answer, crowded)) => {
-                    remarks.pass_on(call.listener);
+                    notices.pass_on(call.listener);
                     self.after_commit(call, crowded).await;
                     return Ok(Some(answer));
                 }

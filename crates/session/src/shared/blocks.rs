@@ -55,7 +55,8 @@ impl BlockCache {
 
     /// Takes the small ones among some new parts, since the next statements are likely to read them.
     pub(crate) fn keep_small(&self, new: &Blocks) {
-        for (part, blocks) in new.iter().filter(|(_, blocks)| blocks.len() == 1) {
+        let is_new = |part: JobId| self.get((part, 0)).is_none();
+        for (part, blocks) in new.iter().filter(|(part, all)| all.len() == 1 && is_new(**part)) {
             if let Some(Ok(bytes)) =
                 blocks.get(&0).filter(|block| block.len() <= SMALL_BYTES).map(Block::read)
             {

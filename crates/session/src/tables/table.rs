@@ -54,6 +54,12 @@ pub struct ParsedDefinition {
     definition: Definition,
 }
 
+impl ParsedDefinition {
+    pub(crate) fn is_of(&self, object: &Object) -> bool {
+        object.content.as_ref().is_some_and(|content| content.definition == self.text)
+    }
+}
+
 /// A table whose definition is read, and all of whose loads are parts.
 #[derive(Clone, Debug, Default)]
 pub struct Table {
@@ -91,7 +97,7 @@ impl Table {
         Self::read(object, loads, None)
     }
 
-    /// The same, given a definition that the table has had.
+    /// The same, given its definition if that is known.
     pub(crate) fn read(
         object: &Object,
         loads: &[StoredTable],
@@ -103,11 +109,10 @@ impl Table {
         match loads.first().filter(|_| table.content.definition.is_empty()) {
             Some(head) => table.began_empty = head.rows() == 0,
             None => {
-                let text = &table.content.definition;
-                let parsed = match known.filter(|known| known.text == *text) {
+                let parsed = match known {
                     Some(known) => known,
                     None => Arc::new(ParsedDefinition {
-                        text: text.clone(),
+                        text: table.content.definition.clone(),
                         definition: Definition::of(object)?,
                     }),
                 };

@@ -17,7 +17,7 @@ use super::commit::settle;
 use crate::Port;
 use crate::draft::{Assumed, Draft, Member, Saved};
 use crate::group::{Fate, Group, Lead, Outcome};
-use crate::remote::catalog::unknown_outcome;
+use crate::remote::catalog::{refusal, unknown_outcome};
 use crate::streams::lines::key_of;
 use crate::streams::outbox;
 use crate::tables::CatalogTransaction;
@@ -94,10 +94,6 @@ impl Transaction {
         self.remote()?.learn(names);
         self.member = Some(Member { earlier, ..Member::default() });
         Ok(())
-    }
-
-    fn adopt(&mut self, Saved(catalog, blocks, events): Saved) {
-        (self.catalog, [self.blocks, self.private], self.events) = (Some(catalog), blocks, events);
     }
 
     /// What it has read of the tables that it changes.
@@ -210,9 +206,7 @@ impl Transaction {
                         .map_or_else(unknown, |repeats| Outcome::Committed { repeats, members }),
                     Ok((Verdict::Stale | Verdict::Busy, _)) => Outcome::Conflict,
                     Ok((Verdict::Forbidden | Verdict::Full, _)) => Outcome::Refused,
-                    Ok((Verdict::Unknown, _)) => {
-                        unknown(unknown_outcome("the answer to a commit was lost"))
-                    }
+                    Ok((lost @ Verdict::Unknown, _)) => unknown(refusal(lost)),
                     Err(error @ Error::Unreachable(_)) => unknown(error),
                     Err(error) => unknown(unknown_outcome(&error.to_string())),
                 });
