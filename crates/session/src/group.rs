@@ -85,10 +85,9 @@ pub(crate) struct Fate {
 /// Only the first two may have stored anything.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Outcome {
-    /// So many of the events of so many members do not count.
+    /// So many of its events do not count. Only a group of one member has such events.
     Committed {
         repeats: u64,
-        members: usize,
     },
     Unknown(Diagnostic),
     /// Another transaction has changed or reserved what it has read.

@@ -62,7 +62,11 @@ pub fn follow_restore(object: &mut Object, ids: &BTreeMap<JobId, JobId>) -> Resu
 
 #[cfg(test)]
 mod tests {
+    use std::rc::Rc;
+    use std::time::Duration;
+
     use cortado_protocol::view::ViewId;
+    use cortado_sdk::ambient::{Ambient, install};
     use golden::{Format, Golden};
 
     use super::*;
@@ -83,5 +87,23 @@ mod tests {
         let mut golden = Golden::new(Format::Payloads, "plain_views");
         golden.text("pinned", text);
         golden.check();
+    }
+
+    struct AllOnes;
+
+    impl Ambient for AllOnes {
+        fn now(&self) -> Duration {
+            Duration::ZERO
+        }
+
+        fn random(&self) -> u64 {
+            u64::MAX
+        }
+    }
+
+    #[test]
+    fn a_simulated_restore_draws_all_bits_that_it_does_not_keep() {
+        let _installed = install(Rc::new(AllOnes));
+        assert_eq!(restored_id(JobId::v7(5, 9)), JobId(0x5_7fff_bfff_ffff_0000_0009));
     }
 }

@@ -60,8 +60,8 @@ pub(crate) struct Transaction {
     /// What it has written to each stream, and had before the present statement.
     events: BTreeMap<JobId, NewEvents>,
     visible: BTreeMap<JobId, NewEvents>,
-    /// The events of the last commit that do not count, and whether other transactions have shared that commit.
-    repeats: (u64, bool),
+    /// The events of the last commit that do not count.
+    repeats: u64,
     /// What it knows while it runs on the draft of a group.
     member: Option<Member>,
     /// The group whose commit has its changes.

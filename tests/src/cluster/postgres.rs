@@ -32,6 +32,8 @@ pub struct PostgresAnswer {
     pub tags: Vec<String>,
     /// The SQLSTATE and the message of an error.
     pub error: Option<(String, String)>,
+    /// The messages of its notices and warnings.
+    pub notices: Vec<String>,
     /// `I` outside of a transaction, `T` in one, and `E` in a failed one.
     pub status: char,
 }
@@ -142,6 +144,7 @@ impl Postgres {
                 (b'd', body) => answer.rows.extend(text_of(&body).lines().map(str::to_owned)),
                 (b'C', mut body) => answer.tags.push(take_text(&mut body)),
                 (b'E', body) => answer.error = Some(error_of(body)),
+                (b'N', body) => answer.notices.push(error_of(body).1),
                 (b'S', mut body) => {
                     self.settings.insert(take_text(&mut body), take_text(&mut body));
                 }

@@ -16,6 +16,7 @@ tests::share_cluster!(
     [
         each_spending_sees_another_balance,
         rows_change_again_before_their_commit,
+        only_the_callers_that_repeat_an_id_hear_of_it,
         each_insert_has_its_row_in_the_audit
     ]
 );
@@ -69,6 +70,27 @@ fn rows_change_again_before_their_commit(cluster: Cluster) {
     taken.extend(rows(reader, "SELECT n FROM t WHERE k < 10"));
     assert_eq!(taken.iter().map(|n| n.parse::<usize>().unwrap()).sum::<usize>(), 10 * CALLERS);
     assert_eq!(rows(reader, "SELECT n FROM t WHERE k >= 10"), ["10"; CALLERS]);
+}
+
+fn only_the_callers_that_repeat_an_id_hear_of_it(cluster: Cluster) {
+    let meter = Meter::on(cluster, &SCHEMA);
+    // The last three callers send the same events as the first three, to another node.
+    let mut told = at_once(&meter, |caller, own| {
+        let insert = |n| {
+            let id = format!("{}-{n}", caller % 9);
+            let answer = own.query(&format!("INSERT INTO usage VALUES {}", row(&id, 1)));
+            assert_eq!(answer.error, None);
+            answer
+                .notices
+                .iter()
+                .any(|text| text.starts_with("1 of these rows do not count"))
+                .then_some(id)
+        };
+        (0..10).filter_map(insert).collect()
+    });
+    told.sort();
+    assert_eq!(told, Vec::from_iter((0..30).map(|n| format!("{}-{}", n / 10, n % 10))));
+    assert_eq!(rows(&mut connect(&meter, 2), "SELECT cost FROM spent"), ["90"]);
 }
 
 fn each_insert_has_its_row_in_the_audit(cluster: Cluster) {

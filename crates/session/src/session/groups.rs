@@ -166,7 +166,7 @@ impl Session {
         if turn.previous.as_ref().is_some_and(|(_, written)| self.txn.depends_on(written)) {
             return Ok(await_next_draft(turn, patience).await);
         }
-        let (fate, share) = self.txn.join_group(&mut turn.open);
+        let (fate, ids) = self.txn.join_group(&mut turn.open);
         let crowded = match open {
             None => Box::pin(self.lead(call, &queue, (Lead(Arc::clone(&fate)), turn))).await?,
             Some(_) => {
@@ -175,12 +175,12 @@ impl Session {
             }
         };
         let outcome = fate.outcome().await;
-        self.txn.leave_group(&outcome, &share);
+        self.txn.leave_group(&outcome);
         Ok(match outcome {
             Outcome::Committed { .. } => Next::Answer(answer, crowded),
             Outcome::Unknown(why) => return Err(Error::Unreachable(why)),
             Outcome::Conflict => Next::Retry(keys),
-            Outcome::Again(taken) if !share.has_any(&taken) => Next::Again,
+            Outcome::Again(taken) if ids.is_disjoint(&taken) => Next::Again,
             Outcome::Again(_) | Outcome::Refused => Next::Alone,
         })
     }
@@ -211,7 +211,7 @@ impl Session {
             .await
             .inspect_err(|_| lead.tell(Outcome::Refused))?;
         let crowded = self.txn.crowded_tables();
-        self.txn.commit_group(lead, members, lookups).await.map(|()| crowded)
+        self.txn.commit_group(lead, lookups).await.map(|()| crowded)
     }
 }
 

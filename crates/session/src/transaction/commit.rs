@@ -96,7 +96,7 @@ impl Transaction {
         let kept = try_join_all(result.map(|result| port.ask(ClientRequest::Keep(result.into()))));
         let ((whole, appended), _) = try_join(self.store(), kept).await?;
         let version = self.remote()?.catalog.commit(whole).await?;
-        self.repeats = (settle(&*port, &appended, version).await?, false);
+        self.repeats = settle(&*port, &appended, version).await?;
         Ok(crowded)
     }
 

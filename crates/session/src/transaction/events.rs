@@ -229,15 +229,10 @@ impl Transaction {
 
     /// What the caller should know of the events of the last commit.
     pub(crate) fn take_note(&mut self) -> Option<String> {
-        let (repeats, is_shared) = std::mem::take(&mut self.repeats);
-        let rows = if is_shared {
-            "the rows that concurrent statements have committed with these"
-        } else {
-            "these rows"
-        };
+        let repeats = std::mem::take(&mut self.repeats);
         (repeats > 0).then(|| {
             format!(
-                "{repeats} of {rows} do not count, because the stream has or had events with \
+                "{repeats} of these rows do not count, because the stream has or had events with \
                  their keys. ON CONFLICT DO UPDATE replaces such events, also deleted ones"
             )
         })

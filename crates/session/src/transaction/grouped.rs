@@ -22,19 +22,6 @@ use crate::streams::lines::key_of;
 use crate::streams::outbox;
 use crate::tables::CatalogTransaction;
 
-/// What a member has added to a draft.
-#[derive(Default)]
-pub(crate) struct Share {
-    ids: BTreeSet<String>,
-    may_repeat: bool,
-}
-
-impl Share {
-    pub(crate) fn has_any(&self, ids: &BTreeSet<String>) -> bool {
-        !self.ids.is_disjoint(ids)
-    }
-}
-
 impl Transaction {
     /// Whether it could do in a group all that it has done.
     pub(crate) fn may_join_group(&self) -> bool {
@@ -114,15 +101,12 @@ impl Transaction {
             || self.member.iter().flat_map(|member| &member.assumed).any(is_written)
     }
 
-    /// Makes its copy the draft of the open group, or of a new one.
-    pub(crate) fn join_group(&mut self, open: &mut Option<Group>) -> (Arc<Fate>, Share) {
+    /// Makes its copy the draft of the open group, or of a new one. Also returns the ids that it takes for new.
+    pub(crate) fn join_group(&mut self, open: &mut Option<Group>) -> (Arc<Fate>, BTreeSet<String>) {
         let Member { earlier, assumed: own } = self.member.take().unwrap_or_default();
         let mut catalog = self.catalog.take().unwrap_or_default();
         catalog.add_keys(earlier);
-        let share = Share {
-            ids: own.iter().map(|event| event.probe.id.clone()).collect(),
-            may_repeat: own.iter().any(|event| !event.decides),
-        };
+        let ids = own.iter().map(|event| event.probe.id.clone()).collect();
         let parts =
             catalog.changed().flat_map(|table| &table.content).flat_map(|content| &content.parts);
         let rows = parts
@@ -150,36 +134,31 @@ impl Transaction {
             fate: Arc::clone(&fate),
         });
         self.joined = Some(Arc::clone(&fate));
-        (fate, share)
+        (fate, ids)
     }
 
     /// The leader goes on with the draft of a closed group. Returns the ids to look up.
     pub(crate) fn take_draft(&mut self, Group { draft, members, .. }: Group) -> Lookups {
-        let mut lookups = Lookups::new();
-        // The stream can count the repeated ids of a single member after the commit.
+        let Draft { saved: Saved(mut catalog, blocks, mut events), assumed } = draft;
+        // The stream counts the repeated ids of a single member after the commit. Several members commit only new ids.
+        let (is_shared, mut lookups) = (members > 1, Lookups::new());
+        events.values_mut().for_each(|new| new.lines.may_repeat &= !is_shared);
         for Assumed { stream, probe, .. } in
-            draft.assumed.into_iter().filter(|event| event.decides || members > 1)
+            assumed.into_iter().filter(|event| event.decides || is_shared)
         {
-            lookups
-                .entry(stream)
-                .or_insert_with(|| (draft.saved.0.outbox(stream).next(), Vec::new()))
-                .1
-                .push(probe);
+            catalog.read_stream(stream, &Keys::from_iter([key_of(&probe.id)]));
+            let end = catalog.outbox(stream).next();
+            lookups.entry(stream).or_insert((end, Vec::new())).1.push(probe);
         }
-        self.adopt(draft.saved);
+        self.adopt(Saved(catalog, blocks, events));
         lookups
     }
 
-    /// Commits the draft of so many members. Once the commit is sent, a task tells its outcome, which no cancellation ends.
+    /// Commits its draft. Once the commit is sent, a task tells its outcome, which no cancellation ends.
     ///
     /// # Errors
     /// If nothing was sent.
-    pub(crate) async fn commit_group(
-        &mut self,
-        lead: Lead,
-        members: usize,
-        lookups: Lookups,
-    ) -> Result<(), Error> {
+    pub(crate) async fn commit_group(&mut self, lead: Lead, lookups: Lookups) -> Result<(), Error> {
         let (version, has_changes) = (self.catalog().await?.version(), self.has_changes());
         let (port, mut catalog) =
             (Arc::clone(&self.remote()?.port), self.remote()?.catalog.helper());
@@ -192,7 +171,7 @@ impl Transaction {
         } else if !taken.is_empty() {
             lead.tell(Outcome::Again(Arc::new(taken)));
         } else if !has_changes {
-            lead.tell(Outcome::Committed { repeats: 0, members });
+            lead.tell(Outcome::Committed { repeats: 0 });
         } else if lead.may_send() {
             self.remote()?.catalog.pass_keys_to(&mut catalog);
             tokio::spawn(async move {
@@ -203,7 +182,7 @@ impl Transaction {
                 lead.tell(match decided {
                     Ok((Verdict::Committed, version)) => settle(&*port, &appended, version)
                         .await
-                        .map_or_else(unknown, |repeats| Outcome::Committed { repeats, members }),
+                        .map_or_else(unknown, |repeats| Outcome::Committed { repeats }),
                     Ok((Verdict::Stale | Verdict::Busy, _)) => Outcome::Conflict,
                     Ok((Verdict::Forbidden | Verdict::Full, _)) => Outcome::Refused,
                     Ok((lost @ Verdict::Unknown, _)) => unknown(refusal(lost)),
@@ -216,12 +195,10 @@ impl Transaction {
     }
 
     /// Takes the outcome of its group.
-    pub(crate) fn leave_group(&mut self, outcome: &Outcome, share: &Share) {
+    pub(crate) fn leave_group(&mut self, outcome: &Outcome) {
         match *outcome {
-            Outcome::Committed { repeats, members } if share.may_repeat => {
-                self.repeats = (repeats, members > 1)
-            }
-            Outcome::Committed { .. } | Outcome::Unknown(_) => {}
+            Outcome::Committed { repeats } => self.repeats = repeats,
+            Outcome::Unknown(_) => {}
             _ => self.joined = None,
         }
     }

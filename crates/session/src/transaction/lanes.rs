@@ -43,7 +43,7 @@ impl Transaction {
         self.publish(lane, is_kept.map(|()| events.lines)).await?;
         // The statement has taken effect, whether or not the coordinator can say this now.
         if let Ok((_, status)) = self.after_barrier(&stream).await {
-            self.repeats.0 =
+            self.repeats =
                 status.lateness.and_then(|late| late.repeats.get(&edge).copied()).unwrap_or(0);
         }
         Ok(())
