@@ -26,7 +26,7 @@ TRANSACTIONS: dict[str, Callable[[Transactions], None]] = {
     "tables": lambda both: both.tables(5_000),
     "aging": Transactions.aging,
 }
-MEASURES = ["rates", "beside", "million", *TRANSACTIONS]
+MEASURES = ["rates", "beside", "million", *TRANSACTIONS, *(["against"] if "BENCH_AGAINST" in os.environ else [])]
 CLIENTS = 32
 CUSTOMERS = 1_000
 ROWS = 100_000
@@ -96,6 +96,16 @@ class Bench:
         [[tokens, calls]] = self.meter.totals("hourly")
         check("every event counts once", (tokens, 0 <= calls - posted <= CLIENTS * self.runs), (7 * calls, True))
         check("a row", self.meter.query("SELECT name, budget FROM accounts WHERE id = 4321"), [["customer-4321", 321]])
+
+    def against(self) -> None:
+        """Single posts, by turns with the programs in BENCH_AGAINST."""
+        program = Path(os.environ["BENCH_AGAINST"]).resolve() / "cortado"
+        with start_meter(program, self.work / "cluster-against") as other:
+            meters = [self.meter, replace(self, meter=other).meter]
+            turns = [[send(one, POST, CLIENTS, self.seconds).per_second for one in meters] for _ in range(self.runs)]
+        ours, theirs = map(median, zip(*turns, strict=True))
+        print_table("a second", "these programs", "the others", "ratio")
+        print(f"| single events | {ours:,.0f} | {theirs:,.0f} | {ours / theirs:.2f} |", flush=True)
 
     def during(self, work: Callable[[int], object], request: Request) -> Load:
         """Sends one request at a time, while some numbered work is done again and again."""
