@@ -192,10 +192,32 @@ async fn put_first_set(
     job: JobId,
     files: &[SchemaFile],
 ) -> Result<(), Error> {
-    if status(cluster, job).await?.schema_set.is_none() {
+    if !confirm_first_set(cluster, job).await? {
         put_schemas(cluster, job, 0, files.to_vec()).await?;
     }
     Ok(())
+}
+
+/// Whether a stream has its first schema set. The coordinator also shows one that only its own disk has, so this repeats the
+/// set of a stream that nobody has used yet, which puts it on W disks.
+///
+/// # Errors
+/// Like [`Requests::ask`].
+pub async fn confirm_first_set(cluster: &dyn Requests, job: JobId) -> Result<bool, Error> {
+    let status = status(cluster, job).await?;
+    if status.schema_set != Some(0) || status.ended || !status.publishers.is_empty() {
+        return Ok(status.schema_set.is_some());
+    }
+    let repeated = async {
+        let (set, files) = schemas(cluster, job).await?;
+        put_schemas(cluster, job, set, files).await
+    };
+    match repeated.await {
+        // Another coordinator has answered.
+        Err(Error::NotFound(_)) => Ok(false),
+        Ok(()) | Err(Error::Forbidden(_) | Error::Ended(_)) => Ok(true),
+        Err(error) => Err(error),
+    }
 }
 
 /// Puts a schema set in force, with the newest rules that all members have.

@@ -7,5 +7,6 @@ pub(crate) mod port;
 pub(crate) mod typed;
 
 pub(crate) use cortado_sdk::streams::{
-    NewStream, Started, gaps, left_by, put_schemas, schemas, start, status, vacuum,
+    NewStream, Started, confirm_first_set, gaps, left_by, put_schemas, schemas, start, status,
+    vacuum,
 };

@@ -572,6 +572,11 @@ fn new_views_catch_up_under_load_on_slow_links_so_that_windows_are_retired() {
 }
 
 #[test]
+fn a_stream_whose_schemas_only_a_cut_off_member_has_is_not_taken_for_complete() {
+    run(10_001_180, Scenario::drawn(10_001_180));
+}
+
+#[test]
 fn a_result_replaces_the_failure_of_protocol_22() {
     run(7_762_585, Scenario::drawn(7_762_585));
 }

@@ -47,7 +47,7 @@ pub(super) async fn create_stream(
     let text = cortado_stream::plan_of(&sql::NewStream { checks, ..statement.clone() })?;
     let (port, directory) = run.txn.streams().await?;
     let is_interrupted = match directory.stream(name) {
-        Some(stream) => streams::status(&*port, stream.job()).await?.schema_set.is_none(),
+        Some(stream) => !streams::confirm_first_set(&*port, stream.job()).await?,
         None => false,
     };
     if !is_interrupted && !may_create(run, Kind::Stream, name, statement.if_not_exists).await? {
