@@ -577,6 +577,11 @@ fn a_stream_whose_schemas_only_a_cut_off_member_has_is_not_taken_for_complete() 
 }
 
 #[test]
+fn a_publisher_does_not_follow_itself_by_the_status_of_a_cut_off_member() {
+    run(10_001_950, Scenario::drawn(10_001_950));
+}
+
+#[test]
 fn a_result_replaces_the_failure_of_protocol_22() {
     run(7_762_585, Scenario::drawn(7_762_585));
 }

@@ -152,7 +152,7 @@ pub(crate) async fn await_seal(
     first: u64,
 ) -> Result<(Option<Seal>, StreamStatus), ClientError> {
     loop {
-        let status = status(port).await?;
+        let status = status_since(port, publisher).await?;
         let seal = match status.publishers.iter().find(|listed| listed.publisher == *publisher) {
             Some(own) => own.sealed.clone(),
             // Nothing of it is kept any more.
@@ -169,6 +169,25 @@ pub(crate) async fn await_seal(
     }
 }
 
+/// A status that knows of a generation which was opened. A coordinator that is cut off may lack it. By that status, the
+/// generation would seem to have ended, and its number to be free.
+async fn status_since(port: &impl Port, opened: &Publisher) -> Result<StreamStatus, ClientError> {
+    let (name, deadline) = (&opened.name, Instant::now() + port.patience());
+    loop {
+        let status = status(port).await?;
+        if status.ended || status.next_generation(name) > opened.generation {
+            return Ok(status);
+        }
+        if Instant::now() >= deadline {
+            let message = format!(
+                "the nodes that know of publisher '{name}' do not answer; see `cortado nodes`"
+            );
+            return Err(ClientError::unavailable(message));
+        }
+        sleep(PAUSE).await;
+    }
+}
+
 /// The error of a sealed publisher whose stream takes no new generation.
 pub(crate) fn stopped(Publisher { name, .. }: &Publisher) -> ClientError {
     let message = format!(
@@ -180,7 +199,7 @@ pub(crate) fn stopped(Publisher { name, .. }: &Publisher) -> ClientError {
 /// Opens the next generation of a publisher, under the newest schema set; `None` if the stream is to end.
 async fn reopen(port: &impl Port, publisher: Publisher) -> Result<Option<Publisher>, ClientError> {
     loop {
-        let status = status(port).await?;
+        let status = status_since(port, &publisher).await?;
         if status.stopping || status.ended {
             return Ok(None);
         }

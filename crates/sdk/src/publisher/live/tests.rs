@@ -27,6 +27,8 @@ enum Fault {
 struct Stream {
     status: StreamStatus,
     faults: VecDeque<Fault>,
+    /// Whether the next status after a seal comes from a member that is cut off.
+    has_stale_status: bool,
     /// Name, generation and number of each durable batch, and whether it is the last one.
     durable: Vec<(String, u32, u64, bool)>,
 }
@@ -41,8 +43,12 @@ impl Port for &Mutex<Stream> {
     }
 
     async fn ask(&self, request: StreamRequest) -> Result<(ClientResponse, Bytes), ClientError> {
-        let status = &mut self.lock().unwrap().status;
+        let Stream { status, has_stale_status, .. } = &mut *self.lock().unwrap();
+        let has_seal = status.publishers.iter().any(|listed| listed.sealed.is_some());
         let answer = match request {
+            StreamRequest::Status if has_seal && std::mem::take(has_stale_status) => {
+                ClientResponse::Stream(StreamResponse::Status(Box::default()))
+            }
             StreamRequest::Status => {
                 let status = StreamStatus { schema_set: Some(0), ..status.clone() };
                 ClientResponse::Stream(StreamResponse::Status(Box::new(status)))
@@ -71,7 +77,7 @@ impl Port for &Mutex<Stream> {
     }
 
     async fn send(&self, header: BatchHeader, _: Bytes) -> Result<Outcome, ClientError> {
-        let Stream { status, faults, durable } = &mut *self.lock().unwrap();
+        let Stream { status, faults, durable, .. } = &mut *self.lock().unwrap();
         let head = header.stream.unwrap();
         let listed = status
             .publishers
@@ -144,6 +150,15 @@ async fn a_batch_is_sent_again_after_a_seal_only_if_it_does_not_count() {
     stream.lock().unwrap().faults.push_back(Fault::Sealed(1));
     stream.lock().unwrap().status.stopping = true;
     assert_eq!(live.send(&event_at(0)).await.err().unwrap().kind, ErrorKind::Ended);
+}
+
+#[tokio::test]
+async fn a_status_that_lacks_a_sealed_generation_lets_no_batch_count_twice() {
+    let faults = [Fault::Sealed(1)].into();
+    let stream = Mutex::new(Stream { faults, has_stale_status: true, ..Stream::default() });
+    let sent = live(&stream, Naming::Exact).send(&event_at(0)).await.unwrap();
+    assert_eq!(sent.place.edge.generation(), Some(0));
+    assert_eq!(stream.lock().unwrap().durable, []);
 }
 
 #[tokio::test]
