@@ -40,6 +40,7 @@ impl Handoff {
             .pop_if(|(job, numbers)| self.has_copies(facts, next, *job, numbers, None))
             .is_some()
         {}
+        jobs.last().into_iter().for_each(|(job, _)| self.ask_unheard_owners(facts, *job));
         self.unspread = jobs;
         self.unspread.is_empty()
     }
@@ -65,9 +66,24 @@ impl Handoff {
                 .all(|topology| self.has_copies(facts, topology, *job, numbers, proof.refilled))
         };
         while has_its_slots && proof.jobs.pop_if(has_copies).is_some() {}
+        proof.jobs.last().into_iter().for_each(|(job, _)| self.ask_unheard_owners(facts, *job));
         let is_proved = proof.jobs.is_empty();
         self.proofs.insert(member, proof);
         is_proved
+    }
+
+    /// A job has no confirmations once it has ceased to be settled. Without new offers, a proof would wait for the next sweep.
+    fn ask_unheard_owners(&mut self, facts: &Facts, job: JobId) {
+        let Some(held) = facts.ledger.job(job).filter(|_| !self.settled.contains(&job)) else {
+            return;
+        };
+        for (owner, _) in &facts.placement(job).by_owner {
+            let is_asked = self.confirmed.contains_key(&(job, *owner))
+                || self.open.contains_key(&(job, *owner));
+            if !is_asked && !self.wanted_by(facts, job, *owner).and(held.all_slots()).is_empty() {
+                self.offer_to(facts, *owner);
+            }
+        }
     }
 
     pub(crate) fn end_proof(&mut self, member: NodeId) {

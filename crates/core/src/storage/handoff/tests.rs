@@ -255,6 +255,22 @@ fn an_owner_that_holds_something_else_of_a_job_that_is_done_gets_a_full_offer() 
 }
 
 #[test]
+fn a_proof_waits_for_no_sweep_after_another_member_has_restarted() {
+    let mut bench = Bench::new();
+    bench.end_job();
+    let owners = bench.offers_of_done();
+    bench.compare(&owners, &[]);
+    let [refilled, restarted] = [owners[0].0, owners[1].0];
+    bench.handoff.begin_proof(&bench.facts, refilled, true);
+    assert_eq!(bench.offers_of_done(), []);
+    bench.handoff.offer_again(&bench.facts, restarted);
+    assert!(!bench.handoff.is_proved(&bench.facts, refilled));
+    let offers = bench.offers_of_done();
+    bench.compare(&offers, &[]);
+    assert!(bench.handoff.is_proved(&bench.facts, refilled));
+}
+
+#[test]
 fn what_changed_since_it_was_offered_is_compared_again() {
     let mut bench = Bench::new();
     let end = bench.end_job();
