@@ -1,4 +1,6 @@
 //! Runs statements one after the other.
+//!
+//! The ways into a session return boxed futures. Each crate that awaits an `async fn` compiles it again, with all that it calls.
 
 mod block;
 mod groups;
@@ -187,12 +189,14 @@ impl Session {
     ///
     /// # Errors
     /// Like [`Requests::ask`](crate::Requests::ask).
-    pub async fn cancel(&mut self) -> Result<Option<JobStatus>, Error> {
-        self.end_unless_in_block();
-        if self.block.as_ref().is_none_or(Block::is_doomed) {
-            self.txn.free().await;
-        }
-        self.txn.cancel().await
+    pub fn cancel(&mut self) -> Reply<'_, Option<JobStatus>> {
+        Box::pin(async move {
+            self.end_unless_in_block();
+            if self.block.as_ref().is_none_or(Block::is_doomed) {
+                self.txn.free().await;
+            }
+            self.txn.cancel().await
+        })
     }
 
     /// Runs a statement in the present transaction, and once more if it has guessed a type wrongly.

@@ -10,7 +10,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Keys, Name, Object, ObjectKind};
 use cortado_protocol::outbox::OutboxRequest;
 use cortado_protocol::part::PartId;
-use cortado_sdk::Error;
+use cortado_sdk::{Error, Reply};
 
 use super::{Call, Session};
 use crate::input::InputWriter;
@@ -35,59 +35,67 @@ impl Session {
     ///
     /// # Errors
     /// Like [`Requests::ask`](crate::Requests::ask).
-    pub async fn names(&mut self) -> Result<BTreeSet<String>, Error> {
-        self.txn.begin_statement();
-        let names = self.txn.names().await;
-        self.end_unless_in_block();
-        Ok(names?.into_iter().chain(self.runner.planner().known_columns().cloned()).collect())
+    pub fn names(&mut self) -> Reply<'_, BTreeSet<String>> {
+        Box::pin(async move {
+            self.txn.begin_statement();
+            let names = self.txn.names().await;
+            self.end_unless_in_block();
+            Ok(names?.into_iter().chain(self.runner.planner().known_columns().cloned()).collect())
+        })
     }
 
     /// Says what a statement would delete of views that can't be computed again, if anything.
     ///
     /// # Errors
     /// Like [`Requests::ask`](crate::Requests::ask).
-    pub async fn loss_of(&mut self, statement: &Statement) -> Result<Option<String>, Error> {
-        self.txn.begin_statement();
-        let loss = losses::of_statement(&mut self.txn, statement).await;
-        self.end_unless_in_block();
-        loss
+    pub fn loss_of<'a>(&'a mut self, statement: &'a Statement) -> Reply<'a, Option<String>> {
+        Box::pin(async move {
+            self.txn.begin_statement();
+            let loss = losses::of_statement(&mut self.txn, statement).await;
+            self.end_unless_in_block();
+            loss
+        })
     }
 
     /// Plans one job with this name for a script of `COPY` statements, so that it reads each file once.
     ///
     /// # Errors
     /// [`Error::Mistake`] if the script has another statement; otherwise like [`Session::execute`].
-    pub async fn plan_reports(
-        &mut self,
-        name: &str,
-        script: &Script,
+    pub fn plan_reports<'a>(
+        &'a mut self,
+        name: &'a str,
+        script: &'a Script,
         depth: Depth,
-        listener: &dyn Listener,
-    ) -> Result<Planned, Error> {
-        self.end_unless_in_block();
-        let at = script.statements().len().saturating_sub(1);
-        let mut attempts = Attempts::new(false);
-        loop {
-            let planned =
-                plan_reports(&mut self.lend(Call { script, at, listener, depth }), name).await;
-            let stale =
-                planned.as_ref().err().filter(|error| error.is_stale() && self.block.is_none());
-            if stale.is_none() || !attempts.again(&mut self.txn, stale).await? {
-                return planned;
+        listener: &'a dyn Listener,
+    ) -> Reply<'a, Planned> {
+        Box::pin(async move {
+            self.end_unless_in_block();
+            let at = script.statements().len().saturating_sub(1);
+            let mut attempts = Attempts::new(false);
+            loop {
+                let planned =
+                    plan_reports(&mut self.lend(Call { script, at, listener, depth }), name).await;
+                let stale =
+                    planned.as_ref().err().filter(|error| error.is_stale() && self.block.is_none());
+                if stale.is_none() || !attempts.again(&mut self.txn, stale).await? {
+                    return planned;
+                }
             }
-        }
+        })
     }
 
     /// Describes a statement, and changes nothing. The columns of `COPY` are those that it carries.
     ///
     /// # Errors
     /// Like [`Session::execute`].
-    pub async fn description(&mut self, script: &Script, at: usize) -> Result<Description, Error> {
-        self.end_unless_in_block();
-        self.txn.begin_statement();
-        let described = describe_statement(&mut self.lend(Call::silent(script, at))).await;
-        self.end_unless_in_block();
-        described
+    pub fn description<'a>(&'a mut self, script: &'a Script, at: usize) -> Reply<'a, Description> {
+        Box::pin(async move {
+            self.end_unless_in_block();
+            self.txn.begin_statement();
+            let described = describe_statement(&mut self.lend(Call::silent(script, at))).await;
+            self.end_unless_in_block();
+            described
+        })
     }
 
     /// A writer for rows of so many texts.
@@ -102,15 +110,17 @@ impl Session {
     ///
     /// # Errors
     /// Like [`Session::execute`].
-    pub async fn new_input(
-        &mut self,
-        script: &Script,
+    pub fn new_input<'a>(
+        &'a mut self,
+        script: &'a Script,
         at: usize,
-    ) -> Result<(Vec<(String, Type)>, InputWriter), Error> {
-        let columns = self.description(script, at).await?.columns;
-        let writer = input_writer(&mut self.lend(Call::silent(script, at)), &columns).await;
-        self.end_unless_in_block();
-        Ok((columns, writer?))
+    ) -> Reply<'a, (Vec<(String, Type)>, InputWriter)> {
+        Box::pin(async move {
+            let columns = self.description(script, at).await?.columns;
+            let writer = input_writer(&mut self.lend(Call::silent(script, at)), &columns).await;
+            self.end_unless_in_block();
+            Ok((columns, writer?))
+        })
     }
 
     /// Takes these rows for the next statement.
@@ -125,8 +135,10 @@ impl Session {
     ///
     /// # Errors
     /// Those of the statement. [`Error::Conflict`] with the code 40001 if what it has read has changed.
-    pub async fn resume(&mut self, job: JobId, listener: &dyn Listener) -> Result<Answer, Error> {
-        resume(&mut self.lend(Call { listener, ..Call::silent(&NO_SCRIPT, 0) }), job).await
+    pub fn resume<'a>(&'a mut self, job: JobId, listener: &'a dyn Listener) -> Reply<'a, Answer> {
+        Box::pin(async move {
+            resume(&mut self.lend(Call { listener, ..Call::silent(&NO_SCRIPT, 0) }), job).await
+        })
     }
 
     /// What the plan of a job writes, if another client can finish its statement.
@@ -141,8 +153,10 @@ impl Session {
     ///
     /// # Errors
     /// Like [`Requests::ask`](crate::Requests::ask).
-    pub async fn table_of_job(&mut self, job: JobId) -> Result<Option<String>, Error> {
-        table_of_job(&mut self.lend(Call::silent(&NO_SCRIPT, 0)), job).await
+    pub fn table_of_job(&mut self, job: JobId) -> Reply<'_, Option<String>> {
+        Box::pin(
+            async move { table_of_job(&mut self.lend(Call::silent(&NO_SCRIPT, 0)), job).await },
+        )
     }
 
     /// Deletes a job that has ended. If it has inserted rows, these go, too; if it has created a table, that goes.
@@ -150,27 +164,27 @@ impl Session {
     /// # Errors
     /// [`Error::NotFound`] if there is no such job, and no table has its rows; [`Error::Conflict`] if a plain view reads
     /// what would go; otherwise like [`Requests::ask`](crate::Requests::ask).
-    pub async fn delete_job(&mut self, job: JobId) -> Result<(), Error> {
-        delete_job(&mut self.lend(Call::silent(&NO_SCRIPT, 0)), job).await
+    pub fn delete_job(&mut self, job: JobId) -> Reply<'_, ()> {
+        Box::pin(async move { delete_job(&mut self.lend(Call::silent(&NO_SCRIPT, 0)), job).await })
     }
 
     /// The tables that need a compaction. `settled` keeps the versions at which the others were looked at.
     ///
     /// # Errors
     /// Like [`Requests::ask`](crate::Requests::ask).
-    pub async fn due_tables(
-        &mut self,
-        settled: &mut BTreeMap<JobId, u64>,
-    ) -> Result<Vec<JobId>, Error> {
-        due_tables(&mut self.txn, settled).await
+    pub fn due_tables<'a>(
+        &'a mut self,
+        settled: &'a mut BTreeMap<JobId, u64>,
+    ) -> Reply<'a, Vec<JobId>> {
+        Box::pin(async move { due_tables(&mut self.txn, settled).await })
     }
 
     /// Merges some parts of a table, or all of them if many rows are deleted.
     ///
     /// # Errors
     /// Like [`Session::execute`]. The table keeps its rows in any case.
-    pub async fn compact(&mut self, table: JobId) -> Result<(), Error> {
-        compact(&mut self.lend(Call::silent(&NO_SCRIPT, 0)), table).await
+    pub fn compact(&mut self, table: JobId) -> Reply<'_, ()> {
+        Box::pin(async move { compact(&mut self.lend(Call::silent(&NO_SCRIPT, 0)), table).await })
     }
 
     /// Pins the plain views that follow names, as those of release 0.2.0 do, to what these names mean now. `settled` keeps
@@ -178,8 +192,8 @@ impl Session {
     ///
     /// # Errors
     /// Like [`Requests::ask`](crate::Requests::ask).
-    pub async fn pin_views(&mut self, settled: &mut BTreeMap<JobId, u64>) -> Result<(), Error> {
-        pin_views(&mut self.txn, settled).await
+    pub fn pin_views<'a>(&'a mut self, settled: &'a mut BTreeMap<JobId, u64>) -> Reply<'a, ()> {
+        Box::pin(async move { pin_views(&mut self.txn, settled).await })
     }
 
     /// The objects of one version of the catalog without their contents, and its streams and views. The parts of that
@@ -187,24 +201,29 @@ impl Session {
     ///
     /// # Errors
     /// If the catalog has not begun; otherwise like [`Requests::ask`](crate::Requests::ask).
-    pub async fn pin(&mut self) -> Result<(Vec<Object>, Vec<Name>), Error> {
-        self.txn.begin_standstill().await?;
-        let objects = self.txn.catalog().await?.objects();
-        let objects = objects.map(|object| Object { content: None, ..object.clone() }).collect();
-        Ok((objects, self.txn.streams().await?.1.names.to_vec()))
+    pub fn pin(&mut self) -> Reply<'_, (Vec<Object>, Vec<Name>)> {
+        Box::pin(async move {
+            self.txn.begin_standstill().await?;
+            let objects = self.txn.catalog().await?.objects();
+            let objects =
+                objects.map(|object| Object { content: None, ..object.clone() }).collect();
+            Ok((objects, self.txn.streams().await?.1.names.to_vec()))
+        })
     }
 
     /// Waits until a stream has the commits of that version.
     ///
     /// # Errors
     /// Like [`Requests::ask`](crate::Requests::ask).
-    pub async fn await_commits(&mut self, stream: JobId) -> Result<(), Error> {
-        let catalog = self.txn.catalog().await?;
-        if catalog.streams_behind().contains(&stream) {
-            let stored = outbox::request(stream, OutboxRequest::Await(catalog.version()));
-            self.txn.remote()?.port.ask(stored).await?;
-        }
-        Ok(())
+    pub fn await_commits(&mut self, stream: JobId) -> Reply<'_, ()> {
+        Box::pin(async move {
+            let catalog = self.txn.catalog().await?;
+            if catalog.streams_behind().contains(&stream) {
+                let stored = outbox::request(stream, OutboxRequest::Await(catalog.version()));
+                self.txn.remote()?.port.ask(stored).await?;
+            }
+            Ok(())
+        })
     }
 
     /// Whether no row and no event was committed since [`Session::pin`]. If one was, the next pin holds commits back until
@@ -212,49 +231,53 @@ impl Session {
     ///
     /// # Errors
     /// Like [`Requests::ask`](crate::Requests::ask).
-    pub async fn has_stood_still(&mut self) -> Result<bool, Error> {
-        self.txn.end_standstill().await
+    pub fn has_stood_still(&mut self) -> Reply<'_, bool> {
+        Box::pin(async move { self.txn.end_standstill().await })
     }
 
     /// An object of that version with its content, in which all loads are parts.
     ///
     /// # Errors
     /// With the code of a failed serialization if it has changed since.
-    pub async fn export(&mut self, object: &Object) -> Result<Object, Error> {
-        match object.kind {
-            ObjectKind::Table => Ok(self.txn.table(object.id, &Keys::NONE).await?.object()),
-            ObjectKind::View | ObjectKind::Snapshot => {
-                self.txn.object(object.id, &Keys::NONE).await
+    pub fn export<'a>(&'a mut self, object: &'a Object) -> Reply<'a, Object> {
+        Box::pin(async move {
+            match object.kind {
+                ObjectKind::Table => Ok(self.txn.table(object.id, &Keys::NONE).await?.object()),
+                ObjectKind::View | ObjectKind::Snapshot => {
+                    self.txn.object(object.id, &Keys::NONE).await
+                }
             }
-        }
+        })
     }
 
     /// An id for a part or an object that [`Session::import`] is going to commit.
     ///
     /// # Errors
     /// Like [`Requests::ask`](crate::Requests::ask).
-    pub async fn new_id(&mut self) -> Result<PartId, Error> {
-        self.txn.new_id().await
+    pub fn new_id(&mut self) -> Reply<'_, PartId> {
+        Box::pin(async move { self.txn.new_id().await })
     }
 
     /// Creates objects whose parts are stored, in as few commits as they fit. Snapshots come last.
     ///
     /// # Errors
     /// With the code of a failed serialization if a name is taken, or if the lease has ended.
-    pub async fn import(&mut self, mut objects: Vec<Object>) -> Result<(), Error> {
-        objects.sort_by_key(|object| object.kind == ObjectKind::Snapshot);
-        let mut bytes = 0;
-        for object in objects {
-            bytes += 256 + object.content.as_ref().map_or(0, |content| content.bytes());
-            self.txn.catalog().await?.put(object);
-            if bytes >= COMMIT_BYTES {
-                self.txn.commit().await?;
-                self.txn.renew();
-                bytes = 0;
+    pub fn import(&mut self, mut objects: Vec<Object>) -> Reply<'_, ()> {
+        Box::pin(async move {
+            objects.sort_by_key(|object| object.kind == ObjectKind::Snapshot);
+            let mut bytes = 0;
+            for object in objects {
+                bytes += 256 + object.content.as_ref().map_or(0, |content| content.bytes());
+                self.txn.catalog().await?.put(object);
+                if bytes >= COMMIT_BYTES {
+                    self.txn.commit().await?;
+                    self.txn.renew();
+                    bytes = 0;
+                }
             }
-        }
-        self.txn.commit().await?;
-        self.txn.end();
-        Ok(())
+            self.txn.commit().await?;
+            self.txn.end();
+            Ok(())
+        })
     }
 }

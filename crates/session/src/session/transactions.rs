@@ -6,7 +6,7 @@
 use cortado_engine::sql::{Lifetime, SqlState, Statement};
 use cortado_protocol::JobId;
 use cortado_protocol::job::{JobState, JobStatus};
-use cortado_sdk::Error;
+use cortado_sdk::{Error, Reply};
 use futures_util::future::OptionFuture;
 
 use super::block::{Block, fingerprint};
@@ -52,7 +52,7 @@ impl Session {
         self.txn.set_lock_timeout(self.env.variables.lock_timeout());
         let why = tokio::select! {
             biased;
-            answer = self.transact(call, statement) => return answer,
+            answer = self.transact_boxed(call, statement) => return answer,
             Some(()) = OptionFuture::from(limit.map(tokio::time::sleep)), if may_end => LATE,
             () = cancelled, if may_end => "the statement was cancelled",
         };
@@ -64,6 +64,14 @@ impl Session {
         let late =
             Error::Ended(SqlState::CANCELLED.with(format!("{why}, and has changed nothing")));
         Err(self.runner.give_up(&mut self.txn, late).await)
+    }
+
+    fn transact_boxed<'a>(
+        &'a mut self,
+        call: Call<'a>,
+        statement: &'a Statement,
+    ) -> Reply<'a, Answer> {
+        Box::pin(self.transact(call, statement))
     }
 
     async fn transact(&mut self, call: Call<'_>, statement: &Statement) -> Result<Answer, Error> {

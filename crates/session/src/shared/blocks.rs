@@ -6,7 +6,7 @@ use bytes::Bytes;
 use cortado_engine::blocks::{Blocks, CachedBlocks};
 use cortado_engine::{Block, CachedBlock, FinalError};
 use cortado_protocol::JobId;
-use cortado_protocol::part::{Part, Wanted};
+use cortado_protocol::part::Wanted;
 
 use super::weighed::Weighed;
 
@@ -66,9 +66,9 @@ impl BlockCache {
         }
     }
 
-    /// Drops the blocks of a part that nobody reads again.
-    pub(crate) fn forget(&self, part: &Part) {
-        (0..part.blocks).for_each(|number| self.0.remove(&(part.id, number)));
+    /// Drops a block that nobody reads again.
+    pub(crate) fn forget(&self, key: (JobId, u64)) {
+        self.0.remove(&key);
     }
 
     /// Takes a block or its head from a node, and adds it to `found`.

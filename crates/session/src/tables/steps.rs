@@ -287,7 +287,7 @@ fn without_key(mut rows: StoredTable) -> StoredTable {
 }
 
 fn column(source: &str, name: &str) -> String {
-    format!("{}.{}", quoted(source), quoted(name))
+    [quoted(source), quoted(name)].join(".")
 }
 
 /// The clauses that select the rows of an `UPDATE` or a `DELETE` from a source.

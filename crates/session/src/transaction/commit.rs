@@ -59,7 +59,9 @@ impl Transaction {
         if !self.blocks.is_empty() && !self.is_in_group() {
             let changed = self.catalog.iter().flat_map(CatalogTransaction::changed);
             let listed = parts_of(self.kept.iter().chain(changed));
-            self.blocks.retain(|part, _| listed.contains(part));
+            for (part, blocks) in self.blocks.extract_if(.., |part, _| !listed.contains(part)) {
+                blocks.into_keys().for_each(|number| self.shared.blocks.forget((part, number)));
+            }
         }
     }
 

@@ -145,7 +145,6 @@ pub(crate) async fn squash_parts(run: &mut Run<'_>, transactions: usize) -> Resu
         [written.mask, written.rows].into_iter().for_each(|part| table.append(part));
         table.content.counters.fingerprint = fingerprint;
         run.txn.catalog().await?.write(&table, &Keys::NONE);
-        own.iter().for_each(|part| run.txn.shared().blocks.forget(part));
     }
     Ok(())
 }
