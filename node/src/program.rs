@@ -114,7 +114,6 @@ fn reload(flags: &Flags, log: &Log, reloads: &watch::Sender<Option<Settings>>) {
 }
 
 fn run(flags: &Flags, settings: Settings, log: &Log) -> anyhow::Result<()> {
-    cortado_transport::keep_freed_memory();
     // The worker threads can use all cores, so a runtime thread per core would only compete with
     // them.
     let runtime = tokio::runtime::Builder::new_multi_thread()

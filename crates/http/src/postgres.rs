@@ -9,8 +9,6 @@ use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_sdk::Error;
 use cortado_session::{Options, Reply, Script, Session, lock};
 use tokio::net::TcpStream;
-use tokio::runtime::Handle;
-use tokio::sync::oneshot;
 
 use crate::answer::Refused;
 use crate::body::BODY_BYTES;
@@ -50,11 +48,8 @@ pub(crate) async fn serve(site: Arc<Site>, socket: TcpStream) {
         if let Err(why) = waited.await {
             return Box::pin(connection.close(Some(why))).await;
         }
-        let (client, (give_back, given_back)) = (Arc::clone(&client), oneshot::channel());
-        let spawned = threads::spawn(move || {
-            _ = give_back.send(Handle::current().block_on(client.work(connection)))
-        });
-        open = given_back.await.ok().flatten().filter(|_| spawned.is_ok());
+        let (client, Ok(scheduler)) = (Arc::clone(&client), threads::scheduler()) else { return };
+        open = scheduler.spawn(async move { client.work(connection).await }).await.ok().flatten();
     }
 }
 

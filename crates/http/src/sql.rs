@@ -16,6 +16,7 @@ mod pipe;
 pub(crate) mod port;
 pub(crate) mod request;
 pub(crate) mod running;
+mod scheduler;
 pub(crate) mod statements;
 pub(crate) mod threads;
 

@@ -217,6 +217,13 @@ fn next(told: &mut impl Read) -> io::Result<(Told, Bytes)> {
     frame::decode(&message.into()).map_err(wrong)
 }
 
+/// The limits of the process count what it has mapped. By default, its allocator maps 1 GiB before they are set.
+const FRUGAL_ALLOCATOR: [(&str, &str); 3] = [
+    ("MIMALLOC_ARENA_RESERVE", "32MiB"),
+    ("MIMALLOC_ARENA_MAX_OBJECT_SIZE", "4MiB"),
+    ("MIMALLOC_ARENA_EAGER_COMMIT", "0"),
+];
+
 /// The process. Dropping it ends the process.
 struct Process(Child);
 
@@ -225,6 +232,7 @@ impl Process {
         // The running program, even if its file was replaced.
         let mut command = Command::new("/proc/self/exe");
         command.arg(READ_DATASET).stdin(Stdio::piped()).stdout(Stdio::piped());
+        command.envs(FRUGAL_ALLOCATOR);
         command.spawn().map(Self)
     }
 

@@ -12,13 +12,13 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::answer::Refused;
 
-/// Fast requests. Each has a thread, and takes a place for requests to the cluster.
+/// Fast requests. Each may have a thread, and takes a place for requests to the cluster.
 const FAST: Limits = Limits { per_client: 32, total: 64 };
 /// How long a request waits for a permit of the fast queue.
 const PATIENCE: Duration = Duration::from_secs(1);
 /// Slow requests.
 const SLOW: Limits = Limits { per_client: 8, total: 24 };
-/// The same with those that wait on their threads.
+/// The same with those that wait.
 const SLOW_OR_WAITING: Limits = Limits { per_client: 64, total: 160 };
 /// Those of them whose bodies are large.
 const UPLOADS: Limits = Limits { per_client: 1, total: 1 };

@@ -2,30 +2,41 @@
 //! new threads would cost a small statement more than its work.
 
 use std::io;
-use std::sync::Mutex;
+use std::num::NonZero;
+use std::sync::{Arc, Mutex};
+use std::thread::available_parallelism;
 
 use cortado_engine::lend_stack;
 use cortado_session::inside::STACK_BYTES;
 use cortado_session::lock;
 use tokio::runtime::{Builder, Runtime};
 
-/// It lasts as long as the process, since the timers of a statement would panic without it.
-static RUNTIME: Mutex<Option<Runtime>> = Mutex::new(None);
+use super::scheduler::Scheduler;
+
+/// The runtime lasts as long as the process, since the timers of a statement would panic without it.
+static THREADS: Mutex<Option<(Runtime, Arc<Scheduler>)>> = Mutex::new(None);
 
 /// Begins work on one of these threads. It may block on the current runtime.
 pub(crate) fn spawn(work: impl FnOnce() + Send + 'static) -> io::Result<()> {
-    let mut kept = lock(&RUNTIME);
-    let runtime = kept.take().map_or_else(start, Ok)?;
-    kept.insert(runtime).spawn_blocking(work);
-    Ok(())
+    scheduler().map(|scheduler| drop(scheduler.runtime.spawn_blocking(work)))
 }
 
-fn start() -> io::Result<Runtime> {
-    Builder::new_multi_thread()
+/// Runs futures on these threads. One that waits takes no thread.
+pub(crate) fn scheduler() -> io::Result<Arc<Scheduler>> {
+    let mut kept = lock(&THREADS);
+    let threads = kept.take().map_or_else(start, Ok)?;
+    Ok(Arc::clone(&kept.insert(threads).1))
+}
+
+fn start() -> io::Result<(Runtime, Arc<Scheduler>)> {
+    let runtime = Builder::new_multi_thread()
         .worker_threads(1)
         .thread_name("statement")
         .thread_stack_size(STACK_BYTES)
         .on_thread_start(lend_stack)
         .enable_time()
-        .build()
+        .build()?;
+    let scheduler =
+        Scheduler::new(runtime.handle().clone(), available_parallelism().map_or(1, NonZero::get));
+    Ok((runtime, scheduler))
 }

@@ -14,6 +14,9 @@ use clap::Parser;
 use cortado_core::PlantedBug;
 use sim::{Fault, Outcome, Phase, Scenario, Shrunk, World, aimed_at, run_at_scale, shrink};
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Run simulated clusters, one per seed.
 #[derive(Clone, Debug, Parser)]
 struct Flags {
