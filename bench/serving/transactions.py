@@ -73,14 +73,12 @@ class Transactions:
 
     def aging(self) -> None:
         script, spent = self.begin_spending(10_000), 0.0
-        print_table("spendings", "a second", "memory, MB")
+        print_table("spendings", "memory, MB", *COLUMNS[1:])
         for step in range(1, 6):
-            rates: list[float] = []
-            while not rates or spent < 1_000_000 * self.scale * step / 5:
-                rates.append(self.ours.per_second(script, self.clients, self.seconds))
-                spent += rates[-1] * self.seconds
+            while spent < 1_000_000 * self.scale * step / 5:
+                spent += self.ours.per_second(script, self.clients, self.seconds) * self.seconds
             memory = max(node.resident for node in self.meter.footprints())
-            print(f"| {spent:,.0f} | {median(rates):,.0f} | {memory / 1e6:.0f} |", flush=True)
+            spent += self.compare(f"{spent:,.0f} | {memory / 1e6:.0f}", script)[0] * self.runs * self.seconds
         self.check_balances()
 
     def check_balances(self) -> None:
