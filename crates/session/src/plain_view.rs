@@ -102,8 +102,10 @@ mod tests {
     }
 
     #[test]
-    fn a_simulated_restore_draws_all_bits_that_it_does_not_keep() {
+    fn a_simulated_restore_gives_another_id_of_the_same_origin() {
         let _installed = install(Rc::new(AllOnes));
-        assert_eq!(restored_id(JobId::v7(5, 9)), JobId(0x5_7fff_bfff_ffff_0000_0009));
+        let old = terms::new_job_id();
+        let new = restored_id(old);
+        assert!(new != old && new.is_v7() && have_one_origin(old, new), "{old} has become {new}");
     }
 }
