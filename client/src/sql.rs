@@ -77,6 +77,12 @@ impl Session {
         Self { session: self.session.keeping(keeps), ..self }
     }
 
+    /// If a text runs again with this key within a day, its changes happen once.
+    #[must_use]
+    pub fn idempotent(self, key: Option<String>) -> Self {
+        Self { session: self.session.idempotent(key), ..self }
+    }
+
     /// Runs all statements of a text, and returns the answer of the last one. After dropping the future, call
     /// [`Session::cancel`].
     ///

@@ -1,8 +1,13 @@
 //! Changed tables, a corrected stream and replaced views keep their rows, in the data folders and in a backup.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
+use std::rc::Rc;
+use std::time::Duration;
 
+use cortado::sql::{Options, Session};
 use cortado_protocol::PROTOCOL_VERSION;
+use cortado_sdk::ambient::{self, Ambient};
 use serde_json::{Value, json};
 use tests::cluster::{Cortado, Postgres, Released, path_text, wait_for};
 
@@ -35,9 +40,34 @@ fn assert_stored(cluster: &Released) {
     query("FROM orphan").exits(2, &["passing"]);
     let alice = Cortado::at(&cluster.path("profiles/alice"), &["sql", "FROM offers"]);
     assert_eq!(alice.run().ok().stdout, answers::text(cluster, "sql/stored/offers.csv"));
-    let again = ["sql", "-f", &path_text(&cluster.path("inputs/once.sql"))];
-    cluster.cortado(&again).args(&["--idempotency-key", "once"]).run().ok();
+    repeat_on_the_same_day(cluster);
     assert_eq!(csv(cluster, "SELECT count(*) AS n FROM sales WHERE id = 1000"), "n\n1\n");
+}
+
+struct StoppedClock(Duration);
+
+impl Ambient for StoppedClock {
+    fn now(&self) -> Duration {
+        self.0
+    }
+
+    fn random(&self) -> u64 {
+        RandomState::new().hash_one(())
+    }
+}
+
+/// Repeats the release's statement with its idempotency key, which holds for a day by the session's clock.
+fn repeat_on_the_same_day(cluster: &Released) {
+    let backup = answers::json(cluster, "backup.json");
+    let made_ms = cortado_stream::parse_time(backup["created"].as_str().unwrap()).unwrap();
+    let later = Duration::from_millis(made_ms.unsigned_abs()) + Duration::from_hours(23);
+    let _clock = ambient::install(Rc::new(StoppedClock(later)));
+    let text = std::fs::read_to_string(cluster.path("inputs/once.sql")).unwrap();
+    tokio::runtime::Runtime::new().unwrap().block_on(async {
+        let client = cortado::Cluster::from_folder(&cluster.dir()).unwrap();
+        let session = Session::new(client.into(), Options::default());
+        session.idempotent(Some("once".into())).run(&text).await.unwrap();
+    });
 }
 
 fn assert_logins(cluster: &Released, node: usize) {
