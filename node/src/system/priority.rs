@@ -6,7 +6,7 @@
 //! tenth longer.
 
 use std::io;
-use std::sync::OnceLock;
+use std::sync::{OnceLock, mpsc};
 
 use rustix::process::{getpriority_process, setpriority_process};
 
@@ -38,6 +38,32 @@ pub fn behind<T: Send>(start: impl FnOnce() -> T + Send) -> io::Result<T> {
         let started = std::thread::Builder::new().spawn_scoped(scope, run)?.join();
         Ok(started.unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
     })
+}
+
+/// Runs work at the priority of the thread that has made it. A process inherits the priority of the thread that starts
+/// it, and only root could raise that again.
+#[derive(Clone, Debug)]
+pub(crate) struct Launcher(mpsc::Sender<Box<dyn FnOnce() + Send>>);
+
+impl Launcher {
+    pub(crate) fn new() -> Self {
+        let (sender, queue) = mpsc::channel();
+        let launch =
+            move || queue.iter().for_each(|work| drop(std::thread::Builder::new().spawn(work)));
+        // If the system refuses a thread, `call` says so.
+        drop(std::thread::Builder::new().name("launcher".to_owned()).spawn(launch));
+        Self(sender)
+    }
+
+    /// Waits for the work, which has a thread of its own.
+    pub(crate) fn call<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        let (sender, outcome) = mpsc::channel();
+        let _ = self.0.send(Box::new(move || drop(sender.send(work()))));
+        outcome.recv().map_err(|_| io::Error::other("the system has refused a thread"))?
+    }
 }
 
 #[cfg(test)]

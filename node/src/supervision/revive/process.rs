@@ -15,6 +15,7 @@ use rustix::io::Errno;
 use tokio::sync::mpsc;
 
 use super::reviver::{Action, ENDS, ReviveError, Reviver};
+use crate::system::priority::Launcher;
 use crate::telemetry::health::{self, Health};
 
 /// Pause between two looks for processes that were started.
@@ -25,6 +26,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 pub struct ProcessReviver {
     folder: PathBuf,
     daemon: PathBuf,
+    launcher: Launcher,
 }
 
 impl ProcessReviver {
@@ -39,10 +41,10 @@ impl ProcessReviver {
         Ok(Self::new(folder, &daemon))
     }
 
-    /// Revives nodes with a folder in `folder`, with the program `daemon`.
+    /// Revives nodes with a folder in `folder`, with the program `daemon` and the priority of this thread.
     #[must_use]
     pub fn new(folder: &Path, daemon: &Path) -> Self {
-        Self { folder: folder.to_owned(), daemon: daemon.to_owned() }
+        Self { folder: folder.to_owned(), daemon: daemon.to_owned(), launcher: Launcher::new() }
     }
 
     /// The folder of a node. A name of dots only is no node's folder.
@@ -69,12 +71,13 @@ impl ProcessReviver {
         node: NodeId,
         act: impl FnOnce(&NodeDir, &Path) -> std::io::Result<Start> + Send + 'static,
     ) -> Action<'static, Result<(), ReviveError>> {
-        let acted = move |node_dir: Option<NodeDir>, daemon: PathBuf| match act(
-            &node_dir.ok_or(ReviveError::NoFolder(node))?,
-            &daemon,
-        )? {
-            Start::Started | Start::Running => Ok(()),
-            Start::Retired => Err(ReviveError::Retired),
+        let launcher = self.launcher.clone();
+        let acted = move |node_dir: Option<NodeDir>, daemon: PathBuf| {
+            let node_dir = node_dir.ok_or(ReviveError::NoFolder(node))?;
+            match launcher.call(move || act(&node_dir, &daemon))? {
+                Start::Started | Start::Running => Ok(()),
+                Start::Retired => Err(ReviveError::Retired),
+            }
         };
         self.with(node, acted, || Err(std::io::Error::other("the attempt failed").into()))
     }

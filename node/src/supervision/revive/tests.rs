@@ -8,10 +8,11 @@ use std::time::Duration;
 use cortado_local::{By, NodeDir};
 use cortado_membership::Evidence;
 use cortado_protocol::NodeId;
-use rustix::process::Signal;
+use rustix::process::{Pid, Signal, getpriority_process};
 
 use super::*;
 use crate::system::clock::unix_ms;
+use crate::system::priority::step_back;
 
 const LIMIT: Duration = Duration::from_secs(20);
 
@@ -159,6 +160,16 @@ impl Drop for Processes {
 #[tokio::test(flavor = "multi_thread")]
 async fn processes_keep_the_contract() {
     contract(&Processes::new()).await;
+}
+
+#[tokio::test]
+async fn a_revived_process_has_the_priority_with_which_its_peer_began() {
+    let bench = Processes::new();
+    let (reviver, usual) = (bench.reviver(), getpriority_process(None).unwrap());
+    step_back();
+    reviver.start(bench.node()).await.unwrap();
+    let revived = Pid::from_raw(bench.node_dir().process().unwrap().pid);
+    assert_eq!(getpriority_process(revived), Ok(usual));
 }
 
 #[tokio::test]
