@@ -42,7 +42,7 @@ pub async fn open_repeatable(
     backfill: bool,
 ) -> Result<Opened, ClientError> {
     loop {
-        let status = status(port).await?;
+        let status = informed_status(port, None).await?;
         let (publisher, before) = choose(&status, name, backfill)?;
         if record(port, &publisher, &status).await? {
             // The process before may have died between the two steps of `follow`.
@@ -80,7 +80,7 @@ pub(crate) async fn open_next(
 ) -> Result<Opened, NotOpened> {
     let deadline = Instant::now() + port.patience();
     loop {
-        let status = status(port).await?;
+        let status = informed_status(port, None).await?;
         let before = unended(&status, name).next_back().filter(|_| !status.ended);
         if let Some(before) = before {
             if before.beyond_gap > 0 {
@@ -152,7 +152,7 @@ pub(crate) async fn await_seal(
     first: u64,
 ) -> Result<(Option<Seal>, StreamStatus), ClientError> {
     loop {
-        let status = status_since(port, publisher).await?;
+        let status = informed_status(port, Some(publisher)).await?;
         let seal = match status.publishers.iter().find(|listed| listed.publisher == *publisher) {
             Some(own) => own.sealed.clone(),
             // Nothing of it is kept any more.
@@ -169,22 +169,38 @@ pub(crate) async fn await_seal(
     }
 }
 
-/// A status that knows of a generation which was opened. A coordinator that is cut off may lack it. By that status, the
-/// generation would seem to have ended, and its number to be free.
-async fn status_since(port: &impl Port, opened: &Publisher) -> Result<StreamStatus, ClientError> {
-    let (name, deadline) = (&opened.name, Instant::now() + port.patience());
+/// A status that knows of the stream's schemas, or of a generation which was opened. A coordinator that is cut off gives
+/// a status, too, and may lack these. Then the generation would seem to have ended, and its number to be free.
+async fn informed_status(
+    port: &impl Port,
+    opened: Option<&Publisher>,
+) -> Result<StreamStatus, ClientError> {
+    let deadline = Instant::now() + port.patience();
     loop {
         let status = status(port).await?;
-        if status.ended || status.next_generation(name) > opened.generation {
+        let is_informed = match opened {
+            _ if status.ended => true,
+            Some(own) => status.next_generation(&own.name) > own.generation,
+            None => status.schema_set.is_some() || !may_have_schemas(port).await?,
+        };
+        if is_informed {
             return Ok(status);
         }
         if Instant::now() >= deadline {
-            let message = format!(
-                "the nodes that know of publisher '{name}' do not answer; see `cortado nodes`"
-            );
+            let message =
+                "the nodes that know the stream's state do not answer; see `cortado nodes`";
             return Err(ClientError::unavailable(message));
         }
         sleep(PAUSE).await;
+    }
+}
+
+/// A coordinator denies that only while it misses so few members that it would know.
+async fn may_have_schemas(port: &impl Port) -> Result<bool, ClientError> {
+    match port.ask(StreamRequest::Schemas).await {
+        Err(error) if error.kind == ErrorKind::NotFound => Ok(false),
+        Err(error) if error.kind != ErrorKind::Unavailable => Err(error),
+        _ => Ok(true),
     }
 }
 
@@ -199,7 +215,7 @@ pub(crate) fn stopped(Publisher { name, .. }: &Publisher) -> ClientError {
 /// Opens the next generation of a publisher, under the newest schema set; `None` if the stream is to end.
 async fn reopen(port: &impl Port, publisher: Publisher) -> Result<Option<Publisher>, ClientError> {
     loop {
-        let status = status_since(port, &publisher).await?;
+        let status = informed_status(port, Some(&publisher)).await?;
         if status.stopping || status.ended {
             return Ok(None);
         }

@@ -9,6 +9,7 @@ use cortado_protocol::job::BatchHeader;
 use cortado_protocol::stream::{PublisherStatus, Retirement, Seal, StreamResponse};
 
 use super::*;
+use crate::publisher::generation::open_repeatable;
 
 const PLAN: &str = "name = 's'\n[stream]\nid = 'i'\ntime = { field = 't', format = 'unix_ms' }\n\
                     retention = '1h'\n[[windows]]\noutput = 'w'\nevery = '1s'\ngroup_by = ['g']";
@@ -29,6 +30,8 @@ struct Stream {
     faults: VecDeque<Fault>,
     /// Whether the next status after a seal comes from a member that is cut off.
     has_stale_status: bool,
+    /// For each of these, a status lacks the schemas, and the request for them fails in this way.
+    without_schemas: VecDeque<ClientError>,
     /// Name, generation and number of each durable batch, and whether it is the last one.
     durable: Vec<(String, u32, u64, bool)>,
 }
@@ -43,17 +46,19 @@ impl Port for &Mutex<Stream> {
     }
 
     async fn ask(&self, request: StreamRequest) -> Result<(ClientResponse, Bytes), ClientError> {
-        let Stream { status, has_stale_status, .. } = &mut *self.lock().unwrap();
+        let Stream { status, has_stale_status, without_schemas, .. } = &mut *self.lock().unwrap();
         let has_seal = status.publishers.iter().any(|listed| listed.sealed.is_some());
         let answer = match request {
             StreamRequest::Status if has_seal && std::mem::take(has_stale_status) => {
                 ClientResponse::Stream(StreamResponse::Status(Box::default()))
             }
             StreamRequest::Status => {
-                let status = StreamStatus { schema_set: Some(0), ..status.clone() };
+                let schema_set = without_schemas.is_empty().then_some(0);
+                let status = StreamStatus { schema_set, ..status.clone() };
                 ClientResponse::Stream(StreamResponse::Status(Box::new(status)))
             }
             StreamRequest::Schemas => {
+                without_schemas.pop_front().map_or(Ok(()), Err)?;
                 ClientResponse::Stream(StreamResponse::Schemas { set: 0, files: Vec::new() })
             }
             StreamRequest::Coverage { edge, .. } => {
@@ -159,6 +164,15 @@ async fn a_status_that_lacks_a_sealed_generation_lets_no_batch_count_twice() {
     let sent = live(&stream, Naming::Exact).send(&event_at(0)).await.unwrap();
     assert_eq!(sent.place.edge.generation(), Some(0));
     assert_eq!(stream.lock().unwrap().durable, []);
+}
+
+#[tokio::test]
+async fn a_publisher_waits_for_schemas_only_if_absent_members_may_have_them() {
+    let without_schemas = [ClientError::not_found("none"), ClientError::unavailable("away")].into();
+    let stream = Mutex::new(Stream { without_schemas, ..Stream::default() });
+    let refused = open_repeatable(&&stream, "p", false).await.unwrap_err();
+    assert!(refused.message.contains("no schema set yet"), "{refused}");
+    assert_eq!(open_repeatable(&&stream, "p", false).await.unwrap().status.schema_set, Some(0));
 }
 
 #[tokio::test]
