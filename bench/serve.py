@@ -6,10 +6,12 @@ import os
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from statistics import median
 from threading import Event
 
+from figure import in_turns
 from launch import parser_of, unwind_on_sigterm
 from meter.nodes import Meter, start_meter
 from meter.usage import OCTOBER, Usage, check, event
@@ -100,10 +102,13 @@ class Bench:
     def against(self) -> None:
         """Single posts, by turns with the programs in BENCH_AGAINST."""
         program = Path(os.environ["BENCH_AGAINST"]).resolve() / "cortado"
+
+        def rate(meter: Meter) -> float:
+            return send(meter, POST, CLIENTS, self.seconds).per_second
+
         with start_meter(program, self.work / "cluster-against") as other:
             meters = [self.meter, replace(self, meter=other).meter]
-            turns = [[send(one, POST, CLIENTS, self.seconds).per_second for one in meters] for _ in range(self.runs)]
-        ours, theirs = map(median, zip(*turns, strict=True))
+            ours, theirs = in_turns(self.runs, *(partial(rate, meter) for meter in meters))
         print_table("a second", "these programs", "the others", "ratio")
         print(f"| single events | {ours:,.0f} | {theirs:,.0f} | {ours / theirs:.2f} |", flush=True)
 
