@@ -65,14 +65,16 @@ struct Described {
 }
 
 impl Content {
-    fn tally(&self) -> Tally {
-        let mut tally = Tally::default();
-        tally.add(self.rows.into(), &[frame::to_postcard(self), self.encoded_bounds()].concat());
-        tally
+    /// Its columns and its bounds. In a head, the stored lengths stand between them.
+    fn encode(&self) -> [Bytes; 2] {
+        let bounds = (!self.bounds.is_empty()).then(|| frame::to_postcard(&self.bounds));
+        [frame::to_postcard(self), bounds.unwrap_or_default()]
     }
 
-    fn encoded_bounds(&self) -> Bytes {
-        if self.bounds.is_empty() { Bytes::new() } else { frame::to_postcard(&self.bounds) }
+    fn tally(&self, encoded: &[Bytes; 2]) -> Tally {
+        let mut tally = Tally::default();
+        tally.add(self.rows.into(), &encoded.concat());
+        tally
     }
 }
 
@@ -86,14 +88,15 @@ pub fn pack(
     rows: usize,
     columns: impl Iterator<Item = Option<(Vector, Type)>>,
 ) -> Option<(Tally, Bytes)> {
-    pack_within(rows, columns, Bounds::new())
+    pack_within(rows, columns, Bounds::new(), &mut [])
 }
 
-/// The same, with the bounds of all columns or of none.
+/// The same, with the bounds of all columns or of none. It widens some `ranges` to hold [those of the batch](Head::range).
 pub(crate) fn pack_within(
     rows: usize,
     columns: impl Iterator<Item = Option<(Vector, Type)>>,
     bounds: Bounds,
+    ranges: &mut [Option<(i64, i64)>],
 ) -> Option<(Tally, Bytes)> {
     let codec = if bounds.is_empty() { CODEC } else { WITH_BOUNDS };
     let mut content = Content { rows: rows as u32, columns: Vec::new(), bounds };
@@ -127,8 +130,13 @@ pub(crate) fn pack_within(
         lengths.push(stored.len() as u32);
         body.extend_from_slice(stored);
     }
-    let head = [frame::to_postcard(&(&content, lengths)), content.encoded_bounds()].concat();
-    let tally = content.tally();
+    for (range, column) in ranges.iter_mut().zip(&content.columns) {
+        *range = hull(range.iter().copied().chain(column.range));
+    }
+    let encoded = content.encode();
+    let tally = content.tally(&encoded);
+    let [columns, bounds] = encoded;
+    let head = [columns, frame::to_postcard(&lengths), bounds].concat();
     let len = (head.len() as u32).to_le_bytes();
     // Until it gets its owner, the place of the owner keeps the hash.
     Some((
@@ -172,10 +180,11 @@ fn range_of(vector: &Vector, rows: usize) -> Option<(i64, i64)> {
         Cell::Number(number) => Some(number.clamp(i64::MIN.into(), i64::MAX.into()) as i64),
         Cell::Text(_) => None,
     };
-    (0..rows)
-        .filter_map(number)
-        .map(|number| (number, number))
-        .reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)))
+    hull((0..rows).filter_map(number).map(|number| (number, number)))
+}
+
+fn hull(ranges: impl Iterator<Item = (i64, i64)>) -> Option<(i64, i64)> {
+    ranges.reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)))
 }
 
 /// A batch whose head is read and checked.
@@ -235,7 +244,8 @@ impl Head {
                 end += *len as usize;
                 start..end
             };
-            let (places, tally) = (lengths.iter().map(place).collect(), content.tally());
+            let (places, tally) =
+                (lengths.iter().map(place).collect(), content.tally(&content.encode()));
             let is_intact =
                 fixed[..8] == identity(owner, tally) && lengths.len() == content.columns.len();
             is_intact.then_some(Self { content, places, owner, tally })

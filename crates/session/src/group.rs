@@ -85,7 +85,7 @@ pub(crate) struct Fate {
 /// Only the first two may have stored anything.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Outcome {
-    /// So many of its events do not count. Only a group of one member has such events.
+    /// So many of its events repeat earlier ones. Several members commit only ids that their leader has found new.
     Committed {
         repeats: u64,
     },

@@ -40,5 +40,5 @@ impl Query {
 
 /// A name as SQL writes it in double quotes.
 pub fn quoted(name: &str) -> String {
-    format!("\"{}\"", name.replace('"', "\"\""))
+    ["\"", &name.replace('"', "\"\""), "\""].concat()
 }

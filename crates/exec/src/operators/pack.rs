@@ -11,7 +11,7 @@ use super::expressions::example;
 use crate::chunk::{Builder, Chunk, Vector};
 use crate::error::FinalError;
 use crate::spill::{Block, Merge, Space};
-use crate::stored::{self, Bounds, StoredBatch};
+use crate::stored::{self, Bounds};
 
 /// A block ends with so many rows.
 const BLOCK_ROWS: usize = 32 << 10;
@@ -123,18 +123,10 @@ impl Packer<'_> {
             .iter()
             .zip(self.fields)
             .map(|(vector, field)| Some((Vector::clone(vector), field.ty)));
-        let (tally, block) = stored::pack_within(chunk.rows, columns, bounds)
-            .ok_or_else(|| refusal(SqlState::LIMIT, "a row is too long for a block"))?;
+        let (tally, block) =
+            stored::pack_within(chunk.rows, columns, bounds, &mut self.packed.ranges)
+                .ok_or_else(|| refusal(SqlState::LIMIT, "a row is too long for a block"))?;
         let block = stored::owned_by(block, self.packing.owner);
-        let parts = stored::in_memory(&block);
-        let batch = StoredBatch::open(&parts)?;
-        for (at, range) in self.packed.ranges.iter_mut().enumerate() {
-            *range = range
-                .iter()
-                .copied()
-                .chain(batch.range(at))
-                .reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)));
-        }
         self.packed.tally.merge(tally);
         self.packed.blocks.push(space.keep(&*block)?);
         Ok(())

@@ -1,5 +1,5 @@
-//! Polls futures that are mostly brief, but may block. A few threads take one after the other, so their caches stay warm and a
-//! hand-over needs no system call. A poll that lasts keeps its thread, and another thread takes its place.
+//! Polls futures that are mostly brief, but may block. A few threads take one after the other, so their caches stay warm.
+//! A poll that lasts keeps its thread, and another thread takes its place.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};

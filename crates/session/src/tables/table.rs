@@ -282,13 +282,13 @@ impl Table {
 
     /// The place of a column. If none has exactly this name, case does not count.
     pub(crate) fn place(&self, name: &str) -> Result<usize, Error> {
-        let is_alike = |at: &usize| {
-            !self.columns[*at].is_dropped()
-                && self.columns[*at].name.to_lowercase() == name.to_lowercase()
+        let visible = || (0..self.columns.len()).filter(|at| !self.columns[*at].is_dropped());
+        let only_alike = || {
+            let mut alike =
+                visible().filter(|at| self.columns[*at].name.to_lowercase() == name.to_lowercase());
+            alike.next().filter(|_| alike.next().is_none())
         };
-        let alike = Vec::from_iter((0..self.columns.len()).filter(is_alike));
-        let is_meant = |at: &usize| alike.len() == 1 || self.columns[*at].name == name;
-        alike.iter().copied().find(is_meant).ok_or_else(|| {
+        visible().find(|at| self.columns[*at].name == name).or_else(only_alike).ok_or_else(|| {
             let near = nearest(name, self.names());
             let hint = near.map_or(String::new(), |near| format!("; did you mean '{near}'?"));
             let message = format!("the table '{}' has no column '{name}'{hint}", self.name);

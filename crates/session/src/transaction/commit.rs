@@ -139,8 +139,11 @@ impl Transaction {
 
     /// Forgets the transaction, committed or not. Its reservations stay.
     pub(crate) fn end(&mut self) {
-        self.catalog = None;
-        (self.events, self.visible, self.pins, self.member, self.has_stages) = Default::default();
+        (self.catalog, self.events, self.visible, self.pins, self.has_stages) = Default::default();
+        if self.member.take().is_some() {
+            // They stay in the cache, since the draft of the group still reads most of them.
+            self.blocks.clear();
+        }
         self.drop_unlisted();
         self.remote.iter_mut().for_each(|remote| remote.catalog.end_lease());
     }

@@ -72,11 +72,11 @@ impl Transaction {
         probes: &[Probe],
     ) -> Result<BTreeSet<usize>, Error> {
         let (end, _) = self.open_outbox(stream).await?;
-        let keys = probes.iter().map(|probe| key_of(&probe.id)).collect();
-        self.catalog().await?.read_stream(stream.job(), &keys);
         if self.assume_new(stream.job(), probes, true) {
             return Ok(BTreeSet::new());
         }
+        let keys = probes.iter().map(|probe| key_of(&probe.id)).collect();
+        self.catalog().await?.read_stream(stream.job(), &keys);
         outbox::find(&*self.remote()?.port, stream.job(), end, probes).await
     }
 

@@ -51,7 +51,7 @@ impl Transaction {
         if self.is_in_group() { Err(Error::stale()) } else { Ok(()) }
     }
 
-    /// Returns whether the leader of a group will look these ids up.
+    /// Returns whether the leader of a group will look these ids up, and make the commit depend on them.
     pub(crate) fn assume_new(&mut self, stream: JobId, probes: &[Probe], decides: bool) -> bool {
         let new = probes.iter().cloned().map(|probe| Assumed { stream, probe, decides });
         self.member.as_mut().map(|member| member.assumed.extend(new)).is_some()
