@@ -94,10 +94,15 @@ impl Comparison {
     /// Whether the stream may fold, publish and answer.
     pub(super) fn is_settled(&self, facts: &Facts) -> bool {
         let waits = self.is_needed
+            || self.has_newcomers(facts)
             || self.round.as_ref().is_some_and(|round| round.is_awaited)
             || !self.suspects.is_empty()
             || self.disputes.values().any(|dispute| dispute.holds_up);
         !waits || !is_in_force(facts)
+    }
+
+    fn has_newcomers(&self, facts: &Facts) -> bool {
+        self.members.len() < facts.members.reachable.len()
     }
 
     /// Whether this node's copy of an entry is known to be the one that counts.
@@ -185,7 +190,7 @@ impl Comparison {
         let is_there = |node: &NodeId| facts.members.is_reachable(*node);
         self.members.retain(is_there);
         self.late.retain(is_there);
-        self.is_needed |= self.members.len() < facts.members.reachable.len();
+        self.is_needed |= self.has_newcomers(facts);
         let is_over = |round: &mut Round| {
             !round.open.iter().any(is_there) || facts.now >= round.since + PATIENCE
         };

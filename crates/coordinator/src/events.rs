@@ -341,6 +341,16 @@ impl Reads {
         }
     }
 
+    /// Some owner may send a copy that does not count. So the clients that wait for events have to ask again.
+    pub(super) fn refuse_events(&mut self, out: &mut Outbox, job: JobId, why: &str) {
+        let is_affected = |_: &Origin, read: &mut Read| {
+            read.job == job && matches!(read.wanted, RequestKind::Events { .. })
+        };
+        for (origin, _) in self.all.extract_if(.., is_affected) {
+            refuse(out, origin, ErrorKind::Unavailable, why);
+        }
+    }
+
     /// The job was dropped.
     pub(super) fn forget(&mut self, out: &mut Outbox, job: JobId) {
         for (origin, _) in self.all.extract_if(.., |_, read| read.job == job && !read.for_stream) {
