@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_core::Located;
-use cortado_core::coordinator::{Archiving, Assembling, Facts, Outbox, StreamTask};
+use cortado_core::coordinator::{Archiving, Assembling, Facts, Outbox, StreamLog, StreamTask};
 use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::limits::{BATCH_BYTES, ENTRY_BYTES};
 use cortado_protocol::view::BatchSet;
@@ -27,6 +27,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 const RETRY_AFTER: Duration = Duration::from_secs(20);
 /// So many failed steps in a row end a compaction.
 const FAILURES: u8 = 5;
+/// The steps of one turn, in a longer compaction that holds up a retirement.
+const BURST: u64 = 4;
 
 /// Where this node has the meta slots of some entries; `None` while it lacks one.
 fn sources(facts: &Facts, job: JobId, batches: &BatchSet) -> Option<Vec<Located>> {
@@ -69,6 +71,16 @@ impl Stream {
             Some(_) => self.pack(facts, out, job).is_some(),
             None => false,
         }
+    }
+
+    /// Whether the compaction takes the next step, too. With one step for each round, it may archive rounds no faster
+    /// than they come, and each retirement would wait longer than the last.
+    pub(super) fn compaction_keeps_turn(&self, log: &StreamLog, now: Duration) -> bool {
+        let steps = self.state.compacting().map_or(0, |compacting| compacting.steps);
+        steps > BURST
+            && !steps.is_multiple_of(BURST)
+            && self.state.retires_before(log, &self.plan, now) > self.state.retired_ms()
+            && self.state.retirement_hold(log, &self.plan, now).is_none()
     }
 
     /// Moves the runs of the views out of the entries that go, and notes when nothing is left to do.
@@ -128,6 +140,7 @@ impl Stream {
         });
         if let Some(compacting) = &mut self.state.compacting {
             let hashes = hashes.collect();
+            compacting.steps += 1;
             compacting.step = Some(compacting::Step { hashes, input, ..Default::default() });
         }
     }

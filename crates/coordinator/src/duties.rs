@@ -50,11 +50,16 @@ impl Stream {
         let may_write =
             !is_suspended && self.is_settled_here(facts, job) && !self.may_miss_retirement(facts);
         for _ in Duty::ALL {
-            let duty = Duty::ALL[self.turn];
-            self.turn = (self.turn + 1) % Duty::ALL.len();
+            let (turn, duty) = (self.turn, Duty::ALL[self.turn]);
+            self.turn = (turn + 1) % Duty::ALL.len();
             if (may_write || matches!(duty, Duty::Read | Duty::Gather))
                 && let Some(next) = self.attend(duty, facts, out, (job, log), reads)
             {
+                if matches!(duty, Duty::Compact)
+                    && self.compaction_keeps_turn(log.stream(), facts.now)
+                {
+                    self.turn = turn;
+                }
                 return next;
             }
         }

@@ -113,6 +113,13 @@ fn the_acknowledged_copy_counts_although_a_node_comes_back_with_another_one() {
 #[test]
 fn no_client_reads_events_while_their_copies_are_compared() {
     assert!(run(9_500_380, Scenario::of_seed(9_500_380)).seen[&Fault::Twins] > 0);
+    // This read begins before the node with the other copy is back.
+    assert!(run(10_009_084, Scenario::of_seed(10_009_084)).seen[&Fault::Twins] > 0);
+}
+
+#[test]
+fn windows_are_retired_in_time_although_rounds_slow_a_compaction() {
+    run(10_011_682, Scenario::of_seed(10_011_682));
 }
 
 #[test]

@@ -24,8 +24,9 @@ pub(crate) struct Compacting {
     pub(crate) replaced: BTreeSet<Edge>,
     /// The new parts that are durable.
     pub(crate) made: Vec<(Edge, PartInfo)>,
-    /// The step in progress.
+    /// The step in progress, and the number of those that have begun.
     pub(crate) step: Option<Step>,
+    pub(crate) steps: u64,
     pub(crate) sent: BTreeMap<Edge, Sent>,
     pub(crate) valid: BTreeMap<WindowKey, u64>,
     pub(crate) digests: BTreeMap<Edge, Digest>,
