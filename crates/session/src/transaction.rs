@@ -204,6 +204,14 @@ impl Transaction {
         self.remote.as_ref().is_some_and(|remote| remote.catalog.has_outboxes)
     }
 
+    /// Whether all nodes are upgraded. A member that is cut off may not have heard of that, so this process remembers it.
+    pub(crate) async fn has_protocol_25(&self) -> Result<bool, Error> {
+        match &self.remote {
+            Some(remote) => remote.catalog.learn_protocol().await,
+            None => Ok(true),
+        }
+    }
+
     /// The owner of what the session creates.
     pub(crate) fn me(&self) -> String {
         self.remote.as_ref().map_or(local::OWNER, |remote| &remote.port.caller().name).to_owned()

@@ -123,6 +123,11 @@ fn windows_are_retired_in_time_although_rounds_slow_a_compaction() {
 }
 
 #[test]
+fn a_session_remembers_an_upgrade_that_a_cut_off_member_has_missed() {
+    run(10_012_930, Scenario::of_seed(10_012_930));
+}
+
+#[test]
 fn the_runs_of_large_views_cause_no_endless_compactions() {
     run(418, Scenario::with_views(418));
 }

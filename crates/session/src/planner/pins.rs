@@ -107,7 +107,7 @@ pub(super) async fn follow_view(
         if let Some(view) = directory.view_by_id(stream, known) {
             return Ok(Some(view));
         }
-        if !views::has_protocol_25(&*port).await? {
+        if !txn.has_protocol_25().await? {
             // Until then, a view that a plain view reads keeps its name.
             return Ok(directory.views_of(stream).into_iter().find(|view| view.is_called(had)));
         }

@@ -17,7 +17,6 @@ use cortado_engine::blocks::Blocks;
 use cortado_engine::sql::{Prepared, SqlState, Statement};
 use cortado_protocol::rights::Role;
 use cortado_sdk::Error;
-use cortado_sdk::views::has_protocol_25;
 
 use super::copies::copy_views;
 use super::jobs::run_job;
@@ -69,13 +68,12 @@ impl Run<'_> {
 
     /// Fails while a node may take a plan, and ignore this part of it.
     pub(crate) async fn require_protocol_25(&mut self, what: &str) -> Result<(), Error> {
-        match self.txn.port() {
-            Some(port) if !has_protocol_25(&*port).await? => Err(Error::coded(
-                SqlState::UNSUPPORTED,
-                format!("{what} needs protocol 25: upgrade all nodes first; see `cortado nodes`"),
-            )),
-            _ => Ok(()),
+        if self.txn.has_protocol_25().await? {
+            return Ok(());
         }
+        let message =
+            format!("{what} needs protocol 25: upgrade all nodes first; see `cortado nodes`");
+        Err(Error::coded(SqlState::UNSUPPORTED, message))
     }
 
     /// Whether the cluster is to answer for a query under an id.

@@ -17,7 +17,6 @@ use crate::plain_view::{PlainView, have_one_origin};
 use crate::planner::pins::{pin_views, pins_of};
 use crate::tables::definition_of;
 use crate::views::named::NamedView;
-use crate::views::requests;
 use crate::work::{PLAN, all_of, work_of};
 
 /// A plain view that reads some streams or materialized views.
@@ -125,7 +124,7 @@ pub(super) async fn drop_readers(
 pub(super) async fn check_renaming(run: &mut Run<'_>, view: &NamedView) -> Result<(), Error> {
     let readers = find_readers(run, &[view.stream.job()], |id| id == view.name_id()).await?;
     let Some(Reader { name, .. }) = readers.first() else { return Ok(()) };
-    if requests::has_protocol_25(&*run.txn.remote()?.port).await? {
+    if run.txn.has_protocol_25().await? {
         return Ok(());
     }
     Err(has_dependents(format!(

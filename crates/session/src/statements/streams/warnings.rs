@@ -57,7 +57,7 @@ async fn acknowledge(
     let port = Arc::clone(&run.txn.remote()?.port);
     port.caller().may_with(Right::Change, &stream.listed.owner)?;
     stream.check_running()?;
-    if !views::has_protocol_25(&*port).await? {
+    if !run.txn.has_protocol_25().await? {
         let message = "this statement needs all nodes to run this release; see `cortado nodes`";
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
     }

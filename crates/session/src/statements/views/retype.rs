@@ -12,7 +12,6 @@ use cortado_sdk::Error;
 
 use super::successors::{ChangedView, Successor, has_retired, install_successor};
 use crate::Run;
-use crate::views::requests;
 
 /// Replaces the views that read a column with another type, and removes them from `views`. It changes none unless all
 /// keep their history.
@@ -33,7 +32,7 @@ pub(crate) async fn widen_views(
         };
         run.cx.check_outside_of_transactions()?;
         port.caller().may_with(Right::Change, &named.stream.listed.owner)?;
-        if !requests::has_protocol_25(&*port).await? {
+        if !run.txn.has_protocol_25().await? {
             return Err(refusal(
                 "can follow it once all nodes speak protocol 25; see `cortado nodes`",
             ));

@@ -12,7 +12,7 @@ use cortado_stream::time_text;
 
 use crate::views::named::{NamedView, OpenView};
 use crate::views::{gaps, requests};
-use crate::{Kind, Port, Run, streams, terms};
+use crate::{Kind, Port, Run, Transaction, streams, terms};
 
 /// A view that a statement may change.
 pub(crate) struct ChangedView {
@@ -63,7 +63,7 @@ pub(super) async fn install_successor(
         && (!heir.has_same_spelling_of_keys()
             || !heir.has_same_spelling_of_states() && has_retired(&*port, named).await?)
     {
-        require_protocol_25(&*port, named).await?;
+        require_protocol_25(run.txn, named).await?;
     }
     let succession = Succession {
         statement: terms::random(),
@@ -123,8 +123,8 @@ pub(super) async fn has_retired(port: &dyn Port, view: &NamedView) -> Result<boo
     Ok(streams::status(port, view.stream.job()).await?.retired_ms().is_some())
 }
 
-async fn require_protocol_25(port: &dyn Port, view: &NamedView) -> Result<(), Error> {
-    if requests::has_protocol_25(port).await? {
+async fn require_protocol_25(txn: &Transaction, view: &NamedView) -> Result<(), Error> {
+    if txn.has_protocol_25().await? {
         return Ok(());
     }
     let message = format!(
