@@ -101,6 +101,12 @@ impl Comparison {
         !waits || !is_in_force(facts)
     }
 
+    /// Whether so few members answer that their copy of a batch may be one that was never acknowledged.
+    pub(super) fn lacks_witnesses(&self, facts: &Facts) -> bool {
+        let heard = || self.members.difference(&self.late).copied();
+        is_in_force(facts) && !facts.suffice(heard()) && !facts.are_read_quorum(&heard().collect())
+    }
+
     fn has_newcomers(&self, facts: &Facts) -> bool {
         self.members.len() < facts.members.reachable.len()
     }

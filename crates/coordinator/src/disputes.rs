@@ -12,7 +12,7 @@ impl Streams {
     /// Why clients can't read the batches of a running stream now, if some copy may have another content.
     pub(super) fn doubt(&self, facts: &Facts, job: JobId) -> Option<String> {
         match self.all.get(&job) {
-            Some(stream) => stream.doubt(facts, job),
+            Some(stream) => stream.doubt_of_batches(facts, job),
             None => (facts.is_running_stream(job) && facts.has_protocol_25())
                 .then(|| "the stream's coordinator has just begun".to_owned()),
         }
@@ -46,7 +46,14 @@ impl Stream {
         self.comparison.followed == log.verdicts.len() && self.comparison.is_settled(facts)
     }
 
-    /// Why it may not, as a sentence.
+    /// Why clients can't read its batches. Unlike queries, such reads pass no barrier.
+    pub(super) fn doubt_of_batches(&self, facts: &Facts, job: JobId) -> Option<String> {
+        let why = "too few members answer to compare their copies; see `cortado nodes`";
+        self.doubt(facts, job)
+            .or_else(|| self.comparison.lacks_witnesses(facts).then(|| why.to_owned()))
+    }
+
+    /// Why it may not fold, publish and answer, as a sentence.
     pub(super) fn doubt(&self, facts: &Facts, job: JobId) -> Option<String> {
         self.comparison.undecided(facts, job).map(|dispute| dispute.why).or_else(|| {
             (!self.is_undisputed(facts, facts.jobs[job].stream()))

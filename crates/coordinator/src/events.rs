@@ -341,14 +341,19 @@ impl Reads {
         }
     }
 
-    /// Some owner may send a copy that does not count. So the clients that wait for events have to ask again.
-    pub(super) fn refuse_events(&mut self, out: &mut Outbox, job: JobId, why: &str) {
-        let is_affected = |_: &Origin, read: &mut Read| {
-            read.job == job && matches!(read.wanted, RequestKind::Events { .. })
-        };
-        for (origin, _) in self.all.extract_if(.., is_affected) {
-            refuse(out, origin, ErrorKind::Unavailable, why);
-        }
+    /// In case of doubt, some owner may send a copy that does not count. So the clients that wait for events ask again.
+    pub(super) fn refuse_events(
+        &mut self,
+        out: &mut Outbox,
+        job: JobId,
+        doubt: impl Fn() -> Option<String>,
+    ) {
+        self.all.retain(|origin, read| {
+            let is_of_events = read.job == job && matches!(read.wanted, RequestKind::Events { .. });
+            let Some(why) = is_of_events.then(&doubt).flatten() else { return true };
+            refuse(out, *origin, ErrorKind::Unavailable, &why);
+            false
+        });
     }
 
     /// The job was dropped.

@@ -122,9 +122,7 @@ impl Streams {
         stream.follow_options(facts, out, job, plan);
         let _within = stream.span.clone().entered();
         stream.compare(facts, out, job);
-        if let Some(why) = stream.doubt(facts, job) {
-            self.reads.refuse_events(out, job, &why);
-        }
+        self.reads.refuse_events(out, job, || stream.doubt_of_batches(facts, job));
         stream.state.expect(now, log.stream());
         let suspension = log.blame().and_then(Blame::suspension);
         stream.gate.update(facts, log.stream(), &stream.plan, &stream.state, suspension);

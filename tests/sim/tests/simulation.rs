@@ -118,6 +118,11 @@ fn no_client_reads_events_while_their_copies_are_compared() {
 }
 
 #[test]
+fn no_client_reads_events_of_a_node_that_is_alone_with_another_copy() {
+    assert!(run(10_014_743, Scenario::of_seed(10_014_743)).seen[&Fault::Twins] > 0);
+}
+
+#[test]
 fn windows_are_retired_in_time_although_rounds_slow_a_compaction() {
     run(10_011_682, Scenario::of_seed(10_011_682));
 }
