@@ -138,7 +138,8 @@ impl World {
             })
             .map(|node| node.id)
             .collect();
-        let copies = usize::from(self.config.replicas);
+        // So may a change of zones stay unfinished. Copies are placed by the zones to which it leads.
+        let (copies, zones) = (usize::from(self.config.replicas), self.map.zones());
         let done =
             self.clients.iter().filter(|client| client.is_done()).map(|client| (client.job(), 0));
         for (job, batches) in done.chain(self.stored()) {
@@ -172,10 +173,7 @@ impl World {
             }
             for ((slot, edge), coverage) in all {
                 let owners = ring::owners(ring::slot_key(job, slot), &live);
-                for owner in in_turns(owners, |node| self.map.current.zones.get(node))
-                    .into_iter()
-                    .take(copies)
-                {
+                for owner in in_turns(owners, |node| zones.get(node)).into_iter().take(copies) {
                     if held.get(&(slot, edge, owner)).is_none_or(|own| *own != coverage) {
                         return Some(format!("{owner} lacks some of {edge:?}, {slot:?} of {job}"));
                     }

@@ -123,6 +123,11 @@ fn no_client_reads_events_of_a_node_that_is_alone_with_another_copy() {
 }
 
 #[test]
+fn copies_follow_new_zones_although_the_catalog_is_lost_during_the_change() {
+    run(10_014_878, Scenario::of_seed(10_014_878));
+}
+
+#[test]
 fn windows_are_retired_in_time_although_rounds_slow_a_compaction() {
     run(10_011_682, Scenario::of_seed(10_011_682));
 }
