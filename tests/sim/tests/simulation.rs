@@ -128,6 +128,11 @@ fn copies_follow_new_zones_although_the_catalog_is_lost_during_the_change() {
 }
 
 #[test]
+fn a_publisher_hears_that_its_clock_keeps_it_from_ending_a_generation() {
+    run(10_017_069, Scenario::of_seed(10_017_069));
+}
+
+#[test]
 fn windows_are_retired_in_time_although_rounds_slow_a_compaction() {
     run(10_011_682, Scenario::of_seed(10_011_682));
 }

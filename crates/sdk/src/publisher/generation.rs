@@ -349,8 +349,7 @@ async fn end_within(
                 match port.send(stamp.header(port.job(), publisher, b""), Bytes::new()).await {
                     Ok(_) => is_sent = true,
                     // Another batch has the number.
-                    Err(error)
-                        if matches!(error.kind, ErrorKind::BadInput | ErrorKind::Conflict) => {}
+                    Err(error) if error.kind == ErrorKind::Conflict => {}
                     Err(error) => return Err(error),
                 }
             }
