@@ -133,6 +133,11 @@ fn a_publisher_hears_that_its_clock_keeps_it_from_ending_a_generation() {
 }
 
 #[test]
+fn a_side_without_a_read_quorum_overrules_no_acknowledged_end() {
+    run(10_019_351, Scenario::of_seed(10_019_351));
+}
+
+#[test]
 fn windows_are_retired_in_time_although_rounds_slow_a_compaction() {
     run(10_011_682, Scenario::of_seed(10_011_682));
 }

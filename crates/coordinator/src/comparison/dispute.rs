@@ -64,11 +64,12 @@ impl Dispute {
             _ => None,
         };
         // A publisher that starts again ends its earlier generation under the first number that seems free. That end can
-        // yield to a batch with events, unless an output has counted on it.
+        // yield to a batch with events, unless an output has counted on it. W silent members may have such an output.
         let mut with_lines = self.holders.keys().filter(|content| content.has_lines());
         let may_yield = self.holders.len() > 1
             && self.edge.is_publisher()
             && !self.edge.is_statement()
+            && !could_be_durable(&[])
             && !included.has(self.edge, self.number);
         let only_events = with_lines.next().filter(|_| may_yield && with_lines.next().is_none());
         let recorded = facts.jobs[job].stream().verdicts.get(&(self.edge, self.number));
@@ -184,5 +185,6 @@ mod tests {
         assert_eq!(winner(&[("a", 9), ("b", 0)], &["c"]), Some(content(9)));
         assert_eq!(winner(&[("a", 9), ("b", 0), ("c", 0)], &[]), Some(content(0)));
         assert_eq!(winner(&[("a", 9), ("b", 5)], &["c"]), None);
+        assert_eq!(winner(&[("a", 9), ("b", 0)], &["c", "d"]), None);
     }
 }
