@@ -1,8 +1,8 @@
 """Small transactions, which pgbench sends unchanged to the PostgreSQL port and to PostgreSQL."""
 
 from dataclasses import dataclass
-from statistics import median
 
+from figure import in_turns
 from meter.nodes import Meter
 from meter.usage import check
 from tables import print_table
@@ -54,8 +54,7 @@ class Transactions:
 
     def compare(self, what: str, script: str) -> tuple[float, float]:
         load = (script, self.clients, self.seconds)
-        turns = [(self.ours.per_second(*load), self.theirs.per_second(*load)) for _ in range(self.runs)]
-        ours, theirs = map(median, zip(*turns, strict=True))
+        ours, theirs = in_turns(self.runs, lambda: self.ours.per_second(*load), lambda: self.theirs.per_second(*load))
         print(f"| {what} | {ours:,.0f} | {theirs:,.0f} | {ours / theirs:.2f} |", flush=True)
         return ours, theirs
 
