@@ -14,7 +14,6 @@ from events import Events
 from formats import FORMATS, convert
 from h2o import compare
 from pages import Pages
-from scale import Scale
 from stages import profile
 from storage import Storage
 
@@ -72,7 +71,7 @@ class Bench:
         self.runs = arguments.runs
         self.work.mkdir(parents=True, exist_ok=True)
 
-    def dataset(self, name: str) -> Dataset:
+    def dataset(self, name: str, size: float = 1) -> Dataset:
         shape = {
             "tiny": ("202401", 20, 20),
             "2k": ("202401", 560, 280),
@@ -82,6 +81,8 @@ class Bench:
             "300": ("202401,202501", 620_000, 1_000_000),
             "3000": ("202401,202501", 6_200_000, 10_000_000),
         }[name]
+        if size != 1:
+            name, shape = f"{name}x{size:g}", (shape[0], *(max(20, round(count * size)) for count in shape[1:]))
         return Dataset.make(self.cortado, self.work, name, *shape)
 
     def engine(self, name: str, data: Dataset) -> Cost:
@@ -264,7 +265,10 @@ class Bench:
         Pages(self).run()
 
     def scale(self):
-        Scale(self.cortado, self.work, self.dataset("300").folder, self.runs).run()
+        # It imports DuckDB, which --events lacks, and which would add to the peak memory of every child.
+        from scale import Scale
+
+        Scale(self.cortado, self.work, lambda size: self.dataset("300", size).folder, self.runs).run()
 
     def storage(self):
         Storage(self, self.cortado.parent / "fill_log").run()
@@ -293,7 +297,7 @@ def main():
         ("--h2o", "group-by questions over 10 million rows, against DuckDB"),
         ("--events", "events per second of a stream, and how long until they count"),
         ("--http", "what pages cost a job, how soon they are answered, and a thousand readers of a stream"),
-        ("--scale", "what more nodes, hosts and containers cost (needs root and Docker)"),
+        ("--scale", "what more nodes gain and cost, and what containers cost (needs Docker)"),
         ("--profile", "where the processors' time goes, by stage (needs perf)"),
     ]:
         parser.add_argument(flag, action="store_true", help=text)

@@ -30,10 +30,11 @@ from meter.age import (
 )
 from meter.clickhouse import start_clickhouse
 from meter.nodes import MEMORY_MIB, NODES, Meter, start_meter
+from meter.pause import pause_millis
 from meter.soak import soak
 from meter.usage import CUSTOMERS, OCTOBER, Rows, Usage, check, event
 
-MEASURES = ["throughput", "month", "late", "ids", "scans", "posts", "publishers", "age"]
+MEASURES = ["throughput", "month", "late", "ids", "scans", "posts", "publishers", "age", "pause"]
 VIEWS = ["hourly", "monthly"]
 # The load under which queries are timed: events a second, events in a request, and requests in a turn.
 LOAD_RATE = 10_000
@@ -249,6 +250,17 @@ class Bench:
             for name, runs, step in [("look-up", 30 * self.runs, month_of), ("restart", self.runs, after_restart)]:
                 yield Figure(f"a {name}, {what}", *query_millis(name, runs, *(partial(step, of) for of in meters)))
             yield Figure(f"a failover, {what}", *in_turns(self.runs, *(partial(failover_millis, of) for of in meters)))
+
+    def pause(self) -> Iterator[Figure]:
+        usage = Usage(self.scaled(1_000_000))
+        sums = usage.query("SELECT subject, sum(tokens), count(*) FROM billed GROUP BY 1 ORDER BY hash(subject)")
+        with self.meter() as meter:
+            meter.publish(*usage.files(self.work))
+            nodes, coordinator = list(meter.addresses()), meter.status()["coordinator"]
+            pauses = in_turns(self.runs, *(partial(pause_millis, meter, node, sums) for node in nodes))
+        yield Figure("queries pause after any one node is killed, ms", max(pauses))
+        for node, millis in zip(nodes, pauses, strict=True):
+            yield Figure(f"after {node}{', the coordinator' if node == coordinator else ''}", millis)
 
     def against(self) -> Iterator[Figure]:
         """The rate of a meter, by turns with the programs in BENCH_AGAINST."""

@@ -1,28 +1,28 @@
-"""What more nodes, hosts and containers cost. See scripts/bench.sh."""
+"""What more nodes gain and cost, and what containers cost. See scripts/bench.sh."""
 
 import filecmp
 import os
 import re
-import shlex
 import shutil
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from functools import partial
+from functools import cache
 from pathlib import Path
+from statistics import mean
 
-import plot
-import queries
 import tpch
 from cluster import Cluster, measured
 from figure import in_turns
+from launch import unwind_on_sigterm
+from scaling import gain
+from scaling.processor import Stopwatch
+from scaling.workloads import TITLES, Workloads
 
 SCRIPTS = Path(__file__).resolve().parent.parent / "scripts"
-MEASURES = "idle work quota quota_sql quota_streams containers parquet groups sort"
+COSTS = ["idle", "work", "containers", "parquet", "groups", "sort"]
 IDLE_SECONDS = 30
-STREAMS, EVENTS = 12, 30_000
-HOSTS = (3, 6, 12)
 # Three nodes of this budget spill.
 MEMORY_MIB = 64
 TABLE = "name = 'spill'\n[tables.x]\nfiles = 'x.csv'\ncolumns = { k = 'text', n = 'int' }\n"
@@ -32,10 +32,18 @@ QUERY = "[[queries]]\noutput = 'sorted.csv'\nfrom = 'x'\norder_by = ['k']\n"
 Row = tuple[str, str, float, float]
 
 
-def cpu_seconds(cluster: Cluster) -> float:
-    """The CPU time of the nodes' threads. Clock ticks are too coarse for an idle node."""
-    threads = (file for pid in cluster.pids() for file in Path(f"/proc/{pid}/task").glob("*/schedstat"))
-    return sum(int(file.read_text().split()[0]) for file in threads) / 1e9
+def node_counts() -> list[int]:
+    counts = os.environ.get("BENCH_NODES", "3 6 12").split()
+    if not counts or not all(count.isdecimal() and int(count) >= 3 for count in counts):
+        raise SystemExit("BENCH_NODES must list numbers of 3 or more, such as '3 12'")
+    return sorted(map(int, counts))
+
+
+def work_size() -> float:
+    size = os.environ.get("BENCH_SIZE", "1")
+    if not re.fullmatch(r"\d*\.?\d+", size) or float(size) == 0:
+        raise SystemExit("BENCH_SIZE must be a number above 0, such as 0.1")
+    return float(size)
 
 
 def peak_mib(pid: int) -> float:
@@ -44,35 +52,40 @@ def peak_mib(pid: int) -> float:
 
 
 class Scale:
-    def __init__(self, cortado: Path, work: Path, data: Path, runs: int) -> None:
+    def __init__(self, cortado: Path, work: Path, coffee_data: Callable[[float], Path], runs: int) -> None:
         self.cortado, self.folder, self.runs = cortado, work.resolve(), runs
-        self.job = [str(cortado), "run", "coffee", "--data", str(data), "--out", str(self.folder / "out-scale")]
-        # By the kind of work, its speed on each number of hosts.
-        self.speeds: dict[str, list[float]] = {}
+        self.coffee_data = cache(coffee_data)
 
     def run(self) -> None:
-        print("| what | unit | baseline | case | ratio |")
-        print("|---|---|---|---|---|")
-        for measure in os.environ.get("BENCH_MEASURES", MEASURES).split():
-            what, unit, baseline, case = getattr(self, measure)()
-            print(f"| {what} | {unit} | {baseline:.2f} | {case:.2f} | {case / baseline:.2f} |", flush=True)
-        if self.speeds:
-            plot.speedups(HOSTS, self.speeds, self.folder / "scale.svg")
-            print(f"\nThe plot of speed against hosts is {self.folder / 'scale.svg'}.")
+        known = [*TITLES, *COSTS]
+        chosen = os.environ.get("BENCH_MEASURES", "").split() or known
+        if unknown := set(chosen) - set(known):
+            raise SystemExit(f"BENCH_MEASURES has {', '.join(sorted(unknown))}; choose from {', '.join(known)}")
+        if self.runs <= 0:
+            raise SystemExit("--runs must be above 0")
+        unwind_on_sigterm()
+        if gains := [measure for measure in chosen if measure in TITLES]:
+            workloads = Workloads(self.cortado, self.folder, self.coffee_data, work_size())
+            gain.report(workloads, gains, node_counts(), self.runs)
+        if costs := [measure for measure in chosen if measure in COSTS]:
+            print("| what | unit | baseline | case | ratio |\n|---|---|---|---|---|")
+            for measure in costs:
+                what, unit, baseline, case = getattr(self, measure)()
+                print(f"| {what} | {unit} | {baseline:.2f} | {case:.2f} | {case / baseline:.2f} |", flush=True)
 
     def cluster(self, nodes: int) -> Cluster:
         return Cluster(self.cortado, self.folder / f"cluster-{nodes}", nodes, ("--timing", "shared"))
 
     def seconds(self, profile: Path) -> float:
-        return float(measured([*self.job, "--cluster", str(profile)])[0].seconds)
+        job = ["run", "coffee", "--data", str(self.coffee_data(1)), "--out", str(self.folder / "out-scale")]
+        return float(measured([str(self.cortado), *job, "--cluster", str(profile)])[0].seconds)
 
     def idle(self) -> Row:
         with self.cluster(3) as few, self.cluster(24) as many:
             time.sleep(15)  # until the news of the start has spread
-            before = [cpu_seconds(few), cpu_seconds(many)]
+            watches = [Stopwatch(few.pids()), Stopwatch(many.pids())]
             time.sleep(IDLE_SECONDS)
-            used = [(cpu_seconds(few) - before[0]) / 3, (cpu_seconds(many) - before[1]) / 24]
-        baseline, case = (100 * seconds / IDLE_SECONDS for seconds in used)
+            baseline, case = (100 * mean(watch.shares()) for watch in watches)
         return "an idle node among 3, and among 24", "% of a core", baseline, case
 
     def work(self) -> Row:
@@ -81,48 +94,10 @@ class Scale:
             self.seconds(cluster.folder)
             return float(cluster.cpu() - before)
 
+        self.coffee_data(1)  # so that no turn waits for it
         with self.cluster(3) as few, self.cluster(24) as many:
             baseline, case = in_turns(self.runs, lambda: used(few), lambda: used(many))
         return "the nodes' work for the coffee job, 3 nodes and 24", "CPU seconds", baseline, case
-
-    def with_quota(self, unit: str, timed: str, setup: str = ":") -> Row:
-        """How often a minute few hosts and many run a command of the shell, after an untimed one."""
-
-        def speed(hosts: int) -> float:
-            script = f"set -e; TIMEFORMAT=%R; ({setup}) &>/dev/null; {{ time {{ ({timed}) &>/dev/null; }}; }} 2>&1"
-            variables = os.environ | {"BIN": str(self.cortado.parent), "CPU_PERCENT": "5", "LC_ALL": "C"}
-            command = [str(SCRIPTS / "hosts.sh"), str(hosts), "bash", "-c", script]
-            return 60 / float(subprocess.run(command, env=variables, check=True, stdout=subprocess.PIPE).stdout)
-
-        few, some, many = self.speeds[unit] = in_turns(min(self.runs, 3), *(partial(speed, hosts) for hosts in HOSTS))
-        return f"hosts with 5 % of a core each, 3 and 12 (6 reach {some:.2f})", f"{unit} a minute", few, many
-
-    def shell(self, *arguments: object) -> str:
-        return shlex.join(map(str, [self.cortado, *arguments]))
-
-    def quota(self) -> Row:
-        return self.with_quota("coffee jobs", shlex.join(self.job))
-
-    def quota_sql(self) -> Row:
-        setup = self.shell("sql", queries.LOAD, "--data", queries.dataset(self.folder, "1"))
-        script = "".join(f"\n{file.read_text()}" for file in sorted(queries.PLANS.glob("tpch/*.sql")))
-        return self.with_quota("runs of TPC-H", self.shell("sql", script), setup)
-
-    def quota_streams(self) -> Row:
-        file = self.folder / "events-scale.ndjson"
-        line = '{"id": "e%d", "time": "2025-10-07T09:15:00Z", "customer": "c%d", "tokens": 1}\n'
-        file.write_text("".join(line % (n, n % 1000) for n in range(EVENTS)))
-        setup, timed = "", ""
-        for n in range(STREAMS):
-            setup += f"""
-                CREATE STREAM s{n} (id text, time timestamp, customer text, tokens bigint, PRIMARY KEY (id))
-                  WITH (time = 'time');
-                CREATE MATERIALIZED VIEW v{n} AS SELECT customer, sum(tokens) AS tokens FROM s{n} GROUP BY ALL;"""
-            publish = self.shell("events", "publish", "--stream", f"s{n}", "--from", file)
-            total = self.shell("sql", f"SELECT sum(tokens) FROM v{n}", "--timeout", 300)
-            timed += f"({publish}; {total} | grep -x {EVENTS}) & all+=($!); "
-        timed += 'for one in "${all[@]}"; do wait "$one"; done'
-        return self.with_quota(f"loads of {STREAMS} streams", timed, self.shell("sql", setup))
 
     def containers(self) -> Row:
         with self.cluster(5) as local, self.compose() as profile:

@@ -1,4 +1,4 @@
-"""Three local nodes with a stream `usage`: their HTTP API, and the memory and disk that they use."""
+"""Local nodes with a stream `usage`: their HTTP API, and the memory and disk that they use."""
 
 import http.client
 import json
@@ -53,7 +53,7 @@ class Meter:
         self.headers = {"Authorization": f"Bearer {self.run('init', 'token', 'bench', '--role', 'admin').strip()}"}
         # Most requests of a real client reach a node that is not the coordinator.
         coordinator = self.status()["coordinator"]
-        self.address = next(node["http_addr"] for node in cluster.json("nodes")["members"] if node["id"] != coordinator)
+        self.address = next(address for node, address in self.addresses().items() if node != coordinator)
         self.repeats = 0
 
     def run(self, *arguments: str) -> str:
@@ -62,20 +62,27 @@ class Meter:
     def status(self) -> Any:
         return self.cluster.json("events", "status", "--stream", "usage")
 
+    def addresses(self) -> dict[str, str]:
+        """The HTTP address of each node."""
+        return {node["id"]: node["http_addr"] for node in self.cluster.json("nodes")["members"]}
+
     def request(self, path: str, body: bytes) -> Any:
+        with closing(http.client.HTTPConnection(self.address, timeout=PATIENCE_SECONDS)) as connection:
+            return self.request_on(connection, path, body)
+
+    def request_on(self, connection: http.client.HTTPConnection, path: str, body: bytes) -> Any:
         """Posts a request, and repeats it while the response is 503."""
         deadline = time.monotonic() + PATIENCE_SECONDS
-        with closing(http.client.HTTPConnection(self.address, timeout=PATIENCE_SECONDS)) as connection:
-            while True:
-                connection.request("POST", f"/api/v1/{path}", body, self.headers)
-                response = connection.getresponse()
-                result = json.load(response, parse_float=Decimal)
-                if response.status == http.HTTPStatus.OK:
-                    return result
-                if response.status != http.HTTPStatus.SERVICE_UNAVAILABLE or time.monotonic() > deadline:
-                    raise SystemExit(f"POST {path}: {response.status} {result}")
-                self.repeats += 1
-                time.sleep(0.05)
+        while True:
+            connection.request("POST", f"/api/v1/{path}", body, self.headers)
+            response = connection.getresponse()
+            result = json.load(response, parse_float=Decimal)
+            if response.status == http.HTTPStatus.OK:
+                return result
+            if response.status != http.HTTPStatus.SERVICE_UNAVAILABLE or time.monotonic() > deadline:
+                raise SystemExit(f"POST {path}: {response.status} {result}")
+            self.repeats += 1
+            time.sleep(0.05)
 
     def query(self, sql: str, *parameters: str) -> Rows:
         return list(self.request("sql", json.dumps({"sql": sql, "parameters": parameters}).encode())["rows"])
@@ -99,9 +106,9 @@ class Meter:
         october = f"{window} >= '2025-10-01' AND {window} < '2025-11-01'"
         return self.query(f"SELECT sum(tokens), sum(calls) FROM {view} WHERE subject = $1 AND {october}", subject)
 
-    def catch_up(self) -> int:
+    def catch_up(self, view: str = "monthly") -> int:
         """Waits until the views have all acknowledged batches, as every query does. Returns their number."""
-        return int(self.request("sql", b"SELECT * FROM monthly WHERE subject = ''")["cuts"][0]["batches"])
+        return int(self.request("sql", f"SELECT * FROM {view} WHERE subject = ''".encode())["cuts"][0]["batches"])
 
     def seconds_into_views(self, file: Path) -> float:
         """Publishes a file, and returns the time until the views have its events."""
@@ -110,21 +117,25 @@ class Meter:
         self.catch_up()
         return time.perf_counter() - began
 
-    def settle(self) -> None:
-        """Also waits until all rows are published, and the nodes use less than a fifth of a core."""
-        batches = self.catch_up()
+    def polls(self, queried: str = "monthly") -> Iterator[bool]:
+        """Waits for the views, and then yields again and again whether all rows are published."""
+        batches = self.catch_up(queried)
         first_seen: dict[tuple[int, ...], float] = {}
         deadline = time.monotonic() + PATIENCE_SECONDS
         while time.monotonic() < deadline:
             published = tuple(view["published_batches"] for view in self.status()["views"])
             # A last batch that changes no row causes no publication.
             unchanged = time.monotonic() - first_seen.setdefault(published, time.monotonic())
-            is_published = min(published) >= batches or unchanged > PAUSE_SECONDS
+            yield min(published) >= batches or unchanged > PAUSE_SECONDS
+        raise SystemExit(f"the nodes have not finished their work {PATIENCE_SECONDS} s after the last event")
+
+    def settle(self) -> None:
+        """Waits until all rows are published, and the nodes use less than a fifth of a core."""
+        for is_published in self.polls():
             before = self.cluster.cpu()
             time.sleep(0.5)
             if is_published and self.cluster.cpu() - before < 0.1:
                 return
-        raise SystemExit(f"the nodes have not finished their work {PATIENCE_SECONDS} s after the last event")
 
     def await_free_space(self) -> None:
         """Also waits until the nodes have freed the batches that parts replace."""

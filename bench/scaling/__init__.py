@@ -1,0 +1,1 @@
+"""The parts of scale.py that measure the gain from more nodes."""
