@@ -18,6 +18,8 @@ use tokio::time::Instant;
 
 /// Most batches in flight at one node.
 pub(super) const WINDOW: usize = 8;
+/// An owner with so many batches in flight is behind, and the other owners come first.
+const BEHIND: usize = WINDOW / 2;
 /// Most bytes of payload held at once; then no more is taken from the readers.
 pub(super) const BUDGET_BYTES: usize = 32 << 20;
 /// Most batches that wait at once. Each answer causes a search through all of them, and small files make
@@ -70,6 +72,8 @@ struct Node {
     /// Batches that it has not answered, and since when. They may be durable by another node's
     /// answer.
     owes: BTreeMap<Key, Instant>,
+    /// Bytes of all batches that it was sent.
+    sent: u64,
     /// How long a batch usually takes until this node reports it durable.
     usual: Option<Duration>,
     /// When it last reported a batch durable.
@@ -185,7 +189,9 @@ impl Schedule {
         }
         let (key, node) =
             self.next_waiting(now, &open).or_else(|| self.next_slow(now, slow?, &open))?;
-        self.nodes.get_mut(&node)?.owes.insert(key, now);
+        let mapper = self.nodes.get_mut(&node)?;
+        mapper.owes.insert(key, now);
+        mapper.sent += self.flying.get(&key)?.bytes as u64;
         Some((key, node))
     }
 
@@ -253,7 +259,8 @@ impl Schedule {
 
     /// The first owner of the batch that may get another batch and does not have this one. Any node
     /// may map a batch, so a full one is skipped; a node that returned the batch comes last the
-    /// next time. A batch with a home goes to the least loaded of the nodes that store it, which saves a copy.
+    /// next time. A batch with a home goes to a node that stores it, which saves a copy: to the one that has got the
+    /// fewest bytes, unless that one is behind.
     fn place(&self, open: &[NodeId], (table, number): Key, returns: u32) -> Option<NodeId> {
         let home = self
             .homes
@@ -266,7 +273,10 @@ impl Schedule {
         }
         if let Some(homes) = self.homes.filter(|_| returns == 0) {
             let storing = homes.replicas.min(order.len());
-            order[..storing].sort_by_key(|node| self.nodes[node].owes.len());
+            order[..storing].sort_by_key(|node| {
+                let Node { owes, sent, .. } = &self.nodes[node];
+                (owes.len().max(BEHIND - 1), *sent)
+            });
         }
         let turn = returns as usize % order.len();
         order.rotate_left(turn);

@@ -5,16 +5,24 @@
 //! as far as that node owns the slots.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use cortado_protocol::{NodeId, Slot, SlotSet};
 
 /// The partitions that each node gets.
 pub(super) type Tasks = BTreeMap<NodeId, SlotSet>;
 
+/// A partition and its node.
+struct Placed {
+    partition: Slot,
+    bytes: u64,
+    candidates: Vec<NodeId>,
+    node: NodeId,
+}
+
 /// Gives each partition to the least loaded of its candidates, the largest partition first (Graham, "Bounds on
-/// multiprocessing timing anomalies", 1969). Loads below `least` count as equal, so that a node which has a task
-/// already gets more, or else the first candidate. Any node may take an empty partition.
+/// multiprocessing timing anomalies", 1969), and then relieves the busiest node. Loads below `least` count as equal, so
+/// that a node which has a task already gets more, or else the first candidate. Any node may take an empty partition.
 pub(super) fn place(
     partitions: SlotSet,
     bytes: impl Fn(Slot) -> u64,
@@ -24,20 +32,66 @@ pub(super) fn place(
     let mut order: Vec<_> =
         partitions.iter().map(|partition| (bytes(partition), partition)).collect();
     order.sort_by_key(|(bytes, _)| Reverse(*bytes));
-    let mut tasks: BTreeMap<NodeId, (u64, SlotSet)> = BTreeMap::new();
+    let (mut loads, mut placed) = (BTreeMap::new(), Vec::new());
+    let mut empty = SlotSet::EMPTY;
     for (bytes, partition) in order {
+        if bytes == 0 && !placed.is_empty() {
+            empty.insert(partition);
+            continue;
+        }
         let cost = |node: &NodeId| {
-            let load = tasks.get(node).map(|(load, _)| *load);
+            let load: Option<u64> = loads.get(node).copied();
             ((load.unwrap_or(0) + bytes).max(least), load.is_none())
         };
-        let busy = tasks.keys().next().copied().filter(|_| bytes == 0);
-        let node =
-            busy.or_else(|| candidates(partition).into_iter().min_by_key(cost)).unwrap_or(fallback);
-        let (load, placed) = tasks.entry(node).or_default();
-        *load += bytes;
-        placed.insert(partition);
+        let candidates = candidates(partition);
+        let node = candidates.iter().copied().min_by_key(cost).unwrap_or(fallback);
+        *loads.entry(node).or_default() += bytes;
+        placed.push(Placed { partition, bytes, candidates, node });
     }
-    tasks.into_iter().map(|(node, (_, partitions))| (node, partitions)).collect()
+    for _ in 0..placed.len() {
+        let Some(moves) = relief(&placed, &loads, least) else { break };
+        for (at, to) in moves {
+            let Placed { bytes, node, .. } = &mut placed[at];
+            *loads.entry(std::mem::replace(node, to)).or_default() -= *bytes;
+            *loads.entry(to).or_default() += *bytes;
+        }
+    }
+    let mut tasks = Tasks::new();
+    for Placed { partition, node, .. } in placed {
+        tasks.entry(node).or_default().insert(partition);
+    }
+    if let Some(first) = tasks.values_mut().next() {
+        *first = first.or(empty);
+    }
+    tasks
+}
+
+/// The shortest chain of moves that takes a partition from the busiest node, and leaves each node on the way with less
+/// than that one had: an augmenting path, as in a bipartite matching. A slot has few owners, and all may be busy.
+/// A move is a place in `placed`, and its new node.
+fn relief(
+    placed: &[Placed],
+    loads: &BTreeMap<NodeId, u64>,
+    least: u64,
+) -> Option<Vec<(usize, NodeId)>> {
+    let (&busiest, &most) =
+        loads.iter().filter(|(_, load)| **load > least).max_by_key(|(_, load)| **load)?;
+    let mut seen = BTreeSet::from([busiest]);
+    let mut chains = VecDeque::from([(busiest, most, Vec::new())]);
+    while let Some((node, load, moves)) = chains.pop_front() {
+        if load < most {
+            return Some(moves);
+        }
+        // The smallest partition comes first, because it fits most easily.
+        let own = placed.iter().enumerate().rev().filter(|(_, part)| part.node == node);
+        for (at, part) in own.filter(|(_, part)| load - part.bytes < most) {
+            for &to in part.candidates.iter().filter(|to| seen.insert(**to)) {
+                let load = loads.get(&to).unwrap_or(&0) + part.bytes;
+                chains.push_back((to, load, [&moves[..], &[(at, to)]].concat()));
+            }
+        }
+    }
+    None
 }
 
 #[cfg(test)]

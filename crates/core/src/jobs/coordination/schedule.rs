@@ -35,6 +35,9 @@ const LENT_BYTES: usize = 32 << 10;
 /// Without an estimate, a task is slow after a second, and one more for each so many bytes.
 const SLOW_BYTES: u64 = 1 << 20;
 
+/// Scanning so many bytes of batches costs as much as one byte of another input.
+const SCAN_DISCOUNT: u64 = 16;
+
 /// One attempt at a task.
 struct Attempt {
     stage: u8,
@@ -73,6 +76,8 @@ pub(crate) struct Schedule {
     lacking: Option<(u8, SlotSet, MissingLoad)>,
     /// Nodes that were slow, or could not exchange pieces. They get only what no other node can do.
     shunned: BTreeSet<NodeId>,
+    /// The input of all tasks that each node was given, with scans at their discount.
+    given: BTreeMap<NodeId, u64>,
 }
 
 impl Schedule {
@@ -91,8 +96,8 @@ impl Schedule {
             bytes
         };
         let (stored, all) = ((0..=stages.last()).map(weigh).collect(), SlotSet::first(slots));
-        let (attempts, tried, lacking, shunned) = Default::default();
-        Self { job, plan, ends, stages, all, stored, attempts, tried, lacking, shunned }
+        let (attempts, tried, lacking, shunned, given) = Default::default();
+        Self { job, plan, ends, stages, all, stored, attempts, tried, lacking, shunned, given }
     }
 
     /// A job whose owners hold the batches that a stage reads; `None` if it reads none.
@@ -195,9 +200,14 @@ impl Schedule {
         let bytes = |partition: Slot| bytes[usize::from(partition.0)];
         let holders = BTreeSet::from_iter(producers.iter().map(|(node, _)| node));
         let least = facts.config.memory.least_input(holders.len(), broadcast);
-        for (node, partitions) in self.tasks(facts, (stage, open), bytes, least) {
+        let discount = if self.holder(stage).is_some() { SCAN_DISCOUNT } else { 1 };
+        for (node, partitions) in
+            self.tasks(facts, (stage, open), bytes, least.saturating_mul(discount))
+        {
             if Some(node) != slow {
                 let bytes = broadcast + partitions.iter().map(bytes).sum::<u64>();
+                let given = self.given.entry(node).or_default();
+                *given = given.saturating_add(bytes / discount);
                 let producers = producers.clone();
                 let (began, backed_up) = (facts.now, slow.is_some());
                 let attempt = Attempt {
@@ -226,10 +236,16 @@ impl Schedule {
     ) -> Tasks {
         let me = facts.config.node;
         let busy: BTreeSet<_> = self.attempts.values().map(|attempt| attempt.node).collect();
+        let total: u64 = open.iter().map(&bytes).sum();
+        // A tiny stage costs less than the messages that would move it.
+        let is_tiny = total <= facts.config.memory.small_output();
+        let small = facts.config.memory.least_input(0, 0);
+        let given =
+            |node: &NodeId| self.given.get(node).filter(|given| !is_tiny && **given > small / 2);
         let usable = |mut nodes: Vec<NodeId>| {
             prefer(&mut nodes, |node| !self.shunned.contains(node));
-            // A small job stays on few nodes.
-            nodes.sort_by_key(|node| (*node != me, !busy.contains(node)));
+            // A small job stays on few nodes. In a larger one, the nodes that have done least come first.
+            nodes.sort_by_key(|node| (given(node), *node != me, !busy.contains(node)));
             nodes
         };
         if let Some(holder) = self.holder(stage) {
@@ -245,10 +261,9 @@ impl Schedule {
                 });
                 usable(owners)
             };
-            // Scanning costs little for each byte that was sent.
-            return place(open, bytes, owners, (least.saturating_mul(16), me));
+            return place(open, bytes, owners, (least, me));
         }
-        let count = open.iter().map(&bytes).sum::<u64>().div_ceil(least.max(1)).max(1) as usize;
+        let count = total.div_ceil(least.max(1)).max(1) as usize;
         let mut nodes = usable(ring::owners(ring::job_key(self.job), &facts.members.live));
         nodes.truncate(if stage == self.stages.last() { 0 } else { count });
         place(open, bytes, |_| nodes.clone(), (0, me))

@@ -58,6 +58,43 @@ fn a_whole_batch_goes_to_the_least_loaded_node_that_stores_it() {
     assert_eq!(mappers, [storing, storing].concat());
 }
 
+/// The batches of the busiest mapper, of 960 of which so many are in flight at a time.
+fn most_batches(nodes: u32, in_flight: usize) -> usize {
+    let now = Instant::now();
+    let mut schedule =
+        Schedule { homes: Some(Homes { slots: 64, replicas: 3 }), ..schedule(nodes) };
+    let mut sent = Vec::new();
+    for number in 0..960 {
+        schedule.add((0, number), MIB);
+        sent.push(schedule.next(now).unwrap());
+        if let Some((key, at)) = sent.iter().nth_back(in_flight - 1) {
+            schedule.durable(now, *at, *key);
+        }
+    }
+    (1..=nodes).map(|n| sent.iter().filter(|(_, at)| *at == node(n)).count()).max().unwrap()
+}
+
+#[test]
+fn owners_share_the_batches_evenly_however_fast_they_answer() {
+    // Equal shares would be 320, 80 and 20, but a batch has only three owners.
+    let most = [1, 16].map(|in_flight| [3, 12, 48].map(|nodes| most_batches(nodes, in_flight)));
+    assert_eq!(most, [[320, 81, 22]; 2]);
+}
+
+#[test]
+fn an_owner_that_is_behind_gets_less_than_its_share() {
+    let now = Instant::now();
+    let mut schedule = Schedule { homes: Some(Homes { slots: 64, replicas: 3 }), ..schedule(3) };
+    for number in 0..60 {
+        schedule.add((0, number), MIB);
+        let (key, at) = schedule.next(now).unwrap();
+        if at != node(1) {
+            schedule.durable(now, at, key);
+        }
+    }
+    assert_eq!(schedule.nodes[&node(1)].owes.len(), BEHIND);
+}
+
 #[test]
 fn a_batch_that_came_back_does_not_wait_for_all_others() {
     let now = Instant::now();

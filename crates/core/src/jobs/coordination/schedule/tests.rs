@@ -26,13 +26,24 @@ struct Bench {
 impl Bench {
     /// Each of three slots has so many bytes.
     fn with(bytes: u64) -> Self {
-        let facts = facts_of(&["a", "b", "c"]);
-        let spec = spec_of(own_jobs(&facts).next().unwrap());
+        Self::of(facts_of(&["a", "b", "c"]), 0, 3, bytes)
+    }
+
+    /// One of the jobs that the first of so many nodes coordinates. Each of 64 slots has so many bytes.
+    fn among(nodes: usize, job: usize, bytes: u64) -> Self {
+        let names: Vec<_> = (0..nodes).map(|at| format!("n{at:02}")).collect();
+        let mut facts = facts_of(&names.iter().map(String::as_str).collect::<Vec<_>>());
+        facts.config.slots = 64;
+        Self::of(facts, job, 64, bytes)
+    }
+
+    fn of(facts: Facts, job: usize, slots: u8, bytes: u64) -> Self {
+        let spec = spec_of(own_jobs(&facts).nth(job).unwrap());
         let spec =
-            JobSpec { plan_toml: spec.plan_toml.clone() + "group_by = ['n']", slots: 3, ..spec };
+            JobSpec { plan_toml: spec.plan_toml.clone() + "group_by = ['n']", slots, ..spec };
         let plan = Arc::new(BoundPlan::new(spec, Rules::V2).unwrap());
         let mut schedule = Schedule::new(&facts, plan, vec![3]);
-        schedule.stored[0] = vec![bytes; 3];
+        schedule.stored[0] = vec![bytes; slots.into()];
         Self { facts, out: Outbox::new(1), schedule }
     }
 
@@ -56,8 +67,12 @@ impl Bench {
     /// These tasks make so many bytes for each partition of the next stage.
     fn compute(&mut self, tasks: &[Asked], bytes: u64) {
         for Asked { id, stage, .. } in tasks {
-            let made =
-                (0..3).map(|at| Exchanged { to: stage + 1, partition: Slot(at), rows: 1, bytes });
+            let made = self.schedule.all.iter().map(|partition| Exchanged {
+                to: stage + 1,
+                partition,
+                rows: 1,
+                bytes,
+            });
             self.schedule.computed(self.facts.now, *id, made.collect());
         }
     }
@@ -94,6 +109,42 @@ fn a_small_job_stays_on_its_coordinator() {
         assert_eq!((places(&asked).as_str(), asked[0].partitions), (expected, SlotSet::first(3)));
         assert_eq!(bench.asked(), [], "the next stage waits");
         bench.compute(&asked, 100);
+    }
+}
+
+#[test]
+fn no_owner_scans_more_slots_than_its_share() {
+    for (nodes, share) in [(3, 22), (12, 6), (48, 2)] {
+        for job in 0..20 {
+            let mut bench = Bench::among(nodes, job, 10 * MIB);
+            let (scans, placement) = (bench.asked(), bench.facts.placement(bench.schedule.job));
+            assert!(
+                scans
+                    .iter()
+                    .all(|scan| placement.slots_of(scan.node).contains_all(scan.partitions))
+            );
+            let slots = scans.iter().map(|scan| scan.partitions.len());
+            assert_eq!(
+                (slots.clone().sum(), slots.max()),
+                (64, Some(share)),
+                "{nodes} nodes, job {job}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_stage_that_needs_few_nodes_takes_those_that_have_done_least() {
+    for job in 0..20 {
+        let mut bench = Bench::among(12, job, 10 * MIB);
+        let mut scans = bench.asked();
+        bench.compute(&scans, 3 << 10);
+        let folds = bench.asked();
+        assert_eq!(folds.len(), 3);
+        scans.sort_by_key(|scan| scan.partitions.len());
+        let folding = scans.iter().filter(|scan| folds.iter().any(|fold| fold.node == scan.node));
+        let slots = |scan: &Asked| scan.partitions.len();
+        assert!(folding.map(slots).eq(scans[..3].iter().map(slots)), "job {job}");
     }
 }
 
