@@ -16,5 +16,10 @@ const SLOW_TIMES: u32 = 2;
 /// How long a worker may take, if `done` parts of `all` took this time; `None` if these are too few to tell.
 pub fn patience(done: u64, all: u64, took: Duration) -> Option<Duration> {
     let is_sample = done.saturating_mul(SAMPLE_SHARE.into()) >= all;
-    is_sample.then(|| took * SAMPLE_SHARE * SLOW_TIMES + SLOW_AFTER)
+    is_sample.then(|| patience_after(took))
+}
+
+/// How long a worker may take, if others took this time.
+pub(crate) fn patience_after(took: Duration) -> Duration {
+    took * SAMPLE_SHARE * SLOW_TIMES + SLOW_AFTER
 }

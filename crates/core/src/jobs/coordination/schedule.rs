@@ -3,7 +3,7 @@
 //! The finished attempts of a stage never share a partition. A stage begins when they cover each stage that it reads.
 //! The outputs of a lost node are computed again only if a task that has not begun needs them (lineage: Zaharia et
 //! al., "Resilient Distributed Datasets", NSDI 2012). A slow task gets a backup on other nodes, and the attempt that
-//! ends first counts.
+//! ends first counts. No task is slow before one of its stage has ended: only that shows how long the work takes.
 //!
 //! The partitions of a stage that reads batches are slots, so its tasks go to their owners. All loads have the same
 //! owners for a slot.
@@ -32,7 +32,7 @@ use crate::outbox::Outbox;
 
 /// Longest plan that goes with each request. A worker fetches and logs a longer one.
 const LENT_BYTES: usize = 32 << 10;
-/// Without an estimate, a task is slow after a second, and one more for each so many bytes.
+/// While few tasks of its stage have ended, a task has at least a second, and one more for each so many bytes.
 const SLOW_BYTES: u64 = 1 << 20;
 
 /// Scanning so many bytes of batches costs as much as one byte of another input.
@@ -276,7 +276,7 @@ impl Schedule {
                 attempt.done.is_none() && !attempt.backed_up && attempt.stage != self.stages.last();
             let is_late = || {
                 facts.now >= attempt.began + SLOW_AFTER
-                    && facts.now >= attempt.began + self.patience(attempt)
+                    && self.patience(attempt).is_some_and(|time| facts.now >= attempt.began + time)
             };
             is_open && is_late() && self.can_begin(attempt.stage)
         };
@@ -296,19 +296,21 @@ impl Schedule {
         }
     }
 
-    /// How long a task may take before it is slow.
-    fn patience(&self, attempt: &Attempt) -> Duration {
+    /// How long a task may take before it is slow; `None` until one of its stage has ended.
+    fn patience(&self, attempt: &Attempt) -> Option<Duration> {
         let all: u64 = self.of(attempt.stage).map(|(_, other)| other.bytes).sum();
         let finished = self
             .finished(attempt.stage)
             .filter_map(|(_, other)| Some((other.done.as_ref()?.0, other.bytes)));
         let (mut finished, mut done): (Vec<_>, _) = (finished.collect(), 0);
         finished.sort_unstable();
+        let (longest, _) = *finished.last()?;
         let estimate = finished.into_iter().find_map(|(took, bytes)| {
             done += bytes;
             slow::patience(done, all, took)
         });
-        estimate.unwrap_or(Duration::from_secs(1 + attempt.bytes / SLOW_BYTES))
+        let least = Duration::from_secs(1 + attempt.bytes / SLOW_BYTES);
+        Some(estimate.unwrap_or(slow::patience_after(longest).max(least)))
     }
 
     /// An attempt has ended. Others at any of its partitions are not needed any more.

@@ -204,6 +204,31 @@ fn a_slow_task_gets_one_backup_and_the_first_to_end_counts() {
 }
 
 #[test]
+fn no_backup_starts_before_a_task_of_its_stage_has_ended_but_a_lost_task_is_replaced() {
+    let (mut bench, scans, _) = Bench::folding();
+    bench.facts.now += Duration::from_secs(3_600);
+    assert_eq!(bench.asked(), []);
+    bench.lose("c", &["a", "b"]);
+    let again = bench.asked();
+    assert_eq!((places(&again).as_str(), again[0].partitions), ("a0", scans[2].partitions));
+    bench.compute(&again, MIB);
+    assert_eq!(places(&bench.asked()), "b1");
+}
+
+#[test]
+fn the_first_of_many_long_tasks_to_end_makes_no_other_slow() {
+    let took = Duration::from_secs(600);
+    let mut bench = Bench::among(12, 0, 10 * MIB);
+    let scans = bench.asked();
+    bench.facts.now += took;
+    bench.compute(&scans[..1], 10);
+    bench.facts.now += 5 * took;
+    assert_eq!(bench.asked(), []);
+    bench.facts.now += SLOW_AFTER;
+    assert_ne!(bench.asked(), []);
+}
+
+#[test]
 fn a_batch_is_missing_only_when_all_owners_of_its_slot_lack_it() {
     let mut bench = Bench::with(1_000);
     let mut answers = Vec::new();
