@@ -24,9 +24,9 @@ pub enum Input {
     /// A peer has greeted this node with these terms, or without any. It comes before [`Input::LinkUp`] and
     /// [`Input::Inbound`]; without terms neither follows.
     Terms(NodeId, Option<Terms>),
-    /// The link this node dialled is ready, with the peer's hello.
+    /// This node's link is ready, with the peer's hello.
     LinkUp(Hello),
-    /// The link this node dialled broke.
+    /// This node's link broke.
     LinkDown {
         /// The peer.
         peer: NodeId,
@@ -35,7 +35,7 @@ pub enum Input {
     },
     /// The peer has handled everything below this number.
     LinkAck(NodeId, u64),
-    /// A peer dialled; the answer is [`crate::Effect::Welcome`], once the peer is a member that can be reached.
+    /// A peer opened its link; the answer is [`crate::Effect::Welcome`], once the peer is a member that can be reached.
     Inbound(u64, Hello),
     /// A message arrived on a connection that was welcomed.
     Message {
@@ -61,7 +61,7 @@ pub enum Input {
         /// The head of its frame.
         head: Bytes,
     },
-    /// A connection that a peer had dialled is gone.
+    /// A peer's link is gone.
     InboundClosed(u64),
     /// A client asks; the answer is [`crate::Effect::Reply`] with the ticket.
     Request {

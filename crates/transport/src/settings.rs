@@ -89,13 +89,13 @@ impl Kind {
         }
     }
 
-    /// `listener` says whether this end accepts streams of the other one.
+    /// `listener` says whether this end was dialled. Between peers, both ends accept streams.
     pub(crate) fn transport(self, listener: bool, loopback: bool) -> Arc<TransportConfig> {
         let mut config = TransportConfig::default();
         let (idle_ms, keep_alive) = self.timeouts();
         let bidi = match (self, listener) {
-            (Self::Gossip, _) | (_, false) => 0,
-            (Self::Peer, true) => PEER_STREAMS,
+            (Self::Gossip, _) | (Self::Client, false) => 0,
+            (Self::Peer, _) => PEER_STREAMS,
             (Self::Client, true) => CLIENT_STREAMS,
         };
         let datagrams = match self {

@@ -1,14 +1,18 @@
 //! Links to the other nodes. The node's start creates it; the driver uses it.
 //!
-//! Each node dials every peer once for its own messages; acknowledgements come back on the same
-//! stream ([`cortado_protocol::peer`]). This module dials, repeats failed dials, exchanges
+//! A link is a stream with one node's messages; acknowledgements come back on it
+//! ([`cortado_protocol::peer`]). This module dials, repeats failed dials, exchanges
 //! greetings, and checks that a sender is the node of its certificate. The core decides about
 //! sequence numbers, windows and repeats.
 //!
-//! For each peer the core gets `LinkUp` and `LinkDown` in turns, and for each inbound connection
-//! `Inbound`, any number of `Message`s, and `InboundClosed`. When a peer opens a second connection,
+//! The two links of a pair share a connection, so that messages carry the acknowledgements of the other direction.
+//! A connection has at most one link in each direction, and is closed when either ends.
+//!
+//! For each peer the core gets `LinkUp` and `LinkDown` in turns, and for each inbound link
+//! `Inbound`, any number of `Message`s, and `InboundClosed`. When a peer opens a second link,
 //! the older one is closed and its `InboundClosed` is reported before the newer one's `Inbound`.
 
+mod answers;
 #[cfg(test)]
 pub(crate) mod certificates;
 mod dialler;
@@ -32,7 +36,7 @@ use cortado_transport::{Endpoint, EndpointError, Kind, Refusal, RefusalLog};
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
-use shared::{Answer, Shared};
+use shared::Shared;
 pub use shared::{PeerEvent, PeersConfig, Resume};
 
 /// Events that the core has not taken yet. While so many wait, no peer is read.
@@ -69,6 +73,7 @@ impl Peers {
             links: Mutex::default(),
             inbound: Mutex::default(),
             seats: Mutex::default(),
+            offers: watch::Sender::default(),
             next_conn: AtomicU64::new(1),
             dial_refusals: RefusalLog::new("peer, dialling"),
         });
@@ -115,18 +120,15 @@ impl Peers {
 
     /// Answers [`PeerEvent::Inbound`]: the peer continues at `next`.
     pub fn welcome(&self, conn: u64, next: u64) {
-        self.answer(conn, |answer| answer.welcome = Some(next));
+        if let Some(answers) = lock(&self.shared.inbound).get(&conn) {
+            answers.welcome(self.shared.greeting(next));
+        }
     }
 
-    /// Acknowledges everything below `next`. If calls come faster than the network carries
-    /// acknowledgements, only the newest is sent.
+    /// Acknowledges everything below `next`, with the next message to that peer or after a short delay.
     pub fn ack(&self, conn: u64, next: u64) {
-        self.answer(conn, |answer| answer.ack = answer.ack.max(Some(next)));
-    }
-
-    fn answer(&self, conn: u64, change: impl FnOnce(&mut Answer)) {
-        if let Some(answer) = lock(&self.shared.inbound).get(&conn) {
-            answer.send_modify(change);
+        if let Some(answers) = lock(&self.shared.inbound).get(&conn) {
+            answers.ack(next);
         }
     }
 

@@ -173,7 +173,7 @@ impl Links {
         self.outbound.get(&peer).map_or(0, |l| l.unacked.front().map_or(l.next, |(seq, _)| *seq))
     }
 
-    /// The dialled link is ready. Returns the frames to write, oldest first, and a message that is
+    /// The link to the peer is ready. Returns the frames to write, oldest first, and a message that is
     /// dropped because the peer called it misbehaviour twice.
     pub(crate) fn up(&mut self, peer: NodeId, expected: u64) -> (Vec<Bytes>, Option<PeerMessage>) {
         let link = self.outbound.entry(peer).or_default();
@@ -209,7 +209,7 @@ impl Links {
         }
     }
 
-    /// The dialled link broke. `refused`: the peer called a message misbehaviour.
+    /// The link to the peer broke. `refused`: the peer called a message misbehaviour.
     pub(crate) fn down(&mut self, peer: NodeId, refused: bool) {
         if let Some(link) = self.outbound.get_mut(&peer) {
             link.up = false;

@@ -1,5 +1,8 @@
 //! This node's link to one peer: dials, exchanges greetings, writes messages, reads
 //! acknowledgements, and starts over when the link is lost.
+//!
+//! The link uses the peer's connection if there is one. If both nodes have dialled, the one with the higher name
+//! closes its connection and moves its link to the other.
 
 use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher;
@@ -14,15 +17,15 @@ use cortado_protocol::peer::{Hello, LinkFrame};
 use cortado_protocol::version::Terms;
 use cortado_session::lock;
 use cortado_transport::{ConnectError, FrameReader, FrameWriter, ReadError, Refusal, Side};
+use futures_util::FutureExt;
 use quinn::Connection;
 use tokio::sync::{Notify, mpsc, watch};
 
-use super::shared::{Link, PeerEvent, Shared, Stopped};
+use super::listener;
+use super::shared::{
+    Channel, HELLO_TIMEOUT, Link, PeerEvent, SMALL_FRAME_BYTES, Shared, Stopped, close, lost,
+};
 
-/// Largest frame that a listener sends: a greeting or an acknowledgement.
-pub(super) const SMALL_FRAME_BYTES: usize = 4 << 10;
-/// Time limit for the other side's greeting.
-pub(super) const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
 /// Frames written at once.
 const WRITE_BATCH: usize = 64;
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
@@ -44,6 +47,16 @@ struct Greeted {
     resume: u64,
 }
 
+/// How an attempt at a link has ended.
+enum Outcome {
+    /// The peer has not greeted.
+    Failed(ConnectError),
+    /// The link was up for this time.
+    Lost(Duration),
+    /// Another address or connection is to be used.
+    Moved,
+}
+
 /// Keeps a link to `peer` while `target` has an address. Ends when the core does.
 pub(super) async fn keep_link(
     shared: Arc<Shared>,
@@ -56,33 +69,24 @@ pub(super) async fn keep_link(
             return;
         };
         let Some(address) = address else { continue };
-        // `wait_for` has marked the present address as seen; `changed` reports only later ones.
-        let greeted = tokio::select! {
-            greeted = greet(&shared, peer, address) => greeted,
-            changed = target.changed() => match changed {
-                Ok(()) => continue,
-                Err(_) => return,
-            },
-        };
         // A link that is lost at once is made again more and more slowly, also to another address: two
         // processes with the peer's name may take turns.
         let mut was_short = false;
-        match greeted {
-            Ok(link) => {
-                let began = Instant::now();
-                if run(&shared, peer, address, link, &mut target).await.is_err() {
-                    return;
-                }
-                was_short = began.elapsed() < LONGEST_PAUSE;
+        match attempt(&shared, peer, address, &mut target).await {
+            Err(Stopped) => return,
+            Ok(Outcome::Moved) => continue,
+            Ok(Outcome::Lost(after)) => {
+                was_short = after < LONGEST_PAUSE;
                 pause = if was_short { pause } else { FIRST_PAUSE };
             }
-            Err(error) => {
+            Ok(Outcome::Failed(error)) => {
                 let kind = error.refusal().unwrap_or(Refusal::Closed);
                 shared.dial_refusals.note(kind, address, &format_args!("{peer}: {error}"));
             }
         }
         tokio::select! {
             () = tokio::time::sleep(jittered(pause)) => {}
+            () = shared.offered(peer, address), if !was_short => {}
             // Dials a new address at once.
             changed = target.changed(), if !was_short => if changed.is_err() { return },
         }
@@ -96,18 +100,57 @@ fn jittered(pause: Duration) -> Duration {
     pause / 2 + (pause / 2).mul_f64(random as f64 / u64::MAX as f64)
 }
 
-async fn greet(
+/// Runs one link, on the peer's connection or on a new one, and closes that connection.
+async fn attempt(
     shared: &Shared,
     peer: NodeId,
     address: SocketAddr,
-) -> Result<Greeted, ConnectError> {
+    target: &mut watch::Receiver<Option<SocketAddr>>,
+) -> Result<Outcome, Stopped> {
+    // The caller has marked the present address as seen; `changed` reports only later ones.
+    let channel = tokio::select! {
+        opened = open(shared, peer, address) => match opened {
+            Ok(channel) => channel,
+            Err(error) => return Ok(Outcome::Failed(error)),
+        },
+        changed = target.changed() => return changed.map(|()| Outcome::Moved).map_err(|_| Stopped),
+    };
+    let connection = channel.connection.clone();
+    let ours = async {
+        let outcome = tokio::select! {
+            greeted = greet(shared, peer, channel) => match greeted {
+                Ok(link) => run(shared, peer, address, link, target).await,
+                Err(error) => Ok(Outcome::Failed(error)),
+            },
+            changed = target.changed() => changed.map(|()| Outcome::Moved).map_err(|_| Stopped),
+        };
+        close(&connection, 0u32.into(), "no longer wanted");
+        outcome
+    };
+    if connection.side().is_server() {
+        return ours.await;
+    }
+    tokio::join!(ours, listener::serve_dialled(shared, peer, &connection)).0
+}
+
+async fn open(shared: &Shared, peer: NodeId, address: SocketAddr) -> Result<Channel, ConnectError> {
+    if let Some(channel) = shared.take_offer(peer, address) {
+        return Ok(channel);
+    }
     let connection = shared.endpoint.dial(address, Some(peer)).await?;
+    // The handshake has said how many streams the peer allows.
+    let no_stream = ConnectError::Refused { refusal: Refusal::Misbehaved, side: Side::Us };
+    let stream = connection.open_bi().now_or_never().ok_or(no_stream)??;
+    Ok(Channel { connection, stream })
+}
+
+async fn greet(shared: &Shared, peer: NodeId, channel: Channel) -> Result<Greeted, ConnectError> {
+    let Channel { connection, stream: (send, recv) } = channel;
     let refuse = |refusal: Refusal| {
         connection.close(refusal.code(), b"greeting refused");
         ConnectError::Refused { refusal, side: Side::Us }
     };
     let greeting = async {
-        let (send, recv) = connection.open_bi().await?;
         let mut writer = FrameWriter::new(send);
         let mut reader = FrameReader::new(recv, SMALL_FRAME_BYTES);
         let resume = (shared.resume)(peer);
@@ -127,12 +170,7 @@ async fn greet(
     }
 }
 
-pub(super) fn lost(connection: &Connection) -> ConnectError {
-    let closed = ConnectError::Refused { refusal: Refusal::Closed, side: Side::Them };
-    connection.close_reason().map_or(closed, ConnectError::from)
-}
-
-/// Reports `LinkUp`, carries frames until the link is lost or its target has changed, and reports
+/// Reports `LinkUp`, carries frames until the link is lost or has to move, and reports
 /// `LinkDown`.
 async fn run(
     shared: &Shared,
@@ -140,21 +178,31 @@ async fn run(
     address: SocketAddr,
     link: Greeted,
     target: &mut watch::Receiver<Option<SocketAddr>>,
-) -> Result<(), Stopped> {
+) -> Result<Outcome, Stopped> {
     let Greeted { connection, reader, writer, hello, terms, resume } = link;
+    let gives_way = connection.side().is_client() && shared.config.tls.node() > peer;
+    if gives_way && shared.offered(peer, address).now_or_never().is_some() {
+        return Ok(Outcome::Moved);
+    }
+    let (began, mut has_moved) = (Instant::now(), false);
     let (queue, queued) = mpsc::unbounded_channel();
     lock(&shared.links).insert(peer, Link { queue, next: hello.seq.max(resume) });
     tracing::info!(%peer, %address, boot = hello.boot, "link up");
     shared.report(PeerEvent::LinkUp { peer, hello, terms }).await?;
     let written = Notify::new();
     let reason = tokio::select! {
-        reason = write(writer, queued, &connection, &written) => Ok(reason.to_string()),
+        reason = write(shared, peer, writer, queued, &connection, &written) => Ok(reason.to_string()),
         () = silence(&connection, &written) => {
             connection.close(0u32.into(), b"no answer");
             Ok("no answer".into())
         }
         reason = read(shared, peer, reader, &connection) => reason,
         reason = shared.endpoint.register().close_once_barred(&connection) => Ok(reason.to_string()),
+        () = shared.offered(peer, address), if gives_way => {
+            has_moved = true;
+            connection.close(0u32.into(), b"both nodes have dialled");
+            Ok("both nodes have dialled".into())
+        }
         // It fails only when the sender of targets is gone.
         _ = target.wait_for(|wanted| *wanted != Some(address)) => {
             connection.close(0u32.into(), b"no longer wanted");
@@ -166,16 +214,21 @@ async fn run(
     reason?;
     let by_them = ConnectError::Refused { refusal: Refusal::Misbehaved, side: Side::Them };
     let refused = lost(&connection) == by_them;
-    shared.report(PeerEvent::Input(Input::LinkDown { peer, refused })).await
+    shared.report(PeerEvent::Input(Input::LinkDown { peer, refused })).await?;
+    Ok(if has_moved { Outcome::Moved } else { Outcome::Lost(began.elapsed()) })
 }
 
+/// Writes the messages, and with them the acknowledgement that the peer's link is owed.
 async fn write(
+    shared: &Shared,
+    peer: NodeId,
     mut writer: FrameWriter,
     mut queued: mpsc::UnboundedReceiver<Bytes>,
     connection: &Connection,
     written: &Notify,
 ) -> ConnectError {
     let mut frames = Vec::with_capacity(WRITE_BATCH);
+    let mut answers = None;
     loop {
         let count = queued.recv_many(&mut frames, WRITE_BATCH).await;
         written.notify_one();
@@ -183,6 +236,12 @@ async fn write(
             return lost(connection);
         }
         frames.clear();
+        answers = answers.or_else(|| shared.answers_on(peer, connection));
+        if let Some(answers) = &answers
+            && answers.flush().await.is_err()
+        {
+            return lost(connection);
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Connections that peers opened: exchanges greetings, reads messages, writes acknowledgements.
+//! Links that peers opened: exchanges greetings, reads messages, writes acknowledgements.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use cortado_core::Input;
 use cortado_protocol::NodeId;
-use cortado_protocol::frame::{FrameError, encode, from_postcard, split};
+use cortado_protocol::frame::{FrameError, from_postcard, split};
 use cortado_protocol::limits::PEER_FRAME_BYTES;
 use cortado_protocol::peer::{Hello, LinkFrame};
 use cortado_protocol::version::Terms;
@@ -14,43 +14,65 @@ use cortado_session::lock;
 use cortado_transport::{
     ConnectError, FrameReader, FrameWriter, Handshake, Identity, ReadError, Refusal, Side,
 };
-use quinn::Connection;
-use tokio::sync::watch;
+use futures_util::FutureExt;
+use quinn::{Connection, RecvStream, SendStream};
 
-use super::dialler::{HELLO_TIMEOUT, lost};
-use super::shared::{Answer, PeerEvent, Seat, Shared, Stopped};
+use super::answers::Answers;
+use super::shared::{
+    Channel, HELLO_TIMEOUT, PeerEvent, SMALL_FRAME_BYTES, Seat, Shared, Stopped, close, lost,
+};
 
-/// Serves one connection from its first packet to its end.
+/// A link on which the peer has greeted.
+type Greeted = (FrameReader, FrameWriter, Hello, Terms);
+
+/// Serves a connection that a peer has dialled, from its first packet to its end.
 pub(super) async fn serve(shared: Arc<Shared>, handshake: Handshake) {
-    let remote = handshake.remote_address();
     // A failed handshake was counted and logged already.
     let Ok((connection, identity)) = handshake.complete().await else { return };
     let Identity::Node { node, .. } = identity else { return };
-    let greeted = tokio::time::timeout(HELLO_TIMEOUT, greet(&shared, node, &connection)).await;
+    let greeting = async { greet(&shared, node, &connection, connection.accept_bi().await?).await };
+    serve_link(&shared, node, &connection, greeting).await;
+}
+
+/// Serves the peer's link on a connection that this node has dialled, if the peer ever opens one.
+pub(super) async fn serve_dialled(shared: &Shared, node: NodeId, connection: &Connection) {
+    if let Ok(stream) = connection.accept_bi().await {
+        serve_link(shared, node, connection, greet(shared, node, connection, stream)).await;
+    }
+}
+
+async fn serve_link(
+    shared: &Shared,
+    node: NodeId,
+    connection: &Connection,
+    greeting: impl Future<Output = Result<Greeted, ConnectError>>,
+) {
+    let remote = connection.remote_address();
+    let greeted = tokio::time::timeout(HELLO_TIMEOUT, greeting).await;
     let greeted = greeted.unwrap_or_else(|_| Err(refused(Refusal::Timeout)));
     let (reader, writer, hello, terms) = match greeted {
         Ok(greeted) => greeted,
         Err(error) => {
             let kind = error.refusal().unwrap_or(Refusal::Closed);
             shared.endpoint.refusals().note(kind, remote, &format_args!("{node}: {error}"));
-            connection.close(kind.code(), b"greeting refused");
+            close(connection, kind.code(), "greeting refused");
             return;
         }
     };
-    let seat = take_seat(&shared, node, &connection);
+    let answers = Arc::new(Answers::new(writer));
+    let seat = take_seat(shared, node, connection, &answers);
     let _taken = seat.taken.lock().await;
     let conn = shared.next_conn.fetch_add(1, Ordering::Relaxed);
-    let (answer, answers) = watch::channel(Answer::default());
-    lock(&shared.inbound).insert(conn, answer);
+    lock(&shared.inbound).insert(conn, Arc::clone(&answers));
     let mut code = 0u32.into();
     let report = async {
         shared.report(PeerEvent::Inbound { conn, hello, terms }).await?;
         let reason = tokio::select! {
             // Ends the task also when the peer is replaced or gone.
             reason = connection.closed() => ConnectError::from(reason),
-            reason = shared.endpoint.register().close_once_barred(&connection) => reason,
-            reason = acknowledge(&shared, writer, answers, &connection) => reason,
-            reason = read(&shared, conn, node, reader, &connection) => reason?,
+            reason = shared.endpoint.register().close_once_barred(connection) => reason,
+            _ = answers.flush_when_due() => lost(connection),
+            reason = read(shared, conn, node, reader, &answers, connection) => reason?,
         };
         if let ConnectError::Refused { refusal: kind @ Refusal::Misbehaved, side: Side::Us } =
             reason
@@ -64,7 +86,7 @@ pub(super) async fn serve(shared: Arc<Shared>, handshake: Handshake) {
     };
     let alive = report.await.is_ok();
     lock(&shared.inbound).remove(&conn);
-    connection.close(code, b"closed");
+    close(connection, code, "closed");
     if alive {
         // If the core has ended, there is no receiver.
         let _ = shared.report(PeerEvent::Input(Input::InboundClosed(conn))).await;
@@ -79,12 +101,12 @@ async fn greet(
     shared: &Shared,
     node: NodeId,
     connection: &Connection,
-) -> Result<(FrameReader, FrameWriter, Hello, Terms), ConnectError> {
-    let (send, recv) = connection.accept_bi().await?;
+    (send, recv): (SendStream, RecvStream),
+) -> Result<Greeted, ConnectError> {
     let mut writer = FrameWriter::new(send);
     let mut reader = FrameReader::new(recv, PEER_FRAME_BYTES);
     // The greeting is small; the limit of a peer's frames applies to the frames after it.
-    if reader.peek_len().await.is_ok_and(|len| len > Some(super::dialler::SMALL_FRAME_BYTES)) {
+    if reader.peek_len().await.is_ok_and(|len| len > Some(SMALL_FRAME_BYTES)) {
         return Err(refused(Refusal::Misbehaved));
     }
     let greeting = match reader.message::<Hello>().await {
@@ -105,43 +127,26 @@ async fn greet(
     }
 }
 
-/// Makes this connection the peer's current one, and closes the older one.
-fn take_seat(shared: &Shared, node: NodeId, connection: &Connection) -> Seat {
+/// Makes this link the peer's current one, closes the older one, and offers the connection to this node's link.
+fn take_seat(
+    shared: &Shared,
+    node: NodeId,
+    connection: &Connection,
+    answers: &Arc<Answers>,
+) -> Seat {
     let mut seats = lock(&shared.seats);
     let seat = seats.entry(node).or_default();
-    if let Some(old) = seat.connection.replace(connection.clone()) {
-        old.close(0u32.into(), b"replaced by a newer link");
+    if let Some((old, _)) = seat.link.replace((connection.clone(), Arc::clone(answers))) {
+        close(&old, 0u32.into(), "replaced by a newer link");
+    }
+    // Release 0.2.0 allows no stream on a connection that it has dialled.
+    if connection.side().is_server()
+        && let Some(Ok(stream)) = connection.open_bi().now_or_never()
+    {
+        let channel = Channel { connection: connection.clone(), stream };
+        shared.offers.send_modify(|offers| drop(offers.insert(node, channel)));
     }
     seat.clone()
-}
-
-/// Writes the greeting, then each time the newest acknowledgement.
-async fn acknowledge(
-    shared: &Shared,
-    mut writer: FrameWriter,
-    mut answers: watch::Receiver<Answer>,
-    connection: &Connection,
-) -> ConnectError {
-    let mut welcomed = false;
-    let mut written = None;
-    loop {
-        let answer = *answers.borrow_and_update();
-        if let Some(seq) = answer.welcome.filter(|_| !welcomed) {
-            welcomed = true;
-            if writer.write(shared.greeting(seq)).await.is_err() {
-                return lost(connection);
-            }
-        }
-        if let Some(next) = answer.ack.filter(|next| welcomed && written < Some(*next)) {
-            written = Some(next);
-            if writer.write(encode(&LinkFrame::Ack { next }, b"")).await.is_err() {
-                return lost(connection);
-            }
-        }
-        if answers.changed().await.is_err() {
-            return lost(connection);
-        }
-    }
 }
 
 async fn read(
@@ -149,29 +154,32 @@ async fn read(
     conn: u64,
     from: NodeId,
     mut reader: FrameReader,
+    answers: &Answers,
     connection: &Connection,
 ) -> Result<ConnectError, Stopped> {
     loop {
         let event = match reader.next().await {
-            Ok(Some(frame)) => event_of(conn, from, &frame),
+            Ok(Some(frame)) => {
+                event_of(conn, from, &frame).inspect(|(seq, _)| answers.arrived(*seq, frame.len()))
+            }
             Err(ReadError::Frame(_)) => None,
             Ok(None) | Err(ReadError::Lost(_)) => return Ok(lost(connection)),
         };
-        let Some(event) = event else { return Ok(refused(Refusal::Misbehaved)) };
+        let Some((_, event)) = event else { return Ok(refused(Refusal::Misbehaved)) };
         shared.report(event).await?;
     }
 }
 
-/// The event for a frame; `None` if no version of the protocol allows the frame.
-fn event_of(conn: u64, from: NodeId, frame: &Bytes) -> Option<PeerEvent> {
+/// The number and the event of a frame; `None` if no version of the protocol allows the frame.
+fn event_of(conn: u64, from: NodeId, frame: &Bytes) -> Option<(u64, PeerEvent)> {
     let (head, tail) = split(frame).ok()?;
     match from_postcard(head) {
         Ok(LinkFrame::Message { seq, message }) => {
-            Some(PeerEvent::Input(Input::Message { conn, from, seq, message, tail }))
+            Some((seq, PeerEvent::Input(Input::Message { conn, from, seq, message, tail })))
         }
         Err(FrameError::Unknown) => {
             let (seq, head) = (LinkFrame::number_in(head)?, Bytes::copy_from_slice(head));
-            Some(PeerEvent::Input(Input::Unknown { conn, from, seq, head }))
+            Some((seq, PeerEvent::Input(Input::Unknown { conn, from, seq, head })))
         }
         Ok(LinkFrame::Ack { .. }) | Err(_) => None,
     }

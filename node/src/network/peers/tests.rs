@@ -51,6 +51,12 @@ impl Node {
         self.peers.local_addr().unwrap()
     }
 
+    /// The open connection with the link of its only peer.
+    fn inbound(&self) -> Option<quinn::Connection> {
+        let (connection, _) = lock(&self.peers.shared.seats).values().next()?.link.clone()?;
+        connection.close_reason().is_none().then_some(connection)
+    }
+
     async fn event(&mut self) -> PeerEvent {
         tokio::time::timeout(DEADLINE, self.events.recv()).await.unwrap().unwrap()
     }
@@ -109,6 +115,39 @@ fn first_dials_second() -> (Node, Node) {
     let [a, b] = [1, 2].map(|number| Node::start(&certificates, number, 1));
     a.peers.set_targets(vec![(node(2), b.address())]);
     (a, b)
+}
+
+/// Handles the events of two nodes until the condition holds.
+async fn both_until(a: &mut Node, b: &mut Node, holds: impl Fn(&Node, &Node) -> bool) {
+    while !holds(a, b) {
+        tokio::select! {
+            _ = a.step() => {}
+            _ = b.step() => {}
+        }
+    }
+}
+
+/// Whether both links are up on one connection.
+fn share(a: &Node, b: &Node) -> bool {
+    let is_up = |node: &Node| !lock(&node.peers.shared.links).is_empty() && node.events.is_empty();
+    is_up(a) && is_up(b) && a.inbound().zip(b.inbound()).is_some_and(|(a, b)| a.side() != b.side())
+}
+
+/// Nodes 1 and 2 with both links up.
+async fn pair(certificates: &Certificates) -> (Node, Node) {
+    let [mut a, mut b] = [1, 2].map(|number| Node::start(certificates, number, 1));
+    a.peers.set_targets(vec![(node(2), b.address())]);
+    b.peers.set_targets(vec![(node(1), a.address())]);
+    both_until(&mut a, &mut b, share).await;
+    (a, b)
+}
+
+/// Node 1 asks, and node 2 answers.
+async fn exchange(a: &mut Node, b: &mut Node) {
+    a.say(node(2), b"request");
+    both_until(a, b, |a, b| b.handled[&node(1)] == a.next_seq).await;
+    b.say(node(1), b"answer");
+    both_until(a, b, |a, b| a.handled[&node(2)] == b.next_seq).await;
 }
 
 fn message(seq: u64, tail: &[u8]) -> Bytes {
@@ -210,6 +249,76 @@ async fn three_nodes_talk_to_each_other() {
     assert_eq!(heard.0.into_keys().collect::<Vec<_>>(), [node(2), node(3)]);
     assert_eq!(heard.1.into_keys().collect::<Vec<_>>(), [node(1), node(3)]);
     assert_eq!(heard.2.into_keys().collect::<Vec<_>>(), [node(1), node(2)]);
+}
+
+#[tokio::test]
+async fn a_node_that_was_dialled_uses_that_connection() {
+    let certificates = Certificates::new();
+    for numbers in [[1, 2], [2, 1]] {
+        let [mut early, mut late] = numbers.map(|number| Node::start(&certificates, number, 1));
+        early.peers.set_targets(vec![(node(numbers[1]), late.address())]);
+        late.until(|event| matches!(event, PeerEvent::Inbound { .. })).await;
+        late.peers.set_targets(vec![(node(numbers[0]), early.address())]);
+        both_until(&mut early, &mut late, share).await;
+        assert!(early.inbound().unwrap().side().is_client());
+    }
+}
+
+#[tokio::test]
+async fn two_nodes_that_dial_at_once_keep_one_connection_and_refuse_nothing() {
+    let (mut a, mut b) = pair(&Certificates::new()).await;
+    exchange(&mut a, &mut b).await;
+    assert!(a.inbound().unwrap().side().is_client());
+    assert_eq!([a.peers.refusals(), b.peers.refusals()], [[], []]);
+}
+
+#[tokio::test]
+async fn a_request_and_its_answer_take_two_datagrams() {
+    const EXCHANGES: u64 = 500;
+    let (mut a, mut b) = pair(&Certificates::new()).await;
+    let connection = a.inbound().unwrap();
+    let datagrams = || connection.stats().udp_tx.datagrams + connection.stats().udp_rx.datagrams;
+    let mut counts = Vec::new();
+    for _ in 0..EXCHANGES {
+        let before = datagrams();
+        exchange(&mut a, &mut b).await;
+        counts.push(datagrams() - before);
+        assert!(lock(&a.unacknowledged).len() <= 1, "the answers carry the acknowledgements");
+    }
+    // The median leaves out the exchanges during which a timer ends.
+    counts.sort_unstable();
+    assert_eq!(counts[counts.len() / 2], 2);
+    both_until(&mut a, &mut b, |_, b| lock(&b.unacknowledged).is_empty()).await;
+}
+
+#[tokio::test]
+async fn a_bad_frame_ends_both_links_and_only_its_sender_is_refused() {
+    let (mut a, mut b) = pair(&Certificates::new()).await;
+    for first_sends in [true, false] {
+        let (sender, to) = if first_sends { (&a, node(2)) } else { (&b, node(1)) };
+        sender.peers.send(to, encode(&LinkFrame::Ack { next: 7 }, b""));
+        for (side, has_sent) in [(&mut a, first_sends), (&mut b, !first_sends)] {
+            let down =
+                side.until(|event| matches!(event, PeerEvent::Input(Input::LinkDown { .. }))).await;
+            assert!(
+                matches!(down, PeerEvent::Input(Input::LinkDown { refused, .. }) if refused == has_sent)
+            );
+        }
+        both_until(&mut a, &mut b, share).await;
+        exchange(&mut a, &mut b).await;
+    }
+}
+
+#[tokio::test]
+async fn a_link_does_not_use_a_connection_from_another_address() {
+    let certificates = Certificates::new();
+    let mut b = Node::start(&certificates, 2, 1);
+    let [mut member, namesake] = [1, 2].map(|boot| Node::start(&certificates, 1, boot));
+    namesake.peers.set_targets(vec![(node(2), b.address())]);
+    b.until(|event| matches!(event, PeerEvent::Inbound { .. })).await;
+    b.peers.set_targets(vec![(node(1), member.address())]);
+    let (up, _) = tokio::join!(b.event(), member.step());
+    assert!(matches!(up, PeerEvent::LinkUp { hello: Hello { boot: 1, .. }, .. }), "{up:?}");
 }
 
 #[tokio::test]
