@@ -65,7 +65,10 @@ fn join(pieces: &[Entry]) -> Result<Entry, Error> {
     deltas.sort_by_key(|(part, _)| part.slot);
     let (parts, deltas): (_, Vec<_>) = deltas.into_iter().unzip();
     let slots = pieces.iter().fold(SlotSet::EMPTY, |all, piece| all.or(piece.head.slots));
-    Ok(Entry { head: EntryHead { key, source, slots, parts }, data: deltas.concat().into() })
+    Ok(Entry {
+        head: EntryHead { key, source, slots, parts, vacant: SlotSet::EMPTY },
+        data: deltas.concat().into(),
+    })
 }
 
 /// What one node has of an extent.

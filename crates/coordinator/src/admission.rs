@@ -63,12 +63,15 @@ impl Streams {
     }
 
     /// Counts the memory of the streams and frees that of old snapshots, if that is due.
-    pub(super) fn count_memory(&mut self, facts: &Facts) {
+    pub(super) fn count_memory(&mut self, facts: &Facts, out: &mut Outbox) {
         if facts.now < self.count_at {
             return;
         }
         self.count_at = facts.now + COUNT_EVERY;
         self.pins.expire(facts.now, facts.config.memory.view_pins());
+        for (job, stream) in &mut self.all {
+            stream.retain_segments(facts, out, *job, &self.pins);
+        }
         self.all.values_mut().for_each(|stream| stream.gate.bytes = stream.state.bytes());
         let limit = facts.config.memory.streams;
         // While there is room, any stream may use it. Without room, only those above an equal share are held.

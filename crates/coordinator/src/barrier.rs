@@ -48,6 +48,8 @@ pub(super) struct Scope {
 pub(super) enum Kind {
     #[default]
     Snapshot,
+    /// A snapshot in which some keys may be tainted.
+    Keys,
     /// A snapshot that stays, with the outbox up to this place.
     Pin(Option<Position>),
     Search(Search),
@@ -75,7 +77,7 @@ impl Kind {
     /// The place of the outbox that it waits for, whatever the members hold behind it.
     fn end(&self) -> Option<Position> {
         match self {
-            Self::Snapshot | Self::Coverage(..) => None,
+            Self::Keys | Self::Snapshot | Self::Coverage(..) => None,
             Self::Pin(end) => *end,
             Self::Search(Search::Ids(_, end)) => Some(*end),
             Self::Search(Search::Repeats(commit)) => Some(commit.end()),
@@ -258,8 +260,13 @@ impl Queries {
         let of_views = self
             .all
             .iter()
-            .filter(|query| matches!(query.scope.kind, Kind::Snapshot | Kind::Pin(_)));
+            .filter(|query| matches!(query.scope.kind, Kind::Snapshot | Kind::Pin(_) | Kind::Keys));
         of_views.filter_map(Query::needs).any(|held| cut.reaches(&held.ends))
+    }
+
+    /// Whether some look-up by key waits.
+    pub(super) fn has_look_ups(&self) -> bool {
+        self.all.iter().any(|query| matches!(query.scope.kind, Kind::Keys))
     }
 
     /// The publishers' ends that queries wait for.

@@ -1,5 +1,6 @@
 //! Compacts a stream: turns its batches and its old outputs into [parts](cortado_stream::compaction), in steps that
-//! take turns with the other duties. The next checkpoint commits the parts.
+//! take turns with the other duties. Slots pack and store their own blocks meanwhile, and the coordinator adds the meta slot.
+//! The next checkpoint commits the parts.
 
 mod planning;
 
@@ -8,19 +9,22 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_core::Located;
-use cortado_core::coordinator::{Archiving, Assembling, Facts, Outbox, StreamLog, StreamTask};
+use cortado_core::coordinator::{
+    Archiving, Assembling, Destination, Facts, Outbox, StreamLog, StreamTask,
+};
 use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::limits::{BATCH_BYTES, ENTRY_BYTES};
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, PartOf, Slot, SlotSet};
 use cortado_stream::batch_set::{self, whole};
-use cortado_stream::compaction::{Assembled, Holds, NewPart, PartInfo, PartTerms};
-use cortado_views::{Scope, Tree};
+use cortado_stream::compaction::{Assembled, Holds, NewPart, PartInfo, PartNames, PartTerms};
+use cortado_views::{Run, Scope, Tree};
 
 use self::planning::Planned;
 use super::reading;
 use super::state::compacting::{self, Compacting};
 use super::stream::{Step, Stream};
+use crate::slot_round::SlotRound;
 
 /// Pause between two looks for work, and after a compaction that has failed.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
@@ -29,6 +33,9 @@ const RETRY_AFTER: Duration = Duration::from_secs(20);
 const FAILURES: u8 = 5;
 /// The steps of one turn, in a longer compaction that holds up a retirement.
 const BURST: u64 = 4;
+
+/// The slots that a worker packs at a time. Its folds wait for that, because both use its index of ids.
+const SLICE: usize = 4;
 
 /// Where this node has the meta slots of some entries; `None` while it lacks one.
 fn sources(facts: &Facts, job: JobId, batches: &BatchSet) -> Option<Vec<Located>> {
@@ -65,6 +72,7 @@ impl Stream {
         self.advance_compaction();
         // Rows come last, when all dead letters that go are known.
         match self.state.compacting() {
+            Some(Compacting { step: Some(_), .. }) => self.take_blocks(facts, out, job).is_some(),
             Some(compacting) if compacting.todo.is_empty() => {
                 self.archive(facts, out, job).is_some()
             }
@@ -93,12 +101,11 @@ impl Stream {
         };
         let has_moved_runs = self.state.views.live.as_mut().is_none_or(|live| {
             let manifest = &mut live.manifest;
-            let is_old = |(edge, numbers): &(Edge, Coverage)| {
-                numbers.iter().next() < compacting.output_floors.get(edge).copied()
+            let is_old = |(edge, numbers): (Edge, Coverage)| {
+                numbers.iter().next() < compacting.output_floors.get(&edge).copied()
                     && !numbers.is_empty()
             };
-            let has_old_runs =
-                |tree: &Tree| tree.live_runs().flat_map(|run| &run.logged).any(is_old);
+            let has_old_runs = |tree: &Tree| tree.live_runs().flat_map(Run::logged).any(is_old);
             if compacting.views.is_empty() {
                 // A successor may have taken over runs since it has moved its own.
                 let is_due = |tree: &Tree| {
@@ -119,6 +126,11 @@ impl Stream {
             compacting.todo.is_empty() && compacting.outputs.is_empty() && has_moved_runs;
     }
 
+    /// Bytes of events, as they were sent, that go into one part. With many slots, it grows so that their blocks compress well.
+    fn part_bytes(&self, facts: &Facts) -> u64 {
+        facts.config.memory.stream_part() * (self.slots.len() as u64 / 16).max(1)
+    }
+
     fn part_terms(&self, compacting: &Compacting) -> PartTerms {
         let retired_ms = self.state.retired_ms().map_or(i64::MIN, |at| self.plan.last_end_by(at));
         PartTerms {
@@ -131,7 +143,9 @@ impl Stream {
         }
     }
 
-    fn begin_step(&mut self, facts: &Facts, job: JobId, input: BatchSet) {
+    fn begin_step(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, input: BatchSet) {
+        let generation = facts.retention.generation(job).max(self.state.promised_generation());
+        let names = PartNames { generation, writer: self.edge, step: out.fresh_id() };
         let batches = input.iter().filter(|(edge, _)| edge.is_publisher());
         let hashes = batches.flat_map(|(edge, numbers)| {
             let hash =
@@ -141,32 +155,51 @@ impl Stream {
         if let Some(compacting) = &mut self.state.compacting {
             let hashes = hashes.collect();
             compacting.steps += 1;
-            compacting.step = Some(compacting::Step { hashes, input, ..Default::default() });
+            let (round, parts, outcome) = Default::default();
+            compacting.step =
+                Some(compacting::Step { names, round, input, hashes, parts, outcome });
         }
     }
 
-    /// Begins to pack the next events or dead letters, unless this node lacks some.
+    /// Begins to pack the next events or dead letters, unless this node lacks some. Only dead letters take a step of the stream.
     fn pack(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Option<()> {
         let compacting = self.state.compacting()?;
         let is_letters = |(edge, _): &(Edge, Coverage)| edge.holds() == Some(PartOf::Letters);
         let (letters, events): (BatchSet, BatchSet) =
             compacting.todo.clone().into_iter().partition(is_letters);
         let next = if events.is_empty() { &letters } else { &events };
-        let (batches, _) = self.first_of(facts, job, next, facts.config.memory.stream_part());
+        let (batches, _) = self.first_of(facts, job, next, self.part_bytes(facts));
         sources(facts, job, &batches)?;
         let (cut, scope) = (compacting.cut.clone(), Scope::Compact(self.part_terms(compacting)));
-        self.begin_step(facts, job, batches.clone());
+        self.begin_step(facts, out, job, batches.clone());
         if events.is_empty() {
             return self.assemble(facts, out, job, Vec::new());
         }
         let panes = self.state.index.all_panes();
         let request = self.fold_request(facts.jobs[job].stream(), cut, batches, &panes, scope);
-        self.ask_slots(facts, out, job, &request);
-        Some(())
+        let Compacting { step, passed_on, .. } = self.state.compacting.as_deref_mut()?;
+        let step = step.as_mut()?;
+        let to = facts.has_protocol_25().then_some(Destination::Parts(step.names));
+        let round = step.round.insert(SlotRound::views(self.slots, &request, to).exclusive(SLICE));
+        round.passed_on.clone_from(passed_on);
+        None
+    }
+
+    /// Goes on with a step once all slots have answered.
+    fn take_blocks(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Option<()> {
+        let round = self
+            .state
+            .compacting
+            .as_mut()?
+            .step
+            .as_mut()?
+            .round
+            .take_if(|round| round.open.is_empty())?;
+        self.assemble(facts, out, job, Vec::from_iter(round.done))
     }
 
     /// Begins the task that makes parts from the answers of the slots.
-    pub(super) fn assemble(
+    fn assemble(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
@@ -210,24 +243,35 @@ impl Stream {
             until_ms,
             bytes: facts.config.memory.round_part,
         };
-        self.begin_step(facts, job, BatchSet::from_iter(source.is_part().then(|| whole(source))));
+        self.begin_step(
+            facts,
+            out,
+            job,
+            BatchSet::from_iter(source.is_part().then(|| whole(source))),
+        );
         self.run_step(out, job, StreamTask::Archive(Box::new(archiving)));
         Some(())
     }
 
     /// The task of a step has ended: gives its parts their edges, and stores them.
-    pub(super) fn store_parts(&mut self, facts: &Facts, job: JobId, mut outcome: Assembled) {
-        let generation = facts.retention.generation(job).max(self.state.promised_generation());
+    pub(super) fn store_parts(&mut self, job: JobId, mut outcome: Assembled) {
         let compacting = self.state.compacting.as_deref_mut();
         let Some(Compacting { step: Some(step), .. }) = compacting else { return };
-        let entries = Vec::from_iter(outcome.parts.drain(..).map(|NewPart { info, deltas }| {
-            self.parts_written += 1;
-            let edge = Edge::part(info.kind(), generation, (self.edge, self.parts_written));
-            let events = if info.kind() == PartOf::Events { self.slots } else { SlotSet::EMPTY };
-            let slots = events.or(SlotSet::META);
-            step.parts.push((edge, info));
-            Entry::new(EntryKey { job, edge, number: 0 }, Source::default(), slots, &deltas)
-        }));
+        let entries = Vec::from_iter(outcome.parts.drain(..).enumerate().map(
+            |(nth, NewPart { info, place, deltas })| {
+                let edge = step.names.edge(info.kind(), place.unwrap_or((0, nth)));
+                let stored = deltas
+                    .iter()
+                    .filter(|(_, delta)| delta.is_empty())
+                    .map(|(slot, _)| *slot)
+                    .collect();
+                let events =
+                    if info.kind() == PartOf::Events { self.slots } else { SlotSet::EMPTY };
+                let slots = events.minus(stored).or(SlotSet::META);
+                step.parts.push((edge, info));
+                Entry::new(EntryKey { job, edge, number: 0 }, Source::default(), slots, &deltas)
+            },
+        ));
         step.outcome = outcome;
         self.store(entries);
     }
@@ -242,11 +286,14 @@ impl Stream {
         }
     }
 
-    /// No step is in progress. One that has not taken effect is taken again.
+    /// The stream is between two steps. One of the compaction that has not taken effect is taken again, unless slots work on it.
     pub(super) fn end_compaction_step(&mut self) {
         if let Some(compacting) = &mut self.state.compacting
-            && compacting.step.take().is_some()
+            && let Some(step) = compacting
+                .step
+                .take_if(|step| step.round.as_ref().is_none_or(|round| round.is_broken))
         {
+            compacting.passed_on.extend(step.round.into_iter().flat_map(|round| round.passed_on));
             compacting.failures += 1;
         }
     }

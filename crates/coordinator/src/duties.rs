@@ -23,6 +23,7 @@ impl Stream {
     ) -> Next {
         self.end_view_step();
         self.end_compaction_step();
+        self.follow_hosts(facts, job);
         let is_suspended = self.is_suspended();
         let crashes = log.blame().into_iter().flat_map(|blame| blame.open());
         if is_suspended && crashes.into_iter().any(|crash| crash.task == READ_STREAM) {

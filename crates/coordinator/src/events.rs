@@ -262,14 +262,23 @@ impl Reads {
                     read.since = read.since.min(facts.now.saturating_sub(PATIENCE / 2))
                 }
                 // A slot is left out once all its owners were asked.
-                RequestKind::Events { left_out, .. } => {
+                RequestKind::Events { from, next, left_out, .. } => {
                     let tried = |slot: &Slot| {
                         let tried = read.slots.passed_on.get(slot);
                         tried.is_some_and(|tried| *tried >= usize::from(facts.config.replicas))
                     };
                     let gone: SlotSet = lacking.iter().filter(tried).collect();
-                    *left_out = left_out.or(gone);
-                    read.slots.leave_out(gone);
+                    if gone.is_empty() || *next == *from + 1 {
+                        *left_out = left_out.or(gone);
+                        read.slots.leave_out(gone);
+                    } else {
+                        // The other batches may be whole in that slot.
+                        *next = *from + 1;
+                        let batch =
+                            facts.not_void(read.job, read.edge, Coverage::range(*from, *next));
+                        read.slots =
+                            SlotRound::events(slots_of(facts, read.job), read.edge, &batch);
+                    }
                 }
                 // Incomplete batches are dropped from the question, and it is asked again for the
                 // others.
@@ -348,9 +357,11 @@ impl Reads {
         job: JobId,
         doubt: impl Fn() -> Option<String>,
     ) {
+        let Some(why) = (!self.all.is_empty()).then(doubt).flatten() else { return };
         self.all.retain(|origin, read| {
-            let is_of_events = read.job == job && matches!(read.wanted, RequestKind::Events { .. });
-            let Some(why) = is_of_events.then(&doubt).flatten() else { return true };
+            if read.job != job || !matches!(read.wanted, RequestKind::Events { .. }) {
+                return true;
+            }
             refuse(out, *origin, ErrorKind::Unavailable, &why);
             false
         });

@@ -2,15 +2,14 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use cortado_core::coordinator::{Facts, Outbox, StreamLog};
+use cortado_core::coordinator::{Facts, StreamLog};
 use cortado_protocol::view::BatchSet;
-use cortado_protocol::{Edge, JobId, frame};
+use cortado_protocol::{Edge, JobId, SlotSet};
 use cortado_stream::Cut;
 use cortado_views::{FoldRequest, Scope};
 
 use super::reading;
-use super::stream::{Folded, Step, Stream};
-use crate::slot_round::SlotRound;
+use super::stream::Stream;
 
 /// A batch costs as much as this share of a fold, however small it is.
 const BATCHES_PER_FOLD: u64 = 2_048;
@@ -61,17 +60,12 @@ impl Stream {
         FoldRequest { cut, batches, near, scope, schema_set, views: Vec::new() }
     }
 
-    pub(super) fn ask_slots(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        job: JobId,
-        request: &FoldRequest,
-    ) {
-        let mut slots = Box::new(SlotRound::views(self.slots, frame::to_postcard(request)));
-        slots.ask(facts, out, job);
-        let then =
-            if matches!(request.scope, Scope::Compact(_)) { Folded::Parts } else { Folded::Views };
-        self.step = Step::Fold { slots, then };
+    /// The slots that may have events of a fold.
+    pub(super) fn occupied(&self, facts: &Facts, job: JobId, request: &FoldRequest) -> SlotSet {
+        let vacant = request.batches.iter().map(|(edge, numbers)| {
+            facts.ledger.edge(job, *edge).map_or(SlotSet::EMPTY, |index| index.vacant_in(numbers))
+        });
+        let vacant = vacant.reduce(SlotSet::and).filter(|_| !request.has_mixed_keys());
+        self.slots.minus(vacant.unwrap_or_default())
     }
 }

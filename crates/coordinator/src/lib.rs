@@ -17,7 +17,8 @@
 //! during this tenure, so two coordinators never write the same number. A round that can't continue starts over
 //! from the ledgers. Only a round that is already being written is written to the end, byte for byte.
 //!
-//! The rounds of a stream with columns have only dead letters. Its panes are folded into its `views`.
+//! The rounds of a stream with columns have only dead letters. Its panes are folded into its `views`. Their merges and sweeps, and the
+//! packing of parts, run at other nodes beside these steps.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -57,11 +58,14 @@ mod free_numbers;
 mod gaps;
 mod gate;
 mod gathering;
+mod hosts;
 mod late;
 mod moments;
 mod new_views;
 mod outbox;
 mod pace;
+mod pages;
+mod pins;
 mod previews;
 mod promises;
 mod reading;
@@ -100,7 +104,9 @@ pub struct Streams {
     /// Clients that read events.
     reads: Reads,
     /// The snapshots that clients read.
-    pins: snapshots::Pins,
+    pins: pins::Pins,
+    /// Clients that wait for the hosts of shards.
+    pages: pages::Pages,
     /// When their memory is counted next.
     count_at: Duration,
 }
@@ -140,22 +146,21 @@ impl Streams {
         stream.give_up_frozen(facts, out, job);
         stream.give_up_dropped(log.stream());
         stream.deliver(facts, out, job);
-        match &mut stream.step {
-            Step::Idle => {
-                let next = stream.go_on(facts, out, (job, log), &mut self.reads);
-                // Batches without events are folded without a step.
-                stream.answer_queries(facts, out, job, &mut self.pins, &mut self.reads);
-                return next;
-            }
-            Step::Fold { slots, .. } if !is_suspended => {
-                slots.ask(facts, out, job);
-                stream.folded(facts, out, job);
-            }
+        if matches!(stream.step, Step::Fold { .. }) && is_suspended {
             // The next owners would crash, too.
-            Step::Fold { .. } => stream.step = Step::Idle,
-            _ => {}
+            stream.step = Step::Idle;
         }
-        stream.send_unsent(job)
+        stream.folded(facts, out, job);
+        let next = if matches!(stream.step, Step::Idle) && now >= stream.resume_at {
+            let next = stream.go_on(facts, out, (job, log), &mut self.reads);
+            // Batches without events are folded without a step.
+            stream.answer_queries(facts, out, job, &mut self.pins, &mut self.reads);
+            next
+        } else {
+            stream.send_unsent(job)
+        };
+        stream.slot_rounds().filter(|_| !is_suspended).for_each(|round| round.ask(facts, out, job));
+        next
     }
 
     /// Passes the committed batches of publishers and the outcomes of searches to the streams that asked for them.
@@ -213,9 +218,7 @@ impl Streams {
             stream.ending.ask_again();
             // Copies are being moved now, so earlier answers about them do not count.
             stream.sealing = None;
-            if let Step::Fold { slots, .. } = &mut stream.step {
-                slots.give_up_of(|node| facts.members.is_lost(node));
-            }
+            stream.lose_workers(|node| facts.members.is_lost(node));
         }
         self.drive(facts, out, job)
     }
@@ -233,11 +236,10 @@ impl Streams {
     /// A peer was restarted and has lost its requests: gives them up.
     pub(crate) fn after_restart(&mut self, peer: NodeId) {
         self.reads.give_up_of(None, |node| node == peer);
+        self.pages.after_restart(peer);
         for stream in self.all.values_mut() {
             stream.comparison.after_restart(peer);
-            if let Step::Fold { slots, .. } = &mut stream.step {
-                slots.give_up_of(|node| node == peer);
-            }
+            stream.lose_workers(|node| node == peer);
         }
     }
 
@@ -250,6 +252,9 @@ impl Streams {
         part: (u32, u32),
         bytes: &Bytes,
     ) -> Next {
+        if self.pages.on_output(out, (attempt, slot), part, bytes) {
+            return Next::Nothing;
+        }
         self.reads.on_output(facts, out, (job, attempt, slot), part, bytes);
         let has_searched = !self.reads.searched.is_empty();
         self.take_checked(facts);
@@ -259,11 +264,18 @@ impl Streams {
                 stream.step = Step::Idle;
                 stream.gathering.ended(facts.now);
             }
-            Step::Fold { slots, .. } if slots.asked.contains_key(&attempt) => {
-                slots.take(attempt, slot, part, bytes.clone())
-            }
             _ if has_searched => {}
-            _ => return Next::Nothing,
+            _ => {
+                let Some(round) =
+                    stream.slot_rounds().find(|round| round.asked.contains_key(&attempt))
+                else {
+                    return Next::Nothing;
+                };
+                round.take(attempt, slot, part, bytes.clone());
+                if round.asked.contains_key(&attempt) {
+                    return Next::Nothing;
+                }
+            }
         }
         self.drive(facts, out, job)
     }
@@ -278,6 +290,7 @@ impl Streams {
         missing: &[EdgeCoverage],
     ) {
         self.reads.on_incomplete(facts, out, attempt, missing);
+        self.pages.on_incomplete(facts, out, attempt, missing);
         self.take_checked(facts);
         let Some(stream) = self.all.get_mut(&job) else { return };
         let _within = stream.span.clone().entered();
@@ -291,19 +304,22 @@ impl Streams {
                 stream.step = Step::Idle;
                 stream.ending.conclude(facts);
             }
-            Step::Fold { slots, .. } => {
-                if slots.pass_on(attempt, missing).is_none() {
-                    return;
-                }
+            Step::Fold { slots, .. } if slots.asked.contains_key(&attempt) => {
+                slots.pass_on(attempt, missing);
                 tracing::debug!(%job, ?missing, "a worker can't complete its slots");
                 // No owner can complete the slot: perhaps a publisher that is gone has to be sealed
                 // first.
                 let turns = usize::from(facts.config.replicas);
-                if slots.passed_on.values().any(|turn| *turn >= turns) {
+                if !slots.is_broken && slots.passed_on.values().any(|turn| *turn >= turns) {
                     (stream.step, stream.stuck) = (Step::Idle, true);
                 }
             }
-            _ => return,
+            _ => {
+                if stream.slot_rounds().any(|round| round.pass_on(attempt, missing).is_some()) {
+                    stream.hosts.pass_on(missing);
+                }
+                return;
+            }
         }
         stream.resume_at = facts.now + RETRY_AFTER;
     }
@@ -317,6 +333,7 @@ impl Streams {
         why: &str,
     ) {
         self.reads.on_work_failed(out, attempt, why);
+        self.pages.on_failed(out, attempt, why);
         self.take_checked(facts);
         let Some(stream) = self.all.get_mut(&job) else { return };
         let _within = stream.span.clone().entered();
@@ -324,6 +341,9 @@ impl Streams {
             && slots.give_up(attempt)
         {
             stream.start_over(facts.now, job, why);
+        } else if stream.slot_rounds().any(|round| round.give_up(attempt)) {
+            tracing::warn!(%job, why, "a merge, a sweep or a compaction has failed; trying again");
+            stream.trouble = Some(why.to_owned());
         }
     }
 
@@ -359,10 +379,11 @@ impl Streams {
             TaskOutput::Stream(StreamOutput::Unfinished(rounds)) => {
                 stream.state.await_parts(&rounds)
             }
-            TaskOutput::Stream(StreamOutput::Views(round, change)) => {
-                stream.on_view_task(facts, job, round, change)
+            TaskOutput::Stream(StreamOutput::Absorbed(round, absorbed)) => {
+                stream.on_absorbed(facts, job, round, *absorbed)
             }
-            TaskOutput::Stream(StreamOutput::Parts(new)) => stream.store_parts(facts, job, *new),
+            TaskOutput::Stream(StreamOutput::Compiled) => {}
+            TaskOutput::Stream(StreamOutput::Parts(new)) => stream.store_parts(job, *new),
             TaskOutput::Stream(StreamOutput::Output(round)) => stream.write(job, *round),
             TaskOutput::Stream(StreamOutput::Touched(touches, making)) => {
                 stream.leave_out(facts, out, job, (&touches, making));

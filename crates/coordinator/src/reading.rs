@@ -1,15 +1,12 @@
 //! Finds out what a coordinator has to read next, and which batches it lacks.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
-use cortado_core::coordinator::{
-    Archived, Facts, OutputRun, Parts, Segments, StoredView, StreamTask,
-};
+use cortado_core::Located;
+use cortado_core::coordinator::{Archived, Facts, OutputRun, Parts, StreamTask};
 use cortado_protocol::entry::Source;
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, PartOf, SlotSet};
 use cortado_stream::Cut;
-use cortado_views::Run;
 
 use super::state::State;
 
@@ -161,20 +158,12 @@ pub(super) fn beyond_gap(facts: &Facts, job: JobId, edge: Edge) -> (u64, u64) {
     (prefix, here.count() - prefix)
 }
 
-/// Where this node has the segments of some runs of a view.
-pub(super) fn segments(
-    facts: &Facts,
-    job: JobId,
-    view: &Arc<StoredView>,
-    runs: &[Run],
-) -> Segments {
-    let located = facts.located(job, runs.iter().flat_map(|run| &run.logged), SlotSet::META);
-    let located =
-        located.into_iter().map(|entry| ((entry.0.edge, entry.0.number), entry)).collect();
-    let jumps =
-        facts.jobs.get(job).map(|log| log.stream().heritage.jumps.clone()).unwrap_or_default();
-    let step_bytes = facts.config.memory.view_step();
-    Segments { job, jumps, view: Arc::clone(view), located, step_bytes }
+/// The last entry that this node has of each edge of outputs.
+pub(super) fn last_outputs(facts: &Facts, job: JobId) -> Vec<Located> {
+    let edges = facts.ledger.edges(job, Edge::is_output);
+    edges
+        .filter_map(|(edge, held)| facts.located_at(job, edge, held.meta().end().checked_sub(1)?))
+        .collect()
 }
 
 /// Where this node has the parts with letters or rows, if the stream has any.

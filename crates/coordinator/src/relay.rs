@@ -291,7 +291,7 @@ impl Flight {
             sent_at_ms: events.sent_at_ms,
             last: false,
         };
-        let header = BatchHeader::of_events(head, at.number, content_hash(&payload), 0);
+        let header = BatchHeader::of_events(head, at.number, content_hash(&payload), 0).sparse();
         out.relay(job, Relayed::Send(self.ticket, caller, header, payload));
     }
 }

@@ -36,7 +36,6 @@ mod views;
 
 pub(crate) use answer::refused;
 use answer::{later, not_ended, now, once_planned};
-pub(crate) use followers::on_baseline;
 
 /// Most entries that are searched for the pieces of one row.
 const PIECES: u64 = 1_024;
@@ -92,7 +91,7 @@ impl Streams {
             {
                 record(JobEntry::Resumed)
             }
-            StreamRequest::Image => image::answer(facts, job, stream)?,
+            StreamRequest::Image => image::answer(facts, out, origin, job, stream)?,
             StreamRequest::Resume => {
                 match stream.and_then(|stream| stream.give_up_lost(facts, job)) {
                     Some(change) => Answer::Catalog(change.into()),

@@ -77,6 +77,9 @@ impl Stream {
 
     /// Makes the rows when every slot has answered.
     pub(super) fn folded(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
+        if matches!(&self.step, Step::Fold { slots, .. } if slots.is_broken) {
+            self.step = Step::Idle;
+        }
         if !matches!(&self.step, Step::Fold { slots, .. } if slots.open.is_empty()) {
             return;
         }
@@ -84,8 +87,7 @@ impl Stream {
             let parts = slots.done.into_iter().collect();
             match then {
                 Folded::Round(round) => self.publish(facts, out, job, round, parts),
-                Folded::Views => self.absorb(facts, out, job, parts),
-                Folded::Parts => _ = self.assemble(facts, out, job, parts),
+                Folded::Views(phase) => self.go_on_folding(facts, out, job, phase, parts),
                 Folded::Late(late) => self.tell_late(facts, out, job, late, parts),
             }
         }

@@ -3,7 +3,9 @@
 use bytes::Bytes;
 use cortado_core::StreamMetrics;
 use cortado_core::coordinator::{Answer, Event, Facts, Next, Origin, Outbox, StreamCoordinator};
+use cortado_protocol::client::ClientRequest;
 use cortado_protocol::peer::StreamNeeds;
+use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{JobId, NodeId};
 
@@ -68,16 +70,25 @@ impl StreamCoordinator for Streams {
                 return self.drive(facts, out, job);
             }
 
+            Event::SegmentsLost { job, name } => {
+                self.all.entry(job).and_modify(|stream| stream.lose_segments(name));
+                return self.drive(facts, out, job);
+            }
+
             // After these, it waits for another event.
             Event::Tick => {
-                self.count_memory(facts);
+                self.count_memory(facts, out);
+                self.pages.tick(facts, out);
                 self.reads.tick(facts, out);
                 self.take_checked(facts);
             }
             Event::Forgotten(job) => {
                 self.all.remove(&job);
                 self.reads.forget(out, job);
+                self.pins.forget(job);
             }
+            Event::Lent { job, snapshot, pin } => self.pins.borrow(facts.now, (job, snapshot), pin),
+            Event::Renewed { job, snapshot } => self.pins.renew(facts.now, job, snapshot),
             Event::RelayRead(ticket, pieces) => {
                 for (job, stream) in &mut self.all {
                     stream.relay.on_read(facts, out, *job, ticket, &pieces);
@@ -113,9 +124,7 @@ impl StreamCoordinator for Streams {
             Event::WorkFailed { job, attempt, why } => {
                 self.on_work_failed(facts, out, (job, attempt), why)
             }
-            Event::Baseline(follower, baseline) => {
-                requests::on_baseline(facts, out, follower, baseline)
-            }
+            Event::Baseline(follower, baseline) => self.on_baseline(facts, out, follower, baseline),
             Event::EndedViews { origin, job, end, is_list } => {
                 self.on_ended_views(facts, out, (origin, job), end, is_list)
             }
@@ -138,7 +147,19 @@ impl StreamCoordinator for Streams {
         job: JobId,
         request: StreamRequest,
     ) -> Answer {
-        self.on_request(facts, out, (origin, job), request).unwrap_or_else(requests::refused)
+        match request {
+            // A node that has borrowed the snapshot may not know the stream.
+            StreamRequest::View(request) if request.page().is_some() => {
+                self.page(facts, out, (origin, job), request)
+            }
+            _ => self
+                .on_request(facts, out, (origin, job), request)
+                .unwrap_or_else(requests::refused),
+        }
+    }
+
+    fn has_borrowed(&self, facts: &Facts, caller: &Caller, request: &ClientRequest) -> bool {
+        self.pins.has_borrowed(facts, caller, request)
     }
 
     fn admit(

@@ -10,7 +10,7 @@ use cortado_protocol::client::{ClientError, ClientResponse};
 use cortado_protocol::outbox::Found;
 use cortado_protocol::stream::StreamResponse;
 use cortado_protocol::view::BatchSet;
-use cortado_protocol::{Coverage, JobId, frame};
+use cortado_protocol::{Coverage, JobId};
 use cortado_stream::{batch_set, slots_of};
 use cortado_views::{FoldRequest, Scope};
 
@@ -128,6 +128,6 @@ impl Stream {
             schema_set: log.newest_set().unwrap_or(0),
             views: Vec::new(),
         };
-        SlotRound::views(slots, frame::to_postcard(&request))
+        SlotRound::views(slots, &request, None)
     }
 }

@@ -3,20 +3,25 @@
 //! Once other workers have shown how long a slot takes, the next owner of each slot that a slow
 //! worker still has is asked too ([`slow`]). The first
 //! output of a slot is used; all owners compute the same bytes.
+//!
+//! Work that stores something under a name is *exclusive*: no second node may do it. If its worker fails, the round is *broken*,
+//! and the work begins again under another name.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use cortado_core::coordinator::slow::{self, ASK_AGAIN_AFTER};
-use cortado_core::coordinator::{Facts, Outbox};
+use cortado_core::coordinator::{Destination, Facts, Outbox, ShardRequest};
 use cortado_protocol::peer::{EdgeCoverage, PeerMessage, Work};
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, Slot, SlotSet, frame};
+use cortado_views::FoldRequest;
 
 /// The least time before a fold for views is slow. Another owner has to read the ids of a whole horizon first.
 const VIEWS_PATIENCE: Duration = Duration::from_secs(2);
 
 /// A request to one worker.
+#[derive(Debug)]
 pub(crate) struct Asked {
     pub(crate) node: NodeId,
     /// Slots that the worker has not answered yet.
@@ -27,6 +32,7 @@ pub(crate) struct Asked {
 }
 
 /// One round of work on a set of slots.
+#[derive(Debug)]
 pub(crate) struct SlotRound {
     pub(crate) work: Work,
     /// The tail of each request.
@@ -45,6 +51,11 @@ pub(crate) struct SlotRound {
     began: Option<Duration>,
     /// The time after which an unfinished worker is slow.
     slow_at: Option<Duration>,
+    /// For work on shards: the host, the shards and the request, by the slot of the output.
+    hosts: BTreeMap<Slot, (NodeId, SlotSet, Bytes)>,
+    /// If the work is exclusive: the most slots that a worker has at a time.
+    exclusive: Option<usize>,
+    pub(crate) is_broken: bool,
 }
 
 impl SlotRound {
@@ -53,9 +64,39 @@ impl SlotRound {
         Self { wanted, ..Self::new(Work::Windows, slots) }
     }
 
-    /// A fold for the views of a stream; `request` goes to each worker.
-    pub(crate) fn views(slots: SlotSet, request: Bytes) -> Self {
-        Self { wanted: request, ..Self::new(Work::Views, slots) }
+    /// A fold for the views of a stream. Without a destination, its data is a part of the outputs.
+    pub(crate) fn views(slots: SlotSet, request: &FoldRequest, to: Option<Destination>) -> Self {
+        match to {
+            Some(to) => Self {
+                wanted: frame::to_postcard(&(request, to)),
+                ..Self::new(Work::Direct, slots)
+            },
+            None => Self { wanted: frame::to_postcard(request), ..Self::new(Work::Views, slots) },
+        }
+    }
+
+    /// One request for each of some hosts and their shards.
+    pub(crate) fn at_hosts(
+        requests: impl IntoIterator<Item = (NodeId, SlotSet, ShardRequest)>,
+    ) -> Self {
+        let hosts =
+            BTreeMap::from_iter(requests.into_iter().filter_map(|(host, shards, request)| {
+                Some((shards.iter().next()?, (host, shards, frame::to_postcard(&request))))
+            }));
+        let round = Self::new(Work::Shards, hosts.keys().copied().collect());
+        Self { hosts, ..round.exclusive(1) }
+    }
+
+    /// Makes the work exclusive. A worker gets so many slots at a time.
+    pub(crate) fn exclusive(self, slots: usize) -> Self {
+        Self { exclusive: Some(slots), ..self }
+    }
+
+    /// The outputs in the order of their slots.
+    pub(crate) fn outputs<T: serde::de::DeserializeOwned>(
+        &self,
+    ) -> Result<Vec<T>, frame::FrameError> {
+        self.done.values().map(|bytes| frame::from_postcard(bytes)).collect()
     }
 
     /// A read of the events of some batches of a stream.
@@ -76,7 +117,22 @@ impl SlotRound {
         let (passed_on, total) = (BTreeMap::new(), open.len() as u32);
         let (began, slow_at) = (None, None);
         let (bytes, wanted) = (0, Bytes::new());
-        Self { work, wanted, open, asked, passed_on, parts, done, bytes, total, began, slow_at }
+        Self {
+            work,
+            wanted,
+            open,
+            asked,
+            passed_on,
+            parts,
+            done,
+            bytes,
+            total,
+            began,
+            slow_at,
+            hosts: BTreeMap::new(),
+            exclusive: None,
+            is_broken: false,
+        }
     }
 
     /// Open slots that no worker has.
@@ -88,13 +144,17 @@ impl SlotRound {
     fn watch(&mut self, now: Duration) {
         let began = *self.began.get_or_insert(now);
         let patience = slow::patience(self.done.len() as u64, self.total.into(), now - began);
-        let least = if matches!(self.work, Work::Views) { VIEWS_PATIENCE } else { Duration::ZERO };
+        let least = if matches!(self.work, Work::Views | Work::Direct) {
+            VIEWS_PATIENCE
+        } else {
+            Duration::ZERO
+        };
         self.slow_at = self.slow_at.or(patience.map(|patience| began + patience.max(least)));
     }
 
     /// Each slow worker without a backup, and its open slots.
     fn take_slow(&mut self, now: Duration) -> Vec<(NodeId, SlotSet)> {
-        if self.slow_at.is_none_or(|at| now < at) {
+        if self.slow_at.is_none_or(|at| now < at) || self.exclusive.is_some() {
             return Vec::new();
         }
         let slow = self.asked.values_mut().filter(|asked| !asked.backed_up);
@@ -165,7 +225,9 @@ impl SlotRound {
     /// Gives up an attempt; its slots are asked for again.
     pub(crate) fn give_up(&mut self, attempt: u64) -> bool {
         self.drop_parts(|(share, _)| share == attempt);
-        self.asked.remove(&attempt).is_some()
+        let was_asked = self.asked.remove(&attempt).is_some();
+        self.is_broken |= was_asked && self.exclusive.is_some();
+        was_asked
     }
 
     /// Gives up all attempts at these nodes.
@@ -186,6 +248,13 @@ impl SlotRound {
     /// Sends each open slot that no worker has to one of its owners, beginning with the first, and
     /// repeats the requests that are due.
     pub(crate) fn ask(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
+        self.is_broken |= self
+            .hosts
+            .iter()
+            .any(|(slot, (host, ..))| self.open.contains(*slot) && facts.members.is_lost(*host));
+        if self.is_broken {
+            return;
+        }
         self.watch(facts.now);
         for ((backed_up, node), share) in next_requests(facts, job, self) {
             // At time zero, the request is due at once.
@@ -195,9 +264,12 @@ impl SlotRound {
         let is_due = |asked: &Asked| asked.at.is_zero() || facts.now >= asked.at + ASK_AGAIN_AFTER;
         for (&attempt, asked) in self.asked.iter_mut().filter(|(_, asked)| is_due(asked)) {
             asked.at = facts.now;
-            let (slots, work) = (asked.slots, self.work.clone());
+            let own = asked.slots.iter().next().and_then(|slot| self.hosts.get(&slot));
+            let (slots, tail) =
+                own.map_or((asked.slots, &self.wanted), |(_, shards, request)| (*shards, request));
+            let work = self.work.clone();
             let message = PeerMessage::Work { job, attempt, slots, ends: Vec::new(), work };
-            out.send_with(asked.node, message, self.wanted.clone());
+            out.send_with(asked.node, message, tail.clone());
         }
     }
 }
@@ -208,18 +280,29 @@ fn next_requests(
     job: JobId,
     slots: &mut SlotRound,
 ) -> BTreeMap<(bool, NodeId), SlotSet> {
+    if !slots.hosts.is_empty() {
+        return slots
+            .unasked()
+            .iter()
+            .map(|slot| ((false, slots.hosts[&slot].0), SlotSet::one(slot)))
+            .collect();
+    }
     let placement = facts.placement(job);
     let me = facts.config.node;
-    let owner = |slot, turn| placement.owners(slot).cycle().nth(turn).unwrap_or(me);
+    let owner = |slot, turn| placement.workers(slot).cycle().nth(turn).unwrap_or(me);
     let mut wanted: BTreeMap<_, SlotSet> = BTreeMap::new();
     for slot in slots.unasked().iter() {
         let turn = slots.passed_on.get(&slot).copied().unwrap_or_default();
         wanted.entry((false, owner(slot, turn))).or_default().insert(slot);
     }
+    if let Some(most) = slots.exclusive {
+        wanted.retain(|(_, node), _| slots.asked.values().all(|asked| asked.node != *node));
+        wanted.values_mut().for_each(|share| *share = share.iter().take(most).collect());
+    }
     for (slow, share) in slots.take_slow(facts.now) {
         tracing::info!(%job, node = %slow, slots = share.len(), "slow: the next owners are asked too");
         for slot in share.iter() {
-            let mut owners = placement.owners(slot);
+            let mut owners = placement.workers(slot);
             let turn = owners.position(|owner| owner == slow).unwrap_or_default();
             let next = owner(slot, turn + 1);
             if next != slow {

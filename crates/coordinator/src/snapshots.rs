@@ -1,18 +1,15 @@
-//! Snapshots: answers the queries whose batches are folded, and keeps their runs until their pages are read.
+//! Snapshots: answers the queries whose batches are folded.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
-use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_core::coordinator::{Facts, Origin, Outbox, StreamLog};
+use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
-use cortado_protocol::stream::StreamResponse;
-use cortado_protocol::view::{Snapshot, ViewId, ViewResponse, ViewStatus};
-use cortado_protocol::{JobId, frame};
+use cortado_protocol::view::{Snapshot, ViewId, ViewStatus};
 use cortado_stream::{Cut, StreamPlan};
-use cortado_views::{Manifest, Pinned, Readable};
+use cortado_views::{Manifest, Pinned};
 
 use super::barrier::{Kind, Query, Scope};
 use super::gaps::hide_acknowledged;
@@ -21,92 +18,9 @@ use super::stream::Stream;
 use crate::events::Reads;
 use crate::free_numbers;
 use crate::moments::Moment;
-
-/// How long a snapshot is kept after its last use.
-const PINNED_FOR: Duration = Duration::from_secs(15);
-/// The same, if the snapshots keep too much memory.
-const IN_USE_FOR: Duration = Duration::from_secs(1);
-/// Most snapshots that are kept.
-const PINS: usize = 1_024;
+use crate::pins::Pins;
 
 const UNCOUNTED: &str = "not all acknowledged events are counted yet: see `cortado events status`";
-
-/// The snapshots of which pages can be read, with the time of their last use.
-#[derive(Default)]
-pub(super) struct Pins(BTreeMap<(JobId, u64), (Duration, BTreeMap<ViewId, Readable>)>);
-
-impl Pins {
-    /// Sends a snapshot to clients, and keeps its views. Returns its id.
-    pub(super) fn answer(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        job: JobId,
-        pinned: Pinned,
-        origins: &[Origin],
-    ) -> u64 {
-        let id = out.fresh_id();
-        let mut snapshot = Box::new(Snapshot { id, ..pinned.snapshot });
-        if let Some(log) = facts.jobs.get(job) {
-            hide_acknowledged(log.stream(), &mut snapshot);
-        }
-        self.keep(facts.now, (job, snapshot.id), pinned.views);
-        let tail = frame::to_postcard(&(&pinned.cut, &snapshot.late, &snapshot.unknown));
-        let response =
-            ClientResponse::Stream(StreamResponse::View(ViewResponse::Snapshot(snapshot)));
-        origins.iter().for_each(|origin| out.answer(*origin, response.clone(), tail.clone()));
-        id
-    }
-
-    /// Keeps a snapshot for longer.
-    pub(super) fn renew(&mut self, now: Duration, job: JobId, snapshot: u64) {
-        self.0.entry((job, snapshot)).and_modify(|(used, _)| *used = now);
-    }
-
-    /// Keeps the views of the snapshot with this id.
-    pub(super) fn keep(
-        &mut self,
-        now: Duration,
-        id: (JobId, u64),
-        views: BTreeMap<ViewId, Readable>,
-    ) {
-        self.0.insert(id, (now, views));
-        if self.0.len() > PINS
-            && let Some((&oldest, _)) = self.0.iter().min_by_key(|(_, (used, _))| *used)
-        {
-            self.0.remove(&oldest);
-        }
-    }
-
-    pub(super) fn get(
-        &mut self,
-        now: Duration,
-        job: JobId,
-        snapshot: u64,
-        view: ViewId,
-    ) -> Option<&Readable> {
-        let (used, views) = self.0.get_mut(&(job, snapshot))?;
-        *used = now;
-        views.get(&view)
-    }
-
-    /// Drops old snapshots, and the least recently used ones whose runs take more than so many bytes of memory. Their
-    /// queries begin again.
-    pub(super) fn expire(&mut self, now: Duration, limit: u64) {
-        let mut pins = Vec::from_iter(std::mem::take(&mut self.0));
-        pins.sort_by_key(|(_, (used, _))| Reverse(*used));
-        let (mut counted, mut bytes) = (BTreeSet::new(), 0);
-        pins.retain(|((job, _), (used, views))| {
-            for (view, readable) in views {
-                let new =
-                    readable.resident_runs().filter(|(run, _)| counted.insert((*job, *view, *run)));
-                bytes += new.map(|(_, bytes)| bytes).sum::<u64>();
-            }
-            now < *used + if bytes > limit { IN_USE_FOR } else { PINNED_FOR }
-        });
-        self.0.extend(pins);
-    }
-}
 
 /// The state of each view.
 pub(super) fn statuses(log: &StreamLog, manifest: &Manifest) -> Vec<ViewStatus> {
@@ -115,6 +29,7 @@ pub(super) fn statuses(log: &StreamLog, manifest: &Manifest) -> Vec<ViewStatus> 
 
 /// What a query waits for, if anything.
 fn obstacle(
+    facts: &Facts,
     state: &State,
     plan: &StreamPlan,
     log: &StreamLog,
@@ -147,7 +62,12 @@ fn obstacle(
     let manifest = manifest?;
     let is_missing =
         |view: &ViewId| log.views.get(*view).is_some() && !manifest.trees.contains_key(view);
-    if !query.scope.views.is_empty() && manifest.has_displaced() {
+    let reads_displaced = |view: &ViewId| {
+        !matches!(query.scope.kind, Kind::Keys) || manifest.tainted(*view).is_none()
+    };
+    if !query.scope.views.is_empty() && !state.views.live.as_ref()?.has_hosts(facts) {
+        Some("a node is lost, and its shards of the views are moving")
+    } else if manifest.has_displaced() && query.scope.views.iter().any(reads_displaced) {
         Some("an event has displaced a counted one, and its pane is being counted again")
     } else {
         query.scope.views.iter().any(is_missing).then_some("the view is being created")
@@ -179,16 +99,19 @@ impl Stream {
         let mut ready = Vec::new();
         if for_all.is_none() {
             self.serve_searches(facts, out, job, reads);
-            ready =
-                self.queries.take(|query| obstacle(&self.state, &self.plan, log, query).is_none());
+            ready = self
+                .queries
+                .take(|query| obstacle(facts, &self.state, &self.plan, log, query).is_none());
         }
         for alike in ready.chunk_by(|a, b| a.scope.times == b.scope.times) {
             let is_wanted = |view| alike.iter().any(|query| query.scope.views.contains(&view));
-            if let Some(pinned) = self.snapshot(log, &alike[0].scope.times, is_wanted) {
+            if let Some(mut pinned) = self.snapshot(log, &alike[0].scope.times, is_wanted) {
                 let origins: Vec<_> = alike.iter().map(|query| query.origin).collect();
                 let is_pinned = alike.iter().any(|query| matches!(query.scope.kind, Kind::Pin(_)));
                 let moment = is_pinned.then(|| self.moment(&pinned));
-                let id = pins.answer(facts, out, job, pinned, &origins);
+                let hosts = self.state.views.live.as_ref().map(|live| live.hosts.clone());
+                hide_acknowledged(log, &mut pinned.snapshot);
+                let id = pins.answer(facts, out, job, pinned, hosts.unwrap_or_default(), &origins);
                 moment.into_iter().for_each(|moment| self.moments.keep(facts.now, id, moment));
             }
         }
@@ -196,6 +119,7 @@ impl Stream {
         for query in overdue.into_iter().filter(|query| query.scope.preview.is_none()) {
             let failure = self.relay.failure(facts.now).filter(|_| query.needs().is_some());
             let why = for_all.as_deref().or(failure.as_deref()).or(obstacle(
+                facts,
                 &self.state,
                 &self.plan,
                 log,
@@ -326,8 +250,8 @@ impl Stream {
             unknown: unknown.map(|(view, tree)| (*view, tree.unknown().to_vec())).collect(),
             ..events
         };
-        let views = trees.iter().filter(|(view, _)| is_wanted(**view) && manifest.is_exact(**view));
-        let views = views.map(|(view, tree)| (*view, tree.readable())).collect();
+        let views = trees.keys().copied().filter(|view| is_wanted(*view));
+        let views = views.filter_map(|view| Some((view, manifest.readable(view)?))).collect();
         Some(Pinned { snapshot, cut: cut.clone(), views })
     }
 }

@@ -28,6 +28,7 @@ use super::round_pacer::RoundPacer;
 use super::state::State;
 use super::state::rounds::Round;
 use super::vacuum::Vacuums;
+use crate::hosts::HostBook;
 use crate::moments::Moments;
 use crate::relay::Relay;
 use crate::slot_round::SlotRound;
@@ -73,6 +74,7 @@ pub(super) struct Stream {
     pub(super) moments: Moments,
     pub(super) relay: Relay,
     pub(super) pace: Pace,
+    pub(super) hosts: HostBook,
     /// The entries that are missing here.
     pub(super) gathering: Gathering,
     /// When rounds may begin, and how long windows wait for them.
@@ -84,8 +86,7 @@ pub(super) struct Stream {
     pub(super) vacuums: Vacuums,
     /// When the need for a compaction is looked at next.
     pub(super) compact_at: Duration,
-    /// The number of parts that this coordinator has written.
-    pub(super) parts_written: u64,
+
     /// The views that are being created or replaced.
     pub(super) new_views: NewViews,
     /// The deliveries to webhooks.
@@ -184,9 +185,18 @@ pub(super) enum Folded {
     /// Rows are made for events that came too late.
     Late(LateEvents),
     /// Views take in events.
-    Views,
-    /// Events go into parts.
-    Parts,
+    Views(Phase),
+}
+
+/// The rounds of one fold for views, in their order.
+#[derive(Clone, Copy)]
+pub(super) enum Phase {
+    /// Slots send partial states to the hosts.
+    States,
+    /// Slots find the keys of the events that were displaced.
+    Keys,
+    /// Hosts make segments.
+    Segments,
 }
 
 /// An edge of outputs that nobody has written, and that no checkpoint has dropped.
@@ -225,8 +235,9 @@ impl Stream {
             moments: Moments::default(),
             relay: Relay::default(),
             pace: Pace::default(),
+            hosts: HostBook::default(),
             set: None,
-            parts_written: 0,
+
             deliveries: Deliveries::default(),
             gathering: Gathering::new(now),
             rounds: RoundPacer::default(),
@@ -246,6 +257,19 @@ impl Stream {
         let new = Self::new(facts.now, edge, (plan, self.slots), self.span.clone());
         self.queries.iter_mut().for_each(|query| query.attempt = None);
         *self = Self { queries: std::mem::take(&mut self.queries), set: self.set, ..new };
+    }
+
+    /// The work that other nodes do for it: that of the current step, and that which runs beside the steps.
+    pub(super) fn slot_rounds(&mut self) -> impl Iterator<Item = &mut SlotRound> {
+        let of_step =
+            if let Step::Fold { slots, .. } = &mut self.step { Some(&mut **slots) } else { None };
+        let errands = self.state.views.live.iter_mut().flat_map(|live| &mut live.errands);
+        let packing = self
+            .state
+            .compacting
+            .as_mut()
+            .and_then(|compacting| compacting.step.as_mut()?.round.as_mut());
+        of_step.into_iter().chain(errands.map(|errand| &mut errand.round)).chain(packing)
     }
 
     /// The edge and the first number of the round that is not on enough disks yet.

@@ -1,24 +1,56 @@
-//! Maintains the views of a stream with columns, one short step at a time.
+//! Maintains the views of a stream with columns. The coordinator plans all work on them, and the hosts of their shards do it.
 //!
-//! Folds of new batches take turns with the other work: compactions, sweeps that publish rows, and fills of new views.
-//! So a query waits for one such step at most, and no load keeps any of them from being done.
+//! A fold is a step of the stream. Merges and sweeps are [errands](crate::state::errand), which run beside the folds. Only what they write
+//! to the coordinator's edge takes a turn.
 
 use bytes::Bytes;
 use cortado_core::coordinator::{
-    Absorbing, Change, Facts, Outbox, StreamLog, StreamTask, ViewTask,
+    Facts, Outbox, ShardRequest, ShardWork, StreamLog, StreamTask, ViewTask,
 };
+use cortado_engine::view::{FirstKey, View};
 use cortado_protocol::job::JobEntry;
-use cortado_protocol::{Coverage, Edge, JobId, Slot};
-use cortado_stream::{EncodedRound, OutputBatch};
+use cortado_protocol::view::ViewId;
+use cortado_protocol::{Coverage, Edge, JobId, Slot, SlotSet};
+use cortado_stream::{Attachment, EncodedRound, OutputBatch};
+use cortado_views::{Absorbed, Resharding, Tree};
 
 use super::reading;
 use super::state::views::{Doing, Live, ViewsError};
 use super::stream::{Step, Stream};
+use crate::slot_round::SlotRound;
+use crate::stream::Phase;
 
 mod folding;
 mod membership;
+mod merging;
+mod moving;
 mod saving;
+mod shuffling;
 mod sweeping;
+
+/// Most errands at a time: of merges, and of sweeps.
+const ERRANDS: usize = 4;
+
+/// The work that needs a step of the stream.
+#[derive(Clone, Copy)]
+enum Turn {
+    /// Fold new batches.
+    Fold,
+    /// Fill a new view or repair panes, unless somebody waits for new batches.
+    FoldOrFill,
+    Fill,
+    /// Write the rows of a sweep.
+    Publish,
+    /// Reserve entries for the smallest merge.
+    Merge,
+    /// The same for a merge that a statement or the stream's retention waits for.
+    CatchUp,
+}
+
+const TURNS: [Turn; 9] = {
+    use Turn::{CatchUp, Fill, Fold, FoldOrFill, Merge, Publish};
+    [Fold, Publish, Merge, CatchUp, FoldOrFill, Publish, CatchUp, Merge, Fill]
+};
 
 /// A stream whose views are taken out for a step.
 struct Maintenance<'m> {
@@ -37,13 +69,16 @@ impl Stream {
         job: JobId,
         work: impl FnOnce(&mut Maintenance<'_>) -> Result<T, ViewsError>,
     ) -> Option<T> {
-        let done = self.state.take_views().transpose()?.and_then(|mut live| {
-            live.edge = Some(self.edge);
-            let log = facts.jobs[job].stream();
-            let done = work(&mut Maintenance { facts, job, log, stream: self, live: &mut live })?;
-            self.state.views.live = Some(live);
-            Ok(done)
-        });
+        let done = self.state.take_views(self.hosts.wanted(facts, job)).transpose()?.and_then(
+            |mut live| {
+                live.edge = Some(self.edge);
+                let log = facts.jobs[job].stream();
+                let done =
+                    work(&mut Maintenance { facts, job, log, stream: self, live: &mut live })?;
+                self.state.views.live = Some(live);
+                Ok(done)
+            },
+        );
         done.inspect_err(|error| {
             let why = &error.to_string();
             tracing::error!(%job, why, "the views are not those of their batches");
@@ -61,50 +96,44 @@ impl Stream {
     /// No step of the views is in progress. One that has not taken effect is taken again.
     pub(super) fn end_view_step(&mut self) {
         if let Some(live) = &mut self.state.views.live {
-            (live.doing, live.outcome) = (None, None);
+            live.doing = None;
         }
     }
 
-    /// All slots have answered a fold.
-    pub(super) fn absorb(
+    /// All nodes have answered a phase of a fold.
+    pub(super) fn go_on_folding(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
         job: JobId,
+        phase: Phase,
         answers: Vec<(Slot, Bytes)>,
     ) {
-        let (until_ms, told) = (self.state.until_ms(), self.state.views.told.clone());
-        let Some(Live { doing: Some(Doing::Fold(fold)), manifest, growth, .. }) =
-            self.state.views.live.as_deref_mut()
-        else {
-            return;
-        };
-        let log = &facts.jobs[job].stream().views;
-        let Some(views) = fold.views.iter().map(|view| log.get(*view).cloned()).collect() else {
-            return;
-        };
-        let answered: u64 = answers.iter().map(|(_, answer)| answer.len() as u64).sum();
-        *growth = Some(answered / fold.bytes.max(1));
-        let (stamp, pattern) =
-            (manifest.next_stamp(), OutputBatch::new(fold.cut.clone(), until_ms));
-        let task = ViewTask::Absorb(Absorbing { answers, views, stamp, told, pattern });
-        self.run_on_views(out, job, task);
+        if let Some(Doing::Fold(fold)) =
+            self.state.views.live.as_mut().and_then(|live| live.doing.take())
+        {
+            self.with_views(facts, job, |views| views.after_phase(out, fold, phase, answers));
+        }
     }
 
     fn run_on_views(&mut self, out: &mut Outbox, job: JobId, task: ViewTask) {
         self.run_step(out, job, StreamTask::Views(Box::new(task)));
     }
 
-    /// The task of a step has ended.
-    pub(super) fn on_view_task(
+    /// The reports of a fold are combined. It takes effect once its conflicts are written.
+    pub(super) fn on_absorbed(
         &mut self,
         facts: &Facts,
         job: JobId,
         round: Option<Box<EncodedRound>>,
-        change: Change,
+        absorbed: Absorbed,
     ) {
-        let Some(live) = &mut self.state.views.live else { return };
-        live.outcome = Some(change);
+        let Some(Live { doing: Some(Doing::Fold(fold)), .. }) =
+            self.state.views.live.as_deref_mut()
+        else {
+            return;
+        };
+        fold.absorbed = absorbed;
         match round {
             Some(round) => self.write(job, *round),
             None => self.commit_view_step(facts, job),
@@ -114,7 +143,9 @@ impl Stream {
     /// What a step of the views had to write is durable, so the step takes effect.
     pub(super) fn commit_view_step(&mut self, facts: &Facts, job: JobId) {
         if let Some(doing) = self.state.views.live.as_mut().and_then(|live| live.doing.take()) {
-            (self.trouble, self.advanced_at) = (None, facts.now);
+            if !matches!(doing, Doing::Reserve(..)) {
+                (self.trouble, self.advanced_at) = (None, facts.now);
+            }
             self.with_views(facts, job, |views| views.commit(doing));
         }
     }
@@ -129,7 +160,7 @@ impl Stream {
         }
     }
 
-    /// The segments and the definitions of views that are missing here.
+    /// The definitions of views that are missing here.
     pub(super) fn missing_of_views(&self, facts: &Facts, job: JobId) -> Vec<(Edge, Coverage)> {
         let log = &facts.jobs[job].stream().views;
         let views = self.state.manifest().into_iter().flat_map(|manifest| manifest.trees.keys());
@@ -138,8 +169,7 @@ impl Stream {
             .filter(|set| Some(*set) > facts.jobs[job].stream().newest_set().or(Some(0)));
         let numbers = unknown.map(|view| JobEntry::number_of_view(*view));
         let definitions = (Edge::JOB, numbers.chain(set.map(JobEntry::number_of_set)).collect());
-        let wanted = self.state.segments().cloned().chain([definitions]);
-        wanted.filter_map(|wanted| reading::lacks(facts, job, wanted)).collect()
+        Vec::from_iter(reading::lacks(facts, job, definitions))
     }
 }
 
@@ -153,68 +183,184 @@ impl Maintenance<'_> {
         {
             return Ok(false);
         }
-        self.install();
+        if self.compile(out) {
+            return Ok(true);
+        }
+        self.drop_errands();
+        if self.take_merged()? {
+            return Ok(true);
+        }
+        self.install()?;
+        if self.live.manifest.resharding == Resharding::Finishing {
+            return Ok(self.merge(out, |merge| merge.resharding.is_some()));
+        }
         self.plan_folds()?;
         self.plan_heritages();
-
         self.plan_sweeps();
-        if self.is_save_due() {
+        if self.pauses_to_save() {
             return Ok(self.save(out));
         }
-        let either = Self::fold_or_catch_up;
-        let turns = [Self::fold, Self::compact, either, Self::sweep, either, Self::catch_up];
-        for _ in turns {
-            let work = turns[self.live.turn];
-            self.live.turn = (self.live.turn + 1) % turns.len();
-            if work(self, out) {
+        self.plan_merges(false);
+        self.merge(out, |merge| !merge.is_logged);
+        self.sweep(out);
+        for _ in TURNS {
+            let turn = TURNS[self.live.turn];
+            self.live.turn = (self.live.turn + 1) % TURNS.len();
+            if self.take_turn(turn, out)? {
                 return Ok(true);
             }
         }
-        if self.has_room() && !self.stream.state.has_letters() && !self.stream.state.has_late() {
+        let is_at_rest = self.live.errands.is_empty() && self.live.backoff.is_over(self.facts.now);
+        if is_at_rest
+            && self.has_room()
+            && !self.stream.state.has_letters()
+            && !self.stream.state.has_late()
+        {
             self.stream.advanced_at = self.facts.now;
         }
         Ok(false)
     }
 
-    /// A statement and the stream's retention wait until the views have caught up. So a fold that no query or publisher
-    /// waits for gives them its turn, and followers get their rows later. Each fold also adds runs, whose merges and flushes
-    /// would delay the views further.
-    fn fold_or_catch_up(&mut self, out: &mut Outbox) -> bool {
-        !self.is_fold_awaited(&self.stream.state.cut()) && self.catch_up(out) || self.fold(out)
+    /// Begins a step if the turn has work; returns whether it does.
+    fn take_turn(&mut self, turn: Turn, out: &mut Outbox) -> Result<bool, ViewsError> {
+        Ok(match turn {
+            Turn::Fold => self.fold(out),
+            Turn::FoldOrFill => {
+                !self.is_fold_awaited(&self.stream.state.cut()) && self.fill(out) || self.fold(out)
+            }
+            Turn::Fill => self.fill(out),
+            Turn::Publish => self.publish(out)?,
+            Turn::Merge => self.compact(out),
+            Turn::CatchUp => self.catch_up(out),
+        })
     }
 
-    fn commit(&mut self, doing: Doing) -> Result<(), ViewsError> {
-        match (doing, self.live.outcome.take()) {
-            (Doing::Fold(fold), Some(Change::Absorbed(absorbed))) => {
-                self.commit_fold(fold, absorbed)?
+    /// Begins to compile the views that are new here; returns whether there are any.
+    fn compile(&mut self, out: &mut Outbox) -> bool {
+        let views = self.live.manifest.trees.keys().filter_map(|view| self.log.views.get(*view));
+        let new = Vec::from_iter(views.filter(|view| view.query().is_none()).cloned());
+        let has_new = !new.is_empty();
+        if has_new {
+            self.stream.run_on_views(out, self.job, ViewTask::Compile(new));
+        }
+        has_new
+    }
+
+    /// Uses the runs of finished merges, and gives the views shards once all nodes know these.
+    fn install(&mut self) -> Result<(), ViewsError> {
+        let (log, state, manifest) = (self.log, &mut self.stream.state, &mut self.live.manifest);
+        for (view, tree) in &mut manifest.trees {
+            tree.install();
+            if let Some((old, new)) =
+                tree.succession().and_then(|(old, _)| query(log, old).zip(query(log, *view)))
+            {
+                tree.install_heritage(old, new)?;
             }
-            (Doing::Compact { view, at, first }, Some(Change::Merged(merged))) => {
-                if let Some(tree) = self.live.manifest.trees.get_mut(&view) {
-                    tree.compactions[at].advance(merged, first);
-                }
-            }
-            (Doing::Sweep(view), Some(Change::Swept { next, rows, digests })) => {
-                self.live.manifest.swept(view, next, digests);
-                self.commit_sweep(view, rows);
-            }
-            (Doing::Succeed, _) => {}
-            (Doing::Save(manifest), _) => {
-                (self.live.manifest, self.live.unsaved) = (*manifest, None)
-            }
-            (Doing::Add(view), _) => {
-                self.log.views.get(view).into_iter().for_each(|view| self.add(view))
-            }
-            (Doing::Drop(view), _) => {
-                self.live.manifest.drop_view(view, self.log.views.heir(view));
-                self.live.paces.remove(&view);
-            }
-            (doing, _) => return Err(ViewsError::Outcome(Box::new(doing))),
+        }
+        let had_shards = manifest.shards > 0;
+        if had_shards || self.facts.has_protocol_25() {
+            let first_key = |view| query(log, view).map_or(FirstKey::Absent, View::first_key);
+            manifest.reshard(
+                self.stream.slots.len() as u8,
+                first_key,
+                &self.stream.plan,
+                state.until_ms(),
+            );
+            // The merges that the stream's compaction counts on have given way.
+            state.compacting.take_if(|_| !had_shards);
+        }
+        if !had_shards
+            && manifest.shards > 0
+            && manifest.trees.values().flat_map(Tree::live_runs).next().is_some()
+        {
+            tracing::info!(job = %self.job, manifest.shards, "the views have got shards");
+            self.insist_on_save();
         }
         Ok(())
     }
 
-    fn run(&mut self, out: &mut Outbox, doing: Doing, task: ViewTask) {
-        self.live.doing = Some(doing);
-        self.stream.run_on_views(out, self.job, task);
+    /// Drops the errands that have failed, and those whose merge or sweep is given up.
+    fn drop_errands(&mut self) {
+        let Live { errands, manifest, backoff, .. } = &mut *self.live;
+        errands.retain(|errand| {
+            manifest.trees.get(&errand.view).is_some_and(|tree| match errand.is_sweep {
+                true => tree.sweep.as_ref().is_some_and(|sweep| sweep.id() == errand.id),
+                false => tree.compactions.iter().any(|merge| merge.id() == errand.id),
+            })
+        });
+        if errands.extract_if(.., |errand| errand.round.is_broken).count() > 0 {
+            backoff.fail(self.facts.now);
+            self.stream.trouble.get_or_insert_with(|| {
+                "a node can't read or store its shard of a view: see `cortado nodes`".to_owned()
+            });
+        }
     }
+
+    /// Whether there is room for a step of the merge or the sweep with this id.
+    fn may_send(&self, id: u64, is_sweep: bool) -> bool {
+        let mut alike = self.live.errands.iter().filter(|errand| errand.is_sweep == is_sweep);
+        self.live.backoff.is_over(self.facts.now)
+            && alike.clone().count() < ERRANDS
+            && alike.all(|errand| errand.id != id)
+    }
+
+    /// A round in which the hosts of some shards work on their shares.
+    fn at_hosts(&self, shards: SlotSet, work: impl Fn(SlotSet) -> ShardWork) -> SlotRound {
+        let coordinator = self.facts.config.node;
+        let shares = self.live.hosts.sharing(shards);
+        SlotRound::at_hosts(
+            shares.map(|(host, share)| {
+                (host, share, ShardRequest { coordinator, work: work(share) })
+            }),
+        )
+    }
+
+    /// The hosts of some shards are about to keep something under a name.
+    fn note_name(&mut self, shards: SlotSet, name: u64) {
+        self.live.hosts.sharing(shards).for_each(|(host, _)| self.stream.hosts.note(host, name));
+    }
+
+    /// Begins a step that writes some entries, or takes effect at once if there are none. Returns whether there are any.
+    fn write(
+        &mut self,
+        doing: Doing,
+        pattern: &OutputBatch,
+        attachments: impl Iterator<Item = Attachment>,
+    ) -> Result<bool, ViewsError> {
+        let batches = attachments
+            .map(|attachment| OutputBatch { attachment: Some(attachment), ..pattern.clone() });
+        let Some(round) = EncodedRound::of_all(batches) else {
+            return self.commit(doing).map(|()| false);
+        };
+        self.live.doing = Some(doing);
+        self.stream.write(self.job, round);
+        Ok(true)
+    }
+
+    fn commit(&mut self, doing: Doing) -> Result<(), ViewsError> {
+        match doing {
+            Doing::Fold(fold) => self.commit_fold(*fold)?,
+            Doing::Reserve(view, id, storage) => self.send_merge(view, id, storage),
+            Doing::Segments(view, id, steps, first) => self.commit_merge(view, id, steps, first),
+            Doing::Sweep { view, steps, rows, name } => {
+                self.live.manifest.swept(view, steps, name);
+                self.commit_sweep(view, rows);
+            }
+            Doing::Succeed => {}
+            Doing::Save(manifest) => (self.live.manifest, self.live.unsaved) = (*manifest, None),
+            Doing::Add(view) => {
+                self.log.views.get(view).into_iter().for_each(|view| self.add(view))
+            }
+            Doing::Drop(view) => {
+                self.live.manifest.drop_view(view, self.log.views.heir(view));
+                self.live.paces.remove(&view);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The compiled query of a view.
+fn query(log: &StreamLog, view: ViewId) -> Option<&View> {
+    log.views.get(view)?.query()
 }

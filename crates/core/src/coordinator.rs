@@ -25,11 +25,15 @@ pub use crate::streams::definition::DefinitionError;
 pub use crate::streams::holdings::{HandoffMark, Held};
 pub use crate::streams::log::StreamLog;
 pub use crate::streams::retention::{Promised, Retention};
+pub use crate::streams::shard_work::{
+    Destination, MergeAnswer, PageWanted, ShardRequest, ShardWork, Storage, SweepAnswer,
+};
+pub use crate::streams::shipping::ship_answers;
 pub use crate::streams::task::compacting::{Archiving, Assembling};
-pub use crate::streams::task::views::{Absorbing, Segments, ViewTask};
+pub use crate::streams::task::views::{Absorbing, ViewTask};
 pub use crate::streams::task::{
-    Archived, Brief, Change, LETTERS_BYTES, Making, OutputRun, Parts, PublishedBatch, Reasons,
-    RowsWanted, StreamOutput, StreamTask, Telling, Unfinished,
+    Archived, Brief, LETTERS_BYTES, Making, OutputRun, Parts, PublishedBatch, Reasons, RowsWanted,
+    StreamOutput, StreamTask, Telling, Unfinished,
 };
 pub use crate::streams::view_log::{StoredView, ViewLog};
 pub use crate::streams::vote::{Ballot, Proposal, Vote};

@@ -231,11 +231,12 @@ impl Facts {
     }
 
     /// Whether a member reports that it does not reach this node, so that its answers do not arrive.
-    pub(crate) fn gets_no_answer_of(&self, node: NodeId) -> bool {
+    pub fn gets_no_answer_of(&self, node: NodeId) -> bool {
         self.told.unreached.get(&self.config.node).is_some_and(|by| by.contains(&node))
     }
 
-    fn is_reached_by_all(&self, node: NodeId) -> bool {
+    /// Whether no live member reports that its data does not reach this one.
+    pub fn is_reached_by_all(&self, node: NodeId) -> bool {
         self.half_reached.binary_search(&node).is_err()
     }
 

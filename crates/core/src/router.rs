@@ -329,6 +329,9 @@ impl Core {
                 let message = "not a request for the core";
                 self.out.reply(ticket, ClientResponse::error(ErrorKind::BadInput, message));
             }
+            _ if self.streams.has_borrowed(&self.facts, &asked.caller, &asked.request) => {
+                self.read_borrowed(ticket, asked)
+            }
             _ => self.forwarding.request(&self.facts, &mut self.out, ticket, asked),
         }
     }

@@ -5,6 +5,8 @@ pub(crate) mod holdings;
 pub(crate) mod log;
 pub(crate) mod purge;
 pub(crate) mod retention;
+pub(crate) mod shard_work;
+pub(crate) mod shipping;
 pub(crate) mod task;
 pub(crate) mod view_log;
 pub(crate) mod vote;

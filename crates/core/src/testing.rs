@@ -6,9 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_protocol::client::ClientRequest;
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{FileSpec, JobEntry, JobSpec, TableFiles};
 use cortado_protocol::peer::{Hello, StreamNeeds};
+use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::{Floors, StreamRequest};
 use cortado_protocol::version::Protocols;
 use cortado_protocol::{EntryKey, JobId, LogId, NodeId, PROTOCOL_VERSION};
@@ -209,6 +211,10 @@ impl Records for Vec<Bytes> {
 pub struct NoStreams;
 
 impl StreamCoordinator for NoStreams {
+    fn has_borrowed(&self, _: &Facts, _: &Caller, _: &ClientRequest) -> bool {
+        false
+    }
+
     fn handle(&mut self, _: &Facts, _: &mut Outbox, _: Event<'_>) -> Next {
         Next::Nothing
     }

@@ -45,6 +45,7 @@ pub use self::folder::{EmitState, Folder};
 pub use self::heir::Heir;
 pub use self::inheritance::Inheritance;
 pub use self::json::{EmitRow, is_text_in_json};
+pub use self::key::FirstKey;
 pub use self::lineage::Lineage;
 pub use self::merger::Merger;
 pub use self::page::{pack_chunks, pack_pages};

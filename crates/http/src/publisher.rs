@@ -70,6 +70,10 @@ impl Port for StreamPort {
         self.inside.ask(ClientRequest::Stream(self.job, request)).await
     }
 
+    async fn takes_sparse(&self) -> bool {
+        cortado_sdk::views::has_protocol_25(&self.inside).await.unwrap_or(false)
+    }
+
     async fn send(&self, header: BatchHeader, payload: Bytes) -> Result<Outcome, ClientError> {
         let (began, mut pause, mut is_held) = (Instant::now(), PAUSES.0, true);
         loop {

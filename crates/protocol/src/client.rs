@@ -180,7 +180,8 @@ impl ClientRequest {
                     | ViewRequest::Gaps
                     | ViewRequest::Acknowledge(_)
                     | ViewRequest::PageOfColumns(..)
-                    | ViewRequest::UnfilteredPageOfColumns(..),
+                    | ViewRequest::UnfilteredPageOfColumns(..)
+                    | ViewRequest::SnapshotForKeys { .. },
                 ),
             )
             | Self::Stream(_, StreamRequest::Outbox(_))

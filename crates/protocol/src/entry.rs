@@ -295,6 +295,10 @@ pub struct EntryHead {
     pub slots: SlotSet,
     /// The deltas that are not empty, in slot order.
     pub parts: Vec<Part>,
+    /// The slots in which a sparse batch of events has nothing, and which no node stores. Every copy of any slot names
+    /// them, so the meta slot proves what is complete. They are encoded behind the head, if there are any.
+    #[serde(skip)]
+    pub vacant: SlotSet,
 }
 
 /// An entry: head and data.
@@ -322,7 +326,8 @@ impl Entry {
             data.put_slice(delta);
             parts.push(Part { slot: *slot, len: delta.len() as u32, hash: content_hash(delta) });
         }
-        Self { head: EntryHead { key, source, slots, parts }, data: data.freeze() }
+        let vacant = SlotSet::EMPTY;
+        Self { head: EntryHead { key, source, slots, parts, vacant }, data: data.freeze() }
     }
 
     /// An entry with a delta for the meta slot only.
@@ -422,7 +427,7 @@ impl Entry {
 impl EntryHead {
     /// The beginning of an encoded entry, with room for so many bytes of data.
     fn begin(&self, room: usize) -> BytesMut {
-        let head = postcard::to_stdvec(self).expect("an entry head has no unserializable type");
+        let head = crate::frame::to_postcard_with_tail(self, &self.vacant);
         let mut bytes = BytesMut::with_capacity(4 + head.len() + room);
         bytes.put_u32_le(head.len() as u32);
         bytes.put_slice(&head);
@@ -440,7 +445,8 @@ impl EntryHead {
             return Err(FrameError::TooLarge { bytes: len, limit: HEAD_BYTES });
         }
         let bytes = bytes.get(4..4 + len).ok_or(FrameError::Truncated)?;
-        let head: Self = crate::frame::from_postcard(bytes)?;
+        let (head, vacant) = crate::frame::with_optional_tail(bytes)?;
+        let head = Self { vacant, ..head };
         head.check(head.data_len())?;
         Ok(head)
     }
@@ -450,6 +456,12 @@ impl EntryHead {
     pub fn restrict(&self, slots: SlotSet) -> Self {
         let parts = self.parts.iter().filter(|part| slots.contains(part.slot));
         Self { slots: self.slots.and(slots), parts: parts.copied().collect(), ..*self }
+    }
+
+    /// Whether it is a *share*: the slots that one worker adds to a part or to an output, whose meta slot the coordinator writes.
+    #[must_use]
+    pub const fn is_share(&self) -> bool {
+        (self.key.edge.is_part() || self.key.edge.is_output()) && !self.slots.contains(META_SLOT)
     }
 
     fn data_len(&self) -> u64 {
@@ -465,7 +477,10 @@ impl EntryHead {
     fn check(&self, data_len: u64) -> Result<(), FrameError> {
         let ordered = self.parts.windows(2).all(|pair| pair[0].slot < pair[1].slot);
         let inside = self.parts.iter().all(|part| self.slots.contains(part.slot));
-        if ordered && inside && self.key.number < NUMBERS && self.data_len() == data_len {
+        let apart = self.vacant.is_empty()
+            || self.key.edge.is_publisher()
+                && self.vacant.and(self.slots.or(SlotSet::META)).is_empty();
+        if ordered && inside && apart && self.key.number < NUMBERS && self.data_len() == data_len {
             Ok(())
         } else {
             Err(FrameError::Malformed("entry head does not describe its data"))

@@ -146,8 +146,8 @@ pub struct BatchHeader {
     pub content: u64,
     /// Identifies the batch in logs of all nodes ([`trace_id`]).
     pub trace: u64,
-    /// For a batch of events: its publisher, and when it was sent. Table, file, offset and line are
-    /// 0 then.
+    /// For a batch of events: its publisher, and when it was sent. Table, offset and line are
+    /// 0 then, and the file says whether the batch may be sparse.
     pub stream: Option<StreamHeader>,
 }
 
@@ -158,6 +158,21 @@ impl BatchHeader {
         let (table, file, offset, first_line) = (0, 0, 0, 0);
         let stream = Some(stream);
         Self { table, number, file, offset, first_line, content, trace, stream }
+    }
+
+    /// Lets the slots without events stay [vacant](crate::entry::EntryHead::vacant), which needs protocol 25. The publisher
+    /// promises to send the batch only with this mark, and that no other events get its number.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sparse(self) -> Self {
+        Self { file: 1, ..self }
+    }
+
+    /// Whether it is a batch of events with that mark.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_sparse(&self) -> bool {
+        self.stream.is_some() && self.file == 1
     }
 }
 

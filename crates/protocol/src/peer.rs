@@ -1,6 +1,6 @@
 //! Messages between nodes. The node's links carry them; the core decides what to send.
 //!
-//! Each node dials every peer once for the messages that it sends: a bidirectional stream that
+//! Each node opens a link to every peer for the messages that it sends: a bidirectional stream that
 //! carries [`LinkFrame`]s forward and cumulative acknowledgements back. Messages have sequence
 //! numbers per sender. The receiver handles each number once and in order; the sender keeps
 //! unacknowledged messages and sends them again after a reconnect.
@@ -31,7 +31,7 @@ pub struct Hello {
     pub boot: u64,
     /// The log that the sender writes to.
     pub log: LogId,
-    /// From the dialler: the lowest sequence number that it still has. From the other side: the
+    /// From the side that sends: the lowest sequence number that it still has. From the other side: the
     /// next number that it expects.
     pub seq: u64,
 }
@@ -543,6 +543,55 @@ pub enum PeerMessage {
         /// Up to two for each item of the question.
         holdings: Vec<Holding>,
     },
+    /// The whole outputs of several slots. The tail has each slot with its bytes (postcard).
+    Outputs {
+        /// The stream.
+        job: JobId,
+        /// From the request.
+        attempt: u64,
+    },
+    /// A part of the answer to [`Self::Fetch`]: some of the wanted slots are [vacant](crate::entry::EntryHead::vacant).
+    Vacant {
+        /// The stream.
+        job: JobId,
+        /// The publisher's edge.
+        edge: Edge,
+        /// The number of each batch, and its vacant slots.
+        batches: Vec<(u64, SlotSet)>,
+    },
+    /// A message about the shards of a stream's views.
+    Shards(JobId, ShardMessage),
+}
+
+/// What nodes tell each other about the shards of views. A coordinator *names* all that hosts keep in memory for it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ShardMessage {
+    /// From a worker of a fold to a host. The tail has some bytes of the partial states for that host's shards.
+    Partials {
+        /// The node that has asked for the fold.
+        coordinator: NodeId,
+        /// Its name for the fold.
+        fold: u64,
+        /// The slots from which they come.
+        slots: SlotSet,
+        /// Where these bytes begin.
+        offset: u64,
+        /// The number of all bytes.
+        len: u64,
+    },
+    /// From a coordinator to its hosts: of all names below a number, it needs only these.
+    Retain {
+        /// The names.
+        names: Coverage,
+        /// The number.
+        below: u64,
+    },
+    /// From a host to a coordinator: the host lacks the segments with this name.
+    Lost(u64),
+    /// From a coordinator to a node that has asked for the snapshot with this id. The tail says where its rows are.
+    Lend(u64),
+    /// To a coordinator: the sender still reads the snapshot with this id.
+    Renew(u64),
 }
 
 impl PeerMessage {
@@ -564,7 +613,12 @@ impl PeerMessage {
             | Self::Purged { .. }
             | Self::Proved { .. }
             | Self::Pace { .. } => 24,
-            Self::Compare { .. } | Self::Compared { .. } => 25,
+            Self::Compare { .. }
+            | Self::Compared { .. }
+            | Self::Outputs { .. }
+            | Self::Vacant { .. }
+            | Self::Shards(..)
+            | Self::Work { work: Work::Direct | Work::Shards, .. } => 25,
             Self::Access(access) => access.since(),
             Self::Keep { fact, .. } => match &**fact {
                 Fact::Access(access) => access.since(),
@@ -655,6 +709,10 @@ pub enum Work {
     Stage(u8),
     /// Fold some batches of a stream into its views; the tail names both.
     Views,
+    /// The same, but partial states and blocks go straight to the nodes that keep them. The tail also says where that is.
+    Direct,
+    /// Work of a host on its shards of a view; the tail describes it. The output is that of the first slot.
+    Shards,
 }
 
 /// Whether a job's batches are accepted.

@@ -202,7 +202,8 @@ impl ClientRequest {
                     | ViewRequest::Replace(..)
                     | ViewRequest::Acknowledge(_)
                     | ViewRequest::UnfilteredPage(_)
-                    | ViewRequest::UnfilteredPageOfColumns(..),
+                    | ViewRequest::UnfilteredPageOfColumns(..)
+                    | ViewRequest::SnapshotForKeys { .. },
                 )
                 | StreamRequest::Vacuum(_)
                 | StreamRequest::Rename(_)

@@ -1,7 +1,7 @@
 //! Materialized views of streams, and the snapshots that queries read.
 //!
 //! A query asks a stream's coordinator for a [`Snapshot`], which includes every batch that was acknowledged before.
-//! It then reads views page by page from the coordinator, or names the snapshot's batches in the plan of a job.
+//! It then reads views page by page from the hosts of their shards, or names the snapshot's batches in the plan of a job.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -139,6 +139,30 @@ pub enum ViewRequest {
     /// The same for [`ViewRequest::UnfilteredPage`].
     #[doc(hidden)]
     UnfilteredPageOfColumns(PageRequest, BTreeSet<usize>),
+    /// Like [`ViewRequest::Snapshot`] without events, for look-ups by key. It does not wait for rows that are being counted
+    /// again, and a page with such a row is [`ViewResponse::Expired`].
+    #[doc(hidden)]
+    SnapshotForKeys {
+        /// A random number of the query.
+        query: u64,
+        /// The views.
+        views: Vec<ViewId>,
+    },
+}
+
+impl ViewRequest {
+    /// The page that it asks for, if any.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn page(&self) -> Option<&PageRequest> {
+        match self {
+            Self::Page(page)
+            | Self::UnfilteredPage(page)
+            | Self::PageOfColumns(page, _)
+            | Self::UnfilteredPageOfColumns(page, _) => Some(page),
+            _ => None,
+        }
+    }
 }
 
 /// [Gaps](crate::gaps) that somebody has dealt with.

@@ -16,13 +16,7 @@ pub async fn ask(
     request: ViewRequest,
 ) -> Result<Option<(ViewResponse, Bytes)>, Error> {
     // A page also fails for a row that can't be computed.
-    let is_page = matches!(
-        request,
-        ViewRequest::Page(_)
-            | ViewRequest::UnfilteredPage(_)
-            | ViewRequest::PageOfColumns(..)
-            | ViewRequest::UnfilteredPageOfColumns(..)
-    );
+    let is_page = request.page().is_some();
     match cluster.ask(ClientRequest::Stream(stream, StreamRequest::View(request))).await {
         Ok((ClientResponse::Stream(StreamResponse::View(answer)), tail)) => {
             Ok(Some((answer, tail)))

@@ -70,7 +70,7 @@ pub struct Shared {
     pub(crate) inventories: Weighed<(String, bool), (Arc<Known>, Arc<Shapes>)>,
     listings: Weighed<Sight, Arc<Listing>>,
     queues: Weighed<(Caller, Subject), Queue>,
-    snapshots: Weighed<(Sight, JobId, Vec<ViewId>, Range<i64>), SnapshotRounds>,
+    snapshots: Weighed<(Sight, JobId, Vec<ViewId>, Reach), SnapshotRounds>,
     terms: Mutex<Option<(Terms, Instant)>>,
 }
 
@@ -150,9 +150,9 @@ impl Shared {
         caller: &Caller,
         stream: JobId,
         views: &[ViewId],
-        times: &Range<i64>,
+        reach: &Reach,
     ) -> SnapshotRounds {
-        self.snapshots.get_or_default((Sight::of(caller), stream, views.to_vec(), times.clone()))
+        self.snapshots.get_or_default((Sight::of(caller), stream, views.to_vec(), reach.clone()))
     }
 
     /// Where the small transactions of a caller meet.
@@ -177,4 +177,13 @@ impl Shared {
 /// Ends when a statement has waited long enough for a round.
 pub(crate) async fn round_time() {
     tokio::time::sleep(ROUND_TIME).await;
+}
+
+/// What a query reads of a stream.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Reach {
+    /// Any rows of its views, and the events of these times.
+    Times(Range<i64>),
+    /// Only some keys of its views. The snapshot does not wait for the repair of others.
+    Keys,
 }

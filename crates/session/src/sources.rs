@@ -14,6 +14,7 @@ use cortado_protocol::view::{KeyRange, PageRequest, Snapshot};
 use cortado_sdk::Error;
 
 use crate::listener::{Event, Listener};
+use crate::shared::Reach;
 use crate::system::Known;
 use crate::tables::Table;
 use crate::views::named::{NamedStream, OpenView};
@@ -97,35 +98,27 @@ impl Sources {
         cx: StatementContext<'_>,
         plan: &Plan,
     ) -> Result<Option<BTreeMap<String, Pages>>, Error> {
-        let (port, folder, listener) = (&Arc::clone(&txn.remote()?.port), cx.folder(), cx.listener);
+        let listener = cx.listener;
         self.views.values().try_for_each(|view| txn.check_views_of(view.stream.job()))?;
         if cx.needs_one_moment() {
             txn.pin(&self.all_streams()).await?;
         }
         let (mut pages, mut taken) = (BTreeMap::new(), Vec::new());
         for (job, stream) in self.all_streams() {
-            let wanted: Vec<_> = self.views_of(job).map(|(_, view)| view.id).collect();
-            let times = self.times_of(job, plan);
-            let snapshot = txn.cut(&stream, &wanted, &times, listener).await?;
-            let Some(snapshot) = snapshot.filter(|snapshot| self.fits(job, snapshot)) else {
-                return Ok(None);
+            let (times, mut found) = (self.times_of(job, plan), None);
+            let names_keys = |(name, _): (&String, _)| {
+                plan.key_range(name).is_some_and(|range| !range.prefixes.iter().any(Vec::is_empty))
             };
-            for (name, view) in self.views_of(job) {
-                let Some(range) = plan.key_range(name) else {
-                    pages.insert(name.clone(), Pages::default());
-                    continue;
-                };
-                let first =
-                    PageRequest { snapshot: snapshot.id, view: view.id, range, from: Vec::new() };
-                let having =
-                    if name.starts_with(KEYS_OF) { Having::Ignored } else { Having::Applies };
-                let read = (0..view.view.columns().len()).filter(|at| plan.reads_column(name, *at));
-                let fetched = Pages::fetch(port, job, having, Some(read.collect()), first, folder);
-                let Some(fetched) = fetched.await? else {
-                    return Ok(None);
-                };
-                pages.insert(name.clone(), fetched);
+            if times.is_empty() && self.views_of(job).all(names_keys) && txn.knows_protocol_25() {
+                found = self.read_stream(txn, cx, plan, &stream, &Reach::Keys, &mut pages).await?;
             }
+            // The keys may be those of a repair.
+            if found.is_none() {
+                found = self
+                    .read_stream(txn, cx, plan, &stream, &Reach::Times(times), &mut pages)
+                    .await?;
+            }
+            let Some(snapshot) = found else { return Ok(None) };
             taken.push((stream, snapshot));
         }
         let is_simple =
@@ -142,6 +135,41 @@ impl Sources {
             .values_mut()
             .try_for_each(|table| txn.add_own_events(table.job, &mut table.cut))?;
         Ok(Some(pages))
+    }
+
+    /// Takes the snapshot of one stream, and adds the pages of its views. Returns `None` if that has to begin again.
+    async fn read_stream(
+        &self,
+        txn: &mut Transaction,
+        cx: StatementContext<'_>,
+        plan: &Plan,
+        stream: &NamedStream,
+        reach: &Reach,
+        pages: &mut BTreeMap<String, Pages>,
+    ) -> Result<Option<Arc<Snapshot>>, Error> {
+        let (port, job) = (&Arc::clone(&txn.remote()?.port), stream.job());
+        let wanted: Vec<_> = self.views_of(job).map(|(_, view)| view.id).collect();
+        let snapshot = txn.cut(stream, &wanted, reach, cx.listener).await?;
+        let Some(snapshot) = snapshot.filter(|snapshot| self.fits(job, snapshot)) else {
+            return Ok(None);
+        };
+        for (name, view) in self.views_of(job) {
+            let Some(range) = plan.key_range(name) else {
+                pages.insert(name.clone(), Pages::default());
+                continue;
+            };
+            let first =
+                PageRequest { snapshot: snapshot.id, view: view.id, range, from: Vec::new() };
+            let having = if name.starts_with(KEYS_OF) { Having::Ignored } else { Having::Applies };
+            let read = (0..view.view.columns().len()).filter(|at| plan.reads_column(name, *at));
+            let read = txn.knows_protocol_25().then(|| read.collect());
+            let Some(fetched) = Pages::fetch(port, job, having, read, first, cx.folder()).await?
+            else {
+                return Ok(None);
+            };
+            pages.insert(name.clone(), fetched);
+        }
+        Ok(Some(snapshot))
     }
 
     fn views_of(&self, job: JobId) -> impl Iterator<Item = (&String, &Arc<OpenView>)> + Send {

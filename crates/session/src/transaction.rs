@@ -33,7 +33,7 @@ use cortado_sdk::publisher::Withdrawal;
 use crate::draft::{Member, NewEvents, Saved};
 use crate::group::Fate;
 use crate::remote::Remote;
-use crate::shared::Listed;
+use crate::shared::{Listed, Reach};
 use crate::streams::port::StreamPort;
 use crate::tables::{CatalogTransaction, Table, TemporaryTables, definition_of};
 use crate::views::directory::Directory;
@@ -186,7 +186,8 @@ impl Transaction {
         listener: &dyn Listener,
     ) -> Result<Option<Arc<Snapshot>>, Error> {
         let Remote { port, shared, .. } = self.remote()?;
-        crate::views::snapshots::take(&**port, shared, stream, &[], &(0..0), listener).await
+        crate::views::snapshots::take(&**port, shared, stream, &[], &Reach::Times(0..0), listener)
+            .await
     }
 
     /// Waits at a stream's read barrier. Returns the time before which its events are retired, and its status.
@@ -210,6 +211,11 @@ impl Transaction {
             Some(remote) => remote.catalog.learn_protocol().await,
             None => Ok(true),
         }
+    }
+
+    /// Whether that is known without a request.
+    pub(crate) fn knows_protocol_25(&self) -> bool {
+        self.remote.as_ref().is_none_or(|remote| remote.catalog.knows_protocol_25())
     }
 
     /// The owner of what the session creates.

@@ -21,4 +21,4 @@ pub use archive::{Archive, RowFilter};
 pub use assembly::{Assembled, Assembly, Contents, Sent};
 pub use directory::{Compacted, Holds, NewPart, PartInfo};
 pub use letters::{KeptLetter, Letters};
-pub use packing::{PartTerms, pack_events};
+pub use packing::{PartNames, PartTerms, pack_events};

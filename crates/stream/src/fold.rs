@@ -12,14 +12,14 @@ use cortado_protocol::outbox::Probe;
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Slot, SlotSet};
 
-use crate::batch_set::{Batch, contains, extend};
+use crate::batch_set::{Batch, contains, extend, insert, minus};
 use crate::dedup::{Dedup, Role, Sighting, SlotIds};
 use crate::delta::Delta;
 use crate::event::Facts;
 
 /// The stored batches of a stream.
 pub trait Deltas {
-    /// Those of the wanted batches that are not retired, in order.
+    /// Those of the wanted batches that are neither retired nor vacant in all of the worker's slots, in order.
     ///
     /// # Errors
     /// If one of them can't be read.
@@ -79,6 +79,8 @@ pub struct Input<'i> {
 pub trait Sink {
     /// What it keeps of one slot.
     type State: Default;
+    /// What it makes of one slot.
+    type Answer;
 
     /// The ids whose histories it wants, beside those of the folded events.
     fn probes(&self) -> &[Probe] {
@@ -97,7 +99,7 @@ pub trait Sink {
     fn settle(&mut self, state: &mut Self::State, dedup: &Dedup<'_>) -> Result<(), FinalError>;
 
     /// The slot's answer, after at least one group.
-    fn finish(&self, state: Self::State) -> Result<Bytes, FinalError>;
+    fn finish(&self, state: Self::State) -> Result<Self::Answer, FinalError>;
 }
 
 impl<'w> Worker<'w> {
@@ -124,7 +126,7 @@ impl<'w> Worker<'w> {
         mut self,
         input: &Input<'_>,
         mut sink: S,
-    ) -> Result<Vec<(Slot, Bytes)>, FinalError> {
+    ) -> Result<Vec<(Slot, S::Answer)>, FinalError> {
         self.ids.begin(self.slots, input.near, self.now, self.ids_memory);
         self.ids.drop_cold(self.now, input.horizon_ms);
         let mut states: Vec<_> = self.slots.iter().map(|_| S::State::default()).collect();
@@ -168,7 +170,14 @@ impl<'w> Worker<'w> {
             extend(&mut lacking, &dedup.search(near, self.ids.of(slot), self.scratch));
             self.scratch.between()?;
         }
-        for batch in self.deltas.list(&lacking)? {
+        let (listed, mut stored) = (self.deltas.list(&lacking)?, BatchSet::new());
+        listed.iter().for_each(|batch| insert(&mut stored, *batch));
+        let empty = minus(&lacking, &stored);
+        for slot in self.slots.iter().filter(|_| !empty.is_empty()) {
+            let index = self.ids.of(slot);
+            index.insert(&minus(&empty, index.batches()), std::iter::empty(), self.scratch);
+        }
+        for batch in listed {
             for ((slot, stored), dedup) in
                 self.slots.iter().zip(self.read(batch)?).zip(&mut *dedups)
             {

@@ -55,7 +55,7 @@ pub struct OutputBatch {
 /// What an output batch of a stream with columns may have. Variants are only appended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Attachment {
-    /// A segment of a view's run.
+    /// A segment of a view's run. An empty one reserves the entry's other slots for the segments of shards.
     Segment(Bytes),
     /// Rows of a view, as of the batch's cut.
     Rows {

@@ -30,7 +30,11 @@ impl PackedRows {
         Self(Compressed::of(&columns))
     }
 
-    pub(crate) fn unpack(&self) -> Result<Vec<String>, FrameError> {
+    /// The rows.
+    ///
+    /// # Errors
+    /// If the bytes are none.
+    pub fn unpack(&self) -> Result<Vec<String>, FrameError> {
         let columns: Vec<String> = self.0.value()?;
         let mut columns: Vec<_> = columns.iter().map(|column| column.lines()).collect();
         let Some((first, others)) = columns.split_first_mut() else { return Ok(Vec::new()) };

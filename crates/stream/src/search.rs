@@ -75,6 +75,7 @@ struct Search<'s> {
 
 impl Sink for Search<'_> {
     type State = Found;
+    type Answer = Bytes;
 
     fn probes(&self) -> &[Probe] {
         self.probes

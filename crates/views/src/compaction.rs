@@ -3,25 +3,25 @@
 //! It joins older panes to days, and all retired panes to one.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
-use bytes::Bytes;
 use cortado_engine::view::{Lineage, View};
-use cortado_protocol::Edge;
+use cortado_protocol::SlotSet;
 use cortado_protocol::view::{UnknownColumns, ViewId};
 use cortado_stream::start_of;
+use serde::{Deserialize, Serialize};
 
+use crate::block::Record;
 use crate::digests::DIGESTS;
 use crate::error::TreeError;
-use crate::run::{Bounds, Reading, Run};
+use crate::run::{self, Addition, Address, NewSegments, Reading, Run, RunWriter};
 use crate::scan::{Group, Scan};
-use crate::segment::SegmentWriter;
+use crate::shard::{Reached, Remaining, Sharding};
 
 /// The pane of all retired events. None of them is folded again.
 pub(crate) const RETIRED: i64 = i64::MIN;
 
 /// A merge in progress.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Compaction {
     /// The runs, as they were when it began.
     pub inputs: Vec<Run>,
@@ -34,12 +34,16 @@ pub struct Compaction {
     pub heritage: Option<Heritage>,
     /// If that view has retired events: what it knows of them.
     pub(crate) legacy: Option<Legacy>,
-    /// The key of the next step; `None` at the end.
-    pub(crate) from: Option<Vec<u8>>,
+    /// If its inputs lie in the meta slot and the new run gets shards: which ones.
+    pub resharding: Option<Sharding>,
+    /// The number of entries that a step needs in the log. It grows if a key is too large for one.
+    pub entries: u64,
+    /// What is left to do.
+    pub remaining: Remaining,
 }
 
 /// What a merge may forget. Times are milliseconds since the Unix epoch.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Aging {
     /// Earlier panes join to coarse ones of the length `coarse_ms`.
     pub(crate) coarse_before_ms: i64,
@@ -54,15 +58,18 @@ pub(crate) struct Aging {
     pub(crate) is_major: bool,
 }
 
-/// What a step has made.
-#[derive(Debug)]
+/// What a host has done in a step.
+#[derive(Debug, Serialize, Deserialize)]
 pub struct Merged {
     /// The next segments of the new run.
-    pub segments: Vec<Bytes>,
-    pub(crate) bounds: Bounds,
-    pub(crate) next: Option<Vec<u8>>,
-    pub(crate) legacy: Option<Legacy>,
+    pub addition: Addition,
+    reached: Reached,
+    /// See [`Legacy::unknown_aggregates`].
+    pub(crate) unknown_aggregates: BTreeSet<usize>,
 }
+
+/// Takes the records of a new run, in order.
+pub(crate) type Write<'w> = &'w mut dyn FnMut(&Record<'_>) -> Result<(), TreeError>;
 
 impl Aging {
     fn pane(&self, pane: i64) -> i64 {
@@ -75,21 +82,20 @@ impl Aging {
 }
 
 /// What a view inherits from the one that it replaces.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Heritage {
     /// The old view.
     pub old: ViewId,
     /// Whether both views have one definition. Then the new one takes all states as they are, and needs no fill.
     pub is_whole: bool,
     /// The hashes of the keys whose retired events it leaves out, in order.
-    pub forgotten: Arc<[u128]>,
+    pub forgotten: Vec<u128>,
     /// Whether it keeps the states that it does not use, which needs protocol 25.
     pub has_shelves: bool,
 }
 
-/// What a view knows of its retired events as a whole. It is that of the old view until the last step of a [`Heritage`],
-/// and then that of the new one.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// What the old view of a [`Heritage`] knows of its retired events as a whole.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Legacy {
     pub(crate) lineage: Lineage,
     pub(crate) unknown: Vec<UnknownColumns>,
@@ -98,10 +104,46 @@ pub(crate) struct Legacy {
 }
 
 impl Compaction {
+    /// A merge of some runs into an empty one.
+    pub(crate) fn new(inputs: Vec<Run>, output: Run, is_logged: bool, aging: Aging) -> Self {
+        let (remaining, heritage, legacy) =
+            (Remaining::all_of(run::shards_of(&inputs)), None, None);
+        Self {
+            inputs,
+            output,
+            is_logged,
+            aging,
+            heritage,
+            legacy,
+            resharding: None,
+            entries: 1,
+            remaining,
+        }
+    }
+
+    /// Tells it from the other merges of its view.
+    #[must_use]
+    pub fn id(&self) -> u64 {
+        self.output.id
+    }
+
+    /// What the host of some shards needs for a step.
+    #[must_use]
+    pub fn within(&self, shards: SlotSet) -> Self {
+        Self {
+            inputs: run::within(&self.inputs, shards),
+            output: Run::default(),
+            heritage: self.heritage.clone(),
+            legacy: self.legacy.clone(),
+            remaining: self.remaining.within(shards),
+            ..*self
+        }
+    }
+
     /// Whether all steps are taken.
     #[must_use]
     pub fn is_done(&self) -> bool {
-        self.from.is_none()
+        self.remaining.0.is_empty()
     }
 
     /// Bytes of its inputs.
@@ -114,39 +156,55 @@ impl Compaction {
     ///
     /// # Errors
     /// If a run can't be read.
-    pub fn step(&self, reading: Reading<'_>) -> Result<Merged, TreeError> {
-        let (aging, view) = (self.aging, reading.view);
-        let kept = aging.expired_ms.map_or(i64::MIN, |at| view.first_open(at));
-        let mut scan = Scan::new(&self.inputs, self.from.as_deref().unwrap_or_default(), reading)?;
-        let (mut group, mut merger) = (Group::default(), view.merger());
-        let (mut writer, mut bounds, mut read) =
-            (SegmentWriter::new(reading.step_bytes), self.output.bounds, 0);
-        while read < 8 * reading.step_bytes && scan.next(&mut group)? {
-            read += group.bytes();
-            if View::window_of(&group.key) < kept {
-                continue;
-            }
+    pub fn step(&self, reading: Reading<'_>) -> Result<(Merged, NewSegments), TreeError> {
+        let (aging, mut merger) = (self.aging, reading.view.merger());
+        self.rewrite(reading, 8 * reading.step_bytes, |group, write| {
             group.parts.iter_mut().for_each(|part| part.pane = aging.pane(part.pane));
             group.by_pane(&mut merger, |record| {
                 let is_told = match record.pane {
                     DIGESTS => aging.is_major,
                     pane => (pane == RETIRED || aging.is_major) && record.stamp <= aging.published,
                 };
-                if record.state.is_empty() && is_told {
-                    return Ok(());
-                }
-                bounds.add(record);
-                writer.push(record)
-            })?;
-        }
-        let next = scan.peek().map(<[u8]>::to_vec);
-        Ok(Merged { segments: writer.finish()?, bounds, next, legacy: None })
+                if record.state.is_empty() && is_told { Ok(()) } else { write(record) }
+            })
+        })
     }
 
-    /// Takes in a step. If it is logged, its segments are the entries from this one on.
-    pub fn advance(&mut self, step: Merged, first: (Edge, u64)) {
-        let Merged { segments, bounds, next, legacy } = step;
-        self.output.extend(segments, self.is_logged.then_some(first));
-        (self.output.bounds, self.from, self.legacy) = (bounds, next, legacy);
+    /// Passes about so many bytes of the next keys that have not expired to `visit`, which writes their new records.
+    pub(crate) fn rewrite(
+        &self,
+        reading: Reading<'_>,
+        bytes: usize,
+        mut visit: impl FnMut(&mut Group, Write<'_>) -> Result<(), TreeError>,
+    ) -> Result<(Merged, NewSegments), TreeError> {
+        let kept = self.aging.expired_ms.map_or(i64::MIN, |at| reading.view.first_open(at));
+        let mut writer = RunWriter::new(self.is_logged.then_some(reading.step_bytes));
+        let (mut group, mut reached, mut read) = (Group::default(), Reached::new(), 0);
+        for (&shard, from) in &self.remaining.0 {
+            let (mut scan, most) = (Scan::new(&self.inputs, shard, from, reading)?, read + bytes);
+            while read < most && scan.next(&mut group)? {
+                read += group.bytes();
+                let to = self.resharding.map_or(Some(shard), |sharding| sharding.of(&group.key));
+                let to = to.ok_or(TreeError::Malformed)?;
+                if View::window_of(&group.key) >= kept {
+                    visit(&mut group, &mut |record| writer.push(to, record))?;
+                }
+            }
+            reached.push((shard, scan.peek().map(<[u8]>::to_vec)));
+            if read >= bytes {
+                break;
+            }
+        }
+        let (addition, segments) = writer.finish()?;
+        Ok((Merged { addition, reached, unknown_aggregates: BTreeSet::new() }, segments))
+    }
+
+    /// Takes in a host's step, whose segments are stored from an address on.
+    pub fn advance(&mut self, mut step: Merged, first: Address) {
+        self.output.extend(&step.addition, first);
+        self.remaining.advance(step.reached);
+        if let Some(legacy) = &mut self.legacy {
+            legacy.unknown_aggregates.append(&mut step.unknown_aggregates);
+        }
     }
 }

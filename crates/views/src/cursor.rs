@@ -1,18 +1,20 @@
 //! A position in a run, which only moves forward.
 
 use bytes::Bytes;
-use cortado_protocol::Edge;
+use cortado_protocol::Slot;
 
 use crate::block::{BlockReader, Record};
 use crate::error::TreeError;
-use crate::run::{Reading, Run};
+use crate::run::{Address, Reading, Run};
 use crate::segment::{Block, blocks_of};
+use crate::shard::{KeySet, hash_of};
 
-/// Reads the records of one run in order. It reads nothing before the first [`Cursor::seek`].
+/// Reads a shard's records of one run in order. It reads nothing before the first [`Cursor::seek`].
 pub(crate) struct Cursor<'c> {
     pub(crate) run: &'c Run,
     reading: Reading<'c>,
-    entries: Vec<(Edge, u64)>,
+    shard: Slot,
+    addresses: Vec<Address>,
     next_segment: usize,
     /// The rest of the current segment.
     blocks: std::vec::IntoIter<Block>,
@@ -22,13 +24,11 @@ pub(crate) struct Cursor<'c> {
 }
 
 impl<'c> Cursor<'c> {
-    pub(crate) fn new(run: &'c Run, reading: Reading<'c>) -> Self {
-        let logged = run.logged.iter();
-        let entries =
-            logged.flat_map(|(edge, numbers)| numbers.iter().map(|number| (*edge, number)));
-        let entries = entries.collect();
+    pub(crate) fn new(run: &'c Run, shard: Slot, reading: Reading<'c>) -> Self {
+        let stripes = run.stripes.iter().filter(|stripe| stripe.shards.contains(shard));
+        let addresses = stripes.map(|stripe| stripe.address).collect();
         let (next_segment, blocks, current) = Default::default();
-        Self { run, reading, entries, next_segment, blocks, current, opened: 0 }
+        Self { run, reading, shard, addresses, next_segment, blocks, current, opened: 0 }
     }
 
     /// The current key; `None` at the end.
@@ -39,7 +39,13 @@ impl<'c> Cursor<'c> {
     /// The current record. One of a void pane has no state, and counts as changed.
     pub(crate) fn record(&self) -> Option<Record<'_>> {
         let record = self.current.as_ref()?.record();
-        let void = self.run.voids.iter().rfind(|void| void.panes.contains(&record.pane));
+        let has_key = |keys: &KeySet| {
+            hash_of(self.reading.view.first_key(), record.key)
+                .is_some_and(|hash| keys.contains(&hash))
+        };
+        let void = self.run.voids.iter().rfind(|void| {
+            void.panes.contains(&record.pane) && void.keys.as_ref().is_none_or(has_key)
+        });
         Some(void.map_or(record, |void| Record { stamp: void.stamp, state: &[], ..record }))
     }
 
@@ -87,11 +93,13 @@ impl<'c> Cursor<'c> {
         while high - low > 1 && !target.is_empty() {
             let middle = low.midpoint(high);
             let first = || self.first_key(middle);
-            if self.run.fences.is_below(middle, target, first)? {
-                low = middle
-            } else {
-                high = middle
-            }
+            let is_below = match self.addresses[middle] {
+                Address::Log(edge, number) => {
+                    self.reading.fences.is_below((edge, number, self.shard), target, first)?
+                }
+                Address::Memory(_) => *first()? < *target,
+            };
+            if is_below { low = middle } else { high = middle }
         }
         Ok(low)
     }
@@ -102,13 +110,10 @@ impl<'c> Cursor<'c> {
     }
 
     pub(crate) fn segments(&self) -> usize {
-        self.entries.len() + self.run.resident.len()
+        self.addresses.len()
     }
 
     fn load(&self, segment: usize) -> Result<Bytes, TreeError> {
-        match self.entries.get(segment) {
-            Some((edge, number)) => (self.reading.load)(*edge, *number),
-            None => self.run.resident.get(segment).cloned().ok_or(TreeError::Malformed),
-        }
+        (self.reading.load)(self.addresses[segment], self.shard)
     }
 }

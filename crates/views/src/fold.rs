@@ -16,6 +16,9 @@ use cortado_stream::{
     count_repeats, find_ids,
 };
 
+use crate::error::TreeError;
+use crate::folded::Partial;
+use crate::shard::{KeySet, KeysByView, hash_of};
 use crate::{FoldRequest, Folded, FoldedView, Scope};
 use changes::{Changes, Effect};
 use partials::Partials;
@@ -32,11 +35,60 @@ pub fn fold_views(
     request: &FoldRequest,
     worker: Worker<'_>,
 ) -> Result<Vec<(Slot, Bytes)>, FinalError> {
+    match &request.scope {
+        Scope::Compact(terms) => with_input(plan, columns, request, |input| {
+            pack_events(plan, columns, terms, input, worker)
+        }),
+        Scope::Find(probes, end) => with_input(plan, columns, request, |input| {
+            find_ids(columns, probes, *end, input, worker)
+        }),
+        Scope::Repeats => with_input(plan, columns, request, |input| count_repeats(input, worker)),
+        Scope::New { .. } | Scope::Panes(_) | Scope::Keys(..) => {
+            let all = fold_slots(plan, columns, views, request, worker)?.into_iter();
+            Ok(all.map(|(slot, folded)| (slot, folded.encode())).collect())
+        }
+        Scope::Displaced(_) => {
+            let all = fold_slots(plan, columns, views, request, worker)?.into_iter();
+            let keys = all.map(|(slot, folded)| {
+                Ok((slot, frame::to_postcard(&keys_of(&folded, views, request)?)))
+            });
+            keys.collect::<Result<_, TreeError>>().map_err(|_| FinalError::Damaged)
+        }
+    }
+}
+
+/// The keys of the partial states of an answer.
+fn keys_of(
+    folded: &Folded,
+    views: &[&View],
+    request: &FoldRequest,
+) -> Result<KeysByView, TreeError> {
+    let mut all = KeysByView::new();
+    for ((id, view), of_view) in request.views.iter().zip(views).zip(&folded.views) {
+        let keys = all.entry(*id).or_default();
+        Partial::for_each(&of_view.partials, |partial, _| {
+            keys.insert(hash_of(view.first_key(), partial.key).ok_or(TreeError::Malformed)?);
+            Ok(())
+        })?;
+    }
+    Ok(all)
+}
+
+/// Tells some work which events a request is about.
+fn with_input<T>(
+    plan: &StreamPlan,
+    columns: &Columns,
+    request: &FoldRequest,
+    work: impl FnOnce(&Input<'_>) -> T,
+) -> T {
     let (FoldRequest { batches, scope, .. }, near) = (request, &request.near_batches());
     let role = |event: &Sighting| {
         let is_in_scope = match scope {
             Scope::New { .. } | Scope::Compact(_) | Scope::Find(..) | Scope::Repeats => true,
-            Scope::Panes(panes) => panes.contains(&plan.window_start(event.at_ms)),
+            Scope::Panes(panes) | Scope::Keys(panes, _) => {
+                panes.contains(&plan.window_start(event.at_ms))
+            }
+            Scope::Displaced(places) => places.contains(&event.place),
         };
         match event.batch() {
             batch if is_in_scope && contains(batches, batch) => Role::Folded,
@@ -45,14 +97,23 @@ pub fn fold_views(
         }
     };
     let has_one_horizon = columns.horizon_ms(i64::MAX).is_none();
-    let input =
-        Input { batches, near, role: &role, horizon_ms: plan.horizon_ms(), has_one_horizon };
-    match scope {
-        Scope::Compact(terms) => return pack_events(plan, columns, terms, &input, worker),
-        Scope::Find(probes, end) => return find_ids(columns, probes, *end, &input, worker),
-        Scope::Repeats => return count_repeats(&input, worker),
-        Scope::New { .. } | Scope::Panes(_) => {}
-    }
+    work(&Input { batches, near, role: &role, horizon_ms: plan.horizon_ms(), has_one_horizon })
+}
+
+/// Like [`fold_views`] for a scope with partial states, before the answers are encoded.
+///
+/// # Errors
+/// If a batch can't be read.
+pub fn fold_slots(
+    plan: &StreamPlan,
+    columns: &Columns,
+    views: &[&View],
+    request: &FoldRequest,
+    worker: Worker<'_>,
+) -> Result<Vec<(Slot, Folded)>, FinalError> {
+    let scope = &request.scope;
+    let keys_of = |view| if let Scope::Keys(_, keys) = scope { keys.get(view) } else { None };
+    let keys = request.views.iter().map(keys_of).collect();
     let mut read = Vec::new();
     for input in views.iter().flat_map(|view| view.inputs()) {
         if columns.can_read(input) && !read.contains(input) {
@@ -63,9 +124,23 @@ pub fn fold_views(
     let folders = views.iter().map(|view| folder_of(view, columns)).collect();
     let mut read = read.iter().filter_map(|input| columns.get(&input.name));
     let (reads_spelling, scratch) = (read.any(|column| column.spells_key(plan)), worker.scratch);
-    let sink =
-        Views { plan, scope, reads_spelling, has_one_horizon, views, folders, decoder, scratch };
-    worker.fold(&input, sink)
+    with_input(plan, columns, request, |input| {
+        let has_one_horizon = input.has_one_horizon;
+        worker.fold(
+            input,
+            Views {
+                plan,
+                scope,
+                reads_spelling,
+                has_one_horizon,
+                views,
+                keys,
+                folders,
+                decoder,
+                scratch,
+            },
+        )
+    })
 }
 
 /// Why a view can't be computed at all. It then fails for each event, and so does not stop the others.
@@ -89,6 +164,8 @@ struct Views<'v> {
     reads_spelling: bool,
     has_one_horizon: bool,
     views: &'v [&'v View],
+    /// The wanted keys of each view, unless all are.
+    keys: Vec<Option<&'v KeySet>>,
     folders: Vec<Result<Folder<'v>, Unfoldable>>,
     /// Of the columns that any view reads.
     decoder: Decoder<'v>,
@@ -112,6 +189,7 @@ impl SlotState {
 
 impl Sink for Views<'_> {
     type State = SlotState;
+    type Answer = Folded;
 
     fn add(
         &self,
@@ -156,13 +234,13 @@ impl Sink for Views<'_> {
         Ok(())
     }
 
-    fn finish(&self, state: SlotState) -> Result<Bytes, FinalError> {
+    fn finish(&self, state: SlotState) -> Result<Folded, FinalError> {
         let SlotState { mut folded, partials, .. } = state;
         for ((of_view, partials), view) in folded.views.iter_mut().zip(partials).zip(self.views) {
             of_view.partials = partials.finish(view)?;
         }
         folded.conflicts.sort_unstable();
-        Ok(frame::to_postcard_with_tail(&folded, &folded.statements))
+        Ok(folded)
     }
 }
 
@@ -205,8 +283,14 @@ impl Views<'_> {
         for (at, folder) in self.folders.iter_mut().enumerate() {
             let Ok(folder) = folder else { continue };
             let (partials, of_view) = (&mut state.partials[at], &mut state.folded.views[at]);
+            let (keys, first_key) =
+                (self.keys.get(at).copied().flatten(), self.views[at].first_key());
             folder.add(&chunk, &mut |key, pane, state| {
-                partials.push(key, pane, if adds { state } else { &[] })
+                if keys.is_none_or(|keys| {
+                    hash_of(first_key, key).is_some_and(|hash| keys.contains(&hash))
+                }) {
+                    partials.push(key, pane, if adds { state } else { &[] });
+                }
             })?;
             partials.merge_if_grown(self.views[at])?;
             let (failed, error) = folder.take_failed();

@@ -3,12 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use cortado_protocol::Edge;
 use cortado_protocol::outbox::{Position, Probe};
+use cortado_protocol::stream::Place;
 use cortado_protocol::view::{BatchSet, MIXED_KEYS, ViewId};
+use cortado_protocol::{Edge, frame};
 use cortado_stream::compaction::PartTerms;
 use cortado_stream::{Conflict, Cut};
 use serde::{Deserialize, Serialize};
+
+use crate::error::TreeError;
+use crate::shard::KeysByView;
 
 /// The request for a fold. Its answer depends on the request and the batches alone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,6 +64,10 @@ pub enum Scope {
     Find(Vec<Probe>, Position),
     /// All of them, and those that do not count are counted. It needs protocol 25.
     Repeats,
+    /// Like [`Scope::Panes`], but only the states of these keys. It needs protocol 25.
+    Keys(BTreeSet<i64>, KeysByView),
+    /// The events at these places. The answer is only their [`KeysByView`]. It needs protocol 25.
+    Displaced(BTreeSet<Place>),
 }
 
 /// The answer of one slot.
@@ -76,6 +84,24 @@ pub struct Folded {
     /// It follows as a tail.
     #[serde(skip)]
     pub statements: StatementCounts,
+    /// The displaced events, each with its batch or part. Only a [`Report`](crate::Report) has them.
+    #[serde(skip)]
+    pub(crate) displaced_events: Vec<((Edge, u64), Place)>,
+}
+
+impl Folded {
+    /// Reads an answer of [`fold_views`](crate::fold_views).
+    ///
+    /// # Errors
+    /// If the bytes are none.
+    pub fn decode(answer: &[u8]) -> Result<Self, TreeError> {
+        let (folded, statements) = frame::with_optional_tail(answer)?;
+        Ok(Self { statements, ..folded })
+    }
+
+    pub(crate) fn encode(&self) -> Bytes {
+        frame::to_postcard_with_tail(self, &self.statements)
+    }
 }
 
 /// What SQL statements have done to the events of a stream, or a change of that.
@@ -136,4 +162,19 @@ pub struct Partial<'p> {
     /// The states of the aggregates. No bytes stand for an event that does not count, but did in some other cut:
     /// another coordinator may have published its row, so the row is published again.
     pub state: &'p [u8],
+}
+
+impl<'p> Partial<'p> {
+    /// Visits those of a list, each with its bytes.
+    pub(crate) fn for_each(
+        mut list: &'p [u8],
+        mut visit: impl FnMut(Self, &'p [u8]) -> Result<(), TreeError>,
+    ) -> Result<(), TreeError> {
+        while !list.is_empty() {
+            let (partial, rest) = postcard::take_from_bytes(list)?;
+            visit(partial, &list[..list.len() - rest.len()])?;
+            list = rest;
+        }
+        Ok(())
+    }
 }

@@ -8,7 +8,6 @@
 //! stays as it is.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::ops::Range;
 
 use cortado_engine::view::Lineage;
 use cortado_protocol::view::{BatchSet, Succession, ViewId, ViewStatus};
@@ -22,10 +21,17 @@ use crate::digests::Digests;
 use crate::failure::Failure;
 use crate::folded::{Counts, StatementCounts};
 use crate::manifest_format::{FieldsV24, FieldsV25, Format};
-use crate::run::{Run, Void};
-use crate::sweep::Progress;
+use crate::run::{Address, Run};
+use crate::run_format;
+use crate::shard::KeysByView;
+use crate::sweep::{Progress, Swept};
 use crate::tree::{History, Stage, Tree};
 
+mod repair;
+mod resharding;
+
+/// Most displaced events whose keys are looked up, and most tainted keys of a view.
+pub const DISPLACED: usize = 256;
 /// Number of earlier manifests that [`Manifest::rewind`] can go back to.
 const HISTORY: usize = 8;
 
@@ -44,6 +50,9 @@ pub struct Manifest {
     pub trees: BTreeMap<ViewId, Tree>,
     /// Panes that have to be folded again, and have no [`Refold`] yet.
     displaced: BTreeSet<i64>,
+    /// The keys of their displaced events, if these are known.
+    #[serde(skip)]
+    displaced_keys: Option<KeysByView>,
     /// A repair comes first.
     pub refolds: VecDeque<Refold>,
     /// The start of the oldest pane that was retired.
@@ -58,6 +67,24 @@ pub struct Manifest {
     /// How often a view has forgotten retired events. It is stored from protocol 24 on.
     #[serde(skip)]
     forgettings: u64,
+    /// The number of shards of all views; 0 while their runs lie in the meta slot. It is stored from protocol 25 on.
+    #[serde(skip)]
+    pub shards: u8,
+    /// How far the views are with getting shards.
+    #[serde(skip)]
+    pub resharding: Resharding,
+}
+
+/// How far the views are with getting shards.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Resharding {
+    /// They have not begun, or are finished.
+    #[default]
+    Idle,
+    /// The logged runs are copied.
+    Copying,
+    /// The other runs are copied. No run may be added.
+    Finishing,
 }
 
 /// Events that some views lack, although the manifest's cut has their batches.
@@ -73,6 +100,9 @@ pub struct Refold {
     pub batches: BatchSet,
     /// Whether it repairs panes with displaced events. Otherwise it fills a new view.
     pub is_repair: bool,
+    /// The keys that lack them, unless all do. They are stored from protocol 25 on.
+    #[serde(skip)]
+    pub keys: Option<KeysByView>,
 }
 
 /// Gives the batches of a manifest's cut that have events in some panes.
@@ -88,7 +118,13 @@ impl Manifest {
         let lineages = lineages.map(|(view, tree)| (*view, tree.lineage.clone())).collect();
         let statements = self.statements.clone();
         let v24 = FieldsV24 { statements, forgettings: self.forgettings, histories };
-        Compressed::of(&(self, Format::oldest_for(FieldsV25 { v24, lineages })))
+        let sharded = self.trees.iter().filter(|_| self.shards > 0);
+        let sharded =
+            sharded.map(|(view, tree)| (*view, (tree.sharding, run_format::left_out(&tree.runs))));
+        let repaired = self.refolds.front().and_then(|repair| repair.keys.clone());
+        let fields =
+            FieldsV25 { v24, lineages, shards: self.shards, sharded: sharded.collect(), repaired };
+        Compressed::of(&(self, Format::oldest_for(fields)))
     }
 
     /// Reads what [`Manifest::pack`] has made.
@@ -99,13 +135,20 @@ impl Manifest {
         let bytes = packed.bytes()?;
         let (mut manifest, rest): (Self, _) = postcard::take_from_bytes(&bytes)
             .map_err(|_| frame::FrameError::Malformed("not a manifest"))?;
-        let FieldsV25 { v24, mut lineages } = Format::decode(rest)?.into_newest();
+        let FieldsV25 { v24, mut lineages, shards, mut sharded, repaired } =
+            Format::decode(rest)?.into_newest();
         let FieldsV24 { statements, forgettings, mut histories } = v24;
         for (view, tree) in &mut manifest.trees {
             tree.history = histories.remove(view).unwrap_or_default();
             tree.lineage = lineages.remove(view).unwrap_or_default();
+            let (sharding, runs) = sharded.remove(view).unwrap_or_default();
+            tree.sharding = sharding;
+            tree.runs.extend(runs);
         }
-        Ok(Self { statements, forgettings, ..manifest })
+        if let Some(repair) = manifest.refolds.front_mut() {
+            repair.keys = repaired;
+        }
+        Ok(Self { statements, forgettings, shards, ..manifest })
     }
 
     /// A number that grows whenever values are deleted.
@@ -174,7 +217,14 @@ impl Manifest {
         self.trees.insert(view, Tree { from_ms: self.retired_ms(), ..Tree::default() });
         let panes = self.panes.keys().copied().collect();
         let (cut, batches) = (self.cut.clone(), batches_of(&panes));
-        self.refolds.push_back(Refold { views: vec![view], cut, panes, batches, is_repair: false });
+        self.refolds.push_back(Refold {
+            views: vec![view],
+            cut,
+            panes,
+            batches,
+            is_repair: false,
+            keys: None,
+        });
         self.end_refolds();
     }
 
@@ -198,7 +248,7 @@ impl Manifest {
         for (pane, change) in &absorbed.counts {
             *self.panes.entry(*pane).or_default() += *change;
         }
-        self.displaced.append(&mut absorbed.displaced);
+        self.displace(std::mem::take(&mut absorbed.displaced), absorbed.displaced_keys.take());
         self.statements.add(&absorbed.statements);
         self.add_runs(absorbed);
     }
@@ -224,40 +274,17 @@ impl Manifest {
         });
     }
 
-    /// Voids the panes with displaced events in all views, and has them folded again. No aggregate has to subtract.
-    pub fn begin_repair(&mut self, plan: &StreamPlan, batches_of: BatchesOf<'_>) {
-        let mut panes = BTreeSet::new();
-        for pane in std::mem::take(&mut self.displaced) {
-            let void = Void { panes: self.span_of(plan, pane), stamp: self.next_stamp() };
-            panes.extend(self.panes.range(void.panes.clone()).map(|(start, _)| *start));
-            self.trees.values_mut().for_each(|tree| tree.void(&void));
-        }
-        if !panes.is_empty() {
-            self.refolds
-                .iter_mut()
-                .for_each(|fill| fill.panes.retain(|pane| !panes.contains(pane)));
-            let (views, cut, batches) =
-                (self.trees.keys().copied().collect(), self.cut.clone(), batches_of(&panes));
-            self.refolds.push_front(Refold { views, cut, panes, batches, is_repair: true });
-            self.end_refolds();
-        }
-    }
-
-    /// The times whose states may be merged with those of a pane.
-    fn span_of(&self, plan: &StreamPlan, pane: i64) -> Range<i64> {
-        let length =
-            if Some(pane) < self.coarse_before_ms { plan.coarse_pane_ms() } else { plan.pane_ms() };
-        start_of(pane, length)..start_of(pane, length).saturating_add(length)
-    }
-
     /// Begins the compactions that are due. With `flush`, all runs in memory go to the log. New entries of the log
     /// are kept until `until_ms`.
     pub fn plan_compactions(&mut self, plan: &StreamPlan, until_ms: i64, flush: bool) {
         let aging = self.aging(plan);
         // The log drops entries only from the start of an edge, so a run moves before it would keep others there.
         let next_ms = aging.retired_ms.saturating_add(plan.retention_step_ms().unwrap_or(0));
-        let is_old =
-            |run: &Run| !run.is_resident() && run.until_ms <= next_ms && run.until_ms < until_ms;
+        let is_old = |run: &Run| {
+            !run.is_resident()
+                && (run.until_ms <= next_ms && run.until_ms < until_ms
+                    || run.void_keys() > 2 * DISPLACED)
+        };
         for tree in self.trees.values_mut() {
             tree.compactions.retain(|compaction| compaction.is_logged || !flush);
             let is_wanted = |run: &&Run| if flush { run.is_resident() } else { is_old(run) };
@@ -315,13 +342,12 @@ impl Manifest {
         Aging { coarse_before_ms, coarse_ms, retired_ms, ..Aging::default() }
     }
 
-    /// A step of a sweep is published.
-    pub fn swept(&mut self, view: ViewId, next: Option<Vec<u8>>, digests: Run) {
+    /// A step of a sweep is published. Its hosts keep the digests under a name.
+    pub fn swept(&mut self, view: ViewId, steps: Vec<Swept>, name: u64) {
         let id = self.next_stamp();
-        if let Some(tree) = self.trees.get_mut(&view).filter(|tree| tree.sweep.is_some()) {
-            tree.runs.extend(Some(Run { id, ..digests }).filter(Run::is_resident));
-            tree.advance_sweep(next);
-        }
+        self.trees
+            .entry(view)
+            .and_modify(|tree| tree.advance_sweep(steps, Address::Memory(name), id));
     }
 
     /// Whether a view has counted events that are retired.
@@ -389,18 +415,18 @@ impl Manifest {
         (new.from_ms, new.expired_ms, new.error) =
             (old.from_ms, old.expired_ms, new.error.take().or(old.error.clone()));
         let inputs = old.states().chain(new.states()).cloned().collect();
+        let (output, aging) = (
+            Run { id, until_ms, ..Run::default() },
+            Aging { expired_ms: old.purged_ms(), ..aging },
+        );
         new.compactions.push(Compaction {
-            inputs,
-            output: Run { id, until_ms, ..Run::default() },
-            is_logged: true,
-            aging: Aging { expired_ms: old.purged_ms(), ..aging },
             heritage: Some(heritage),
             legacy: has_retired_events.then(|| Legacy {
                 lineage: old.lineage.clone(),
                 unknown: old.history.unknown.clone(),
                 unknown_aggregates: BTreeSet::new(),
             }),
-            from: Some(Vec::new()),
+            ..Compaction::new(inputs, output, true, aging)
         });
     }
 

@@ -11,6 +11,8 @@ use cortado_protocol::view::ViewId;
 use serde::{Deserialize, Serialize};
 
 use crate::folded::StatementCounts;
+use crate::run::Run;
+use crate::shard::{KeysByView, Sharding};
 use crate::tree::History;
 
 /// A format, with the fields that it has beside those of protocol 23.
@@ -37,12 +39,18 @@ pub(crate) struct FieldsV25 {
     pub(crate) v24: FieldsV24,
     /// Of the views that have one. None has before protocol 25 is in force.
     pub(crate) lineages: BTreeMap<ViewId, Lineage>,
+    /// See [`Manifest::shards`](crate::Manifest::shards).
+    pub(crate) shards: u8,
+    /// The runs of the views that have shards.
+    pub(crate) sharded: BTreeMap<ViewId, (Sharding, Vec<Run>)>,
+    /// The keys of the repair in progress, unless it is of all.
+    pub(crate) repaired: Option<KeysByView>,
 }
 
 impl Format {
     /// The oldest format that holds these fields.
     pub(crate) fn oldest_for(fields: FieldsV25) -> Self {
-        if !fields.lineages.is_empty() {
+        if !fields.lineages.is_empty() || fields.shards > 0 {
             Self::V25(fields)
         } else if fields.v24 != FieldsV24::default() {
             Self::V24(fields.v24)
@@ -65,7 +73,7 @@ impl Format {
     pub(crate) fn into_newest(self) -> FieldsV25 {
         match self {
             Self::V23 => FieldsV25::default(),
-            Self::V24(v24) => FieldsV25 { v24, lineages: BTreeMap::new() },
+            Self::V24(v24) => FieldsV25 { v24, ..FieldsV25::default() },
             Self::V25(fields) => fields,
         }
     }
@@ -80,7 +88,11 @@ mod tests {
         let encode = |forgettings, views: &[ViewId]| {
             let v24 = FieldsV24 { forgettings, ..FieldsV24::default() };
             let lineages = views.iter().map(|view| (*view, Lineage::default())).collect();
-            frame::to_postcard(&Format::oldest_for(FieldsV25 { v24, lineages }))
+            frame::to_postcard(&Format::oldest_for(FieldsV25 {
+                v24,
+                lineages,
+                ..FieldsV25::default()
+            }))
         };
         let (v23, v24, v25) = (encode(0, &[]), encode(7, &[]), encode(7, &[ViewId(4)]));
         assert!(v23.is_empty() && v25.starts_with(&v24));

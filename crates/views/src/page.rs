@@ -5,14 +5,17 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use cortado_engine::view::{Having, View, Wanted};
 use cortado_protocol::limits::BATCH_BYTES;
-use cortado_protocol::view::{KeyRange, Snapshot, ViewId};
+use cortado_protocol::view::{KeyRange, Snapshot, UnknownColumns, ViewId};
+use cortado_protocol::{META_SLOT, Slot, SlotSet, frame};
 use cortado_stream::{Compressed, Cut};
 use serde::{Deserialize, Serialize};
 
 use crate::error::TreeError;
 use crate::rows::Rows;
-use crate::run::{Reading, Run};
+use crate::run::{self, Reading, Run};
+use crate::run_format;
 use crate::scan::{Group, Scan};
+use crate::shard::{KeySet, Sharding, hash_of};
 
 /// A snapshot with the views that can be read in it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,16 +25,87 @@ pub struct Pinned {
     /// Its cut.
     pub cut: Cut,
     /// The views.
+    #[serde(with = "stored_views")]
     pub views: BTreeMap<ViewId, Readable>,
 }
 
+/// How protocols 23 and 24 store the views of a snapshot.
+mod stored_views {
+    use std::collections::BTreeMap;
+
+    use cortado_protocol::view::ViewId;
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    use crate::run::Run;
+
+    type Views = BTreeMap<ViewId, super::Readable>;
+
+    #[derive(Serialize, Deserialize)]
+    struct Readable {
+        #[serde(with = "crate::run_format")]
+        runs: Vec<Run>,
+        expired_ms: Option<i64>,
+    }
+
+    pub(super) fn serialize<S: Serializer>(views: &Views, to: S) -> Result<S::Ok, S::Error> {
+        to.collect_map(views.iter().map(|(id, view)| {
+            (id, Readable { runs: view.runs.clone(), expired_ms: view.expired_ms })
+        }))
+    }
+
+    pub(super) fn deserialize<'d, D: Deserializer<'d>>(from: D) -> Result<Views, D::Error> {
+        let read = |(id, Readable { runs, expired_ms })| {
+            (id, super::Readable { runs, expired_ms, ..Default::default() })
+        };
+        Ok(BTreeMap::deserialize(from)?.into_iter().map(read).collect())
+    }
+}
+
+/// What follows a stored snapshot whose views have shards.
+type ShardedTail = (BTreeMap<ViewId, Vec<UnknownColumns>>, BTreeMap<ViewId, (Sharding, Vec<Run>)>);
+
 /// A view as of one cut.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Readable {
     /// Its runs.
     pub runs: Vec<Run>,
     /// Windows that end by this time are dropped, although runs may still have them.
     pub expired_ms: Option<i64>,
+    /// Which shard has a row.
+    pub sharding: Sharding,
+    /// The keys that are being counted again, and must not be read.
+    pub tainted: KeySet,
+}
+
+/// Where a page begins. Clients pass it on as bytes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Bookmark {
+    /// The shard.
+    pub shard: Slot,
+    /// The key in that shard.
+    from: Vec<u8>,
+    /// The shards that are still to be read after it.
+    later: SlotSet,
+    is_first: bool,
+}
+
+impl Bookmark {
+    /// The shards that are still to be read.
+    #[must_use]
+    pub fn shards(&self) -> SlotSet {
+        self.later.or(SlotSet::one(self.shard))
+    }
+
+    /// The start of the first of some shards that is among the `preferred` ones, or else of the first one.
+    fn start_of(shards: SlotSet, preferred: SlotSet) -> Option<Self> {
+        let shard = shards.and(preferred).iter().chain(shards.iter()).next()?;
+        Some(Self {
+            shard,
+            from: Vec::new(),
+            later: shards.minus(SlotSet::one(shard)),
+            is_first: false,
+        })
+    }
 }
 
 /// Some rows of a view.
@@ -39,7 +113,7 @@ pub struct Readable {
 pub struct Page {
     /// The rows, as the engine encodes them.
     pub rows: Bytes,
-    /// The key at which the next page begins, if there is one.
+    /// The encoded [`Bookmark`] of the next page, if there is one.
     pub next: Option<Vec<u8>>,
 }
 
@@ -47,7 +121,15 @@ impl Pinned {
     /// Its stored form, at the end of a stream.
     #[must_use]
     pub fn pack(&self) -> Compressed {
-        Compressed::with_tail(self, &self.snapshot.unknown)
+        let sharded = self.views.iter().filter(|(_, view)| view.sharding.shards > 0);
+        let sharded =
+            sharded.map(|(id, view)| (*id, (view.sharding, run_format::left_out(&view.runs))));
+        let tail: ShardedTail = (self.snapshot.unknown.clone(), sharded.collect());
+        if tail.1.is_empty() {
+            Compressed::with_tail(self, &tail.0)
+        } else {
+            Compressed::of(&(self, tail))
+        }
     }
 
     /// Reads what [`Pinned::pack`] has made.
@@ -55,7 +137,15 @@ impl Pinned {
     /// # Errors
     /// If it is no snapshot.
     pub fn unpack(packed: &Compressed) -> Result<Self, TreeError> {
-        let (mut pinned, unknown): (Self, _) = packed.value_and_tail()?;
+        let bytes = packed.bytes()?;
+        let (mut pinned, tail): (Self, _) = postcard::take_from_bytes(&bytes)?;
+        let (unknown, mut sharded): ShardedTail =
+            if tail.is_empty() { Default::default() } else { frame::with_optional_tail(tail)? };
+        for (id, view) in &mut pinned.views {
+            let (sharding, runs) = sharded.remove(id).unwrap_or_default();
+            view.sharding = sharding;
+            view.runs.extend(runs);
+        }
         pinned.snapshot.unknown = unknown;
         Ok(pinned)
     }
@@ -67,64 +157,105 @@ impl Readable {
         self.runs.iter().filter(|run| run.is_resident()).map(|run| (run.id, run.bytes))
     }
 
-    /// The rows of a range from a key on.
-    ///
-    /// # Errors
-    /// If a run can't be read, or a row can't be computed.
-    pub fn page(
-        &self,
-        range: &KeyRange,
-        from: &[u8],
-        having: Having,
-        reading: Reading<'_>,
-    ) -> Result<Page, TreeError> {
-        self.page_of_columns(range, from, having, &|_| true, reading)
+    /// Where the page of a range begins for which a client sends these bytes. `None` if they are no bookmark, or the
+    /// range may have a tainted key.
+    #[must_use]
+    pub fn bookmark(&self, range: &KeyRange, from: &[u8]) -> Option<Bookmark> {
+        let is_tainted = |prefix: &Vec<u8>| {
+            hash_of(self.sharding.first_key, prefix).is_none_or(|hash| self.tainted.contains(&hash))
+        };
+        if !self.tainted.is_empty() && range.prefixes.iter().any(is_tainted) {
+            return None;
+        }
+        if !from.is_empty() {
+            return frame::from_postcard(from).ok();
+        }
+        let named: Option<SlotSet> =
+            range.prefixes.iter().map(|prefix| self.sharding.of(prefix)).collect();
+        let filled = run::shards_of(self.runs_in(range)).and(named.unwrap_or(SlotSet::ALL));
+        // Some host has to make the empty page.
+        let any = named.and_then(|named| named.iter().next()).unwrap_or(META_SLOT);
+        let start =
+            Bookmark::start_of(if filled.is_empty() { SlotSet::one(any) } else { filled }, filled)?;
+        Some(Bookmark { is_first: true, ..start })
     }
 
-    /// The same, if only some columns are needed.
+    fn runs_in(&self, range: &KeyRange) -> impl Iterator<Item = &Run> {
+        self.runs.iter().filter(|run| run.bounds.meets(range.windows))
+    }
+
+    /// What the host of some shards needs to read a range.
+    #[must_use]
+    pub fn within(&self, range: &KeyRange, shards: SlotSet) -> Self {
+        Self { runs: run::within(self.runs_in(range), shards), tainted: KeySet::new(), ..*self }
+    }
+
+    /// The rows of a range from a bookmark on, as far as they are in shards that this has runs of. Only the `wanted`
+    /// columns are computed.
     ///
     /// # Errors
     /// If a run can't be read, or one of these columns can't be computed.
-    pub fn page_of_columns(
+    pub fn page(
         &self,
         range: &KeyRange,
-        from: &[u8],
+        start: &Bookmark,
         having: Having,
         wanted: Wanted<'_>,
         reading: Reading<'_>,
     ) -> Result<Page, TreeError> {
-        let (view, mut prefixes) = (reading.view, &range.prefixes[..]);
+        let (view, here) = (reading.view, run::shards_of(&self.runs).or(SlotSet::one(start.shard)));
         let kept = self.expired_ms.map_or(i64::MIN, |at| view.first_open(at));
         let (least, greatest) = (range.windows.0.max(kept), range.windows.1);
-        let runs = self.runs.iter().filter(|run| run.bounds.meets((least, greatest)));
-        let mut scan =
-            Scan::new(runs, prefixes.first().map_or(from, |first| from.max(first)), reading)?;
         let (mut rows, mut group, mut read) = (Rows::new(view), Group::default(), 0);
         // Each page opens all runs, so a long read takes larger ones.
-        let bytes = if from.is_empty() { reading.step_bytes } else { 6 * reading.step_bytes };
-        while read < 8 * bytes
-            && rows.bytes() <= bytes
-            && scan.skip_to(&mut prefixes)?.is_some()
-            && scan.next(&mut group)?
-        {
-            read += group.bytes();
-            if group.has_state() && (least..=greatest).contains(&View::window_of(&group.key)) {
-                rows.push(&group)?;
+        let bytes = if start.is_first { reading.step_bytes } else { 6 * reading.step_bytes };
+        let (mut next, mut begun) =
+            (Some(Bookmark { is_first: false, ..start.clone() }), Vec::new());
+        while let Some(at) = next.take_if(|at| here.contains(at.shard)) {
+            let is_own =
+                |prefix: &&Vec<u8>| self.sharding.of(prefix).is_none_or(|shard| shard == at.shard);
+            let own = Vec::from_iter(range.prefixes.iter().filter(is_own).cloned());
+            let (mut prefixes, from) =
+                (&own[..], own.first().map_or(&at.from, |first| first.max(&at.from)));
+            let runs = self.runs.iter().filter(|run| run.bounds.meets((least, greatest)));
+            let mut scan = Scan::new(runs, at.shard, from, reading)?;
+            begun.push((rows.len(), at.clone()));
+            while read < 8 * bytes
+                && rows.bytes() <= bytes
+                && scan.skip_to(&mut prefixes)?.is_some()
+                && scan.next(&mut group)?
+            {
+                read += group.bytes();
+                if group.has_state() && (least..=greatest).contains(&View::window_of(&group.key)) {
+                    rows.push(&group)?;
+                }
             }
+            if let Some(key) = scan.skip_to(&mut prefixes)? {
+                next = Some(Bookmark { from: key.to_vec(), ..at });
+                break;
+            }
+            next = Bookmark::start_of(at.later, here);
         }
-        let (mut rows, mut next) = (rows.all(), scan.skip_to(&mut prefixes)?);
+        let mut rows = rows.all();
         // Expressions may make rows far longer than their states.
         loop {
             match view.page_with(&rows, having, wanted) {
                 Ok(page) if page.len() <= BATCH_BYTES => {
-                    return Ok(Page { rows: page, next: next.map(<[u8]>::to_vec) });
+                    return Ok(Page {
+                        rows: page,
+                        next: next.map(|at| frame::to_postcard(&at).into()),
+                    });
                 }
                 Err(error) if rows.len() <= 1 => return Err(error.into()),
                 _ if rows.len() <= 1 => {
                     let why = format!("a row has more than {BATCH_BYTES} bytes");
                     return Err(TreeError::Query(why));
                 }
-                _ => next = Some(rows.split_off(rows.len() / 2)[0].0),
+                _ => {
+                    let from = rows.split_off(rows.len() / 2)[0].0.to_vec();
+                    let shard = begun.iter().rfind(|(first, _)| *first <= rows.len());
+                    next = shard.map(|(_, at)| Bookmark { from, ..*at });
+                }
             }
         }
     }

@@ -26,6 +26,10 @@ impl<'v> Rows<'v> {
         Ok(())
     }
 
+    pub(crate) fn len(&self) -> usize {
+        self.places.len()
+    }
+
     pub(crate) fn bytes(&self) -> usize {
         self.bytes.len()
     }

@@ -1,10 +1,13 @@
 //! Runs: records in the order of their keys, in memory or in the log.
+//!
+//! A [`Run`] only describes its records, so the coordinator can plan all work on them. The hosts of the shards have the bytes.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use bytes::Bytes;
 use cortado_engine::view::View;
-use cortado_protocol::{Coverage, Edge};
+use cortado_protocol::{Coverage, Edge, Slot, SlotSet};
 use serde::{Deserialize, Serialize};
 
 use crate::block::Record;
@@ -12,36 +15,124 @@ use crate::digests::DIGESTS;
 use crate::error::TreeError;
 use crate::fences::Fences;
 use crate::segment::SegmentWriter;
+use crate::shard::KeySet;
 
 /// What a task needs to work on the runs of one view.
 #[derive(Clone, Copy)]
 pub struct Reading<'r> {
     /// The view.
     pub view: &'r View,
-    /// Reads the segment in an entry of the log.
-    pub load: &'r dyn Fn(Edge, u64) -> Result<Bytes, TreeError>,
+    /// Reads a shard's segment of a stripe.
+    pub load: &'r dyn Fn(Address, Slot) -> Result<Bytes, TreeError>,
+    /// What earlier searches have learned.
+    pub fences: &'r Fences,
     /// About the bytes of records or rows after which a step ends.
     pub step_bytes: usize,
 }
 
-/// An immutable sequence of records, sorted by key.
+/// An immutable set of records. Those of each shard are sorted by key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Run {
     /// Tells it from the other runs of its view.
     pub(crate) id: u64,
-    /// The entries with its segments, in order.
-    pub logged: Vec<(Edge, Coverage)>,
-    /// Its segments, if it is in memory.
-    #[serde(skip)]
-    pub(crate) resident: Vec<Bytes>,
-    #[serde(skip)]
-    pub(crate) fences: Fences,
+    /// Its segments, in order.
+    pub stripes: Vec<Stripe>,
     pub(crate) bytes: u64,
     pub(crate) bounds: Bounds,
     /// The log keeps its entries until the events before this time are retired, in milliseconds since the Unix epoch.
     pub(crate) until_ms: i64,
     /// Panes whose states do not count any more.
     pub(crate) voids: Vec<Void>,
+}
+
+/// One segment for each of some shards.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stripe {
+    /// Where the segments are.
+    pub address: Address,
+    /// The shards.
+    pub shards: SlotSet,
+    /// The bytes of the segments; 0 for one in the meta slot.
+    pub bytes: u64,
+}
+
+/// Where the segments of a stripe are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Address {
+    /// They are the deltas of this entry.
+    Log(Edge, u64),
+    /// Their hosts keep them under this name.
+    Memory(u64),
+}
+
+/// Describes what a host has added to a run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Addition {
+    /// The shards and the bytes of each stripe.
+    stripes: Vec<(SlotSet, u64)>,
+    bounds: Bounds,
+}
+
+/// The segments of an [`Addition`], stripe by stripe. Only the log ever gets more than one stripe.
+pub type NewSegments = Vec<Vec<(Slot, Bytes)>>;
+
+/// Cuts the sorted records of some shards into segments.
+pub(crate) struct RunWriter {
+    /// The bytes of a step, if the segments have to fit entries of the log.
+    step_bytes: Option<usize>,
+    shards: BTreeMap<Slot, SegmentWriter>,
+    bounds: Bounds,
+}
+
+impl RunWriter {
+    pub(crate) fn new(step_bytes: Option<usize>) -> Self {
+        Self { step_bytes, shards: BTreeMap::new(), bounds: Bounds::default() }
+    }
+
+    pub(crate) fn push(&mut self, shard: Slot, record: &Record<'_>) -> Result<(), TreeError> {
+        self.bounds.add(record);
+        let new = || SegmentWriter::new(self.step_bytes.unwrap_or(usize::MAX));
+        self.shards.entry(shard).or_insert_with(new).push(record)
+    }
+
+    pub(crate) fn finish(self) -> Result<(Addition, NewSegments), TreeError> {
+        let mut all = NewSegments::new();
+        for (shard, writer) in self.shards {
+            let segments = writer.finish()?;
+            all.resize_with(all.len().max(segments.len()), Vec::new);
+            all.iter_mut().zip(segments).for_each(|(stripe, bytes)| stripe.push((shard, bytes)));
+        }
+        let stripes = Vec::from_iter(all.iter().map(|stripe| {
+            let bytes = stripe.iter().map(|(_, segment)| segment.len() as u64).sum();
+            (stripe.iter().map(|(shard, _)| *shard).collect(), bytes)
+        }));
+        Ok((Addition { stripes, bounds: self.bounds }, all))
+    }
+}
+
+impl Addition {
+    /// The number of its stripes.
+    #[must_use]
+    pub fn stripes(&self) -> u64 {
+        self.stripes.len() as u64
+    }
+}
+
+/// The shards in which some runs have records.
+pub(crate) fn shards_of<'r>(runs: impl IntoIterator<Item = &'r Run>) -> SlotSet {
+    let stripes = runs.into_iter().flat_map(|run| &run.stripes);
+    stripes.fold(SlotSet::EMPTY, |all, stripe| all.or(stripe.shards))
+}
+
+/// What some runs have of some shards.
+pub(crate) fn within<'r>(runs: impl IntoIterator<Item = &'r Run>, shards: SlotSet) -> Vec<Run> {
+    let narrowed = runs.into_iter().filter_map(|run| {
+        let stripes =
+            run.stripes.iter().map(|all| Stripe { shards: all.shards.and(shards), ..*all });
+        let stripes = Vec::from_iter(stripes.filter(|stripe| !stripe.shards.is_empty()));
+        (!stripes.is_empty()).then(|| Run { stripes, voids: run.voids.clone(), ..*run })
+    });
+    narrowed.collect()
 }
 
 /// The least and the greatest values of some records.
@@ -57,6 +148,8 @@ pub(crate) struct Bounds {
 pub(crate) struct Void {
     pub(crate) panes: Range<i64>,
     pub(crate) stamp: u64,
+    /// The keys for which they were, unless that is all.
+    pub(crate) keys: Option<KeySet>,
 }
 
 impl Default for Bounds {
@@ -68,9 +161,14 @@ impl Default for Bounds {
 impl Bounds {
     pub(crate) fn add(&mut self, record: &Record<'_>) {
         let window = View::window_of(record.key);
-        self.windows = (self.windows.0.min(window), self.windows.1.max(window));
-        self.panes = (self.panes.0.min(record.pane), self.panes.1.max(record.pane));
-        self.stamp = self.stamp.max(record.stamp);
+        let Record { pane, stamp, .. } = *record;
+        self.join(Self { windows: (window, window), panes: (pane, pane), stamp });
+    }
+
+    fn join(&mut self, Self { windows, panes, stamp }: Self) {
+        self.windows = (self.windows.0.min(windows.0), self.windows.1.max(windows.1));
+        self.panes = (self.panes.0.min(panes.0), self.panes.1.max(panes.1));
+        self.stamp = self.stamp.max(stamp);
     }
 
     /// Whether a record may have a window from the first to the second one.
@@ -89,40 +187,68 @@ impl Run {
         self.bounds.panes.0 == DIGESTS
     }
 
-    /// A run in memory with sorted records. Its id is set when a tree takes it.
-    pub(crate) fn of_records<'r>(
-        records: impl Iterator<Item = Record<'r>>,
-    ) -> Result<Self, TreeError> {
-        let (mut run, mut writer) = (Self::default(), SegmentWriter::new(usize::MAX));
-        for record in records {
-            run.bounds.add(&record);
-            writer.push(&record)?;
-        }
-        run.extend(writer.finish()?, None);
-        Ok(run)
-    }
-
     /// Whether it is only in memory.
     #[must_use]
     pub fn is_resident(&self) -> bool {
-        !self.resident.is_empty()
+        matches!(self.stripes.first(), Some(Stripe { address: Address::Memory(_), .. }))
     }
 
-    /// Appends segments that stay in memory, or that the log has from this entry on.
-    pub(crate) fn extend(&mut self, segments: Vec<Bytes>, logged: Option<(Edge, u64)>) {
-        self.bytes += segments.iter().map(|segment| segment.len() as u64).sum::<u64>();
-        let Some((edge, first)) = logged else { return self.resident.extend(segments) };
-        let numbers = Coverage::range(first, first + segments.len() as u64);
-        match self.logged.last_mut().filter(|(last, _)| *last == edge) {
-            Some((_, known)) => known.union(&numbers),
-            None => self.logged.push((edge, numbers)),
+    /// The name and the shards of each stripe in memory.
+    pub fn resident(&self) -> impl Iterator<Item = (u64, SlotSet)> {
+        self.stripes.iter().map_while(|stripe| match stripe.address {
+            Address::Memory(name) => Some((name, stripe.shards)),
+            Address::Log(..) => None,
+        })
+    }
+
+    /// The entries with its segments, in order.
+    #[must_use]
+    pub fn logged(&self) -> Vec<(Edge, Coverage)> {
+        let mut all: Vec<(Edge, Coverage)> = Vec::new();
+        for stripe in &self.stripes {
+            let Address::Log(edge, number) = stripe.address else { break };
+            match all.last_mut().filter(|(last, _)| *last == edge) {
+                Some((_, numbers)) => _ = numbers.insert(number),
+                None => all.push((edge, Coverage::range(number, number + 1))),
+            }
+        }
+        all
+    }
+
+    /// Appends what a host has stored from an address on. The hosts of one step share their stripes.
+    pub(crate) fn extend(&mut self, addition: &Addition, first: Address) {
+        self.bounds.join(addition.bounds);
+        for (nth, &(shards, bytes)) in (0..).zip(&addition.stripes) {
+            self.bytes += bytes;
+            let bytes = if shards == SlotSet::META { 0 } else { bytes };
+            let address = match first {
+                Address::Log(edge, number) => Address::Log(edge, number + nth),
+                Address::Memory(_) => first,
+            };
+            match self.stripes.iter_mut().rfind(|stripe| stripe.address == address) {
+                Some(known) => {
+                    (known.shards, known.bytes) = (known.shards.or(shards), known.bytes + bytes)
+                }
+                None => self.stripes.push(Stripe { address, shards, bytes }),
+            }
         }
     }
 
     pub(crate) fn void(&mut self, void: &Void) {
         let Range { start, end } = void.panes;
-        self.voids.retain(|other| other.panes.start < start || other.panes.end > end);
+        self.voids.retain(|other| {
+            let has_keys =
+                |keys: &KeySet| other.keys.as_ref().is_some_and(|own| own.is_subset(keys));
+            other.panes.start < start
+                || other.panes.end > end
+                || !void.keys.as_ref().is_none_or(has_keys)
+        });
         self.voids.push(void.clone());
         self.bounds.stamp = void.stamp;
+    }
+
+    /// The number of the keys that its voids list.
+    pub(crate) fn void_keys(&self) -> usize {
+        self.voids.iter().flat_map(|void| &void.keys).map(KeySet::len).sum()
     }
 }

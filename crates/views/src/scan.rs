@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use cortado_engine::view::Merger;
+use cortado_protocol::Slot;
 
 use crate::block::Record;
 use crate::cursor::Cursor;
@@ -135,13 +136,15 @@ pub(crate) struct Scan<'s> {
 }
 
 impl<'s> Scan<'s> {
-    /// A scan from a key on.
+    /// A scan of a shard from a key on.
     pub(crate) fn new(
         runs: impl IntoIterator<Item = &'s Run>,
+        shard: Slot,
         from: &[u8],
         reading: Reading<'s>,
     ) -> Result<Self, TreeError> {
-        let cursors: Vec<_> = runs.into_iter().map(|run| Cursor::new(run, reading)).collect();
+        let cursors: Vec<_> =
+            runs.into_iter().map(|run| Cursor::new(run, shard, reading)).collect();
         let mut scan = Self { order: (0..cursors.len()).collect(), cursors };
         scan.seek(from)?;
         Ok(scan)

@@ -14,6 +14,9 @@ use crate::error::TreeError;
 /// Most bytes of keys and states after which a block ends.
 const BLOCK_BYTES: usize = 48 << 10;
 
+/// A segment ends at so many times the bytes of a step. Only the records of a single huge key get that far.
+const STEPS: usize = 24;
+
 /// Some consecutive records.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Block {
@@ -35,8 +38,7 @@ pub(crate) fn blocks_of(segment: &Bytes) -> Result<Vec<Block>, TreeError> {
 /// Cuts sorted records into segments.
 #[derive(Default)]
 pub(crate) struct SegmentWriter {
-    /// Bytes after which a segment ends.
-    limit: usize,
+    step_bytes: usize,
     first: Bytes,
     records: BlockWriter,
     records_bytes: usize,
@@ -46,8 +48,8 @@ pub(crate) struct SegmentWriter {
 }
 
 impl SegmentWriter {
-    pub(crate) fn new(limit: usize) -> Self {
-        Self { limit, ..Self::default() }
+    pub(crate) fn new(step_bytes: usize) -> Self {
+        Self { step_bytes, ..Self::default() }
     }
 
     pub(crate) fn push(&mut self, record: &Record<'_>) -> Result<(), TreeError> {
@@ -56,9 +58,9 @@ impl SegmentWriter {
         }
         self.records.push(record)?;
         self.records_bytes += record.key.len() + record.state.len();
-        if self.records_bytes >= BLOCK_BYTES.min(self.limit / 2) {
+        if self.records_bytes >= BLOCK_BYTES.min(self.step_bytes / 2) {
             self.end_block()?;
-            if self.blocks_bytes >= self.limit {
+            if self.blocks_bytes >= self.step_bytes.saturating_mul(STEPS) {
                 self.end_segment();
             }
         }

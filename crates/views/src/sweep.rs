@@ -2,6 +2,7 @@
 
 use cortado_engine::view::View;
 use cortado_protocol::view::ViewId;
+use cortado_protocol::{Slot, SlotSet};
 use cortado_stream::Cut;
 use serde::{Deserialize, Serialize};
 
@@ -11,10 +12,11 @@ use crate::digests::{DIGESTS, Digests, Owed, digest_of};
 use crate::error::TreeError;
 use crate::revisions::{Label, state_of};
 use crate::rows::Rows;
-use crate::run::{Reading, Run};
+use crate::run::{self, Addition, NewSegments, Reading, Run, RunWriter};
 use crate::scan::{Group, Scan};
+use crate::shard::{Reached, Remaining};
 
-/// A step ends when its look-ups have opened so many blocks beyond one of each run. Queries wait for a step.
+/// A step ends when its look-ups have opened so many blocks beyond one of each run.
 const LOOKUP_BLOCKS: usize = 128;
 
 /// How far a view is. Times are milliseconds since the Unix epoch.
@@ -46,7 +48,7 @@ impl Progress {
 }
 
 /// A sweep in progress.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sweep {
     /// The runs, as they were when it began.
     pub runs: Vec<Run>,
@@ -56,8 +58,8 @@ pub struct Sweep {
     pub(crate) until: Progress,
     /// Windows that end by this time may have lost records.
     pub(crate) purged_ms: Option<i64>,
-    /// The key of the next step.
-    pub(crate) from: Vec<u8>,
+    /// What is left to do.
+    pub remaining: Remaining,
     pub(crate) digests: Digests,
     /// [`Digests::shown`] for the next sweep.
     pub(crate) next_shown: Option<u64>,
@@ -65,46 +67,99 @@ pub struct Sweep {
     pub successor: Option<ViewId>,
 }
 
-/// What a step has made.
-#[derive(Debug, Default)]
+/// What a host has done in a step.
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Swept {
-    /// JSON objects.
-    pub rows: Vec<String>,
-    /// The key of the next step; `None` at the end.
-    pub next: Option<Vec<u8>>,
+    pub(crate) reached: Reached,
     /// The digests of the rows.
-    pub digests: Run,
+    pub(crate) digests: Addition,
+}
+
+/// What a step has made and spent so far.
+struct Harvest {
+    rows: Vec<String>,
+    digests: RunWriter,
+    read: usize,
+    row_bytes: usize,
+    opened: usize,
 }
 
 impl Sweep {
-    /// Computes the next step. Only runs with changes are scanned; in the others, the
+    /// Tells it from the other sweeps of its view.
+    #[must_use]
+    pub fn id(&self) -> u64 {
+        self.until.stamp
+    }
+
+    /// What the host of some shards needs for a step.
+    #[must_use]
+    pub fn within(&self, shards: SlotSet) -> Self {
+        let (runs, remaining) = (run::within(&self.runs, shards), self.remaining.within(shards));
+        Self { runs, remaining, cut: self.cut.clone(), ..*self }
+    }
+
+    /// The runs with keys that may have changed, and the others.
+    pub(crate) fn changed_runs(&self, view: &View) -> (Vec<&Run>, Vec<&Run>) {
+        let (before, now) = (self.since.frontiers(view), self.until.frontiers(view));
+        let passed = before.into_iter().zip(now).filter(|(from, to)| from < to);
+        let passed: Vec<_> = passed.map(|(from, to)| (from as i64, (to - 1) as i64)).collect();
+        self.runs.iter().partition(|run| {
+            self.digests.owed > Owed::Changes
+                || !run.has_digests()
+                    && (run.bounds.stamp > self.since.stamp
+                        || passed.iter().any(|windows| run.bounds.meets(*windows)))
+        })
+    }
+
+    /// Computes the next step: its rows as JSON objects, and their digests. Only runs with changes are scanned; in the others, the
     /// changed keys are looked up.
     ///
     /// # Errors
     /// If a run can't be read.
-    pub fn step(&self, label: Label<'_>, reading: Reading<'_>) -> Result<Swept, TreeError> {
+    pub fn step(
+        &self,
+        label: Label<'_>,
+        reading: Reading<'_>,
+    ) -> Result<(Vec<String>, Swept, NewSegments), TreeError> {
+        let (digests, mut reached) = (RunWriter::new(None), Reached::new());
+        let mut harvest = Harvest { rows: Vec::new(), digests, read: 0, row_bytes: 0, opened: 0 };
+        for (&shard, from) in &self.remaining.0 {
+            let next = self.step_in(shard, from, label, reading, &mut harvest)?;
+            let is_full = next.is_some()
+                || harvest.rows.iter().map(String::len).sum::<usize>() > 16 * reading.step_bytes;
+            reached.push((shard, next));
+            if is_full {
+                break;
+            }
+        }
+        let (digests, segments) = harvest.digests.finish()?;
+        Ok((harvest.rows, Swept { reached, digests }, segments))
+    }
+
+    /// Goes on in one shard while the step has room. Returns the key of the next step there.
+    fn step_in(
+        &self,
+        shard: Slot,
+        from: &[u8],
+        label: Label<'_>,
+        reading: Reading<'_>,
+        harvest: &mut Harvest,
+    ) -> Result<Option<Vec<u8>>, TreeError> {
         let view = reading.view;
         let (before, now) = (self.since.frontiers(view), self.until.frontiers(view));
         let kept = self.purged_ms.map_or(i64::MIN, |at| view.first_open(at));
-        let passed = before.into_iter().zip(now).filter(|(from, to)| from < to);
-        let passed: Vec<_> = passed.map(|(from, to)| (from as i64, (to - 1) as i64)).collect();
         let Digests { are_kept, are_doubted, owed, shown } = self.digests;
-        let has_news = |run: &&Run| {
-            owed > Owed::Changes
-                || !run.has_digests()
-                    && (run.bounds.stamp > self.since.stamp
-                        || passed.iter().any(|windows| run.bounds.meets(*windows)))
-        };
-        let (scanned, others): (Vec<_>, Vec<_>) = self.runs.iter().partition(has_news);
-        let mut scan = Scan::new(scanned, &self.from, reading)?;
-        let mut others: Vec<_> = others.into_iter().map(|run| Cursor::new(run, reading)).collect();
-        let (mut rows, mut group, mut read) = (Rows::new(view), Group::default(), 0);
+        let (scanned, others) = self.changed_runs(view);
+        let mut scan = Scan::new(scanned, shard, from, reading)?;
+        let mut others =
+            Vec::from_iter(others.into_iter().map(|run| Cursor::new(run, shard, reading)));
+        let (mut rows, mut group) = (Rows::new(view), Group::default());
         // For each row, whether it may have changed, whether its digest is in doubt, and that digest.
         let mut known = Vec::new();
         let (mut opened, most_opened) = (0, others.len() + LOOKUP_BLOCKS);
-        while read < 8 * reading.step_bytes
-            && opened < most_opened
-            && rows.bytes() <= reading.step_bytes
+        while harvest.read < 8 * reading.step_bytes
+            && harvest.opened + opened < most_opened
+            && harvest.row_bytes + rows.bytes() <= reading.step_bytes
             && scan.next(&mut group)?
         {
             let window = View::window_of(&group.key);
@@ -128,26 +183,31 @@ impl Sweep {
                 let (_, digest) = group.digest.take().unwrap_or_default();
                 known.push((is_changed || is_passed, is_doubted, digest));
             }
-            read += group.bytes();
+            harvest.read += group.bytes();
         }
+        harvest.opened += opened;
+        harvest.row_bytes += rows.bytes();
         let json = match self.successor {
             Some(successor) => label.json_before(successor, view, &rows, &self.cut, now)?,
             None => label.json(view, &rows, &self.cut, now)?,
         };
         let all = rows.all();
         let next = all.get(json.len()).map(|(key, _)| *key).or(scan.peek()).map(<[u8]>::to_vec);
-        let (mut published, mut digests) = (Vec::new(), Vec::new());
+        let stamp = self.until.stamp;
         for ((json, (key, _)), (may_differ, is_doubted, before)) in
             json.into_iter().zip(&all).zip(known)
         {
             let digest = digest_of(&json);
             let differs = digest != before;
-            published.extend((may_differ && (differs || is_doubted || !are_kept)).then_some(json));
-            digests.extend((differs && are_kept).then_some((*key, digest)));
+            harvest
+                .rows
+                .extend((may_differ && (differs || is_doubted || !are_kept)).then_some(json));
+            if differs && are_kept {
+                harvest
+                    .digests
+                    .push(shard, &Record { key, pane: DIGESTS, stamp, state: &digest })?;
+            }
         }
-        let stamp = self.until.stamp;
-        let records =
-            digests.iter().map(|(key, state)| Record { key, pane: DIGESTS, stamp, state });
-        Ok(Swept { rows: published, next, digests: Run::of_records(records)? })
+        Ok(next)
     }
 }

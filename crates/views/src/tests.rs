@@ -12,6 +12,9 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
 use super::*;
+use crate::manifest::Resharding;
+use crate::shard::{KeySet, hash_of};
+use crate::testing::Host;
 
 const HOUR: i64 = 3_600_000;
 const VIEW: ViewId = ViewId(1);
@@ -34,8 +37,7 @@ struct Bench {
     plan: StreamPlan,
     view: View,
     manifest: Manifest,
-    log: Vec<Bytes>,
-    loads: Cell<usize>,
+    host: Host,
     /// The events that count.
     events: Vec<Event>,
     /// The last published total of each key.
@@ -59,8 +61,8 @@ impl Bench {
                 .unwrap();
         let view = View::open(&draft.define(Vec::<&[u8]>::new()).unwrap()).unwrap();
         manifest.add_view(VIEW, &|_| BatchSet::new());
-        let (log, loads, events, published) = Default::default();
-        Self { plan, view, manifest, log, loads, events, published }
+        let (events, published) = Default::default();
+        Self { plan, view, manifest, host: Host::new(100), events, published }
     }
 
     fn tree(&mut self) -> &mut Tree {
@@ -68,11 +70,51 @@ impl Bench {
     }
 
     fn read<T>(&self, work: impl FnOnce(Reading<'_>) -> Result<T, TreeError>) -> T {
-        let load = |_, number| {
-            self.loads.set(self.loads.get() + 1);
-            Ok(self.log[number as usize].clone())
+        self.host.read(&self.view, work).unwrap()
+    }
+
+    /// Goes on towards five shards.
+    fn reshard(&mut self) {
+        loop {
+            self.manifest.reshard(5, |_| self.view.first_key(), &self.plan, i64::MAX);
+            if self.manifest.resharding != Resharding::Finishing {
+                return;
+            }
+            self.compact(false);
+        }
+    }
+
+    fn with_shards() -> Self {
+        let mut bench = Self::new();
+        bench.reshard();
+        bench
+    }
+
+    /// The hash of a customer's key.
+    fn hash_of(&self, who: i64) -> u32 {
+        hash_of(self.view.first_key(), &self.range(&who.to_string()).prefixes[0]).unwrap()
+    }
+
+    fn range(&self, keys: &str) -> KeyRange {
+        let catalog = Catalog {
+            views: [("v".to_owned(), self.view.table("v"))].into(),
+            ..Catalog::default()
         };
-        work(Reading { view: &self.view, load: &load, step_bytes: 100 }).unwrap()
+        let query = Query::new(&format!("SELECT who, n FROM v WHERE who IN ({keys})"));
+        prepare("sql", &Work::Reports(vec![("r.csv".to_owned(), query)]), &catalog)
+            .unwrap()
+            .plan
+            .key_range("v")
+            .unwrap()
+    }
+
+    fn begin_sweep(&mut self) {
+        let progress = self.manifest.progress;
+        self.manifest.trees.get_mut(&VIEW).unwrap().begin_sweep(
+            &self.view,
+            Cut::default(),
+            progress,
+        );
     }
 
     fn absorbed(&mut self, events: &[Event]) -> Absorbed {
@@ -93,7 +135,7 @@ impl Bench {
         let counts = events.iter().map(|event| (event.hour * HOUR, Counts::default())).collect();
         let views = vec![FoldedView { partials: partials.into(), ..FoldedView::default() }];
         let answer = frame::to_postcard(&Folded { counts, views, ..Folded::default() });
-        absorb(&[answer], &[(VIEW, &self.view)], self.manifest.next_stamp()).unwrap()
+        self.host.absorb(&mut self.manifest, VIEW, &self.view, &answer).unwrap()
     }
 
     fn is_retired(&self, event: &Event) -> bool {
@@ -112,11 +154,17 @@ impl Bench {
             return;
         }
         let mut absorbed = Absorbed::default();
-        absorbed.displaced.insert(self.events.swap_remove(at).hour * HOUR);
+        let Event { hour, who, n } = self.events.swap_remove(at);
+        let keys = KeySet::from([self.hash_of(who)]);
+        absorbed.displaced.insert(hour * HOUR);
+        absorbed.displaced_keys = (n % 4 > 0).then(|| [(VIEW, keys.clone())].into());
         self.manifest.folded(Cut::default(), absorbed);
         self.manifest.begin_repair(&self.plan, &|_| some_batches());
         assert!(!self.manifest.is_exact(VIEW));
+        let is_of_keys = self.manifest.shards > 0 && n % 4 > 0;
+        assert_eq!(self.manifest.tainted(VIEW), is_of_keys.then_some(keys));
         let mut again = self.events.clone();
+        again.retain(|event| !is_of_keys || event.who == who);
         again.retain(|event| self.manifest.refolds[0].panes.contains(&(event.hour * HOUR)));
         let absorbed = self.absorbed(&again);
         self.manifest.refolded(&some_batches(), absorbed);
@@ -126,13 +174,11 @@ impl Bench {
     /// Takes one step of a compaction.
     fn compact(&mut self, flush: bool) {
         self.manifest.plan_compactions(&self.plan, i64::MAX, flush);
-        let Some(mut compaction) = self.tree().compactions.pop() else { return };
-        let (merged, first) =
-            (self.read(|reading| compaction.step(reading)), self.log.len() as u64);
-        self.log.extend(merged.segments.clone());
-        compaction.advance(merged, (Edge::JOB, first));
-        self.tree().compactions.push(compaction);
-        self.tree().install(|_| true);
+        let tree = self.manifest.trees.get_mut(&VIEW).unwrap();
+        if let Some(merge) = tree.compactions.iter_mut().rfind(|merge| !merge.is_done()) {
+            self.host.merge(&self.view, merge, Edge::JOB).unwrap();
+        }
+        tree.install();
     }
 
     fn restart(&mut self) {
@@ -144,10 +190,10 @@ impl Bench {
 
     /// Publishes what has changed, and compares all totals with those of the events. Returns the number of rows.
     fn publish(&mut self) -> usize {
-        let (progress, mut count) = (self.manifest.progress, 0);
-        self.tree().begin_sweep(Cut::default(), progress);
+        let mut count = 0;
+        self.begin_sweep();
         while let Some(sweep) = self.tree().sweep.clone() {
-            let Swept { rows, next, .. } = self.read(|reading| sweep.step(LABEL, reading));
+            let (rows, swept, digests) = self.read(|reading| sweep.step(LABEL, reading));
             count += rows.len();
             for row in rows.iter().map(|row| row.parse::<serde_json::Value>().unwrap()) {
                 let who = row["who"].as_i64().unwrap();
@@ -155,7 +201,7 @@ impl Bench {
                 self.published.remove(&who);
                 self.published.extend(row["n"].as_i64().map(|n| (who, n)));
             }
-            self.tree().advance_sweep(next);
+            self.manifest.swept(VIEW, vec![swept], self.host.keep(digests));
         }
         let mut totals = BTreeMap::new();
         self.events.iter().for_each(|event| *totals.entry(event.who).or_default() += event.n);
@@ -171,6 +217,7 @@ enum Action {
     Compact(bool),
     RetireDay(i64),
     Restart,
+    Reshard,
     Publish,
 }
 
@@ -183,6 +230,7 @@ fn action() -> impl Strategy<Value = Action> {
         12 => prop::bool::weighted(0.3).prop_map(Action::Compact),
         1 => (0..3_i64).prop_map(Action::RetireDay),
         2 => Just(Action::Restart),
+        2 => Just(Action::Reshard),
         3 => Just(Action::Publish),
     ]
 }
@@ -200,6 +248,7 @@ proptest! {
                 Action::Compact(flush) => bench.compact(flush),
                 Action::RetireDay(day) => bench.manifest.retire(bench.manifest.progress.final_ms.max(day * 24 * HOUR), i64::MAX, |_| 0),
                 Action::Restart => bench.restart(),
+                Action::Reshard => bench.reshard(),
                 Action::Publish => _ = bench.publish(),
             }
         }
@@ -217,16 +266,20 @@ fn a_late_event_reads_few_segments_and_publishes_one_row() {
     bench.fold((0..4_000).map(|who| Event { hour: 0, who, n: 1 }).collect());
     assert_eq!(bench.publish(), 4_000);
     bench.restart();
-    assert!(bench.log.len() > 100);
+    assert!(bench.host.segments.len() > 100);
 
     bench.fold(vec![Event { hour: 0, who: 2_345, n: 7 }]);
     assert_eq!(bench.publish(), 1);
-    assert!(bench.loads.get() <= 3 + bench.log.len().ilog2() as usize, "{:?}", bench.loads);
+    assert!(
+        bench.host.loads.get() <= 3 + bench.host.segments.len().ilog2() as usize,
+        "{:?}",
+        bench.host.loads
+    );
     // The next search knows the fences.
-    bench.loads.set(0);
+    bench.host.loads.set(0);
     bench.fold(vec![Event { hour: 0, who: 2_345, n: 7 }]);
     assert_eq!(bench.publish(), 1);
-    assert!(bench.loads.get() <= 2, "{:?}", bench.loads);
+    assert!(bench.host.loads.get() <= 2, "{:?}", bench.host.loads);
 }
 
 #[test]
@@ -236,33 +289,34 @@ fn scattered_late_events_are_published_in_short_steps() {
     bench.publish();
     bench.restart();
     bench.fold((0..400).map(|nth| Event { hour: 0, who: 10 * nth, n: 1 }).collect());
-    let progress = bench.manifest.progress;
-    bench.tree().begin_sweep(Cut::default(), progress);
+    bench.begin_sweep();
     let sweep = bench.tree().sweep.take().unwrap();
     // The bytes of this step would allow all rows.
-    let step = bench.read(|reading| sweep.step(LABEL, Reading { step_bytes: 1 << 20, ..reading }));
-    assert!((64..=129).contains(&step.rows.len()) && step.next.is_some(), "{}", step.rows.len());
+    let (rows, step, _) =
+        bench.read(|reading| sweep.step(LABEL, Reading { step_bytes: 1 << 20, ..reading }));
+    assert!((64..=129).contains(&rows.len()) && step.reached[0].1.is_some(), "{}", rows.len());
     assert_eq!(bench.publish(), 400);
 }
 
 #[test]
 fn pages_of_several_keys_read_only_their_segments() {
-    let mut bench = Bench::new();
+    let mut bench = Bench::with_shards();
     for n in [1, 2] {
         bench.fold((0..4_000).map(|who| Event { hour: 0, who, n }).collect());
         bench.restart();
     }
-    let catalog =
-        Catalog { views: [("v".to_owned(), bench.view.table("v"))].into(), ..Catalog::default() };
-    let query = Query::new("SELECT who, n FROM v WHERE who IN (3999, 7, 8, -1, 2000, 4000)");
-    let plan =
-        prepare("sql", &Work::Reports(vec![("r.csv".to_owned(), query)]), &catalog).unwrap().plan;
-    let (range, view) = (plan.key_range("v").unwrap(), bench.tree().readable());
+    let (range, view) = (bench.range("3999, 7, 8, -1, 2000, 4000"), bench.tree().readable());
     let read = |bench: &Bench| {
         let (mut from, mut rows) = (Some(Vec::new()), 0);
         while let Some(key) = from {
             let page = bench.read(|reading| {
-                view.page(&range, &key, Having::Applies, Reading { step_bytes: 1, ..reading })
+                view.page(
+                    &range,
+                    &view.bookmark(&range, &key).unwrap(),
+                    Having::Applies,
+                    &|_| true,
+                    Reading { step_bytes: 1, ..reading },
+                )
             });
             (from, rows) = (page.next, rows + 1);
         }
@@ -270,9 +324,13 @@ fn pages_of_several_keys_read_only_their_segments() {
     };
     // Such small steps give a page for each row. The first search finds the fences.
     assert_eq!(read(&bench), 4);
-    bench.loads.set(0);
+    bench.host.loads.set(0);
     assert_eq!(read(&bench), 4);
-    assert!(bench.loads.get() < 40 && bench.log.len() > 200, "{:?}", bench.loads);
+    assert!(
+        bench.host.loads.get() < 40 && bench.host.segments.len() > 200,
+        "{:?}",
+        bench.host.loads
+    );
 }
 
 #[test]
@@ -281,12 +339,28 @@ fn a_missing_segment_gives_no_smaller_answer() {
     bench.fold(vec![Event { hour: 0, who: 1, n: 1 }]);
     bench.restart();
     let view = bench.tree().readable();
-    let reading =
-        Reading { view: &bench.view, load: &|_, _| Err(TreeError::Missing), step_bytes: 100 };
-    assert_eq!(
-        view.page(&KeyRange::all(), &[], Having::Applies, reading).unwrap_err(),
-        TreeError::Missing
-    );
+    bench.host.segments.clear();
+    let (all, start) = (KeyRange::all(), view.bookmark(&KeyRange::all(), &[]).unwrap());
+    let page = bench
+        .host
+        .read(&bench.view, |reading| view.page(&all, &start, Having::Applies, &|_| true, reading));
+    assert_eq!(page.unwrap_err(), TreeError::Missing);
+}
+
+#[test]
+fn a_stored_repair_hides_only_the_keys_of_displaced_events() {
+    let mut bench = Bench::with_shards();
+    bench.fold((0..50).map(|who| Event { hour: 0, who, n: 1 }).collect());
+    let displaced_keys = Some([(VIEW, [bench.hash_of(7)].into())].into());
+    let mut absorbed = Absorbed::default();
+    (absorbed.displaced, absorbed.displaced_keys) = ([0].into(), displaced_keys);
+    bench.manifest.folded(Cut::default(), absorbed);
+    bench.manifest.begin_repair(&bench.plan, &|_| some_batches());
+    bench.restart();
+    let view = bench.manifest.readable(VIEW).unwrap();
+    let ranges = [bench.range("8"), bench.range("7"), bench.range("7, 8"), KeyRange::all()];
+    let shards = ranges.map(|range| view.bookmark(&range, &[]).map(|start| start.shards().len()));
+    assert_eq!(shards, [Some(1), None, None, None]);
 }
 
 #[test]
@@ -299,7 +373,11 @@ fn events_that_are_retired_early_do_not_shorten_a_view() {
 
 #[test]
 fn a_baseline_has_each_key_once_wherever_its_reader_resumes() {
-    let mut bench = Bench::new();
+    read_baselines(Bench::new());
+    read_baselines(Bench::with_shards());
+}
+
+fn read_baselines(mut bench: Bench) {
     for keys in [0..300, 250..400] {
         bench.fold(keys.map(|who| Event { hour: 1, who, n: who }).collect());
         bench.restart();
@@ -311,7 +389,8 @@ fn a_baseline_has_each_key_once_wherever_its_reader_resumes() {
     let mut cursor = cortado_protocol::stream::Cursor::default();
     for (baseline, most) in [(baseline(-1), usize::MAX), (baseline(0), 1)] {
         let (mut totals, mut behind) = (Vec::new(), cursor.clone());
-        while let Some(rows) = bench.read(|reading| baseline.page(&mut behind, LABEL, reading)) {
+        while let Some((shard, own)) = baseline.next_shard(&behind) {
+            let rows = bench.read(|reading| own.page(shard, &mut behind, LABEL, reading));
             for row in rows.iter().take(most) {
                 let json: serde_json::Value = row.json.parse().unwrap();
                 totals.push((json["who"].as_i64().unwrap(), json["n"].as_i64().unwrap()));

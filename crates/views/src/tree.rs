@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cortado_engine::view::Lineage;
+use cortado_engine::view::{Lineage, View};
 use cortado_protocol::view::{UnknownColumns, ViewId};
 use cortado_stream::Cut;
 use serde::{Deserialize, Serialize};
@@ -10,9 +10,11 @@ use serde::{Deserialize, Serialize};
 use crate::absorb::Added;
 use crate::compaction::{Aging, Compaction, RETIRED};
 use crate::digests::{Digests, Owed};
+use crate::error::TreeError;
 use crate::page::Readable;
-use crate::run::{Run, Void};
-use crate::sweep::{Progress, Sweep};
+use crate::run::{self, Address, Run, Void};
+use crate::shard::{KeySet, Remaining, Sharding};
+use crate::sweep::{Progress, Sweep, Swept};
 
 /// So many runs of about one size are merged (size-tiered compaction).
 const FAN_IN: usize = 8;
@@ -24,7 +26,11 @@ const CROWDED: usize = 12 * FAN_IN;
 /// The log-structured merge tree of one view. Times are milliseconds since the Unix epoch.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tree {
+    #[serde(with = "crate::run_format")]
     pub(crate) runs: Vec<Run>,
+    /// Which shard has a row. It is stored in [`FieldsV25`](super::manifest_format::FieldsV25).
+    #[serde(skip)]
+    pub sharding: Sharding,
     /// What its rows have told.
     pub(crate) published: Progress,
     pub(crate) published_cut: Cut,
@@ -81,7 +87,12 @@ impl Tree {
     /// The view as it is now.
     #[must_use]
     pub fn readable(&self) -> Readable {
-        Readable { runs: self.states().cloned().collect(), expired_ms: self.expired_ms }
+        Readable {
+            runs: self.states().cloned().collect(),
+            expired_ms: self.expired_ms,
+            sharding: self.sharding,
+            tainted: KeySet::new(),
+        }
     }
 
     pub(crate) fn states(&self) -> impl Iterator<Item = &Run> {
@@ -140,9 +151,14 @@ impl Tree {
 
     /// All runs that are still needed.
     pub fn live_runs(&self) -> impl Iterator<Item = &Run> {
+        self.merged_runs().chain(self.sweep.iter().flat_map(|sweep| &sweep.runs))
+    }
+
+    /// Its runs, with the inputs and the outputs of its compactions.
+    pub fn merged_runs(&self) -> impl Iterator<Item = &Run> {
         let compactions = self.compactions.iter();
         let outputs = compactions.flat_map(|merge| merge.inputs.iter().chain([&merge.output]));
-        self.runs.iter().chain(outputs).chain(self.sweep.iter().flat_map(|sweep| &sweep.runs))
+        self.runs.iter().chain(outputs)
     }
 
     /// Whether compactions are so far behind that no run may be added.
@@ -214,15 +230,7 @@ impl Tree {
         let aging =
             Aging { expired_ms: self.purged_ms(), published: self.published.stamp, ..aging };
         let output = Run { id, until_ms, ..Run::default() };
-        self.compactions.push(Compaction {
-            inputs,
-            output,
-            is_logged,
-            aging,
-            heritage: None,
-            legacy: None,
-            from: Some(Vec::new()),
-        });
+        self.compactions.push(Compaction::new(inputs, output, is_logged, aging));
     }
 
     /// Takes the place of another view. The next sweep publishes the rows that differ from those of that view.
@@ -240,21 +248,36 @@ impl Tree {
         self.history.digests.owed = Owed::Rows;
     }
 
-    /// Replaces the inputs of finished compactions by their outputs, once these can be read.
-    pub fn install(&mut self, is_readable: impl Fn(&Run) -> bool) {
-        let is_ready = |merge: &mut Compaction| merge.is_done() && is_readable(&merge.output);
-        for Compaction { inputs, output, heritage, legacy, .. } in
-            self.compactions.extract_if(.., is_ready)
-        {
-            match heritage {
-                None => self.runs.retain(|run| inputs.iter().all(|input| input.id != run.id)),
-                Some(heritage) => self.history.succession = Some((heritage.old, Stage::Complete)),
-            }
-            if let Some(legacy) = legacy {
-                (self.lineage, self.history.unknown) = (legacy.lineage, legacy.unknown);
-            }
+    /// Replaces the inputs of finished compactions by their outputs. Those that make shards wait for each other.
+    pub fn install(&mut self) {
+        let is_ready = |merge: &mut Compaction| {
+            merge.is_done()
+                && merge.heritage.is_none()
+                && merge.resharding.is_none_or(|new| new == self.sharding)
+        };
+        for Compaction { inputs, output, .. } in self.compactions.extract_if(.., is_ready) {
+            self.runs.retain(|run| inputs.iter().all(|input| input.id != run.id));
             self.runs.extend(Some(output).filter(|run| run.bytes > 0));
         }
+    }
+
+    /// Takes what it has inherited from the old view, if that is finished.
+    ///
+    /// # Errors
+    /// If the views have different keys.
+    pub fn install_heritage(&mut self, old: &View, new: &View) -> Result<(), TreeError> {
+        for merge in
+            self.compactions.extract_if(.., |merge| merge.is_done() && merge.heritage.is_some())
+        {
+            if let Some((inheritance, legacy)) = merge.inheritance(old, new)?.zip(merge.legacy) {
+                (self.lineage, self.history.unknown) =
+                    inheritance.finish(&legacy.unknown_aggregates, &legacy.unknown);
+            }
+            self.history.succession =
+                merge.heritage.map(|heritage| (heritage.old, Stage::Complete));
+            self.runs.extend(Some(merge.output).filter(|run| run.bytes > 0));
+        }
+        Ok(())
     }
 
     /// Whether rows may have changed between the last sweep and this progress.
@@ -268,28 +291,31 @@ impl Tree {
     }
 
     /// Begins to publish what has changed.
-    pub fn begin_sweep(&mut self, cut: Cut, now: Progress) {
+    pub fn begin_sweep(&mut self, view: &View, cut: Cut, now: Progress) {
         let (runs, since, purged_ms) = (self.runs.clone(), self.published, self.purged_ms());
         let until = Progress { final_ms: now.final_ms.max(since.final_ms), ..now };
-        self.sweep = Some(Sweep {
+        let mut sweep = Sweep {
             runs,
             cut,
             since,
             until,
             purged_ms,
-            from: Vec::new(),
+            remaining: Remaining::default(),
             digests: self.history.digests,
             next_shown: None,
             successor: None,
-        });
+        };
+        sweep.remaining = Remaining::all_of(run::shards_of(sweep.changed_runs(view).0));
+        self.sweep = Some(sweep);
     }
 
     /// Begins to publish all keys as deleted, because a successor gives its rows other keys or other readers.
-    pub fn begin_farewell(&mut self, cut: Cut, now: Progress, successor: ViewId) {
-        self.begin_sweep(cut, now);
+    pub fn begin_farewell(&mut self, view: &View, cut: Cut, now: Progress, successor: ViewId) {
+        self.begin_sweep(view, cut, now);
         if let Some(sweep) = &mut self.sweep {
             (sweep.successor, sweep.digests.owed) = (Some(successor), Owed::Rows);
             sweep.digests.are_doubted |= sweep.digests.shown.is_some();
+            sweep.remaining = Remaining::all_of(run::shards_of(&sweep.runs));
         }
     }
 
@@ -301,12 +327,18 @@ impl Tree {
         }
     }
 
-    /// The rows of a step are published; see [`Swept::next`](super::Swept::next).
-    pub fn advance_sweep(&mut self, next: Option<Vec<u8>>) {
-        match (self.sweep.take(), next) {
-            (Some(sweep), Some(from)) => self.sweep = Some(Sweep { from, ..sweep }),
-            (Some(Sweep { successor: Some(_), .. }), None) => self.has_said_farewell = true,
-            (Some(sweep), None) => {
+    /// The rows of a step of some hosts are published. Their digests become the run with this id.
+    pub(crate) fn advance_sweep(&mut self, steps: Vec<Swept>, digests: Address, id: u64) {
+        let Some(sweep) = &mut self.sweep else { return };
+        let mut run = Run { id, ..Run::default() };
+        for step in steps {
+            run.extend(&step.digests, digests);
+            sweep.remaining.advance(step.reached);
+        }
+        self.runs.extend(Some(run).filter(Run::is_resident));
+        match self.sweep.take_if(|sweep| sweep.remaining.0.is_empty()) {
+            Some(Sweep { successor: Some(_), .. }) => self.has_said_farewell = true,
+            Some(sweep) => {
                 (self.published, self.published_cut) = (sweep.until, sweep.cut);
                 self.history.digests = Digests {
                     are_kept: sweep.digests.are_kept,
@@ -314,7 +346,7 @@ impl Tree {
                     ..Digests::default()
                 };
             }
-            (None, _) => {}
+            None => {}
         }
     }
 }

@@ -40,6 +40,7 @@ struct SlotState {
 
 impl Sink for Windows<'_> {
     type State = SlotState;
+    type Answer = Bytes;
 
     fn add(&self, state: &mut SlotState, _: &[u8], facts: &Facts<'_>) -> Result<usize, FinalError> {
         Ok(state.group.add(facts, self.0.keys_before(usize::MAX))?)

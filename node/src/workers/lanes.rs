@@ -143,6 +143,7 @@ fn bytes_read(task: &Task) -> u64 {
         | Task::Evict(..)
         | Task::Load(_)
         | Task::Stream(..)
+        | Task::Shards(_)
         | Task::Read(_)
         | Task::Blocks(_)
         | Task::Export(..)

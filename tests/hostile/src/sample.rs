@@ -28,7 +28,7 @@ use cortado_protocol::job::{
 };
 use cortado_protocol::peer::{
     Admission, EdgeCoverage, Fact, Hello, NotStored, PeerMessage, PlaceWish, RosterNews,
-    StreamAdmission, Work,
+    ShardMessage, StreamAdmission, Work,
 };
 use cortado_protocol::refill::{DiskMark, DiskStatus, RefillRequest, RefillStep};
 use cortado_protocol::rights::{Caller, Role};
@@ -465,6 +465,43 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
             }],
         }),
         empty(PeerMessage::Catalog),
+        empty(PeerMessage::Outputs { job, attempt: 2 }),
+        empty(PeerMessage::Vacant {
+            job,
+            edge: Edge::publisher("p", 1),
+            batches: vec![(2, SlotSet::first(3))],
+        }),
+        empty(PeerMessage::Work {
+            job,
+            attempt: 2,
+            slots: SlotSet::first(3),
+            ends: Vec::new(),
+            work: Work::Direct,
+        }),
+        empty(PeerMessage::Work {
+            job,
+            attempt: 2,
+            slots: SlotSet::first(3),
+            ends: Vec::new(),
+            work: Work::Shards,
+        }),
+        empty(PeerMessage::Shards(
+            job,
+            ShardMessage::Partials {
+                coordinator: "node-1".parse().unwrap(),
+                fold: 2,
+                slots: SlotSet::first(3),
+                offset: 4,
+                len: 5,
+            },
+        )),
+        empty(PeerMessage::Shards(
+            job,
+            ShardMessage::Retain { names: Coverage::range(2, 3), below: 4 },
+        )),
+        empty(PeerMessage::Shards(job, ShardMessage::Lost(2))),
+        empty(PeerMessage::Shards(job, ShardMessage::Lend(2))),
+        empty(PeerMessage::Shards(job, ShardMessage::Renew(2))),
         empty(PeerMessage::Pace { job: JobId(7), limits: vec![(Edge::RESULT, 9)] }),
         empty(PeerMessage::AskHeld { job, round: 2 }),
         empty(PeerMessage::Held {

@@ -11,14 +11,15 @@ use cortado_protocol::backup::Jumps;
 use cortado_protocol::frame::{from_postcard, to_postcard};
 use cortado_protocol::stream::Row;
 use cortado_protocol::view::{BatchSet, KeyRange, ViewId};
-use cortado_protocol::{Coverage, JobId, Rules, Slot, SlotSet};
+use cortado_protocol::{Coverage, JobId, META_SLOT, Rules, Slot, SlotSet};
 use cortado_stream::{
     Attachment, Columns, Cut, EncodedRound, OutputBatch, OutputEntry, PackedRows, SchemaSet,
     SlotIds, StreamPlan, Worker, map_events, stored_events,
 };
 use cortado_views::recount::{Extent, KeptEvents, LastRows, Partials, RecountedView};
+use cortado_views::testing::Host;
 use cortado_views::{
-    FoldRequest, Label, Manifest, Pinned, Progress, Reading, Scope, TreeError, ViewRow, absorb,
+    Address, Fences, FoldRequest, Label, Manifest, Pinned, Progress, Reading, Scope, ViewRow,
     fold_views,
 };
 
@@ -82,19 +83,12 @@ impl Sample {
     fn new() -> Self {
         let delta = delta_of(BATCH.as_bytes()).unwrap();
         let answer = fold(&VIEW, &delta).unwrap();
-        let mut manifest = manifest_of(&VIEW, &answer).unwrap();
+        let (mut manifest, mut host) = manifest_of(&VIEW, &answer).unwrap();
         manifest.plan_compactions(&PLAN, 0, true);
         let tree = manifest.trees.get_mut(&ID).unwrap();
-        let merged = tree.compactions[0]
-            .step(Reading {
-                view: &VIEW,
-                load: &|_, _| Err(TreeError::Missing),
-                step_bytes: STEP_BYTES,
-            })
-            .unwrap();
-        let segment = merged.segments[0].clone();
-        tree.compactions[0].advance(merged, (header().edge(), 0));
-        tree.install(|_| true);
+        host.merge(&VIEW, &mut tree.compactions[0], header().edge()).unwrap();
+        tree.install();
+        let segment = host.segments[&(Address::Log(header().edge(), 0), META_SLOT)].clone();
         let (page, rows) = read(&VIEW, &manifest, &segment);
         let (definition, columns) = (definition(), PLAN.columns().to_text());
         Self {
@@ -163,36 +157,48 @@ fn fold(view: &View, delta: &Bytes) -> Option<Bytes> {
     Some(fold_views(&PLAN, PLAN.columns(), &[view], &request(), worker).ok()?.remove(0).1)
 }
 
-fn manifest_of(view: &View, answer: &Bytes) -> Option<Manifest> {
-    let mut manifest = Manifest::default();
+fn manifest_of(view: &View, answer: &Bytes) -> Option<(Manifest, Host)> {
+    let (mut manifest, mut host) = (Manifest::default(), Host::new(STEP_BYTES));
     manifest.add_view(ID, &|_| BatchSet::new());
-    let absorbed =
-        absorb(std::slice::from_ref(answer), &[(ID, view)], manifest.next_stamp()).ok()?;
+    let absorbed = host.absorb(&mut manifest, ID, view, answer).ok()?;
     manifest.folded(cut(), absorbed);
-    Some(manifest)
+    Some((manifest, host))
 }
 
-/// The page and the final rows of a view whose log has this segment.
+/// The segment of a host that has absorbed one answer.
+fn segment_of(host: Host) -> Bytes {
+    host.segments.into_values().next().unwrap_or_default()
+}
+
+/// The page and the final rows of a view that has this segment.
 fn read(view: &View, manifest: &Manifest, segment: &Bytes) -> (Option<Bytes>, Option<Vec<String>>) {
-    let reading = Reading { view, load: &|_, _| Ok(segment.clone()), step_bytes: STEP_BYTES };
+    let reading = Reading {
+        view,
+        load: &|_, _| Ok(segment.clone()),
+        fences: &Fences::default(),
+        step_bytes: STEP_BYTES,
+    };
     let mut tree = manifest.trees[&ID].clone();
-    let page = tree.readable().page(&KeyRange::all(), &[], Having::Applies, reading).ok();
-    tree.begin_sweep(cut(), Progress { final_ms: i64::MAX, ..manifest.progress });
+    let (readable, all) = (tree.readable(), KeyRange::all());
+    let page = readable
+        .page(&all, &readable.bookmark(&all, &[]).unwrap(), Having::Applies, &|_| true, reading)
+        .ok();
+    tree.begin_sweep(view, cut(), Progress { final_ms: i64::MAX, ..manifest.progress });
     (
         page.map(|page| page.rows),
         tree.sweep
             .unwrap()
             .step(Label { name: NAME, ids: (JobId(0), ViewId(0)), jumps: &Jumps::NONE }, reading)
             .ok()
-            .map(|swept| swept.rows),
+            .map(|(rows, ..)| rows),
     )
 }
 
 /// The rows that a view publishes of a delta are JSON, and are those of a second count.
 pub(crate) fn count_twice(view: &View, delta: &Bytes) {
-    let manifest = manifest_of(view, &fold(view, delta).unwrap()).unwrap();
+    let (manifest, host) = manifest_of(view, &fold(view, delta).unwrap()).unwrap();
     let (edge, mut rows) = (header().edge(), LastRows::default());
-    for json in read(view, &manifest, &Bytes::new()).1.unwrap() {
+    for json in read(view, &manifest, &segment_of(host)).1.unwrap() {
         serde_json::from_str::<serde::de::IgnoredAny>(&json).unwrap();
         rows.add(&Row { edge, batch: 0, row: 0, json }).unwrap();
     }
@@ -224,9 +230,11 @@ pub fn check(bytes: &[u8]) {
         count_twice(&view, &SAMPLE.delta);
     }
     for answer in fold(&VIEW, &bytes).iter().chain([&bytes]) {
-        let _ = manifest_of(&VIEW, answer).map(|manifest| read(&VIEW, &manifest, &bytes));
+        let _ = manifest_of(&VIEW, answer)
+            .map(|(manifest, host)| read(&VIEW, &manifest, &segment_of(host)));
     }
     let _ = read(&VIEW, &SAMPLE.manifest, &bytes);
+    let _ = SAMPLE.manifest.trees[&ID].readable().bookmark(&KeyRange::all(), &bytes);
     let _ = OutputEntry::decode(&bytes).map(OutputEntry::into_rows);
     let _ = (from_postcard::<Manifest>(&bytes), from_postcard::<Pinned>(&bytes));
     let text = String::from_utf8_lossy(&bytes);

@@ -58,6 +58,9 @@ impl World {
             return self.plan_at(until, Event::Sync { node, boot });
         }
         process.sync_planned = false;
+        if let Some(traffic) = &self.traffic {
+            *traffic.borrow_mut().syncs.entry(node).or_default() += 1;
+        }
         if process.log.sync().is_err() {
             return self.abort(node);
         }

@@ -115,6 +115,9 @@ impl World {
             .expect("nodes send whole frames");
         if let LinkFrame::Message { seq, message } = message {
             self.check_readable(to, &message, &tail);
+            if let Some(traffic) = &self.traffic {
+                traffic.borrow_mut().note(from, to, &message, bytes.len());
+            }
             self.input(to, Input::Message { conn, from: sender, seq, message, tail });
         }
     }

@@ -14,12 +14,12 @@ use crate::scenario::Scenario;
 use crate::world::World;
 
 /// The time from one host to another and back.
-const ROUND_TRIP: Duration = Duration::from_millis(40);
+pub(crate) const ROUND_TRIP: Duration = Duration::from_millis(40);
 /// By then the nodes have found each other.
 const BEGIN: Duration = Duration::from_secs(10);
 /// In this pause, the nodes finish what the last statement has left them.
 const PAUSE: Duration = Duration::from_millis(500);
-const LIMIT: Duration = Duration::from_secs(600);
+pub(crate) const LIMIT: Duration = Duration::from_secs(600);
 
 /// Runs a script in a session of the PostgreSQL port, at one of three nodes with 40 ms between them. Returns the time of
 /// each statement in round trips. Disks and computing take next to no time, but waiting for a timer counts.
@@ -44,16 +44,20 @@ pub fn round_trips(seed: u64, node: usize, script: &str) -> Result<Vec<u32>, Str
         }
         Ok(())
     };
-    let scenario = Scenario {
+    let mut world = World::new(seed, far_apart(3));
+    world.clients.push(Actor::Hosted(Box::new(Hosted::new(program))));
+    world.run(LIMIT).map(|_| counts.take())
+}
+
+/// So many nodes without faults, for which only the network takes time.
+pub(crate) fn far_apart(nodes: usize) -> Scenario {
+    Scenario {
         round_trip: Some(ROUND_TRIP),
         begin: BEGIN..BEGIN,
         bad_calls: false,
         sync_ms: 0,
         task_ms: Some(0),
         task_bytes: 512 << 10,
-        ..Scenario::calm(3, 0)
-    };
-    let mut world = World::new(seed, scenario);
-    world.clients.push(Actor::Hosted(Box::new(Hosted::new(program))));
-    world.run(LIMIT).map(|_| counts.take())
+        ..Scenario::calm(nodes, 0)
+    }
 }

@@ -32,6 +32,7 @@ use crate::outcome::Outcome;
 use crate::scenario::{Fault, Scenario, Spilling};
 use crate::sql::{History, Journal, loader, writer};
 use crate::stream::{StreamClients, Webhook};
+use crate::traffic::Traffic;
 use crate::versions::{OLD, Upgraded};
 
 /// A simulated cluster with its clients.
@@ -93,6 +94,8 @@ pub struct World {
     pub(crate) trace: DefaultHasher,
     pub(crate) seen: BTreeMap<Fault, u32>,
     pub(crate) frames: u64,
+    /// What the nodes have sent, if somebody counts that.
+    pub(crate) traffic: Option<Rc<RefCell<Traffic>>>,
     pub(crate) upgraded: Upgraded,
 }
 
@@ -229,6 +232,7 @@ impl World {
             trace: DefaultHasher::new(),
             seen: BTreeMap::new(),
             frames: 0,
+            traffic: None,
             upgraded: Upgraded::default(),
         }
     }

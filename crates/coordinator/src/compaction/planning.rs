@@ -11,7 +11,7 @@ use cortado_protocol::{Coverage, Edge, JobId, PartOf};
 use cortado_stream::batch_set::whole;
 use cortado_stream::compaction::{Holds, RowFilter};
 use cortado_stream::{Cut, batch_set, layout_of};
-use cortado_views::Manifest;
+use cortado_views::{Manifest, Resharding};
 
 use crate::state::compacting::Compacting;
 use crate::stream::Stream;
@@ -47,6 +47,7 @@ impl Stream {
         let may_begin = !log.stopping
             && self.retiring.is_none()
             && !manifest.is_some_and(Manifest::is_filling)
+            && manifest.is_none_or(|manifest| manifest.resharding == Resharding::Idle)
             && self.next_ballot(facts, job).is_some();
         if !may_begin {
             return Planned::Nothing;
@@ -165,7 +166,7 @@ impl Planner<'_> {
     }
 
     fn begin(&self, vacuum: Option<&Vacuum>) -> Compacting {
-        let (state, part_bytes) = (&self.stream.state, self.facts.config.memory.stream_part());
+        let (state, part_bytes) = (&self.stream.state, self.stream.part_bytes(self.facts));
         let (compacted, letters) =
             (state.compacted(), vacuum.map(|vacuum| vacuum.letters.clone()).unwrap_or_default());
         let mut floors = self.ends(vacuum.is_some());
@@ -233,7 +234,7 @@ impl Planner<'_> {
 
     /// What the steps of one compaction take of some batches.
     fn first_steps(&self, all: BatchSet) -> BatchSet {
-        let limit = self.facts.config.memory.stream_part();
+        let limit = self.stream.part_bytes(self.facts);
         let rest = (0..STEPS).fold(all.clone(), |rest, _| {
             batch_set::minus(&rest, &self.stream.first_of(self.facts, self.job, &rest, limit).0)
         });

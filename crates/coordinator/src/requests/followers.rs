@@ -1,16 +1,18 @@
 //! Gives a new follower of a view the rows whose publications are retired: see [`Baseline`]. One task reads the
-//! checkpoint, which names the segments that a second task needs.
+//! checkpoint, which names the segments that the hosts of the shards then read.
 
 use bytes::Bytes;
-use cortado_core::coordinator::{Answer, Facts, Follower, Origin, Outbox, Purpose, ViewTask};
+use cortado_core::coordinator::{
+    Answer, Facts, Follower, Origin, Outbox, Purpose, ShardRequest, ShardWork, ViewTask,
+};
 use cortado_protocol::client::{ClientResponse, ErrorKind};
 use cortado_protocol::stream::{Cursor, Row, StreamResponse};
-use cortado_protocol::{Edge, JobId, frame};
+use cortado_protocol::{Edge, JobId, SlotSet, frame};
 use cortado_views::Baseline;
 
 use super::answer::now;
 use super::views::run;
-use crate::reading;
+use crate::Streams;
 
 /// Begins to read the baseline of an output. Returns `None` unless it is a view of which rows may be retired, and the
 /// reader has not begun with the published rows.
@@ -42,29 +44,42 @@ pub(super) fn begin(
     Some(run(out, job, task, Purpose::Baseline(Box::new(follower))))
 }
 
-/// The checkpoint was read. A view that is newer has no baseline, and has lost no row.
-pub(crate) fn on_baseline(
-    facts: &Facts,
-    out: &mut Outbox,
-    follower: Follower,
-    baseline: Option<Box<Baseline>>,
-) {
-    let Follower { origin, job, view, mut after, kept_from } = follower;
-    match (facts.jobs.get(job).and_then(|log| log.stream().views.get(view)), baseline) {
-        (Some(view), Some(baseline)) => {
-            let segments = reading::segments(facts, job, view, &baseline.view.runs);
-            let task = ViewTask::Baseline { segments, baseline: *baseline, after, kept_from };
-            let _later = run(out, job, task, Purpose::Rows(origin));
-        }
-        (Some(_), None) => {
-            after.join(&kept_from);
-            let response = StreamResponse::Rows { ended: false, cursor: after, gone: 0 };
-            let no_rows = frame::to_postcard(&Vec::<Row>::new());
-            out.answer(origin, ClientResponse::Stream(response), no_rows);
-        }
-        (None, _) => {
-            let dropped = ClientResponse::error(ErrorKind::NotFound, "the view was dropped");
-            out.answer(origin, dropped, Bytes::new());
+impl Streams {
+    /// The checkpoint was read. A view that is newer has no baseline, and has lost no row.
+    pub(crate) fn on_baseline(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        follower: Follower,
+        baseline: Option<Box<Baseline>>,
+    ) {
+        let Follower { origin, job, view, mut after, kept_from } = follower;
+        let next = baseline.and_then(|baseline| baseline.next_shard(&after));
+        match (facts.jobs.get(job).and_then(|log| log.stream().views.get(view)), next) {
+            (Some(_), Some((shard, baseline))) => {
+                let (coordinator, work) = (
+                    facts.config.node,
+                    ShardWork::Baseline(view, shard, Box::new(baseline), after),
+                );
+                let host =
+                    self.hosts_of(facts, job).of(shard).map_or(coordinator, |(host, _)| host);
+                self.pages.ask(
+                    facts,
+                    out,
+                    (origin, job),
+                    (host, SlotSet::one(shard), ShardRequest { coordinator, work }),
+                );
+            }
+            (Some(_), None) => {
+                after.join(&kept_from);
+                let response = StreamResponse::Rows { ended: false, cursor: after, gone: 0 };
+                let no_rows = frame::to_postcard(&Vec::<Row>::new());
+                out.answer(origin, ClientResponse::Stream(response), no_rows);
+            }
+            (None, _) => {
+                let dropped = ClientResponse::error(ErrorKind::NotFound, "the view was dropped");
+                out.answer(origin, dropped, Bytes::new());
+            }
         }
     }
 }

@@ -3,15 +3,16 @@
 
 use std::collections::BTreeMap;
 
-use cortado_core::coordinator::{Answer, Facts};
+use cortado_core::coordinator::{Answer, Facts, Origin, Outbox, Purpose, ViewTask};
 use cortado_protocol::backup::{Extent, Heritage, Image};
-use cortado_protocol::client::{ClientError, ClientResponse};
+use cortado_protocol::client::ClientError;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::stream::Floors;
 use cortado_protocol::{Coverage, Edge, JobId, PartOf, SlotSet, frame};
 use cortado_stream::Cut;
 
 use super::answer::not_ended;
+use super::views::run;
 use crate::reading;
 use crate::stream::Stream;
 
@@ -23,6 +24,8 @@ type Ends = (Cut, BTreeMap<Edge, u64>);
 
 pub(super) fn answer(
     facts: &Facts,
+    out: &mut Outbox,
+    origin: Origin,
     job: JobId,
     stream: Option<&Stream>,
 ) -> Result<Answer, ClientError> {
@@ -36,7 +39,14 @@ pub(super) fn answer(
     let image = ends
         .and_then(|ends| listing.image(ends, stream))
         .ok_or_else(|| ClientError::unavailable(unread))?;
-    Ok(Answer::Now(ClientResponse::Chunk.into(), frame::to_postcard(&image)))
+    let saved = stream.and_then(|stream| stream.state.views.saved_at(stream.state.gone_before()));
+    let manifests = saved.into_iter().chain(listing.floors.map(|floors| floors.checkpoint));
+    let manifests: Option<_> =
+        manifests.map(|(edge, number)| facts.located_at(job, edge, number)).collect();
+    let manifests = manifests.ok_or_else(|| ClientError::unavailable(unread))?;
+    let ends =
+        if facts.jobs[job].is_done() { reading::last_outputs(facts, job) } else { Vec::new() };
+    Ok(run(out, job, ViewTask::Image { image, manifests, ends }, Purpose::Rows(origin)))
 }
 
 #[derive(Clone, Copy)]

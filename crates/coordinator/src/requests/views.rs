@@ -1,29 +1,28 @@
 //! Answers the requests of clients about views.
 
-use std::collections::BTreeSet;
-
 use bytes::Bytes;
 use cortado_core::coordinator::{
-    Answer, Facts, JobLog, NotReady, Origin, Outbox, Purpose, StreamLog, StreamTask, ViewTask,
-    names,
+    Answer, Facts, JobLog, NotReady, Origin, Outbox, PageWanted, Purpose, ShardRequest, ShardWork,
+    StreamLog, StreamTask, ViewTask, names,
 };
 use cortado_engine::Budget;
 use cortado_engine::sql::SqlState;
-use cortado_engine::view::Having;
+use cortado_protocol::JobId;
 use cortado_protocol::catalog::NameId;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::stream::{SchemaFile, StreamResponse, Vacuum};
-use cortado_protocol::view::{PageRequest, VIEWS, ViewId, ViewRequest, ViewResponse, ViewSpec};
-use cortado_protocol::{Coverage, Edge, JobId};
+use cortado_protocol::view::{VIEWS, ViewId, ViewRequest, ViewResponse, ViewSpec};
 use cortado_stream::{Columns, SchemaSet, StreamPlan, Webhook};
-use cortado_views::{Manifest, Pinned};
+use cortado_views::{Hosts, Manifest, Pinned};
 
 use super::answer::{later, not_ended, now, once_planned};
 use super::changes;
 use super::checks::{check_definition, check_inputs};
-use crate::barrier::Scope;
+use crate::barrier::{Kind, Scope};
 use crate::errors::{is_to_end, just_begun};
+use crate::gaps::hide_acknowledged;
+use crate::hosts::HostBook;
 use crate::stream::Stream;
 use crate::{Streams, reading, snapshots};
 
@@ -85,26 +84,20 @@ impl Streams {
                 let shown = ViewSpec { definition: Bytes::new(), webhook, ..spec };
                 now(response(ViewResponse::Options(shown)))
             }
-            ViewRequest::Page(page) => {
-                self.page(facts, out, (origin, job), page, Having::Applies, None)
+            ViewRequest::Page(_)
+            | ViewRequest::UnfilteredPage(_)
+            | ViewRequest::PageOfColumns(..)
+            | ViewRequest::UnfilteredPageOfColumns(..) => {
+                self.page(facts, out, (origin, job), request)
             }
-            ViewRequest::UnfilteredPage(page) => {
-                self.page(facts, out, (origin, job), page, Having::Ignored, None)
-            }
-            ViewRequest::PageOfColumns(page, columns) => {
-                self.page(facts, out, (origin, job), page, Having::Applies, Some(columns))
-            }
-            ViewRequest::UnfilteredPageOfColumns(page, columns) => {
-                self.page(facts, out, (origin, job), page, Having::Ignored, Some(columns))
-            }
-            ViewRequest::List | ViewRequest::Snapshot { .. } if log.is_done() => {
-                let edges = facts.ledger.edges(job, Edge::is_output);
-                let ends = edges.filter_map(|(edge, held)| {
-                    facts.located_at(job, edge, held.meta().end().checked_sub(1)?)
-                });
+            ViewRequest::List
+            | ViewRequest::Snapshot { .. }
+            | ViewRequest::SnapshotForKeys { .. }
+                if log.is_done() =>
+            {
                 let is_list = request == ViewRequest::List;
                 let purpose = Purpose::EndedViews { origin, job, is_list };
-                run(out, job, ViewTask::End(ends.collect()), purpose)
+                run(out, job, ViewTask::End(reading::last_outputs(facts, job)), purpose)
             }
             ViewRequest::List => {
                 let (manifest, new) =
@@ -115,6 +108,12 @@ impl Streams {
             ViewRequest::Snapshot { query, mut views, times } => {
                 views.truncate(VIEWS);
                 let scope = Scope { views, times, ..Scope::default() };
+                self.running(log, job)?.begin_query(facts, out, (origin, job), query, scope)?;
+                Answer::Later
+            }
+            ViewRequest::SnapshotForKeys { query, mut views } => {
+                views.truncate(VIEWS);
+                let scope = Scope { views, kind: Kind::Keys, ..Scope::default() };
                 self.running(log, job)?.begin_query(facts, out, (origin, job), query, scope)?;
                 Answer::Later
             }
@@ -160,29 +159,49 @@ impl Streams {
         if stream.plan.has_columns() { Ok(stream) } else { Err(no_columns()) }
     }
 
-    /// Reads a page, if its snapshot is still there.
-    fn page(
+    /// Asks the host of a shard for a page, if its snapshot is still there.
+    pub(crate) fn page(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
         (origin, job): (Origin, JobId),
-        page: PageRequest,
-        having: Having,
-        columns: Option<BTreeSet<usize>>,
+        request: ViewRequest,
     ) -> Answer {
-        let is_kept = |(edge, numbers): &(Edge, Coverage)| {
-            numbers.iter().next().is_none_or(|first| first >= facts.ledger.floor(job, *edge))
+        let is_filtered = matches!(request, ViewRequest::Page(_) | ViewRequest::PageOfColumns(..));
+        let columns = match &request {
+            ViewRequest::PageOfColumns(_, columns)
+            | ViewRequest::UnfilteredPageOfColumns(_, columns) => Some(columns.clone()),
+            _ => None,
         };
-        let view = facts.jobs[job].stream().views.get(page.view);
-        let readable = self.pins.get(facts.now, job, page.snapshot, page.view);
-        let whole =
-            readable.filter(|view| view.runs.iter().flat_map(|run| &run.logged).all(is_kept));
-        let Some((view, readable)) = view.zip(whole) else {
-            return now(response(ViewResponse::Expired));
-        };
-        let segments = reading::segments(facts, job, view, &readable.runs);
-        let task = ViewTask::Page { segments, view: readable.clone(), page, having, columns };
-        run(out, job, task, Purpose::Rows(origin))
+        let is_dropped =
+            |view| facts.jobs.get(job).is_some_and(|log| log.stream().views.is_gone(view));
+        let request = request.page().filter(|page| !is_dropped(page.view)).and_then(|page| {
+            let pin = self.pins.get(facts, out, job, page.snapshot)?;
+            let (view, range) = (pin.views.get(&page.view)?, page.range.clone());
+            let start = view.bookmark(&range, &page.from)?;
+            let (host, own) = pin.hosts.of(start.shard)?;
+            let shards = own.and(start.shards());
+            let wanted = PageWanted {
+                view: view.within(&range, shards),
+                range,
+                start,
+                is_filtered,
+                columns,
+            };
+            let work = ShardWork::Page(page.view, Box::new(wanted));
+            Some((host, shards, ShardRequest { coordinator: pin.coordinator, work }))
+        });
+        let Some(request) = request else { return now(response(ViewResponse::Expired)) };
+        self.pages.ask(facts, out, (origin, job), request);
+        Answer::Later
+    }
+
+    /// The hosts for runs that are in the log.
+    pub(super) fn hosts_of(&mut self, facts: &Facts, job: JobId) -> Hosts {
+        match self.all.get_mut(&job) {
+            Some(stream) => stream.hosts.wanted(facts, job).clone(),
+            None => HostBook::default().wanted(facts, job).clone(),
+        }
     }
 
     /// The views of a stream that has ended were read, if its end has them. The client wants their list, or a snapshot.
@@ -203,7 +222,11 @@ impl Streams {
             Some(end) if is_list => response(ViewResponse::Views(end.snapshot.views)),
             Some(mut end) => {
                 end.snapshot.ended = true;
-                self.pins.answer(facts, out, job, *end, &[origin]);
+                if let Some(log) = facts.jobs.get(job) {
+                    hide_acknowledged(log.stream(), &mut end.snapshot);
+                }
+                let hosts = self.hosts_of(facts, job);
+                self.pins.answer(facts, out, job, *end, hosts, &[origin]);
                 return;
             }
         };

@@ -5,10 +5,12 @@ use std::sync::Arc;
 
 use cortado_protocol::stream::{Digest, LetterFilter, Place};
 use cortado_protocol::view::{BatchSet, ViewId};
-use cortado_protocol::{Coverage, Edge};
+use cortado_protocol::{Coverage, Edge, Slot};
 use cortado_stream::batch_set::whole;
-use cortado_stream::compaction::{Assembled, Holds, PartInfo, RowFilter, Sent};
+use cortado_stream::compaction::{Assembled, Holds, PartInfo, PartNames, RowFilter, Sent};
 use cortado_stream::{Cut, WindowKey, batch_set};
+
+use crate::slot_round::SlotRound;
 
 /// Only the memory of its coordinator has it. If it is given up, its parts are garbage of an old generation.
 #[derive(Debug, Default)]
@@ -44,14 +46,19 @@ pub(crate) struct Compacting {
     pub(crate) deleted_letters: BTreeSet<Place>,
     /// The steps in a row that have failed.
     pub(crate) failures: u8,
+    /// The number of owners that could not pack each slot.
+    pub(crate) passed_on: BTreeMap<Slot, usize>,
     /// Whether only its checkpoint is missing, and the time of that checkpoint once it is being written.
     pub(crate) is_complete: bool,
     pub(crate) committed_ms: Option<i64>,
 }
 
 /// A step of a compaction.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Step {
+    pub(crate) names: PartNames,
+    /// The slots that pack its events, while the stream takes other steps.
+    pub(crate) round: Option<SlotRound>,
     /// The batches and the old parts that it reads. The new parts say which entries of outputs they have.
     pub(crate) input: BatchSet,
     /// The number and the hash of each of these batches, in order.
@@ -69,7 +76,8 @@ impl Compacting {
 
     /// The parts of the step are durable.
     pub(crate) fn commit_step(&mut self) {
-        let Some(Step { input: mut done, hashes, mut parts, outcome }) = self.step.take() else {
+        let Some(Step { input: mut done, hashes, mut parts, outcome, .. }) = self.step.take()
+        else {
             return;
         };
         for (_, part) in &parts {

@@ -10,9 +10,10 @@ use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge};
 use cortado_stream::batch_set::whole;
 use cortado_stream::{Cut, StreamPlan, batch_set};
-use cortado_views::{Counts, Manifest};
+use cortado_views::{Counts, Hosts, Manifest, Run};
 
 use super::State;
+use super::errand::Errand;
 use super::index::{Published, union};
 use super::views::{Live, ViewsError};
 
@@ -23,7 +24,7 @@ impl State {
     }
 
     /// Takes the views out for a step. The first time, they go on from the latest manifest.
-    pub(crate) fn take_views(&mut self) -> Result<Option<Box<Live>>, ViewsError> {
+    pub(crate) fn take_views(&mut self, hosts: &Hosts) -> Result<Option<Box<Live>>, ViewsError> {
         if self.views.live.is_some() {
             return Ok(self.views.live.take());
         }
@@ -35,7 +36,12 @@ impl State {
         self.settle(&manifest, [])?;
         // It has counted on the runs of another manifest.
         self.compacting = None;
-        Ok(Some(Box::new(Live { deleting: manifest.cut.clone(), manifest, ..Live::default() })))
+        Ok(Some(Box::new(Live {
+            deleting: manifest.cut.clone(),
+            manifest,
+            hosts: hosts.clone(),
+            ..Live::default()
+        })))
     }
 
     /// The latest time on the clocks of the publishers.
@@ -141,9 +147,11 @@ impl State {
         Ok(())
     }
 
-    /// The entries with the segments that the views need.
-    pub(crate) fn segments(&self) -> impl Iterator<Item = &(Edge, Coverage)> {
+    /// The entries with the segments that the views need, and those that are reserved for more.
+    pub(crate) fn segments(&self) -> impl Iterator<Item = (Edge, Coverage)> {
         let trees = self.manifest().into_iter().flat_map(|manifest| manifest.trees.values());
-        trees.flat_map(|tree| tree.live_runs()).flat_map(|run| &run.logged)
+        let reserved =
+            self.views.live.iter().flat_map(|live| &live.errands).filter_map(Errand::reserved);
+        trees.flat_map(|tree| tree.live_runs()).flat_map(Run::logged).chain(reserved)
     }
 }

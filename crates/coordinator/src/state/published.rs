@@ -29,7 +29,7 @@ impl State {
             self.take_checkpoint(now, plan, gone.into(), fence.map(Arc::new));
             if self.gone_before() > before {
                 self.gone_late_times = std::mem::take(&mut batch.late_times);
-                self.views.take_checkpoint(edge, self.gone_before(), &batch);
+                self.views.take_checkpoint((edge, last), self.gone_before(), &batch);
                 self.views.take((edge, last), &batch);
             }
         }

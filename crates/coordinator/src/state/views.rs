@@ -3,13 +3,17 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use cortado_core::coordinator::Change;
-use cortado_protocol::Edge;
+use cortado_core::coordinator::Storage;
 use cortado_protocol::frame::FrameError;
 use cortado_protocol::view::{BatchSet, ViewId};
+use cortado_protocol::{Edge, Slot};
 use cortado_stream::{Attachment, Compressed, Cut, OutputBatch};
-use cortado_views::{Manifest, Progress};
+use cortado_views::{
+    Absorbed, Addition, Address, Hosts, KeysByView, Manifest, Merged, Progress, Report, Shuffle,
+    TreeError,
+};
 
+use super::errand::{Backoff, Errand};
 use super::sweep_pacer::SweepPacer;
 
 /// Most cuts of published rows that are kept for one edge.
@@ -18,12 +22,12 @@ const CUTS: usize = 64;
 /// The state of the views does not fit the log. The coordinator drops it, and goes on from the latest manifest.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ViewsError {
-    #[error("the manifest of the views can't be read: {0}")]
-    Manifest(#[from] FrameError),
+    #[error("a manifest or an answer about the views can't be read: {0}")]
+    Unreadable(#[from] FrameError),
     #[error("a pane has {found} events, and its batches say {valid}")]
     PaneCount { found: u64, valid: u64 },
-    #[error("the step {0:?} has another outcome")]
-    Outcome(Box<Doing>),
+    #[error(transparent)]
+    Tree(#[from] TreeError),
 }
 
 /// The views of a stream with columns: their saved manifests, and the rows that were published.
@@ -57,6 +61,8 @@ struct Swept {
 /// A manifest in the log.
 #[derive(Debug)]
 struct Saved {
+    /// Its entry.
+    place: (Edge, u64),
     cut: Cut,
     /// How many output batches of each edge its coordinator had read.
     outputs: BTreeMap<Edge, u64>,
@@ -73,9 +79,18 @@ pub(crate) struct Live {
     pub(crate) target: Cut,
     /// The watermark of that cut.
     pub(crate) closing_ms: Option<i64>,
-    /// The step in progress, and its outcome while that is being written.
+    /// The step in progress.
     pub(crate) doing: Option<Doing>,
-    pub(crate) outcome: Option<Change>,
+    pub(crate) errands: Vec<Errand>,
+    pub(crate) backoff: Backoff,
+    pub(crate) hosts: Hosts,
+    /// Whether some shard waits for a flush, to go to another host.
+    pub(crate) is_moving: bool,
+    /// Whether a host has lost runs that only its memory had.
+    pub(crate) is_lost: bool,
+    pub(crate) saving: Saving,
+    /// The repairs that have begun since all views were exact.
+    pub(crate) repairs: u32,
     /// The number of the work whose turn is next.
     pub(crate) turn: usize,
     /// Without a query, no new batches are folded before this time.
@@ -93,17 +108,32 @@ pub(crate) struct Live {
     pub(crate) deleting: Cut,
 }
 
+/// How far the runs in memory are on their way to the log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Saving {
+    #[default]
+    Idle,
+    /// Most of them are flushed while folds go on.
+    Ahead,
+    /// The rest is flushed, and folds wait.
+    Paused,
+}
+
 /// A step of the views.
 #[derive(Debug)]
 pub(crate) enum Doing {
-    Fold(Fold),
-    /// The compaction with this place in its tree. Its segments begin at this entry.
-    Compact {
+    Fold(Box<Fold>),
+    /// Entries are reserved for a step of the merge with this id.
+    Reserve(ViewId, u64, Storage),
+    /// The segments of such a step are written to the meta slot, from this address on.
+    Segments(ViewId, u64, Vec<Merged>, Address),
+    /// So many rows of a step of a sweep are written. The hosts keep their digests under this name.
+    Sweep {
         view: ViewId,
-        at: usize,
-        first: (Edge, u64),
+        steps: Vec<cortado_views::Swept>,
+        rows: u64,
+        name: u64,
     },
-    Sweep(ViewId),
     /// This manifest is written.
     Save(Box<Manifest>),
     /// The entry that creates or drops the view is written again. Nothing may depend on it before it is on W disks.
@@ -122,9 +152,31 @@ pub(crate) struct Fold {
     pub(crate) bytes: u64,
     /// Its batches, if they are folded again.
     pub(crate) refolded: Option<BatchSet>,
+    /// Whether its events may be stored in other slots than those that fold them.
+    pub(crate) has_mixed_keys: bool,
+    pub(crate) shuffle: Shuffle,
+    /// The stamp of its runs, and the name of each view's run.
+    pub(crate) stamp: u64,
+    pub(crate) names: Vec<u64>,
+    /// What its phases have found so far.
+    pub(crate) reports: Vec<(Slot, Report)>,
+    pub(crate) displaced_keys: Option<KeysByView>,
+    pub(crate) additions: Vec<Vec<Addition>>,
+    pub(crate) absorbed: Absorbed,
 }
 
 impl Live {
+    /// The names that hosts may have something under, and that no run has yet.
+    pub(crate) fn new_names(&self) -> Vec<u64> {
+        let mut names = Vec::from_iter(self.errands.iter().filter_map(Errand::name));
+        match &self.doing {
+            Some(Doing::Fold(fold)) => names.extend(fold.names.iter().chain([&fold.shuffle.fold])),
+            Some(Doing::Sweep { name, .. }) => names.push(*name),
+            _ => {}
+        }
+        names
+    }
+
     /// What rows would tell now.
     pub(crate) fn progress(&self) -> Progress {
         let progress = self.manifest.progress;
@@ -149,13 +201,13 @@ impl Swept {
 }
 
 impl Saved {
-    fn of(batch: &OutputBatch, manifest: &Compressed) -> Self {
+    fn of(place: (Edge, u64), batch: &OutputBatch, manifest: &Compressed) -> Self {
         let outputs = batch.outputs.iter().copied().collect();
-        Self { cut: batch.cut.clone(), outputs, manifest: manifest.clone() }
+        Self { place, cut: batch.cut.clone(), outputs, manifest: manifest.clone() }
     }
 
-    fn rank(&self) -> (u64, u64) {
-        (self.cut.batches(), self.outputs.values().sum())
+    fn rank(&self) -> (u64, u64, (Edge, u64)) {
+        (self.cut.batches(), self.outputs.values().sum(), self.place)
     }
 }
 
@@ -180,7 +232,7 @@ impl Views {
             }
             Some(Attachment::Manifest { checkpoint_ms, manifest }) => {
                 self.swept.entry(edge).or_default().is_saved = true;
-                let saved = Saved::of(batch, manifest);
+                let saved = Saved::of((edge, number), batch, manifest);
                 if self.saved.get(checkpoint_ms).is_none_or(|known| known.rank() < saved.rank()) {
                     self.live.take_if(|live| live.manifest.cut.batches() < cut.batches());
                     self.saved.insert(*checkpoint_ms, saved);
@@ -193,12 +245,14 @@ impl Views {
     /// A checkpoint on this edge is in force. Only states that follow from it count.
     pub(super) fn take_checkpoint(
         &mut self,
-        edge: Edge,
+        (edge, number): (Edge, u64),
         checkpoint_ms: Option<i64>,
         batch: &OutputBatch,
     ) {
         self.of_checkpoint = match &batch.attachment {
-            Some(Attachment::Manifest { manifest, .. }) => Some(Saved::of(batch, manifest)),
+            Some(Attachment::Manifest { manifest, .. }) => {
+                Some(Saved::of((edge, number), batch, manifest))
+            }
             _ => None,
         };
         self.saved = self.saved.split_off(&checkpoint_ms);
@@ -208,6 +262,11 @@ impl Views {
     /// Forgets the coordinators that an [`Edge::past`] replaces.
     pub(super) fn forget(&mut self, past: Edge) {
         self.swept.retain(|edge, _| !past.replaces(*edge));
+    }
+
+    /// The entry of the latest manifest that follows from a checkpoint.
+    pub(crate) fn saved_at(&self, checkpoint_ms: Option<i64>) -> Option<(Edge, u64)> {
+        self.saved.get(&checkpoint_ms).map(|saved| saved.place)
     }
 
     /// Whether any rows of a view were read.

@@ -6,10 +6,11 @@ use cortado_engine::sql::{Catalog, Language, Query, StreamTable};
 use cortado_engine::view::{Draft, View};
 use cortado_protocol::Rules;
 use cortado_protocol::view::{BatchSet, ViewId, ViewRequest, ViewSpec};
-use cortado_views::{Folded, FoldedView, Manifest, Partial, Readable, absorb};
+use cortado_views::testing::Host;
+use cortado_views::{Folded, FoldedView, Hosts, Manifest, Partial, Readable};
 
 use super::*;
-use crate::snapshots::Pins;
+use crate::pins::{Pin, Pins};
 
 const PLAN: &str = r#"
 name = "s"
@@ -72,22 +73,30 @@ fn with_run(id: u64) -> Readable {
     folded.views.push(FoldedView { partials, ..FoldedView::default() });
     let answer = frame::to_postcard(&folded);
     manifest.add_view(VIEW, &|_| BatchSet::new());
-    manifest.folded(Cut::default(), absorb(&[answer], &[(VIEW, &view)], id).unwrap());
+    manifest.progress.stamp = id - 1;
+    let absorbed = Host::default().absorb(&mut manifest, VIEW, &view, &answer).unwrap();
+    manifest.folded(Cut::default(), absorbed);
     manifest.trees[&VIEW].readable()
 }
 
 #[test]
 fn snapshots_beyond_their_memory_are_dropped_unless_they_are_in_use() {
+    let facts = facts_of(&["a"]);
     let (_, run_bytes) = with_run(1).resident_runs().next().unwrap();
     for (runs, expected) in
         [(0, [false, false, false, true]), (2, [false, true, true, true]), (3, [true; 4])]
     {
         let (mut pins, job, ids) = (Pins::default(), JobId(1), [0, 1, 2, 3]);
         for (id, run) in ids.into_iter().zip([1, 2, 2, 3]) {
-            pins.keep(Duration::from_secs(2 * id), (job, id), [(VIEW, with_run(run))].into());
+            let (coordinator, views) = (facts.config.node, [(VIEW, with_run(run))].into());
+            pins.keep(
+                Duration::from_secs(2 * id),
+                (job, id),
+                Pin { coordinator, owner: String::new(), hosts: Hosts::default(), views },
+            );
         }
         let now = Duration::from_secs(6);
         pins.expire(now, runs * run_bytes);
-        assert_eq!(ids.map(|id| pins.get(now, job, id, VIEW).is_some()), expected);
+        assert_eq!(ids.map(|id| pins.get(&facts, &mut outbox(), job, id).is_some()), expected);
     }
 }

@@ -11,22 +11,29 @@ use cortado_core::coordinator::Outbox;
 use cortado_protocol::Coverage;
 use cortado_protocol::view::BatchSet;
 use cortado_stream::{Cut, batch_set};
-use cortado_views::{Absorbed, FoldRequest, Refold, Scope, Tree};
+use cortado_views::{FoldRequest, Refold, Scope, Tree};
 
 use super::Maintenance;
-use crate::state::views::{Doing, Fold, Live, ViewsError};
+use crate::state::views::{Fold, Live, ViewsError};
 
 /// Pause between two folds that nobody waits for.
 const FOLD_EVERY: Duration = Duration::from_millis(250);
 /// How many times the bytes of their events new views are assumed to answer with.
 const FIRST_GROWTH: u64 = 16;
 
+/// During so many repairs in a row, look-ups get new batches folded. These may displace further events, so the next
+/// repair runs alone, and scans get a moment at which all rows are exact.
+const OVERTAKEN: u32 = 3;
+
 impl Maintenance<'_> {
     /// Sets the next target if the last one is complete, and passes batches without events.
     pub(super) fn plan_folds(&mut self) -> Result<(), ViewsError> {
         let read = self.stream.state.cut();
         let is_wanted = self.facts.now >= self.live.fold_at || self.is_fold_awaited(&read);
-        if is_wanted && self.has_reached_target() && !self.live.manifest.is_repairing() {
+        if is_wanted
+            && self.has_reached_target()
+            && (!self.live.manifest.is_repairing() || self.may_overtake())
+        {
             // Silent publishers close no window that is still running. This node's clock may be behind theirs.
             let clock_ms =
                 self.stream.state.clock_ms(self.facts.now).max(Some(self.facts.wall_ms as i64));
@@ -44,6 +51,13 @@ impl Maintenance<'_> {
         Ok(())
     }
 
+    /// Whether new batches are folded although a repair is in progress.
+    fn may_overtake(&self) -> bool {
+        let is_of_keys =
+            self.live.manifest.refolds.front().is_some_and(|repair| repair.keys.is_some());
+        is_of_keys && self.live.repairs <= OVERTAKEN && self.stream.queries.has_look_ups()
+    }
+
     /// Whether a checkpoint, a publisher or a query waits for a fold of the batches that were read.
     pub(super) fn is_fold_awaited(&self, read: &Cut) -> bool {
         self.is_hurried() || self.stream.pace.presses(read) || self.stream.queries.need_only(read)
@@ -54,12 +68,17 @@ impl Maintenance<'_> {
         if !self.has_reached_target() {
             return;
         }
-        let (stream, Live { manifest, closing_ms, is_ending, .. }) =
+        let (stream, Live { manifest, closing_ms, is_ending, repairs, .. }) =
             (&self.stream, &mut *self.live);
         let closed_ms =
             closing_ms.map_or(i64::MIN, |at| at.saturating_sub(stream.plan.lateness_ms()));
         manifest.progress.closed_ms =
             if *is_ending { i64::MAX } else { manifest.progress.closed_ms.max(closed_ms) };
+        *repairs = if manifest.has_displaced() {
+            *repairs + u32::from(!manifest.is_repairing())
+        } else {
+            0
+        };
         let cut = manifest.cut.clone();
         manifest.begin_repair(&stream.plan, &|panes| stream.state.batches_of(panes, &cut));
     }
@@ -81,9 +100,9 @@ impl Maintenance<'_> {
         !self.live.manifest.trees.values().any(Tree::is_crowded)
     }
 
-    /// Goes on with a repair, or else folds the next new batches.
+    /// Folds the next new batches, or else goes on with a repair.
     pub(super) fn fold(&mut self, out: &mut Outbox) -> bool {
-        if self.live.manifest.is_repairing() {
+        if self.live.manifest.is_repairing() && self.has_reached_target() {
             return self.fill(out);
         }
         if self.has_reached_target() || !self.has_room() {
@@ -101,18 +120,23 @@ impl Maintenance<'_> {
         );
         let views = self.live.manifest.trees.keys().copied().collect();
         let scope = Scope::New { from_ms: self.live.manifest.progress.final_ms };
-        self.ask(out, Fold { cut, views, bytes, refolded: None }, batches, &panes, scope);
+        let request = self.stream.fold_request(self.log, cut, batches, &panes, scope);
+        self.begin_fold(out, FoldRequest { views, ..request }, bytes);
         true
     }
 
     /// Folds the next batches of the first [`Refold`].
     pub(super) fn fill(&mut self, out: &mut Outbox) -> bool {
         let refold = self.live.manifest.refolds.front().filter(|_| self.has_room());
-        let Some(Refold { views, cut, panes, batches, .. }) = refold.cloned() else { return false };
+        let Some(Refold { views, cut, panes, batches, keys, .. }) = refold.cloned() else {
+            return false;
+        };
         let (batches, bytes) =
             self.stream.first_of(self.facts, self.job, &batches, self.fold_bytes());
-        let fold = Fold { cut, views, bytes, refolded: Some(batches.clone()) };
-        self.ask(out, fold, batches, &panes, Scope::Panes(panes.clone()));
+        let scope = keys
+            .map_or_else(|| Scope::Panes(panes.clone()), |keys| Scope::Keys(panes.clone(), keys));
+        let request = self.stream.fold_request(self.log, cut, batches, &panes, scope);
+        self.begin_fold(out, FoldRequest { views, ..request }, bytes);
         true
     }
 
@@ -120,29 +144,19 @@ impl Maintenance<'_> {
         self.facts.config.memory.view_fold() / self.live.growth.unwrap_or(FIRST_GROWTH).max(1)
     }
 
-    fn ask(
-        &mut self,
-        out: &mut Outbox,
-        fold: Fold,
-        batches: BatchSet,
-        panes: &BTreeSet<i64>,
-        scope: Scope,
-    ) {
-        let request = self.stream.fold_request(self.log, fold.cut.clone(), batches, panes, scope);
-        let request = FoldRequest { views: fold.views.clone(), ..request };
-        self.stream.ask_slots(self.facts, out, self.job, &request);
-        self.live.doing = Some(Doing::Fold(fold));
-    }
-
-    pub(super) fn commit_fold(
-        &mut self,
-        fold: Fold,
-        mut absorbed: Absorbed,
-    ) -> Result<(), ViewsError> {
+    pub(super) fn commit_fold(&mut self, fold: Fold) -> Result<(), ViewsError> {
+        let mut absorbed = fold.absorbed;
+        absorbed.displaced_keys = fold.displaced_keys;
+        for of_host in &fold.additions {
+            for ((view, name), addition) in fold.views.iter().zip(&fold.names).zip(of_host) {
+                absorbed.add_segments(*view, fold.stamp, addition, *name);
+            }
+        }
         self.stream.stuck = false;
         self.note_unsaved(fold.bytes);
         if let Some(batches) = fold.refolded {
             self.live.manifest.refolded(&batches, absorbed);
+            self.complete_target();
             return Ok(());
         }
         if self.facts.config.planted == Some(PlantedBug::IgnoreDisplaced) {

@@ -1,19 +1,17 @@
-//! Merges the runs of views, and writes them and their manifest to the log: now and then, with each checkpoint, and at
+//! Writes the runs of views and their manifest to the log: now and then, with each checkpoint, and at
 //! the end of the stream.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use cortado_core::coordinator::{Facts, Outbox, StreamLog, ViewTask};
+use cortado_core::coordinator::{Facts, Outbox, StreamLog};
 use cortado_protocol::JobId;
 use cortado_protocol::stream::Floors;
 use cortado_protocol::view::FOREVER_MS;
-use cortado_stream::{Attachment, Cut, OutputBatch};
+use cortado_stream::{Attachment, OutputBatch};
 use cortado_views::{Compaction, Manifest, Run};
 
 use super::Maintenance;
-use crate::reading;
-use crate::state::views::{Doing, Live};
+use crate::state::views::{Doing, Live, Saving};
 use crate::stream::Stream;
 
 /// Most time for which a change is in no manifest.
@@ -32,12 +30,44 @@ impl Maintenance<'_> {
         self.live.unsaved.get_or_insert((0, self.facts.now)).0 += bytes;
     }
 
-    pub(super) fn is_save_due(&self) -> bool {
+    /// A manifest is written as soon as the log has all runs.
+    pub(super) fn insist_on_save(&mut self) {
+        self.note_unsaved(UNSAVED_FOLDS * self.facts.config.memory.view_fold());
+    }
+
+    /// Whether folds have to wait for a flush and a manifest. Large runs are flushed before that.
+    pub(super) fn pauses_to_save(&mut self) -> bool {
+        let (bytes, budget) = (self.live.manifest.resident_bytes(), &self.facts.config.memory);
+        let mut merges = self.live.manifest.trees.values().flat_map(|tree| &tree.compactions);
+        self.live.saving = match self.live.saving {
+            _ if !self.is_save_due() => Saving::Idle,
+            Saving::Idle if !self.is_hurried() && bytes > budget.view_step() as u64 => {
+                self.insist_on_save();
+                self.plan_flush();
+                Saving::Ahead
+            }
+            Saving::Ahead
+                if !self.is_hurried() && bytes < 2 * budget.view_runs() && merges.any(is_flush) =>
+            {
+                Saving::Ahead
+            }
+            _ => Saving::Paused,
+        };
+        self.live.saving == Saving::Paused
+    }
+
+    /// States and digests have a merge each.
+    fn plan_flush(&mut self) {
+        (0..2).for_each(|_| self.plan_merges(true));
+    }
+
+    fn is_save_due(&self) -> bool {
         let (manifest, budget) = (&self.live.manifest, &self.facts.config.memory);
         let is_much = |(bytes, since)| {
             bytes >= UNSAVED_FOLDS * budget.view_fold() || self.facts.now >= since + SAVE_EVERY
         };
-        let is_awaited = self.is_hurried() && manifest.has_folded(&self.stream.state.cut());
+        let is_awaited = self.live.is_moving
+            || self.is_hurried() && manifest.has_folded(&self.stream.state.cut());
         self.live.unsaved.is_some_and(is_much)
             || manifest.resident_bytes() > if is_awaited { 0 } else { budget.view_runs() }
     }
@@ -45,10 +75,11 @@ impl Maintenance<'_> {
     /// Takes the next step towards a manifest in the log. Nothing is folded meanwhile.
     pub(super) fn save(&mut self, out: &mut Outbox) -> bool {
         if !self.is_hurried() {
-            self.note_unsaved(UNSAVED_FOLDS * self.facts.config.memory.view_fold());
+            self.insist_on_save();
         }
         if self.live.manifest.resident_bytes() > 0 {
-            return self.merge(out, true, |merge| merge.inputs.iter().any(Run::is_resident));
+            self.plan_flush();
+            return self.merge(out, is_flush);
         }
         let (state, manifest) = (&self.stream.state, self.live.manifest.clone());
         let mut batch = OutputBatch::new(manifest.cut.clone(), state.until_ms());
@@ -57,65 +88,10 @@ impl Maintenance<'_> {
         self.stream.write_batch(self.facts, self.job, batch);
         true
     }
+}
 
-    /// Takes a step of the smallest compaction.
-    pub(super) fn compact(&mut self, out: &mut Outbox) -> bool {
-        let is_over =
-            self.live.is_ending && self.live.manifest.has_folded(&self.stream.state.cut());
-        !is_over && self.merge(out, false, |_| true)
-    }
-
-    /// Takes a step that a new view, a successor or the stream's compaction waits for. Under load, smaller merges would
-    /// always come first.
-    pub(super) fn catch_up(&mut self, out: &mut Outbox) -> bool {
-        let compacting = self.stream.state.compacting();
-        let moves_runs = compacting.is_some_and(|compacting| !compacting.output_floors.is_empty());
-        let is_awaited = |merge: &Compaction| {
-            merge.heritage.is_some() || moves_runs && !merge.inputs.iter().all(Run::is_resident)
-        };
-        self.fill(out) || !self.live.is_ending && self.merge(out, false, is_awaited)
-    }
-
-    fn merge(
-        &mut self,
-        out: &mut Outbox,
-        flush: bool,
-        is_wanted: impl Fn(&Compaction) -> bool,
-    ) -> bool {
-        let (manifest, until_ms) = (&mut self.live.manifest, self.stream.state.until_ms());
-        manifest.plan_compactions(&self.stream.plan, until_ms, flush);
-        let all = manifest.trees.iter().flat_map(|(view, tree)| {
-            tree.compactions.iter().enumerate().map(|(at, merge)| (*view, at, merge))
-        });
-        let is_open = |merge: &Compaction| !merge.is_done() && is_wanted(merge);
-        let next = all.filter(|(.., merge)| is_open(merge)).min_by_key(|(.., merge)| merge.bytes());
-        let Some((view, at, compaction)) = next else { return false };
-        let read = compaction.heritage.as_ref().map_or(view, |heritage| heritage.old);
-        let Some((read, written)) = self.log.views.get(read).zip(self.log.views.get(view)) else {
-            return false;
-        };
-        let segments = reading::segments(self.facts, self.job, read, &compaction.inputs);
-        let pattern = OutputBatch::new(Cut::default(), until_ms);
-        let task = match compaction.heritage {
-            Some(_) => {
-                ViewTask::Inherit(segments, Arc::clone(written), compaction.clone(), pattern)
-            }
-            None => ViewTask::Compact(segments, compaction.clone(), pattern),
-        };
-        let first = (self.stream.edge, self.stream.state.read_of(self.stream.edge));
-        self.run(out, Doing::Compact { view, at, first }, task);
-        true
-    }
-
-    /// Uses the new runs that this node has on its own disk.
-    pub(super) fn install(&mut self) {
-        let is_here = |run: &Run| {
-            run.logged
-                .iter()
-                .all(|entries| reading::lacks(self.facts, self.job, entries.clone()).is_none())
-        };
-        self.live.manifest.trees.values_mut().for_each(|tree| tree.install(is_here));
-    }
+fn is_flush(merge: &Compaction) -> bool {
+    merge.is_logged && merge.inputs.iter().any(Run::is_resident)
 }
 
 /// The attachment with a manifest, which replaces the present one once it is durable.

@@ -4,17 +4,22 @@
 
 use std::time::Duration;
 
-use cortado_core::coordinator::{Outbox, ViewTask};
+use cortado_core::coordinator::{Outbox, ShardWork, Storage, StreamLog, SweepAnswer};
+use cortado_engine::view::Heir;
+use cortado_protocol::frame::FrameError;
 use cortado_protocol::view::ViewId;
-use cortado_stream::OutputBatch;
-use cortado_views::{Progress, Tree};
+use cortado_stream::{Attachment, OutputBatch, PackedRows};
+use cortado_views::{Progress, Remaining, Tree};
 
-use super::Maintenance;
-use crate::reading;
-use crate::state::views::Doing;
+use super::{Maintenance, query};
+use crate::state::errand::Errand;
+use crate::state::views::{Doing, ViewsError};
 
 /// A row that a successor would publish again counts like so many bytes of events.
 const ROW_BYTES: u64 = 256;
+
+/// Up to so many bytes of JSON, the rows of all hosts share one entry.
+const FEW_BYTES: u64 = 128 << 10;
 
 impl Maintenance<'_> {
     /// Begins the sweeps that are due.
@@ -46,46 +51,107 @@ impl Maintenance<'_> {
                 && manifest.is_exact(view)
                 && manifest.cut.reaches(least)
                 && manifest.trees.get(&view).is_some_and(has_news)
+                && let Some(query) = query(self.log, view)
             {
                 pace.begin(now);
                 // Its digests need a stamp of their own.
                 let (progress, cut) =
                     (Progress { stamp: manifest.next_stamp(), ..progress }, manifest.cut.clone());
                 manifest.trees.entry(view).and_modify(|tree| match farewell {
-                    Some(successor) => tree.begin_farewell(cut, progress, successor),
-                    None => tree.begin_sweep(cut, progress),
+                    Some(successor) => {
+                        tree.begin_farewell(query, cut, progress, successor);
+                        if let Some(sweep) =
+                            tree.sweep.as_mut().filter(|_| keeps_keys(self.log, view, successor))
+                        {
+                            sweep.remaining = Remaining::default();
+                        }
+                    }
+                    None => tree.begin_sweep(query, cut, progress),
                 });
             }
         }
     }
 
-    /// Takes a step of the sweep that has waited longest.
-    pub(super) fn sweep(&mut self, out: &mut Outbox) -> bool {
+    /// Sends errands for the sweeps that have waited longest.
+    pub(super) fn sweep(&mut self, out: &mut Outbox) {
+        loop {
+            let sweeps = self
+                .live
+                .manifest
+                .trees
+                .iter()
+                .filter_map(|(view, tree)| Some((*view, tree.sweep.as_ref()?)));
+            let open = sweeps.filter(|(_, sweep)| self.may_send(sweep.id(), true));
+            let next =
+                open.min_by_key(|(view, _)| self.live.paces.get(view).map(|pace| pace.stepped_at));
+            let Some((view, sweep)) = next else { return };
+            let (id, shards, name) = (sweep.id(), sweep.remaining.shards(), out.fresh_id());
+            let round = self.at_hosts(shards, |share| {
+                ShardWork::Sweep(view, Box::new(sweep.within(share)), name)
+            });
+            self.note_name(shards, name);
+            self.live.errands.push(Errand {
+                view,
+                id,
+                is_sweep: true,
+                storage: Storage::Memory(name),
+                round,
+            });
+            self.live.paces.entry(view).or_default().step(self.facts.now);
+        }
+    }
+
+    /// Begins to write the rows that all hosts have made in a step; returns whether it does.
+    pub(super) fn publish(&mut self, out: &mut Outbox) -> Result<bool, ViewsError> {
         let Some(oldest_ms) = self.stream.row_ballot(self.facts, self.job) else {
             // The wait for a checkpoint is no work, so it earns no pause.
             self.live.paces.values_mut().for_each(|pace| pace.begin(self.facts.now));
-            return false;
+            return Ok(false);
         };
-        let sweeps = self.log.views.all().filter_map(|view| {
-            Some((view, self.live.manifest.trees.get(&view.id)?.sweep.as_ref()?))
-        });
-        let next = sweeps
-            .min_by_key(|(view, _)| self.live.paces.get(&view.id).map(|pace| pace.stepped_at));
-        let Some((view, sweep)) = next else { return false };
+        while let Some(at) =
+            self.live.errands.iter().position(|errand| errand.is_sweep && errand.is_done())
+        {
+            let errand = self.live.errands.remove(at);
+            if self.write_rows(&errand, oldest_ms)? {
+                return Ok(true);
+            }
+            self.sweep(out);
+        }
+        Ok(false)
+    }
+
+    fn write_rows(&mut self, errand: &Errand, oldest_ms: i64) -> Result<bool, ViewsError> {
+        let (view, views) = (errand.view, &self.log.views);
+        let sweep = self
+            .live
+            .manifest
+            .trees
+            .get(&view)
+            .and_then(|tree| tree.sweep.as_ref())
+            .filter(|sweep| sweep.id() == errand.id);
+        let (Some(sweep), Some(own), Some(name)) = (sweep, views.get(view), errand.name()) else {
+            return Ok(false);
+        };
+        // Readers take only the rows of the view that has the name. They may read a farewell before or after the switch.
+        let heir = sweep
+            .successor
+            .and_then(|heir| views.get(heir))
+            .filter(|heir| heir.rows_of != own.rows_of);
         let pattern = OutputBatch {
             oldest_ms,
             ..OutputBatch::new(sweep.cut.clone(), self.stream.state.until_ms())
         };
-        let segments = reading::segments(self.facts, self.job, view, &sweep.runs);
-        let task = match sweep.successor.and_then(|successor| self.log.views.get(successor)) {
-            Some(successor) => {
-                ViewTask::Farewell(segments, successor.clone(), sweep.clone(), pattern)
-            }
-            None => ViewTask::Sweep(segments, sweep.clone(), pattern),
-        };
-        self.live.paces.entry(view.id).or_default().step(self.facts.now);
-        self.run(out, Doing::Sweep(view.id), task);
-        true
+        let answers: Vec<SweepAnswer> = errand.round.outputs()?;
+        let entries = pieces_of(&answers)?.into_iter().flat_map(|rows| {
+            [own].into_iter().chain(heir).map(move |view| Attachment::Rows {
+                view: view.rows_of,
+                output: view.spec.name.clone(),
+                rows: rows.clone(),
+            })
+        });
+        let rows = answers.iter().map(|answer| answer.rows).sum();
+        let steps = answers.into_iter().map(|answer| answer.swept).collect();
+        self.write(Doing::Sweep { view, steps, rows, name }, &pattern, entries)
     }
 
     pub(super) fn commit_sweep(&mut self, view: ViewId, rows: u64) {
@@ -94,8 +160,26 @@ impl Maintenance<'_> {
         self.live.paces.entry(view).or_default().end(self.facts.now, refresh);
 
         self.live.manifest.rows += rows;
+        (self.stream.trouble, self.stream.advanced_at) = (None, self.facts.now);
         if rows > 0 {
             self.note_unsaved(rows * ROW_BYTES);
         }
     }
+}
+
+/// The rows of each entry of a step.
+fn pieces_of(answers: &[SweepAnswer]) -> Result<Vec<PackedRows>, FrameError> {
+    let pieces = Vec::from_iter(answers.iter().flat_map(|answer| answer.pieces.iter().cloned()));
+    if pieces.len() <= 1 || answers.iter().map(|answer| answer.bytes).sum::<u64>() > FEW_BYTES {
+        return Ok(pieces);
+    }
+    let rows: Result<Vec<_>, _> = pieces.iter().map(PackedRows::unpack).collect();
+    Ok(vec![PackedRows::of(&rows?.concat())])
+}
+
+/// Whether a successor goes on with the keys and the readers of a view.
+fn keeps_keys(log: &StreamLog, old: ViewId, new: ViewId) -> bool {
+    let rows_of = |view| log.views.get(view).map(|view| view.rows_of);
+    let heir = query(log, old).zip(query(log, new)).and_then(|(old, new)| Heir::new(old, new));
+    rows_of(old) == rows_of(new) && heir.is_some_and(|heir| heir.keeps_order_of_keys())
 }

@@ -88,13 +88,25 @@ impl Forwarding {
 
     /// A client of this node sends a request that some node of the cluster has to answer.
     pub(crate) fn request(&mut self, facts: &Facts, out: &mut Outbox, ticket: u64, asked: Asked) {
+        let id = self.open(facts, out, ticket, asked);
+        self.ask(facts, out, id);
+    }
+
+    /// Keeps a request, and waits for this node's own answer under the returned number.
+    pub(crate) fn open(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        ticket: u64,
+        asked: Asked,
+    ) -> u64 {
         let id = out.fresh_id();
         let until = facts.now + PATIENCE + wanted_wait(&asked.request);
-        let (ask_at, lost_at) = (facts.now, facts.now);
-        let (target, last_error) = (None, None);
+        let (ask_at, lost_at) = (facts.now, facts.now + ANSWER_WITHIN);
+        let (target, last_error) = (Some(facts.config.node), None);
         let question = Question { ticket, asked, target, ask_at, lost_at, until, last_error };
         self.questions.insert(id, question);
-        self.ask(facts, out, id);
+        id
     }
 
     /// Sends a request to the node that can answer it now.

@@ -42,6 +42,9 @@ const TRUST_FOR: Duration = Duration::from_secs(2);
 /// Number of compiled schema sets of a stream beyond which they are dropped.
 const COMPILED_SETS: usize = 16;
 
+/// A batch with events in more slots reaches most nodes anyway. It goes to all, so that their coverages have no gaps.
+const SPARSE_SLOTS: usize = 8;
+
 /// What a job's batches are mapped with.
 struct Known {
     plan: Arc<BoundPlan>,
@@ -432,6 +435,10 @@ fn map_events(facts: &Facts, out: &mut Outbox, known: &Known, batch: Batch) {
     if let Some(reason) = known.held.clone().filter(|_| !passes) {
         return out.answer_batch(&batch, BatchOutcome::Retry { reason });
     }
+    if header.is_sparse() && !facts.has_protocol_25() {
+        let reason = "this node has not heard that all members are upgraded".to_owned();
+        return out.answer_batch(&batch, BatchOutcome::Retry { reason });
+    }
     let mapping = mapping(plan, edge, &batch);
     let (slots, schemas) = (usize::from(plan.spec.slots), Arc::clone(schemas));
     let (plan, header, payload) = (Arc::clone(stream), head.clone(), batch.payload);
@@ -450,7 +457,7 @@ fn mapping(plan: &BoundPlan, edge: Edge, batch: &Batch) -> Mapping {
     let key = EntryKey { job: plan.spec.job, edge, number: header.number };
     let source = Source { content: header.content, bytes: payload.len() as u32, rows: 0 };
     let home = edge.as_table().and_then(|table| plan.home(table, header.number));
-    Mapping { ticket, key, slots: plan.spec.slots, home, source }
+    Mapping { ticket, key, slots: plan.spec.slots, home, is_sparse: header.is_sparse(), source }
 }
 
 /// A batch was mapped: returns its entry, its client's ticket and the number of rejected rows.
@@ -460,7 +467,7 @@ pub(crate) fn mapped(
     mapping: Mapping,
     mapped: Result<Mapped, MapError>,
 ) -> Option<(Entry, u64, u32)> {
-    let Mapping { ticket, key, slots, home, source } = mapping;
+    let Mapping { ticket, key, slots, home, is_sparse, source } = mapping;
     let mapped = match mapped {
         Ok(mapped) => mapped,
         Err(error) => {
@@ -475,6 +482,10 @@ pub(crate) fn mapped(
     let mut entry = Entry::new(key, source, slots, &mapped.deltas);
     for part in &mut entry.head.parts {
         part.hash = mapped.identity(part.slot).unwrap_or(part.hash);
+    }
+    if is_sparse && entry.head.parts.len() <= SPARSE_SLOTS + 1 {
+        entry.head.slots = entry.head.parts.iter().map(|part| part.slot).collect();
+        entry.head.vacant = slots.minus(entry.head.slots);
     }
     Some((entry, ticket, mapped.rejected))
 }

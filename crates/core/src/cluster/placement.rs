@@ -5,12 +5,14 @@
 //! zones in turn. The first owner of each key stays the same then, and so do the coordinators.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use cortado_membership::{Member, MemberState, View, ring};
 use cortado_protocol::client::MemberView;
 use cortado_protocol::topology::{Zones, in_turns};
 use cortado_protocol::{JobId, META_SLOT, NodeId, Slot, SlotSet};
+
+mod workers;
 
 /// The membership as the core needs it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -114,6 +116,8 @@ pub struct Placement {
     owners: Box<[u16]>,
     /// The slots of each owner, ordered by id.
     pub(crate) by_owner: Box<[(NodeId, SlotSet)]>,
+    /// For each slot, the place of its first worker among its owners. Only streams need it.
+    workers: OnceLock<Vec<u8>>,
 }
 
 impl Placement {
@@ -147,7 +151,13 @@ impl Placement {
             }
         }
         let owners = owners.iter().map(|at| places[*at]).collect();
-        Self { slots: usize::from(slots), each, owners, by_owner: by_owner.into() }
+        Self {
+            slots: usize::from(slots),
+            each,
+            owners,
+            by_owner: by_owner.into(),
+            workers: OnceLock::new(),
+        }
     }
 
     /// Bytes of memory that it takes.
@@ -160,6 +170,15 @@ impl Placement {
         let at = if slot == META_SLOT { self.slots } else { self.slots.min(slot.0.into()) };
         let places = &self.owners[at * self.each..][..self.each];
         places.iter().map(|place| self.by_owner[usize::from(*place)].0)
+    }
+
+    /// The owners of a slot in the order in which they are asked to work on it. The first ones of all slots have even loads.
+    pub fn workers(&self, slot: Slot) -> impl Iterator<Item = NodeId> + Clone {
+        let choose = || {
+            workers::choose(&self.owners[..self.slots * self.each], self.each, self.by_owner.len())
+        };
+        let first = self.workers.get_or_init(choose).get(usize::from(slot.0)).copied().unwrap_or(0);
+        self.owners(slot).cycle().skip(first.into()).take(self.each)
     }
 
     pub(crate) fn slots_of(&self, node: NodeId) -> SlotSet {

@@ -2,10 +2,11 @@
 
 use bytes::Bytes;
 use cortado_catalog::Change;
-use cortado_protocol::client::{BatchOutcome, ClientError, ClientResponse};
+use cortado_protocol::client::{BatchOutcome, ClientError, ClientRequest, ClientResponse};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::{EdgeCoverage, NotStored, StreamNeeds};
+use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::{Holding, StreamRequest};
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, NodeId, Slot};
 use cortado_views::{Baseline, Pinned};
@@ -34,6 +35,9 @@ pub trait StreamCoordinator: Send {
         job: JobId,
         request: StreamRequest,
     ) -> Answer;
+
+    /// Whether a request is for a page of a snapshot that was lent to this node. Then it needs no coordinator.
+    fn has_borrowed(&self, facts: &Facts, caller: &Caller, request: &ClientRequest) -> bool;
 
     /// Answers a mapper that has batches of a job; returns whether that is a stream that this node coordinates.
     fn admit(
@@ -112,6 +116,14 @@ pub enum Event<'e> {
     Incomplete { job: JobId, attempt: u64, missing: &'e [EdgeCoverage] },
     /// Work fails on every worker.
     WorkFailed { job: JobId, attempt: u64, why: &'e str },
+
+    // Shards.
+    /// A host lacks the segments with this name.
+    SegmentsLost { job: JobId, name: u64 },
+    /// A coordinator says where the rows of a snapshot are.
+    Lent { job: JobId, snapshot: u64, pin: &'e Bytes },
+    /// A node still reads a snapshot that it has borrowed.
+    Renewed { job: JobId, snapshot: u64 },
 
     // Tasks and webhooks.
     /// The task of a stream's step has ended.

@@ -1,6 +1,8 @@
 //! Notices: what this node sends a peer whose message shows that it has missed something about a job:
 //! a tombstone, a manifest, retired windows, or a promise. They follow from the facts alone.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use cortado_protocol::job::{JobEntry, Manifest};
 use cortado_protocol::peer::{EdgeCoverage, PeerMessage};
@@ -82,6 +84,28 @@ impl Notices<'_> {
             self.promises();
         }
         self.retired_among(wanted);
+        self.vacant_among(wanted);
+    }
+
+    /// Names the vacant slots of the batches of which such slots are wanted.
+    fn vacant_among(&mut self, wanted: &[EdgeCoverage]) {
+        let Self { facts, job, .. } = *self;
+        let mut all = BTreeMap::<_, BTreeMap<_, _>>::new();
+        for part in wanted {
+            let sparse = facts
+                .ledger
+                .edge(job, part.edge)
+                .into_iter()
+                .flat_map(|index| index.sparse(&part.coverage));
+            all.entry(part.edge)
+                .or_default()
+                .extend(sparse.filter(|(_, vacant)| !vacant.and(part.slots).is_empty()));
+        }
+        for (edge, batches) in all {
+            for batches in Vec::from_iter(batches).chunks(limits::BATCHES_PER_ANSWER) {
+                self.send(PeerMessage::Vacant { job, edge, batches: batches.to_vec() });
+            }
+        }
     }
 
     /// Sends the reason why parts of an offer are not needed any more. Returns the rest of the offer; `None`
@@ -129,7 +153,9 @@ impl Notices<'_> {
         let coverage = Coverage::range(from, limits::NUMBERS);
         let all = EdgeCoverage { edge, slots: SlotSet::ALL, coverage };
         let index = self.facts.ledger.edge(self.job, edge);
-        let held = index.map(|index| index.held_of(&all, false)).unwrap_or_default();
+        let held = index
+            .map(|index| [index.held_of(&all, false), index.vacant_of(&all)].concat())
+            .unwrap_or_default();
         let vote = self.facts.retention.vote(self.job, edge).map(frame::to_postcard);
         let answer = PeerMessage::Frozen { job: self.job, edge, round, held };
         self.out.send_with(self.to, answer, vote.unwrap_or_default());

@@ -44,6 +44,8 @@ pub struct Mapping {
     pub(crate) slots: u8,
     /// The slot that stores it whole, if its rules say so.
     pub(crate) home: Option<Slot>,
+    /// Whether slots without events may stay vacant.
+    pub(crate) is_sparse: bool,
     pub(crate) source: Source,
 }
 

@@ -5,8 +5,10 @@
 //! to send them again. A task of a stage may need the batches of several loads: their gaps are closed
 //! one load after the other. Then the task goes to the [`Exchange`], which pulls its pieces and runs it.
 
+mod answering;
 mod exchange;
 mod fold;
+mod hosting;
 mod pulling;
 mod resident;
 mod stage_task;
@@ -18,14 +20,16 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_engine::Budget;
 use cortado_engine::stages::{Computed, Merged};
+use cortado_protocol::entry::EntryHead;
 use cortado_protocol::frame::FrameError;
 use cortado_protocol::job::{JobEntry, JobSpec};
-use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage, Work};
+use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage, ShardMessage, Work};
 use cortado_protocol::stage::{Producer, StageMessage, Starvation};
-use cortado_protocol::{Coverage, Edge, JobId, NodeId, Rules, Slot, SlotSet, frame, limits};
+use cortado_protocol::{Coverage, Edge, JobId, NodeId, Rules, Slot, SlotSet, frame};
 
 use self::exchange::{Exchange, say_starved};
 use self::fold::{Fold, IdCache};
+use self::hosting::Hosting;
 use self::stage_task::StageTask;
 use crate::config::PlantedBug;
 use crate::facts::Facts;
@@ -37,9 +41,14 @@ use crate::jobs::sources::{Lack, of_log, outrun};
 use crate::jobs::task::{Task, TaskOutput};
 use crate::outbox::Outbox;
 use crate::storage::ledger::index::numbers;
+use crate::streams::shard_work::ShardRequest;
+use crate::streams::shipping::send_outputs;
 
 /// Time that a source has to answer before the next one is asked.
 const SOURCE_PATIENCE: Duration = Duration::from_secs(2);
+
+/// Time for which a host waits for partial states that their workers have reported as sent.
+const PARCEL_PATIENCE: Duration = Duration::from_secs(5);
 
 /// A coordinator's request for a task of a stage.
 #[derive(Clone, Debug)]
@@ -59,6 +68,8 @@ pub(crate) enum Kind {
     Stage(Box<StageRequest>),
     /// Fold batches of a stream. Which ones it needs depends on the ids that are known when its turn comes.
     Fold(Fold),
+    /// Work on the shards of a view.
+    Shards(Arc<ShardRequest>),
     /// Read the events of a stream.
     Events,
     /// Only complete the slots.
@@ -72,7 +83,7 @@ impl Kind {
 
     /// Whether the specification must be known.
     fn needs_plan(&self) -> bool {
-        !matches!(self, Self::Events | Self::Gather)
+        !matches!(self, Self::Events | Self::Gather | Self::Shards(_))
     }
 }
 
@@ -108,6 +119,8 @@ struct SlotWork {
     running: bool,
     /// Whether a task of it could not read something.
     is_retry: bool,
+    since: Duration,
+    storing: Option<Storing>,
 }
 
 impl SlotWork {
@@ -138,6 +151,9 @@ impl SlotWork {
     fn lack(&self, facts: &Facts) -> Option<Lack> {
         if let Some(task) = self.stage_task(facts) {
             return task.lack(facts);
+        }
+        if let Kind::Shards(request) = &self.kind {
+            return hosting::lack(facts, self.job, &request.work);
         }
         let (job, slots) = (self.job, self.read_slots(facts));
         let wanted = self.needs.iter().filter(|(_, coverage)| !coverage.is_empty());
@@ -180,6 +196,14 @@ const SENT_FOR: Duration = Duration::from_secs(60);
 /// With more outputs than these, as under many searches of ids, it remembers only the latest.
 const MOST_SENT: usize = 1_024;
 
+/// Outputs that wait until some entries are on W disks.
+struct Storing {
+    outputs: Vec<(Slot, Bytes)>,
+    entries: Vec<EntryHead>,
+    /// See [`Sent::losses`].
+    losses: u64,
+}
+
 /// Outputs that were queued for a coordinator.
 struct Sent {
     job: JobId,
@@ -199,6 +223,7 @@ pub(crate) struct SlotTasks {
     /// The plans that coordinators have lent, and the time when they were last used.
     lent: BTreeMap<JobId, (Duration, Arc<BoundPlan>)>,
     ids: IdCache,
+    pub(crate) hosting: Hosting,
 }
 
 impl SlotTasks {
@@ -254,6 +279,8 @@ impl SlotTasks {
             asking,
             running,
             is_retry: false,
+            since: facts.now,
+            storing: None,
         };
         self.all.insert(key, work);
         self.advance(facts, out, key);
@@ -298,6 +325,20 @@ impl SlotTasks {
         if !retired.is_empty() {
             let job = work.job;
             return self.give_back(out, key, job, retired);
+        }
+        if let Kind::Shards(request) = &work.kind {
+            let (job, lease) =
+                (work.job, self.hosting.lease(facts.now, work.job, request.coordinator));
+            let (lost, awaits) = (lease.lost(request.work.runs()), lease.awaits(&request.work));
+            if let Some(name) = lost {
+                out.send(request.coordinator, PeerMessage::Shards(job, ShardMessage::Lost(name)));
+            }
+            if lost.is_some() || awaits && facts.now >= work.since + PARCEL_PATIENCE {
+                return self.give_back(out, key, job, Vec::new());
+            }
+            if awaits {
+                return;
+            }
         }
         let lack = work.lack(facts);
         if let Some(Lack::Gaps(job, _) | Lack::Pending(job)) = lack
@@ -384,14 +425,22 @@ impl SlotTasks {
                     out.send(key.0, PeerMessage::Freeze { job, edge: *edge, from: 0, round: 0 });
                 }
                 self.all.remove(&key);
-                slots.iter().for_each(|slot| send_output(out, key, job, slot, &Bytes::new()));
-                return;
+                let outputs = Vec::from_iter(slots.iter().map(|slot| (slot, Bytes::new())));
+                return send_outputs(facts, out, key, job, &outputs);
             }
             Kind::Events => {
                 let entries = facts.located(job, needs.iter(), slots);
                 Task::ReadEvents { slots, entries, memory }
             }
             Kind::Stage(_) => return,
+            Kind::Shards(request) => match self
+                .hosting
+                .lease(facts.now, job, request.coordinator)
+                .task(facts, job, slots, request)
+            {
+                Some(task) => Task::Shards(task),
+                None => return self.give_back(out, key, job, Vec::new()),
+            },
             Kind::Fold(fold) => match self.ids.task(facts, job, slots, &fold, needs) {
                 Some(task) => Task::Fold(task),
                 None => return,
@@ -407,7 +456,6 @@ impl SlotTasks {
         facts: &Facts,
         out: &mut Outbox,
         key: WorkKey,
-        losses: u64,
         output: TaskOutput,
     ) -> Option<(JobId, Merged)> {
         // The coordinator may have asked again meanwhile, so the key may belong to another task.
@@ -429,12 +477,6 @@ impl SlotTasks {
             }
             TaskOutput::Computed(Computed::Merged(merged)) => {
                 return (key.0 == facts.config.node).then_some((job, merged));
-            }
-            TaskOutput::Outputs(outputs) => {
-                if key.0 == facts.config.node || facts.members.is_reachable(key.0) {
-                    self.sent.insert(key, Sent { job, at: facts.now, losses });
-                }
-                outputs.iter().for_each(|(slot, bytes)| send_output(out, key, job, *slot, bytes));
             }
             TaskOutput::Unreadable(_) => say_starved(out, key, job, Starvation::Gone(key.1)),
             TaskOutput::Mismatch(message) => {
@@ -526,7 +568,8 @@ impl SlotTasks {
         self.exchange.tick(facts, out);
         self.lent.retain(|_, (used, _)| now < *used + LENT_FOR);
         self.ids.tick(facts);
-        self.advance_folds(facts, out);
+        self.hosting.tick(now);
+        self.advance_all(facts, out, |work| matches!(work.kind, Kind::Fold(_) | Kind::Shards(_)));
         self.retry(facts, out, |asking| now >= asking.since + SOURCE_PATIENCE);
     }
 
@@ -560,6 +603,7 @@ impl SlotTasks {
         self.exchange.forget(job);
         self.lent.remove(&job);
         self.ids.forget(job);
+        self.hosting.forget(job);
     }
 }
 
@@ -584,46 +628,53 @@ pub(crate) fn wanted_of(
         }
         Work::Fold | Work::Lookup { .. } => Err(FrameError::Unknown),
         Work::Windows => frame::from_postcard(tail).map(Arc::new).map(Fold::Windows).map(fold),
-        Work::Views => frame::from_postcard(tail).map(Arc::new).map(Fold::Views).map(fold),
+        Work::Views => {
+            frame::from_postcard(tail).map(Arc::new).map(|request| fold(Fold::Views(request, None)))
+        }
+        Work::Direct => frame::from_postcard(tail)
+            .map(|(request, to)| fold(Fold::Views(Arc::new(request), Some(Arc::new(to))))),
+        Work::Shards => {
+            frame::from_postcard(tail).map(|request| (Kind::Shards(Arc::new(request)), Vec::new()))
+        }
         Work::Events => frame::from_postcard(tail).map(|batches| (Kind::Events, vec![batches])),
         Work::Complete => frame::from_postcard(tail).map(|batches| (Kind::Gather, vec![batches])),
     };
     read.inspect_err(|error| tracing::warn!(%from, %error, "refused work that can't be read")).ok()
 }
 
-/// All nodes that may have the missing batches, the other owners first.
+/// All nodes that may have the missing batches, the other owners first. Without the summaries of a stream, this node begins with
+/// the coordinator, which knows the vacant slots.
 fn sources(facts: &Facts, job: JobId, slots: SlotSet) -> VecDeque<NodeId> {
     let placement = facts.placement(job);
     let owns = |node: &NodeId| !placement.slots_of(*node).and(slots).is_empty();
     let owners = placement.by_owner.iter().map(|(owner, _)| *owner);
     let owners = owners.filter(|owner| *owner != facts.config.node && owns(owner));
-    owners.chain(facts.others().filter(|node| !owns(node))).collect()
+    let mut all = Vec::from_iter(owners.chain(facts.others().filter(|node| !owns(node))));
+    let is_stream =
+        facts.jobs.get(job).and_then(|log| log.brief.as_ref()).is_some_and(|brief| brief.is_stream);
+    if is_stream && !placement.slots_of(facts.config.node).contains_all(SlotSet::META) {
+        let coordinator = facts.coordinator(job);
+        all.sort_by_key(|node| *node != coordinator);
+    }
+    all.into()
 }
 
 /// Batches whose events are wanted although they are retired here. A fold of other windows does not need
 /// them, but a reader and a view have to learn that they are gone. The same holds for views that are dropped.
 fn retired_of(facts: &Facts, work: &SlotWork) -> Vec<EdgeCoverage> {
+    if let Kind::Shards(request) = &work.kind {
+        return hosting::gone(facts, work.job, &request.work);
+    }
     let wanted = work
         .needs
         .iter()
-        .filter(|_| matches!(work.kind, Kind::Events | Kind::Fold(Fold::Views(_))));
+        .filter(|_| matches!(work.kind, Kind::Events | Kind::Fold(Fold::Views(..))));
     let retired = wanted.map(|(edge, coverage)| {
         let retired = Coverage::range(0, facts.ledger.floor(work.job, *edge));
         EdgeCoverage { edge: *edge, slots: work.slots, coverage: coverage.and(&retired) }
     });
     let dropped = work.kind.fold().map(|fold| of_log(fold.dropped(facts, work.job)));
     retired.chain(dropped).filter(|part| !part.coverage.is_empty()).collect()
-}
-
-fn send_output(out: &mut Outbox, key: WorkKey, job: JobId, slot: Slot, bytes: &Bytes) {
-    let parts = bytes.len().div_ceil(limits::CHUNK_BYTES).max(1);
-    for part in 0..parts {
-        let start = part * limits::CHUNK_BYTES;
-        let end = bytes.len().min(start + limits::CHUNK_BYTES);
-        let (part, parts) = (part as u32, parts as u32);
-        let message = PeerMessage::Output { job, attempt: key.1, slot, part, parts };
-        out.send_with(key.0, message, bytes.slice(start..end));
-    }
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ use cortado_protocol::client::{ClientError, Reject};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{BatchHeader, Manifest};
 use cortado_protocol::stream::StreamHeader;
-use cortado_protocol::{EntryKey, JobId, META_SLOT, Slot, SlotSet, client_key, frame};
+use cortado_protocol::{EntryKey, JobId, META_SLOT, SlotSet, client_key, frame};
 use cortado_stream::{SchemaSet, StreamPlan, map_events};
 
 use self::batches::LoggedBatches;
@@ -34,6 +34,8 @@ pub use crate::storage::excerpt::Excerpt;
 pub use crate::storage::reading::Records;
 use crate::storage::reading::{ScratchOf, Stop, for_each, read_whole};
 use crate::storage::record::Located;
+use crate::streams::shard_work::Products;
+use crate::streams::task::shards::ShardTask;
 use crate::streams::task::slots::{self, FoldTask};
 use crate::streams::task::{self, StreamOutput, StreamTask};
 
@@ -94,6 +96,8 @@ pub enum Task {
     Load(Run),
     /// Fold batches of a stream, for its windows or its views.
     Fold(FoldTask),
+    /// Work on the shards of a view.
+    Shards(ShardTask),
     /// Read the events of some batches of a stream.
     ReadEvents {
         /// The slots.
@@ -109,8 +113,8 @@ pub enum Task {
     Read(Vec<Located>),
     /// Read blocks of parts for a client.
     Blocks(BlockReading),
-    /// Read entries for a backup, from this byte of their list on.
-    Export(Vec<Located>, usize),
+    /// Read some slots of entries for a backup, from this byte of their list on.
+    Export(Vec<Located>, SlotSet, usize),
     /// Read for a peer only the deltas that it wants.
     Excerpts(Vec<Excerpt>),
     /// Read the rejected rows of a table of a job that is done: all their chunks, in order.
@@ -150,7 +154,8 @@ impl Task {
             Self::Stream(
                 _,
                 StreamTask::Publish(_) | StreamTask::Late(_) | StreamTask::Views(_),
-            ) => "publish",
+            )
+            | Self::Shards(_) => "publish",
             Self::Stream(..) => READ_STREAM,
             Self::Read(_) | Self::Blocks(_) | Self::Export(..) | Self::Excerpts(_) => "read",
             Self::KeptRejects(_) | Self::Rejects { .. } => "rejects",
@@ -167,9 +172,9 @@ impl Task {
             | Self::End(Ending { plan, .. }, _)
             | Self::Fold(FoldTask { plan, .. })
             | Self::Rejects { plan, .. } => Some((plan.spec.job, None)),
-            Self::MapEvents { key: EntryKey { job, .. }, .. } | Self::Stream(job, _) => {
-                Some((*job, None))
-            }
+            Self::MapEvents { key: EntryKey { job, .. }, .. }
+            | Self::Shards(ShardTask { job, .. })
+            | Self::Stream(job, _) => Some((*job, None)),
             Self::Evict(..) | Self::Load(_) | Self::Plan(_) => None,
             Self::ReadEvents { .. }
             | Self::Read(_)
@@ -198,6 +203,7 @@ impl Task {
             | Self::Evict(..)
             | Self::Load(_)
             | Self::Plan(_)
+            | Self::Shards(_)
             | Self::Stream(..)
             | Self::Read(_)
             | Self::Blocks(_)
@@ -222,8 +228,8 @@ pub enum TaskOutput {
     Evicted,
     /// Of [`Task::Load`], [`Task::Blocks`] and [`Task::Export`].
     Loaded(Bytes),
-    /// Of [`Task::Fold`] and [`Task::ReadEvents`]: the output of each slot.
-    Outputs(Vec<(Slot, Bytes)>),
+    /// Of [`Task::Fold`], [`Task::Shards`] and [`Task::ReadEvents`].
+    Outputs(Products),
     /// Of [`Task::End`]: the chunks of the result, and the blocks of a job that writes.
     Results(Manifest, Vec<(EntryKey, Run)>),
     /// Of [`Task::Stream`].
@@ -302,15 +308,17 @@ pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
         Task::Load(run) => run.read().map(TaskOutput::Loaded).map_err(Stop::from),
         Task::Fold(fold) => fold.run(records).map(TaskOutput::Outputs),
         Task::ReadEvents { slots, entries, memory } => {
-            slots::events(slots, &entries, records, memory).map(TaskOutput::Outputs)
+            slots::events(slots, &entries, records, memory)
+                .map(|outputs| TaskOutput::Outputs(outputs.into()))
         }
+        Task::Shards(task) => task.run(records).map(TaskOutput::Outputs),
         Task::MapEvents { key, plan, slots, schemas, header, payload } => Ok(TaskOutput::Mapped(
             map_events(&plan, &schemas, slots, &header, key.number, &payload),
         )),
         Task::Stream(_, task) => task::execute(task, records).map(TaskOutput::Stream),
         Task::Blocks(reading) => reading.run(records).map(TaskOutput::Loaded),
-        Task::Export(wanted, offset) => {
-            blocks::export(&wanted, offset, records).map(TaskOutput::Loaded)
+        Task::Export(wanted, slots, offset) => {
+            blocks::export(&wanted, slots, offset, records).map(TaskOutput::Loaded)
         }
         Task::Read(wanted) => read_whole(&wanted, records).map(TaskOutput::Entries),
         Task::Excerpts(wanted) => excerpt::read(&wanted, records).map(TaskOutput::Entries),

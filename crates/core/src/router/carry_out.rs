@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use cortado_protocol::NodeId;
-use cortado_protocol::peer::PeerMessage;
+use cortado_protocol::peer::{PeerMessage, ShardMessage};
 
 use super::Core;
 use crate::clients::views;
@@ -88,6 +88,9 @@ impl Core {
     fn beyond(&self, message: &PeerMessage) -> Beyond {
         match message {
             PeerMessage::Output { job, .. } if self.facts.is_running_stream(*job) => {
+                Beyond::WaitAlways
+            }
+            PeerMessage::Outputs { .. } | PeerMessage::Shards(_, ShardMessage::Partials { .. }) => {
                 Beyond::WaitAlways
             }
             _ => Beyond::of(message),

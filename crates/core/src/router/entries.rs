@@ -187,7 +187,11 @@ impl Core {
                 let of_job = committed.entry(key.job).or_default();
                 of_job.entry(key.edge).or_default().insert(key.number);
             }
-            self.on_acknowledged(&entry, own);
+            if entry.head.is_share() {
+                self.slot_tasks.on_stored(&self.facts, &mut self.out, &entry.head);
+            } else {
+                self.on_acknowledged(&entry, own);
+            }
         }
         for (job, batches) in committed {
             let batches = batches.into_iter().collect();
@@ -264,6 +268,7 @@ impl Core {
         if self.crashes.entry_failed(key, error.kind) {
             self.state_files.save(StateFile::Crashes, None);
         }
+        self.slot_tasks.on_not_stored(&mut self.out, key);
         self.answers.entry_failed(&mut self.out, key, &error);
         self.tell_streams(Event::EntryFailed(key, &error));
         let next = self.coordination.entry_failed(&self.facts, key, &error);

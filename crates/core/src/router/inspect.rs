@@ -140,7 +140,7 @@ impl Core {
     fn memory(&self) -> [(&'static str, usize, usize); 6] {
         let limits = self.facts.config.memory;
         let plans = self.facts.jobs.iter().map(|(_, log)| log.bytes()).sum();
-        let outputs = self.slot_tasks.exchange.bytes();
+        let outputs = self.slot_tasks.exchange.bytes() + self.slot_tasks.hosting.bytes();
         let (index, _) = self.facts.ledger.bytes();
         let [appends, link] = self.queues();
         [

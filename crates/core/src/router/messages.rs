@@ -37,6 +37,9 @@ impl Core {
             PeerMessage::Fetch { job, round, wanted, urgent } => {
                 self.on_fetch(Fetch { from, job, round }, &wanted, urgent);
             }
+            PeerMessage::Vacant { job, edge, batches } => {
+                self.facts.ledger.note_vacant(job, edge, batches)
+            }
             PeerMessage::Fetched { job, round, idle_ms, lost_log } => {
                 self.on_fetched(from, (job, round), idle_ms, lost_log);
             }
@@ -64,6 +67,8 @@ impl Core {
             PeerMessage::Output { job, attempt, slot, part, parts } => {
                 self.on_output((job, attempt, slot), (part, parts), &tail);
             }
+            PeerMessage::Outputs { job, attempt } => self.on_outputs(job, attempt, &tail),
+            PeerMessage::Shards(job, message) => self.on_shards(from, job, message, &tail),
             PeerMessage::Stage(job, message) => self.on_stage(from, job, message, tail),
             PeerMessage::Incomplete { job, attempt, missing } => {
                 self.on_incomplete(job, attempt, &missing);

@@ -51,6 +51,14 @@ impl Core {
         }
     }
 
+    /// A client reads a page of a snapshot that this node has borrowed. If that fails, the request goes to the coordinator.
+    pub(super) fn read_borrowed(&mut self, ticket: u64, asked: Asked) {
+        let id = self.forwarding.open(&self.facts, &mut self.out, ticket, asked.clone());
+        if let ClientRequest::Stream(job, request) = asked.request {
+            self.on_stream_request(((self.facts.config.node, id), job), asked.caller, request);
+        }
+    }
+
     /// The views of a stream that has ended were read for a client.
     pub(super) fn on_ended_views(
         &mut self,

@@ -3,9 +3,9 @@
 //! An answer goes to the coordination of jobs and to that of streams. Each ignores attempts that it did not start.
 
 use bytes::Bytes;
-use cortado_protocol::peer::{EdgeCoverage, Work};
+use cortado_protocol::peer::{EdgeCoverage, ShardMessage, Work};
 use cortado_protocol::stage::StageMessage;
-use cortado_protocol::{JobId, NodeId, Slot, SlotSet};
+use cortado_protocol::{JobId, NodeId, Slot, SlotSet, frame};
 
 use super::Core;
 use crate::clients::answers;
@@ -13,6 +13,7 @@ use crate::coordinator::Event;
 use crate::jobs::purpose::{Purpose, WorkKey};
 use crate::jobs::slot_tasks::{self, SlotRequest};
 use crate::jobs::task::TaskOutput;
+use crate::storage::replicate::Asker;
 use crate::tables::blocks;
 
 impl Core {
@@ -26,10 +27,13 @@ impl Core {
     ) {
         let mut notices = self.notices(key.0, job);
         let is_over = match work {
-            Work::Events | Work::Complete => notices.forgotten(),
-            Work::Stage(_) | Work::Fold | Work::Lookup { .. } | Work::Windows | Work::Views => {
-                notices.ended()
-            }
+            Work::Events | Work::Complete | Work::Shards => notices.forgotten(),
+            Work::Stage(_)
+            | Work::Fold
+            | Work::Lookup { .. }
+            | Work::Windows
+            | Work::Direct
+            | Work::Views => notices.ended(),
         };
         if !is_over && let Some((kind, needs)) = slot_tasks::wanted_of(key.0, work, input) {
             self.start_work(key, SlotRequest { job, slots, needs, kind });
@@ -46,6 +50,44 @@ impl Core {
         let next = self.coordination.on_gathered(&self.facts, &mut self.out, job, attempt);
         self.lead_coordination(next);
         self.tell_streams(Event::Output { job, attempt, slot, part, bytes });
+    }
+
+    /// An owner sends the whole outputs of several slots.
+    pub(super) fn on_outputs(&mut self, job: JobId, attempt: u64, tail: &[u8]) {
+        for (slot, bytes) in frame::from_postcard::<Vec<(Slot, Bytes)>>(tail).unwrap_or_default() {
+            self.on_output((job, attempt, slot), (0, 1), &bytes);
+        }
+    }
+
+    /// A message about shards is for their host, or else for the coordinator of streams.
+    pub(super) fn on_shards(
+        &mut self,
+        from: NodeId,
+        job: JobId,
+        message: ShardMessage,
+        tail: &Bytes,
+    ) {
+        let (hosting, now) = (&mut self.slot_tasks.hosting, self.facts.now);
+        match message {
+            ShardMessage::Partials { coordinator, fold, slots, offset, len } => {
+                hosting.lease(now, job, coordinator).receive(
+                    from,
+                    (fold, slots),
+                    offset,
+                    len,
+                    tail,
+                );
+                self.slot_tasks.after_append(&self.facts, &mut self.out, job);
+            }
+            ShardMessage::Retain { names, below } => {
+                hosting.lease(now, job, from).retain(&names, below)
+            }
+            ShardMessage::Lost(name) => self.tell_streams(Event::SegmentsLost { job, name }),
+            ShardMessage::Lend(snapshot) => {
+                self.tell_streams(Event::Lent { job, snapshot, pin: tail })
+            }
+            ShardMessage::Renew(snapshot) => self.tell_streams(Event::Renewed { job, snapshot }),
+        }
     }
 
     /// A coordinator, a producer or a consumer says something about the stages of a job.
@@ -86,7 +128,11 @@ impl Core {
     /// A task that a coordinator asked for has ended. The last one of a job is this node's own.
     fn on_work_done(&mut self, key: WorkKey, output: TaskOutput) {
         let (facts, out, losses) = (&self.facts, &mut self.out, self.links.losses(key.0));
-        if let Some((job, merged)) = self.slot_tasks.on_task(facts, out, key, losses, output) {
+        if let TaskOutput::Outputs(products) = output {
+            for entry in self.slot_tasks.on_products(facts, out, key, losses, products) {
+                self.replicate(entry, Asker::Coordinator);
+            }
+        } else if let Some((job, merged)) = self.slot_tasks.on_task(facts, out, key, output) {
             self.coordination.on_merged(facts, out, (job, key.1), merged);
         }
     }

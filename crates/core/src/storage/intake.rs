@@ -84,7 +84,10 @@ fn answer_if_outdated(sender: &mut Notices<'_>, entry: &Entry, moved: bool) -> b
 /// Whether an entry is a revision of a window that gets no more revisions.
 fn is_too_late(facts: &Facts, entry: &Entry) -> bool {
     let key = entry.head.key;
-    let promised = facts.retention.promised(key.job).filter(|_| key.edge.is_output());
+    let promised = facts
+        .retention
+        .promised(key.job)
+        .filter(|_| key.edge.is_output() && !entry.head.is_share());
     promised.is_some_and(|promised| {
         let oldest = entry.delta(META_SLOT).and_then(|bytes| OutputBatch::peek_oldest(&bytes));
         oldest.is_none_or(|oldest| oldest <= promised)

@@ -156,6 +156,14 @@ impl Ledger {
         self.job(job).map(|held| held.missing(&wanted)).unwrap_or(wanted)
     }
 
+    /// A peer names the vacant slots of some batches.
+    pub(crate) fn note_vacant(&mut self, job: JobId, edge: Edge, batches: Vec<(u64, SlotSet)>) {
+        if edge.is_publisher() && !self.is_forgotten(job) {
+            let index = self.job_mut(job).edge_mut(edge);
+            batches.into_iter().for_each(|(number, slots)| index.note_vacant(number, slots));
+        }
+    }
+
     /// Whether any of these parts of a job is on its way to the disk.
     pub(crate) fn awaits_any(&self, job: JobId, parts: &[EdgeCoverage]) -> bool {
         parts.iter().any(|part| self.edge(job, part.edge).is_some_and(|held| held.awaits(part)))

@@ -33,7 +33,7 @@ pub(crate) enum Asker {
     Batch { tickets: Vec<u64>, rejected: u32 },
     /// A client's block: the tickets of its requests.
     Block(Vec<u64>),
-    /// The coordinator that wrote the entry.
+    /// The coordinator that wrote the entry, or its worker.
     Coordinator,
 }
 
@@ -52,10 +52,13 @@ struct Outstanding {
     expiring: bool,
 }
 
+/// The key of an entry, with its slots if it is a [share](EntryHead::is_share).
+type Name = (EntryKey, SlotSet);
+
 /// Entries on their way to W nodes.
 #[derive(Default)]
 pub(crate) struct Replicator {
-    outstanding: BTreeMap<EntryKey, Outstanding>,
+    outstanding: BTreeMap<Name, Outstanding>,
 }
 
 impl Outstanding {
@@ -121,7 +124,17 @@ impl Replicator {
     }
 
     pub(crate) fn has(&self, key: EntryKey) -> bool {
-        self.outstanding.contains_key(&key)
+        self.find(key, SlotSet::EMPTY).is_some()
+    }
+
+    /// The entry with a key, or its first share that has these slots.
+    fn find(&self, key: EntryKey, slots: SlotSet) -> Option<Name> {
+        let mut all = self
+            .outstanding
+            .range((key, SlotSet::EMPTY)..=(key, SlotSet::ALL))
+            .rev()
+            .map(|(name, _)| *name);
+        all.find(|(_, share)| share.is_empty() || share.contains_all(slots))
     }
 
     /// Sends an entry to the owners of its slots. A second call for the same entry joins the first.
@@ -140,7 +153,8 @@ impl Replicator {
         if let Err(error) = check_size(&entry) {
             return failed(out, key, asker, error);
         }
-        if let Some(outstanding) = self.outstanding.get_mut(&key) {
+        let name = (key, if entry.head.is_share() { entry.head.slots } else { SlotSet::EMPTY });
+        if let Some(outstanding) = self.outstanding.get_mut(&name) {
             if outstanding.entry.head != entry.head {
                 failed(out, key, asker, conflict(key));
             } else if let (Asker::Batch { tickets, .. }, Asker::Batch { tickets: more, .. })
@@ -161,15 +175,15 @@ impl Replicator {
             lack: None,
             expiring: false,
         };
-        self.outstanding.insert(key, outstanding);
-        self.send_to_owners(facts, out, key);
+        self.outstanding.insert(name, outstanding);
+        self.send_to_owners(facts, out, name);
         None
     }
 
     /// Sends the entry to the present owners that have not received it yet.
-    fn send_to_owners(&mut self, facts: &Facts, out: &mut Outbox, key: EntryKey) {
-        let placement = facts.placement(key.job);
-        let Some(outstanding) = self.outstanding.get_mut(&key) else { return };
+    fn send_to_owners(&mut self, facts: &Facts, out: &mut Outbox, name: Name) {
+        let placement = facts.placement(name.0.job);
+        let Some(outstanding) = self.outstanding.get_mut(&name) else { return };
         outstanding.sent_at = facts.now;
         // With no more nodes than replicas, all owners get the same bytes.
         let mut encoded = (SlotSet::EMPTY, Bytes::new());
@@ -198,13 +212,14 @@ impl Replicator {
         if from == facts.config.node && facts.would_acknowledge_unseen() {
             return None;
         }
-        let outstanding = self.outstanding.get_mut(&key)?;
+        let name = self.find(key, slots)?;
+        let outstanding = self.outstanding.get_mut(&name)?;
         let copies = outstanding.copies.entry(from).or_insert((log, SlotSet::EMPTY));
         copies.1 = copies.1.or(slots);
         if !outstanding.is_durable(facts) || outstanding.may_miss_seal(facts) {
             return None;
         }
-        let done = self.outstanding.remove(&key).expect("looked up just now");
+        let done = self.outstanding.remove(&name).expect("looked up just now");
         let copies = done.fewest_copies();
         if let Asker::Batch { tickets, rejected } = &done.asker {
             let (replicas, rejected) = (facts.config.replicas, *rejected);
@@ -225,7 +240,7 @@ impl Replicator {
         key: EntryKey,
         reason: NotStored,
     ) -> Option<Failed> {
-        let outstanding = self.outstanding.get_mut(&key)?;
+        let outstanding = self.outstanding.get_mut(&self.find(key, SlotSet::EMPTY)?)?;
         let error = match reason {
             NotStored::Full | NotStored::Behind(_) | NotStored::Crowded(_) => {
                 outstanding.lack = Some(reason);
@@ -253,7 +268,7 @@ impl Replicator {
         key: EntryKey,
         error: ClientError,
     ) -> Option<Failed> {
-        let outstanding = self.outstanding.remove(&key)?;
+        let outstanding = self.outstanding.remove(&self.find(key, SlotSet::EMPTY)?)?;
         failed(out, key, outstanding.asker, error)
     }
 
@@ -265,7 +280,7 @@ impl Replicator {
         let mut over = Vec::new();
         for (key, outstanding) in &mut self.outstanding {
             if now >= outstanding.since + GIVE_UP_AFTER {
-                over.push(*key);
+                over.push(key.0);
             } else if now >= outstanding.sent_at + RESEND_AFTER {
                 let copies = &outstanding.copies;
                 outstanding.sent.retain(|node, _| copies.contains_key(node));
@@ -285,7 +300,7 @@ impl Replicator {
         out: &mut Outbox,
         key: EntryKey,
     ) -> Option<Failed> {
-        let outstanding = self.outstanding.get(&key)?;
+        let outstanding = self.outstanding.get(&self.find(key, SlotSet::EMPTY)?)?;
         let needed = facts.config.min_copies;
         let reason = match (facts.replicas_suffice(), outstanding.lack) {
             (Err(reason), _) => reason.to_string(),
@@ -340,7 +355,7 @@ impl Replicator {
 
     /// The entries of a job that are not on enough disks yet.
     pub(crate) fn of_job(&self, job: JobId) -> Vec<EntryKey> {
-        self.outstanding.keys().filter(|key| key.job == job).copied().collect()
+        self.outstanding.keys().map(|(key, _)| *key).filter(|key| key.job == job).collect()
     }
 }
 

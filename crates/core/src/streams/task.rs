@@ -20,6 +20,7 @@ mod archived;
 pub(crate) mod compacting;
 mod outputs;
 mod parts;
+pub(crate) mod shards;
 pub(crate) mod slots;
 mod summary;
 mod values;
@@ -28,7 +29,7 @@ pub(crate) mod views;
 pub use archived::Archived;
 pub use outputs::{OutputRun, RowsWanted};
 pub use parts::Parts;
-pub use values::{Brief, Change, Making, PublishedBatch, Reasons, StreamOutput, Unfinished};
+pub use values::{Brief, Making, PublishedBatch, Reasons, StreamOutput, Unfinished};
 
 /// Bytes of memory for unpublished dead letters beyond which no more summaries are read.
 pub const LETTERS_BYTES: u64 = 8 << 20;

@@ -56,6 +56,11 @@ impl StoredView {
         }
     }
 
+    /// Its query, if a task has compiled it.
+    pub fn query(&self) -> Option<&View> {
+        self.compiled.get()?.as_ref().ok()
+    }
+
     /// Its query. The first task that needs it compiles it.
     pub(crate) fn compiled(&self) -> Result<&View, DefinitionError> {
         let compile = || {

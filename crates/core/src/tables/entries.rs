@@ -43,7 +43,7 @@ pub(crate) fn serve(
         bytes += u64::from(record.len);
         has_room
     });
-    out.run(Task::Export(located, offset), Purpose::Blocks(origin));
+    out.run(Task::Export(located, extent.slots, offset), Purpose::Blocks(origin));
 }
 
 /// The entries of which clients have sent the first fragments, by their hashes.

@@ -225,6 +225,17 @@ impl View {
         Merger::new(&self.plan)
     }
 
+    /// How its keys begin.
+    #[must_use]
+    pub fn first_key(&self) -> key::FirstKey {
+        let keys = &self.plan.grouping.keys;
+        match keys.first().filter(|_| keys.len() > usize::from(self.plan.window.is_some())) {
+            None => key::FirstKey::Absent,
+            Some(column) if column.ty.is_bytes() => key::FirstKey::Bytes,
+            Some(_) => key::FirstKey::Number,
+        }
+    }
+
     /// The window of a key, as a number that grows with time; `i64::MAX` without a window.
     #[must_use]
     #[inline]

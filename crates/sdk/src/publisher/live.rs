@@ -103,6 +103,8 @@ pub struct Live<P> {
     /// Windows that end by this time are retired.
     retired_ms: Option<i64>,
     is_stopping: bool,
+    /// Whether its batches go only to the slots of their events. Nobody makes them again, so they have no rivals with events.
+    is_sparse: bool,
     sent_at: Instant,
     looked_at: Instant,
 }
@@ -118,6 +120,7 @@ impl<P: Port> Live<P> {
             open: None,
             retired_ms: None,
             is_stopping: false,
+            is_sparse: false,
             sent_at: Instant::now(),
             looked_at: Instant::now(),
         }
@@ -153,6 +156,7 @@ impl<P: Port> Live<P> {
             return Ok(open);
         }
         let (set, schemas) = schemas::newest(&self.port, &self.plan).await?;
+        self.is_sparse = self.is_sparse || self.port.takes_sparse().await;
         let Opened { publisher, status, .. } = self.open_any().await?;
         let (job, generation) = (self.port.job(), publisher.generation);
         tracing::info!(%job, publisher = publisher.name, generation, "opened");
@@ -223,6 +227,7 @@ impl<P: Port> Live<P> {
     async fn refresh(&mut self) -> Result<Option<schemas::Fetched>, ClientError> {
         let status = status_in(self.port.ask(StreamRequest::Status).await?.0)?;
         self.learn(&status);
+        self.is_sparse = self.is_sparse || self.port.takes_sparse().await;
         if self.open.as_ref().is_none_or(|open| status.schema_set <= Some(open.set)) {
             return Ok(None);
         }
@@ -279,6 +284,7 @@ impl<P: Port> Live<P> {
             let stamp =
                 Stamp { number, schema_set: open.set, low_watermark_ms, sent_at_ms, last: false };
             let header = stamp.header(self.port.job(), &open.publisher, &payload);
+            let header = if self.is_sparse { header.sparse() } else { header };
             let mut stored = Stored {
                 publisher: open.publisher.name.clone(),
                 place: Place { edge: open.publisher.edge(), batch: number, position: 0 },

@@ -87,9 +87,12 @@ impl CatalogClient {
 
     /// Whether protocol 25 is in force now.
     pub(crate) async fn learn_protocol(&self) -> Result<bool, Error> {
-        Ok(self.has_outboxes
-            || self.shared.listing(self.port.caller()).has_outboxes()
-            || has_protocol_25(&*self.port).await?)
+        Ok(self.knows_protocol_25() || has_protocol_25(&*self.port).await?)
+    }
+
+    /// Whether a list of the catalog has shown that.
+    pub(crate) fn knows_protocol_25(&self) -> bool {
+        self.has_outboxes || self.shared.listing(self.port.caller()).has_outboxes()
     }
 
     /// The objects that the caller may see.

@@ -5,7 +5,6 @@
 //! the transaction begins again. It then pauses those streams, lists the catalog, and pins their cuts at once.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 use std::sync::Arc;
 
 use cortado_protocol::JobId;
@@ -17,7 +16,7 @@ use futures_util::future::{join_all, try_join_all};
 
 use super::Transaction;
 use crate::Listener;
-use crate::shared::is_running;
+use crate::shared::{Reach, is_running};
 use crate::streams::outbox;
 
 use crate::views::named::NamedStream;
@@ -101,7 +100,7 @@ impl Transaction {
         &mut self,
         stream: &NamedStream,
         views: &[ViewId],
-        times: &Range<i64>,
+        reach: &Reach,
         listener: &dyn Listener,
     ) -> Result<Option<Arc<Snapshot>>, Error> {
         let port = Arc::clone(&self.remote()?.port);
@@ -111,14 +110,14 @@ impl Transaction {
                 .all(|id| pin.views.iter().any(|view| view.id == *id && view.filling.is_none()))
         };
         match self.pins.get(&stream.job()) {
-            Some(pin) if has_views(pin) && (times.is_empty() || *times == ALL_TIMES) => {
-                Ok(Some(Arc::clone(pin)))
-            }
-            Some(pin) if has_views(pin) => {
-                snapshots::narrow(&*port, stream, pin, times).await.map(Some)
-            }
+            Some(pin) if has_views(pin) => match reach {
+                Reach::Times(times) if !times.is_empty() && *times != ALL_TIMES => {
+                    snapshots::narrow(&*port, stream, pin, times).await.map(Some)
+                }
+                _ => Ok(Some(Arc::clone(pin))),
+            },
             // This also waits for the views that are being filled, so that the next pin has them.
-            pin => Ok(snapshots::take(&*port, &self.shared, stream, views, times, listener)
+            pin => Ok(snapshots::take(&*port, &self.shared, stream, views, reach, listener)
                 .await?
                 .filter(|_| pin.is_none())),
         }

@@ -1,5 +1,5 @@
-//! The rows of a view, as they come from its coordinator. All pages are fetched before a query computes anything, so
-//! the coordinator keeps the snapshot only briefly.
+//! The rows of a view, as they come from the hosts of its shards. All pages are fetched before a query computes anything, so
+//! the nodes keep the snapshot only briefly.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -27,39 +27,21 @@ pub(crate) struct Pages {
 
 impl Pages {
     /// Fetches the requested page and all later ones; `None` if the snapshot or the view is gone. Only an
-    /// expression of the columns with the places in `read` can make it fail; `None` stands for all.
+    /// expression of the columns with the places in `read` can make it fail; `None` stands for all, and others need protocol 25.
     pub(crate) async fn fetch(
         port: &Arc<dyn Port>,
         stream: JobId,
         having: Having,
         read: Option<BTreeSet<usize>>,
-        first: PageRequest,
-        folder: &Path,
-    ) -> Result<Option<Self>, Error> {
-        let of_all = |page| match having {
-            Having::Applies => ViewRequest::Page(page),
-            Having::Ignored => ViewRequest::UnfilteredPage(page),
-        };
-        // All nodes know this kind of request, so most queries need no look at their versions.
-        match (Self::fetch_by(port, stream, of_all, first.clone(), folder).await, read) {
-            (Err(Error::Ended(_)), Some(ref read)) if views::has_protocol_25(&**port).await? => {
-                let of_some = |page| match having {
-                    Having::Applies => ViewRequest::PageOfColumns(page, read.clone()),
-                    Having::Ignored => ViewRequest::UnfilteredPageOfColumns(page, read.clone()),
-                };
-                Self::fetch_by(port, stream, of_some, first, folder).await
-            }
-            (fetched, _) => fetched,
-        }
-    }
-
-    async fn fetch_by(
-        port: &Arc<dyn Port>,
-        stream: JobId,
-        kind: impl Fn(PageRequest) -> ViewRequest + Send,
         mut request: PageRequest,
         folder: &Path,
     ) -> Result<Option<Self>, Error> {
+        let kind = |page| match (having, read.clone()) {
+            (Having::Applies, None) => ViewRequest::Page(page),
+            (Having::Ignored, None) => ViewRequest::UnfilteredPage(page),
+            (Having::Applies, Some(read)) => ViewRequest::PageOfColumns(page, read),
+            (Having::Ignored, Some(read)) => ViewRequest::UnfilteredPageOfColumns(page, read),
+        };
         let (mut pages, spool) = (Self::default(), Spool::default());
         loop {
             let (next, page) = match views::ask(&**port, stream, kind(request.clone())).await? {

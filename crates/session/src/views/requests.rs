@@ -6,7 +6,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{StreamRequest, StreamResponse};
 use cortado_protocol::view::{ViewRequest, ViewResponse};
-pub(crate) use cortado_sdk::views::{ask, has_protocol_25, list, record};
+pub(crate) use cortado_sdk::views::{ask, list, record};
 use cortado_sdk::{Error, Requests};
 
 use crate::listener::{Event, Listener};

@@ -17,21 +17,21 @@ use super::named::NamedStream;
 use super::requests as views;
 use crate::listener::{Event, Listener};
 use crate::port::Port;
-use crate::shared::{Shared, round_time};
+use crate::shared::{Reach, Shared, round_time};
 use crate::terms;
 
-/// A snapshot with the events of these times, in which these views are complete; `None` if the stream or one of them was dropped.
+/// A snapshot in which these views are complete; `None` if the stream or one of them was dropped.
 pub(crate) async fn take(
     cluster: &dyn Port,
     shared: &Shared,
     stream: &NamedStream,
     wanted: &[ViewId],
-    times: &Range<i64>,
+    reach: &Reach,
     listener: &dyn Listener,
 ) -> Result<Option<Arc<Snapshot>>, Error> {
-    let rounds = shared.snapshots(cluster.caller(), stream.job(), wanted, times);
+    let rounds = shared.snapshots(cluster.caller(), stream.job(), wanted, reach);
     loop {
-        let Some(snapshot) = rounds.join(round_time(), ask(cluster, stream, wanted, times)).await?
+        let Some(snapshot) = rounds.join(round_time(), ask(cluster, stream, wanted, reach)).await?
         else {
             return Ok(None);
         };
@@ -50,12 +50,12 @@ async fn ask(
     cluster: &dyn Requests,
     stream: &NamedStream,
     wanted: &[ViewId],
-    times: &Range<i64>,
+    reach: &Reach,
 ) -> Result<Option<Arc<Snapshot>>, Error> {
-    let request = ViewRequest::Snapshot {
-        query: terms::random(),
-        views: wanted.to_vec(),
-        times: times.clone(),
+    let (query, views) = (terms::random(), wanted.to_vec());
+    let request = match reach.clone() {
+        Reach::Times(times) => ViewRequest::Snapshot { query, views, times },
+        Reach::Keys => ViewRequest::SnapshotForKeys { query, views },
     };
     snapshot(cluster, stream, StreamRequest::View(request)).await
 }

@@ -1,4 +1,4 @@
-//! The work of the coordinator: joins the blocks of all slots and the dead letters to parts, and proves that no event
+//! The work of the coordinator: describes the parts that the blocks of all slots and the dead letters make, and proves that no event
 //! is lost.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::directory::{Holds, NewPart, PartInfo};
 use super::letters::{KeptLetter, Letters};
-use super::packing::{NewBlock, Packed, PartTerms};
+use super::packing::{NewBlock, Packed, PartTerms, places};
 use crate::compressed::Compressed;
 use crate::letters::DeadLetter;
 use crate::mismatch::Mismatch;
@@ -144,16 +144,13 @@ impl Assembly {
         answers: &[(Slot, Bytes)],
     ) -> Result<Assembled, Mismatch> {
         let (mut all, mut found) = (Assembled::default(), 0);
-        // The n-th blocks of a step of retention make one part.
+
         let mut parts = BTreeMap::<_, Vec<_>>::new();
         for (slot, answer) in answers {
             let Packed { blocks, read, mut outdated, mut deleted } =
                 frame::from_postcard(answer).map_err(|_| Mismatch::Part)?;
-            let mut numbers = BTreeMap::<i64, usize>::new();
-            for block in blocks {
-                let number =
-                    *numbers.entry(block.step).and_modify(|number| *number += 1).or_default();
-                parts.entry((block.step, number)).or_default().push((*slot, block));
+            for (place, block) in places(&blocks).into_iter().zip(blocks) {
+                parts.entry(place).or_default().push((*slot, block));
             }
             all.outdated.append(&mut outdated);
             all.deleted.append(&mut deleted);
@@ -162,8 +159,10 @@ impl Assembly {
         if found != self.events {
             return Err(Mismatch::Events { found, valid: self.events });
         }
-        all.parts =
-            parts.into_values().map(|blocks| self.part_of((plan, terms, layout), blocks)).collect();
+        all.parts = parts
+            .into_iter()
+            .map(|(place, blocks)| self.part_of((plan, terms, layout), place, blocks))
+            .collect();
         let named = self.letters.extract_if(.., |letter| {
             super::letters::names(&terms.letters, letter.place, &letter.raw)
         });
@@ -176,6 +175,7 @@ impl Assembly {
     fn part_of(
         &self,
         (plan, terms, layout): (&StreamPlan, &PartTerms, u64),
+        place: (i64, usize),
         blocks: Vec<(Slot, NewBlock)>,
     ) -> NewPart {
         let (mut contents, mut deltas, mut bytes, mut times) =
@@ -196,6 +196,6 @@ impl Assembly {
         let (events, retired_ms) = (contents.events, terms.erased_ms);
         let holds = Holds::Events { panes, events, conflicts, retired_ms, layout };
         let until_ms = plan.span_of(times.0, times.1).end;
-        NewPart { info: PartInfo { until_ms, bytes, holds }, deltas }
+        NewPart { info: PartInfo { until_ms, bytes, holds }, place: Some(place), deltas }
     }
 }

@@ -180,13 +180,19 @@ impl Compacted {
 pub struct NewPart {
     /// What the directory says of it.
     pub info: PartInfo,
-    /// Its deltas, in the order of their slots.
+    /// If it has events: its step of retention, and its number in that step.
+    pub place: Option<(i64, usize)>,
+    /// Its deltas, in the order of their slots. One without bytes is stored by its slot.
     pub deltas: Vec<(Slot, Bytes)>,
 }
 
 impl NewPart {
     /// A part that has only its meta slot.
     pub(super) fn of_meta(info: PartInfo, content: &impl Serialize) -> Self {
-        Self { info, deltas: vec![(META_SLOT, frame::to_postcard(&Compressed::of(content)))] }
+        Self {
+            info,
+            place: None,
+            deltas: vec![(META_SLOT, frame::to_postcard(&Compressed::of(content)))],
+        }
     }
 }

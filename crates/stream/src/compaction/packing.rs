@@ -7,9 +7,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cortado_engine::FinalError;
 use cortado_engine::view::EventColumn;
+use cortado_protocol::entry::PartOf;
+use cortado_protocol::frame::FrameError;
 use cortado_protocol::limits::ENTRY_BYTES;
 use cortado_protocol::stream::{LetterFilter, Place};
-use cortado_protocol::{Edge, Slot, frame};
+use cortado_protocol::{Edge, Slot, content_hash, frame};
 use serde::{Deserialize, Serialize};
 
 use super::letters;
@@ -63,6 +65,46 @@ pub(super) struct NewBlock {
     pub(super) batches: BTreeMap<Edge, Range<u64>>,
 }
 
+/// Gives edges to the parts of one step, alike at all slots.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartNames {
+    /// The generation of the parts.
+    pub generation: u32,
+    /// The coordinator's edge.
+    pub writer: Edge,
+    /// A number that this coordinator gives to no other step.
+    pub step: u64,
+}
+
+impl PartNames {
+    /// The edge of the n-th part of a kind, in a step of retention.
+    #[must_use]
+    pub fn edge(self, holds: PartOf, nth: (i64, usize)) -> Edge {
+        let number = content_hash(&frame::to_postcard(&(self.step, nth)));
+        Edge::part(holds, self.generation, (self.writer, number))
+    }
+
+    /// Takes the blocks out of a slot's answer, each with the edge of its part. Their descriptions stay.
+    ///
+    /// # Errors
+    /// If the bytes are no such answer.
+    pub fn take_blocks(self, answer: &mut Bytes) -> Result<Vec<(Edge, Bytes)>, FrameError> {
+        let mut packed: Packed = frame::from_postcard(answer)?;
+        let blocks = places(&packed.blocks).into_iter().zip(&mut packed.blocks);
+        let blocks = Vec::from_iter(blocks.map(|(nth, block)| {
+            (self.edge(PartOf::Events, nth), std::mem::take(&mut block.bytes))
+        }));
+        *answer = frame::to_postcard(&packed);
+        Ok(blocks)
+    }
+}
+
+/// The step of retention of each block of a slot, and its number in that step. Blocks with one place make one part.
+pub(super) fn places(blocks: &[NewBlock]) -> Vec<(i64, usize)> {
+    let steps = blocks.chunk_by(|a, b| a.step == b.step);
+    steps.flat_map(|blocks| blocks.iter().map(|block| block.step).zip(0..)).collect()
+}
+
 /// Packs the events of a fold: for each slot its blocks, which an [`Assembly`](super::Assembly) takes.
 ///
 /// # Errors
@@ -97,6 +139,7 @@ struct SlotState {
 
 impl Sink for Packing<'_> {
     type State = SlotState;
+    type Answer = Bytes;
 
     fn add(
         &self,

@@ -123,7 +123,7 @@ impl IdIndex {
     }
 
     /// Adds all sightings of some batches that it lacks.
-    pub(super) fn insert(
+    pub(crate) fn insert(
         &mut self,
         batches: &BatchSet,
         sightings: impl Iterator<Item = Sighting>,

@@ -1,7 +1,8 @@
 //! The blocks of runs, the digests of rows, and the tail of a manifest keep their bytes (`tests/golden`).
 
-use cortado_protocol::Edge;
+use cortado_engine::view::FirstKey;
 use cortado_protocol::view::ViewId;
+use cortado_protocol::{Edge, SlotSet};
 use golden::{Format, Golden};
 use serde_json::json;
 
@@ -10,6 +11,8 @@ use crate::compaction::RETIRED;
 use crate::digests::{DIGESTS, digest_of};
 use crate::manifest::Manifest;
 use crate::revisions::next_view_id;
+use crate::run::{Address, Run, Stripe, Void};
+use crate::shard::Sharding;
 use crate::tree::{History, Tree};
 
 #[test]
@@ -57,6 +60,37 @@ fn the_tail_of_a_manifest_keeps_its_bytes() {
         manifest.trees.insert(ViewId(view), Tree { history, ..Tree::default() });
     }
     manifest.trees.insert(ViewId(11), Tree::default());
+    golden.bytes("Manifest", &manifest.pack().bytes().unwrap());
+    assert_eq!(Manifest::unpack(&manifest.pack()).unwrap(), manifest);
+    golden.check();
+}
+
+#[test]
+fn keys_keep_their_shards_and_a_manifest_with_shards_keeps_its_bytes() {
+    let mut golden = Golden::new(Format::Payloads, "shards");
+    let sharding = |first_key| Sharding { shards: 64, first_key };
+    for (name, first_key, key) in [
+        ("a text", FirstKey::Bytes, &b"\x01\x04acme"[..]),
+        ("a number", FirstKey::Number, b"\x01\x0e"),
+        ("null", FirstKey::Number, b"\0"),
+        ("no key", FirstKey::Absent, b""),
+    ] {
+        let shard = sharding(first_key).of(key).unwrap();
+        assert_eq!(sharding(first_key).of(&[key, b"a window"].concat()), Some(shard));
+        golden.text(&format!("shard of {name}"), shard.0);
+    }
+    let stripes = vec![Stripe {
+        address: Address::Log(Edge::past(1), 2),
+        shards: SlotSet::first(3),
+        bytes: 4,
+    }];
+    let voids = vec![Void { panes: 5..6, stamp: 7, keys: Some([8].into()) }];
+    let (mut manifest, runs) =
+        (Manifest::default(), vec![Run { stripes, voids, ..Run::default() }]);
+    manifest.shards = 64;
+    manifest
+        .trees
+        .insert(ViewId(9), Tree { runs, sharding: sharding(FirstKey::Bytes), ..Tree::default() });
     golden.bytes("Manifest", &manifest.pack().bytes().unwrap());
     assert_eq!(Manifest::unpack(&manifest.pack()).unwrap(), manifest);
     golden.check();

@@ -27,6 +27,9 @@ pub(super) struct Changes<'c> {
 impl Changes<'_> {
     /// Adds the changes by the event with this index in the history of an id.
     pub(super) fn add(&mut self, history: History<'_>, at: usize, id: &str) -> Effect {
+        if matches!(self.scope, Scope::Displaced(_)) {
+            return Effect::Marks;
+        }
         let event = &history.events[at].event;
         let (outcome, original) = history.judge(event);
         let mut effect = match outcome {
@@ -94,6 +97,7 @@ impl Changes<'_> {
         }
         if before == Outcome::Counted && !takes_over {
             self.folded.displaced.insert(self.plan.window_start(old.at_ms));
+            self.folded.displaced_events.push((old.batch(), old.place));
         }
         *self.count(old, before) -= 1;
         self.record(old, now, id);

@@ -140,6 +140,7 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
         ))),
         StreamRequest::View(ViewRequest::PageOfColumns(page.clone(), [0, 4].into())),
         StreamRequest::View(ViewRequest::UnfilteredPageOfColumns(page, [1].into())),
+        StreamRequest::View(ViewRequest::SnapshotForKeys { query: 1, views: vec![ViewId(2)] }),
     ]
     .map(|request| ClientRequest::Stream(JobId(1), request))
     .into_iter()

@@ -12,7 +12,10 @@ use std::time::Duration;
 
 use clap::Parser;
 use cortado_core::PlantedBug;
-use sim::{Fault, Outcome, Phase, Scenario, Shrunk, World, aimed_at, run_at_scale, shrink};
+use sim::{
+    Cost, Fault, Outcome, Phase, Scenario, Shrunk, World, aimed_at, meter_costs, run_at_scale,
+    shrink,
+};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -61,6 +64,9 @@ struct Flags {
     /// Prints what each node sends.
     #[arg(long, conflicts_with_all = ["one", "large", "streams", "plant"], value_parser = clap::value_parser!(u16).range(3..512))]
     nodes: Option<u16>,
+    /// With --nodes: prints what each request to one meter costs, instead.
+    #[arg(long, requires = "nodes")]
+    costs: bool,
     /// Put a fault into the program itself, and run the scenario that aims at it.
     #[arg(long, value_parser = parse_bug, value_name = "BUG", conflicts_with_all = ["one", "large", "views", "losses"])]
     plant: Option<PlantedBug>,
@@ -156,7 +162,8 @@ fn main() -> ExitCode {
         lines.with_writer(std::io::stderr).init();
     }
     if let Some(nodes) = flags.nodes {
-        return at_scale(flags.seeds.start, nodes.into());
+        let run = if flags.costs { print_costs } else { at_scale };
+        return run(flags.seeds.start, nodes.into());
     }
     let limit = Duration::from_secs(flags.limit_seconds);
     let outcomes = match run_all(&flags, limit) {
@@ -192,6 +199,31 @@ fn main() -> ExitCode {
     );
     if flags.one.is_some() {
         print_slowest(&outcomes);
+    }
+    ExitCode::SUCCESS
+}
+
+/// Prints a table with a row for each kind of request.
+fn print_costs(seed: u64, nodes: usize) -> ExitCode {
+    let costs = match meter_costs(seed, nodes) {
+        Ok(costs) => costs,
+        Err(problem) => {
+            println!("{problem}");
+            return ExitCode::FAILURE;
+        }
+    };
+    println!(
+        "| request | nodes | hops | messages | syncs | the busiest node's messages | syncs | KiB |"
+    );
+    println!("|---|---|---|---|---|---|---|---|");
+    for Cost { name, requests, hops, traffic, .. } in costs {
+        let busiest =
+            [traffic.by_node(|_| 1), traffic.syncs.clone(), traffic.by_node(|sent| sent.bytes)];
+        let [messages, syncs, bytes] = busiest.map(|sums| sums.into_values().max().unwrap_or(0));
+        let counts =
+            [traffic.messages.len(), traffic.syncs.values().sum(), messages, syncs, bytes >> 10];
+        let each = counts.map(|count| format!("{:.1}", count as f64 / requests as f64));
+        println!("| {name} | {nodes} | {hops} | {} |", each.join(" | "));
     }
     ExitCode::SUCCESS
 }

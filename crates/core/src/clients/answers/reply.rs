@@ -6,7 +6,6 @@ use cortado_protocol::job::{JobEntry, JobSpec};
 use cortado_protocol::limits::BATCH_BYTES;
 use cortado_protocol::stream::{EndedStatus, Lateness};
 use cortado_protocol::stream::{StreamResponse, StreamStatus};
-use cortado_protocol::view::ViewResponse;
 use cortado_protocol::{META_SLOT, Rules, frame};
 use cortado_stream::DeadLetter;
 
@@ -103,9 +102,8 @@ pub(crate) fn on_rows(out: &mut Outbox, origin: Origin, output: TaskOutput) {
             let response = ClientResponse::Stream(StreamResponse::Rows { ended, cursor, gone });
             out.answer(origin, response, frame::to_postcard(&rows));
         }
-        TaskOutput::Stream(StreamOutput::Page(page)) => {
-            let response = StreamResponse::View(ViewResponse::Page { next: page.next });
-            out.answer(origin, ClientResponse::Stream(response), page.rows);
+        TaskOutput::Stream(StreamOutput::Image(image)) => {
+            out.answer(origin, ClientResponse::Chunk, image)
         }
         TaskOutput::Stream(StreamOutput::Cut(cut)) => {
             let response = StreamResponse::Cut {

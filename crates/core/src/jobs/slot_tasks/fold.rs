@@ -12,6 +12,7 @@ use cortado_views::FoldRequest;
 use cortado_windows::Wanted;
 
 use crate::facts::Facts;
+use crate::streams::shard_work::Destination;
 use crate::streams::task::slots::{FoldTask, Target};
 
 /// The ids of a running stream stay for its horizon after its last fold here, within these bounds.
@@ -21,7 +22,8 @@ const IDS_FOR: (Duration, Duration) = (Duration::from_secs(600), Duration::from_
 #[derive(Clone, Debug)]
 pub(crate) enum Fold {
     Windows(Arc<Wanted>),
-    Views(Arc<FoldRequest>),
+    /// With the destination of its data, unless that is the coordinator.
+    Views(Arc<FoldRequest>, Option<Arc<Destination>>),
 }
 
 impl Fold {
@@ -29,12 +31,12 @@ impl Fold {
     fn batches(&self) -> (BatchSet, BatchSet) {
         match self {
             Self::Windows(wanted) => (wanted.batches(), wanted.all_batches()),
-            Self::Views(request) => (request.batches.clone(), request.near_batches()),
+            Self::Views(request, _) => (request.batches.clone(), request.near_batches()),
         }
     }
 
     fn has_mixed_keys(&self) -> bool {
-        matches!(self, Self::Views(request) if request.has_mixed_keys())
+        matches!(self, Self::Views(request, _) if request.has_mixed_keys())
     }
 
     /// The slots that store the events of these slots.
@@ -46,7 +48,7 @@ impl Fold {
     /// The numbers of the entries of those of its views that are dropped here.
     pub(super) fn dropped(&self, facts: &Facts, job: JobId) -> Coverage {
         let mut numbers = Coverage::default();
-        if let (Self::Views(request), Some(log)) = (self, facts.jobs.get(job)) {
+        if let (Self::Views(request, _), Some(log)) = (self, facts.jobs.get(job)) {
             let dropped = request.views.iter().filter(|id| log.stream().views.is_gone(**id));
             dropped.for_each(|id| _ = numbers.insert(JobEntry::number_of_view(*id)));
         }
@@ -57,7 +59,7 @@ impl Fold {
     pub(super) fn target(&self, facts: &Facts, job: JobId) -> Result<Target, Coverage> {
         let request = match self {
             Self::Windows(wanted) => return Ok(Target::Windows(Arc::clone(wanted))),
-            Self::Views(request) => Arc::clone(request),
+            Self::Views(request, _) => Arc::clone(request),
         };
         let log = facts.jobs.get(job).map(|log| log.stream());
         let (mut views, mut lacking) = (Vec::new(), Coverage::default());
@@ -135,7 +137,19 @@ impl IdCache {
             facts.located(job, needs.iter(), fold.read_slots(facts, job, slots)),
         );
         let ids_memory = facts.config.memory.ids / self.0.len();
-        Some(FoldTask { plan, slots, target, ids, batches, entries, memory, ids_memory, now })
+        let destination = if let Fold::Views(_, to) = fold { to.clone() } else { None };
+        Some(FoldTask {
+            plan,
+            slots,
+            target,
+            destination,
+            ids,
+            batches,
+            entries,
+            memory,
+            ids_memory,
+            now,
+        })
     }
 
     pub(super) fn tick(&mut self, facts: &Facts) {

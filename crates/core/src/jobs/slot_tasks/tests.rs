@@ -64,8 +64,8 @@ impl Bench {
     }
 
     fn finish(&mut self) {
-        let outputs = TaskOutput::Outputs(vec![(META_SLOT, Bytes::new())]);
-        self.tasks.on_task(&self.facts, &mut self.out, key(), 0, outputs);
+        let outputs = vec![(META_SLOT, Bytes::new())].into();
+        self.tasks.on_products(&self.facts, &mut self.out, key(), 0, outputs);
         assert!(matches!(sent(&mut self.out)[..], [(_, PeerMessage::Output { attempt: 7, .. })]));
     }
 
@@ -180,10 +180,11 @@ fn folds_take_turns_and_locate_only_the_batches_that_the_index_lacks() {
     bench.fold(2, &[], 0);
     assert!(first.entries.len() == 2 && bench.next_fold().is_none());
     let output = crate::jobs::task::execute(Task::Fold(first), &records);
-    bench.tasks.on_task(&bench.facts, &mut bench.out, (node("c"), 1), 0, output);
+    let TaskOutput::Outputs(products) = output else { panic!("{output:?}") };
+    bench.tasks.on_products(&bench.facts, &mut bench.out, (node("c"), 1), 0, products);
     assert_eq!(bench.next_fold().unwrap().entries.len(), 1);
     let lost_ids = TaskOutput::Unreadable(Vec::new());
-    bench.tasks.on_task(&bench.facts, &mut bench.out, (node("c"), 2), 0, lost_ids);
+    bench.tasks.on_task(&bench.facts, &mut bench.out, (node("c"), 2), lost_ids);
     assert_eq!(bench.next_fold().unwrap().entries.len(), 3);
 }
 

@@ -3,9 +3,9 @@
 use bytes::Bytes;
 use cortado_engine::blocks::{StoredBatch, in_memory};
 use cortado_protocol::backup::Fragment;
-use cortado_protocol::frame;
 use cortado_protocol::limits::CLIENT_FRAME_BYTES;
 use cortado_protocol::part::{Piece, Wanted};
+use cortado_protocol::{SlotSet, frame};
 
 use crate::storage::excerpt::home_of;
 use crate::storage::reading::{Records, Stop, for_each, read_entry};
@@ -73,15 +73,19 @@ fn whole(located: &Located, records: &dyn Records) -> Result<Bytes, Stop> {
     block.ok_or_else(|| Stop::Unreadable(vec![*located]))
 }
 
-/// A fragment of the list of some entries.
+/// A fragment of the list of some entries. The vacant ones of `all` wanted slots get empty deltas.
 pub(super) fn export(
     wanted: &[Located],
+    all: SlotSet,
     offset: usize,
     records: &dyn Records,
 ) -> Result<Bytes, Stop> {
-    let mut entries = Vec::new();
-    for_each(wanted, records, |entry, slots| {
-        entries.push(entry.encode_slots(slots));
+    let (mut entries, mut last) = (Vec::new(), None);
+    for_each(wanted, records, |mut entry, slots| {
+        let (vacant, key) = (std::mem::take(&mut entry.head.vacant), entry.head.key);
+        let empty = if last.replace(key) == Some(key) { SlotSet::EMPTY } else { vacant.and(all) };
+        entry.head.slots = entry.head.slots.or(empty);
+        entries.push(entry.encode_slots(slots.or(empty)));
         Ok(())
     })?;
     Ok(frame::to_postcard(&Fragment::of(

@@ -278,7 +278,7 @@ fn an_output_on_its_way_is_not_computed_again() {
     // The coordinator is impatient, but it is being done, and then on its way.
     bench.hear_with("b", 2, read(), batches.clone());
     let outputs = vec![(cortado_protocol::Slot(0), Bytes::from_static(b"output"))];
-    bench.input(Input::TaskDone(task, TaskOutput::Outputs(outputs)));
+    bench.input(Input::TaskDone(task, TaskOutput::Outputs(outputs.into())));
     bench.hear_with("b", 3, read(), batches.clone());
     assert_eq!(bench.tasks, [task]);
     // It was lost with everything else that was queued for the coordinator.

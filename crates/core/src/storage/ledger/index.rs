@@ -18,6 +18,7 @@ use crate::storage::record::{Group, RecordRef};
 
 mod chunk;
 pub(crate) mod contents;
+mod vacancy;
 
 pub(crate) use chunk::Location;
 use chunk::{Chunk, Held};
@@ -53,12 +54,16 @@ struct OfStream {
     floor: u64,
     /// Groups of which the log has records, by number / 64.
     logged: Coverage,
+    /// The vacant slots of sparse batches.
+    vacant: BTreeMap<u64, SlotSet>,
 }
 
 impl EdgeIndex {
     /// Bytes of memory that it takes.
     fn bytes(&self) -> usize {
-        self.chunks.iter().map(|(_, chunk)| chunk.bytes()).sum()
+        let sparse = self.stream.as_ref().map_or(0, |stream| stream.vacant.len());
+        self.chunks.iter().map(|(_, chunk)| chunk.bytes()).sum::<usize>()
+            + sparse * size_of::<(u64, SlotSet)>()
     }
 
     /// Frees the memory that is reserved for further entries.
@@ -91,7 +96,10 @@ impl EdgeIndex {
         let mut fresh = head.slots;
         for (held, slots) in self.of_number(head.key.number) {
             let both = slots.and(head.slots);
-            let Some(first) = both.iter().next() else { continue };
+            // A sparse batch and its rival may have no slot in common here.
+            let is_rival = !head.vacant.and(slots).is_empty() && held.source != head.source;
+            let compared = if is_rival { head.slots } else { both };
+            let Some(first) = compared.iter().next() else { continue };
             if held.source != head.source || !held.agrees(slots, head) {
                 return Comparison::Conflict(first);
             }
@@ -117,7 +125,8 @@ impl EdgeIndex {
         if floor <= self.floor() {
             return;
         }
-        self.stream.get_or_insert_default().floor = floor;
+        let stream = self.stream.get_or_insert_default();
+        (stream.floor, stream.vacant) = (floor, stream.vacant.split_off(&floor));
         for (at, chunk) in &mut self.chunks {
             let first = *at * chunk::NUMBERS;
             if first < floor {
@@ -176,6 +185,7 @@ impl EdgeIndex {
             at
         });
         self.chunks[at].1.insert(head, place);
+        self.note_vacant(number, head.vacant);
         match place {
             Location::Pending(_) => self.pending += 1,
             Location::Durable(_) => self.note_meta(head.key.number),
@@ -275,35 +285,18 @@ impl EdgeIndex {
         intervals: &[(u64, u64)],
         durable_only: bool,
     ) -> Vec<EdgeCoverage> {
-        let mut by_set: BTreeMap<SlotSet, Coverage> = BTreeMap::new();
+        let mut runs = Vec::new();
         for &(start, end) in intervals {
             for (first, chunk) in self.chunks(start..end) {
                 chunk.runs(first, start..end, durable_only, |run, held| {
                     let held = held.and(slots);
                     if !held.is_empty() {
-                        by_set.entry(held).or_default().insert_range(run.start, run.end);
+                        runs.push((run, held));
                     }
                 });
             }
         }
-        // Usually all batches are held in the same slots.
-        if by_set.len() <= 1 {
-            let part_of = |(slots, coverage)| EdgeCoverage { edge, slots, coverage };
-            return by_set.into_iter().map(part_of).collect();
-        }
-        let mut by_pattern: BTreeMap<Vec<SlotSet>, SlotSet> = BTreeMap::new();
-        for slot in slots.iter() {
-            let pattern: Vec<_> = by_set.keys().filter(|set| set.contains(slot)).copied().collect();
-            if !pattern.is_empty() {
-                by_pattern.entry(pattern).or_default().insert(slot);
-            }
-        }
-        let part_of = |(pattern, slots): (Vec<SlotSet>, SlotSet)| {
-            let mut coverage = Coverage::default();
-            pattern.iter().for_each(|set| coverage.union(&by_set[set]));
-            EdgeCoverage { edge, slots, coverage }
-        };
-        by_pattern.into_iter().map(part_of).collect()
+        by_coverage(edge, &runs)
     }
 
     /// The part of an offer that is held.
@@ -344,6 +337,7 @@ impl EdgeIndex {
     pub(crate) fn missing(&self, offered: &[EdgeCoverage]) -> Vec<EdgeCoverage> {
         let mut all = Vec::new();
         for offer in offered {
+            let offer = &self.sift_sparse(offer, &mut all);
             let held = self.held_of(offer, false);
             let mut rest = offer.slots;
             for part in held {
@@ -382,6 +376,16 @@ impl EdgeIndex {
         let (held, slots) =
             self.of_number(number).find(|(held, _)| held.durable() == Some(record))?;
         held.fingerprint(slots)
+    }
+
+    /// The durable record with a slot of a number, and its fingerprint.
+    pub(crate) fn record_of(
+        &self,
+        number: u64,
+        slot: Slot,
+    ) -> Option<(RecordRef, Option<Fingerprint>)> {
+        let (held, slots) = self.of_number(number).find(|(_, slots)| slots.contains(slot))?;
+        Some((held.durable()?, held.fingerprint(slots)))
     }
 
     /// Whether a record of these numbers and slots is on its way into the log.
@@ -427,6 +431,27 @@ impl EdgeIndex {
             self.meta = Coverage::range(0, self.floor());
         }
     }
+}
+
+/// Turns ascending runs of numbers, each with some slots, into one part for all slots that have the same numbers.
+fn by_coverage(edge: Edge, runs: &[(Range<u64>, SlotSet)]) -> Vec<EdgeCoverage> {
+    let mut parts = vec![EdgeCoverage { edge, slots: SlotSet::ALL, coverage: Coverage::default() }];
+    for (numbers, slots) in runs {
+        for at in 0..parts.len() {
+            let (inside, outside) = (parts[at].slots.and(*slots), parts[at].slots.minus(*slots));
+            if inside.is_empty() {
+                continue;
+            }
+            if !outside.is_empty() {
+                parts.push(EdgeCoverage { slots: outside, ..parts[at].clone() });
+                parts[at].slots = inside;
+            }
+            parts[at].coverage.insert_range(numbers.start, numbers.end);
+        }
+    }
+    parts.retain(|part| !part.coverage.is_empty());
+    parts.sort_by_key(|part| part.slots);
+    parts
 }
 
 /// Deltas in coverages: numbers, for all slots together.

@@ -11,7 +11,7 @@ use cortado_stream::compaction::Assembled;
 use cortado_stream::{
     Cut, DeadLetter, EncodedRound, OutputBatch, OutputRow, Reason, StreamPlan, WindowCount,
 };
-use cortado_views::{Absorbed, Baseline, Merged, Page, Pinned, Run};
+use cortado_views::{Absorbed, Baseline, Pinned};
 use cortado_windows::{Known, Touch, Wanted};
 
 use crate::storage::record::Located;
@@ -42,12 +42,15 @@ pub enum StreamOutput {
         /// Number of batches that the reader has not read and that are retired.
         gone: u64,
     },
-    /// Of a step of the views: what has to be written, and what changes once that is durable.
-    Views(Option<Box<EncodedRound>>, Change),
+    /// Of a fold for views: the conflicts that have to be written, and what changes once that is durable.
+    Absorbed(Option<Box<EncodedRound>>, Box<Absorbed>),
+    /// Views are compiled.
+    Compiled,
+    /// The encoded image of a stream, for a backup.
+    Image(Bytes),
     /// Of a step of a compaction.
     Parts(Box<Assembled>),
-    /// Rows of a view for a client.
-    Page(Page),
+
     /// The baseline of a view, unless the view is newer than the checkpoint.
     Baseline(Option<Box<Baseline>>),
     /// The views of a stream that has ended, if it had columns.
@@ -60,24 +63,6 @@ pub enum StreamOutput {
     Dead(Option<DeadLetter>),
     /// Of [`super::StreamTask::Row`]: the place, and the row if there is one.
     Row(Place, Option<OutputRow>),
-}
-
-/// The outcome of a step of the views.
-#[derive(Debug)]
-pub enum Change {
-    /// Of a fold.
-    Absorbed(Absorbed),
-    /// Of a compaction.
-    Merged(Merged),
-    /// Of a sweep.
-    Swept {
-        /// The key of its next step; `None` at its end.
-        next: Option<Vec<u8>>,
-        /// The number of rows.
-        rows: u64,
-        /// Their digests.
-        digests: Run,
-    },
 }
 
 /// Dead letters by class of their reasons.

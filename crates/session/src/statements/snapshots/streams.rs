@@ -17,6 +17,7 @@ use crate::listener::{Event, Warnings};
 use crate::planner::lookup::add_stream;
 use crate::runner::copies::pack_view;
 use crate::runner::ready::Ready;
+use crate::shared::Reach;
 use crate::snapshot::{Member, Snapshot};
 use crate::sources::{Sources, lacks_of_stream, lacks_of_view};
 use crate::tables::Table;
@@ -45,7 +46,7 @@ pub(super) async fn copy_stream(
         views.push((named.open(&*port).await?.ok_or_else(Error::stale)?, named));
     }
     let wanted = Vec::from_iter(views.iter().map(|(open, _)| open.id));
-    let cut = run.txn.cut(stream, &wanted, &ALL_TIMES, run.cx.listener).await?;
+    let cut = run.txn.cut(stream, &wanted, &Reach::Times(ALL_TIMES), run.cx.listener).await?;
     let cut = cut.filter(|cut| sources.fits(job, cut)).ok_or_else(Error::stale)?;
     sources.set_cut(job, &cut);
     run.cx.listener.tell(Event::Cut { stream: &stream.name, cut: &cut.cut, batches: cut.batches });

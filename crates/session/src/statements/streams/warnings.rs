@@ -9,6 +9,7 @@ use cortado_protocol::view::{ALL_TIMES, Acknowledgement, KeyRange, Snapshot, Vie
 use cortado_sdk::Error;
 
 use crate::names::undefined;
+use crate::shared::Reach;
 use crate::sources::lacks_of_view;
 use crate::statements::views::successors::{ChangedView, changed_view};
 use crate::views::named::{NamedStream, OpenView};
@@ -61,7 +62,7 @@ async fn acknowledge(
         let message = "this statement needs all nodes to run this release; see `cortado nodes`";
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
     }
-    let (wanted, none) = (Vec::from_iter(view.map(|view| view.id)), 0..0);
+    let (wanted, none) = (Vec::from_iter(view.map(|view| view.id)), Reach::Times(0..0));
     let look =
         || snapshots::take(&*port, run.txn.shared(), stream, &wanted, &none, run.cx.listener);
     // The gaps come first, so that the caller is told of all that is acknowledged.

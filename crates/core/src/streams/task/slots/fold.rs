@@ -1,21 +1,25 @@
 //! The task that folds some slots of a stream, from this node's log.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_engine::FinalError;
 use cortado_protocol::view::BatchSet;
-use cortado_protocol::{Coverage, Edge, Slot, SlotSet};
+use cortado_protocol::{Coverage, Edge, EntryKey, Slot, SlotSet};
+use cortado_stream::compaction::PartNames;
 use cortado_stream::rekey::{RekeyedDeltas, Rekeying};
 use cortado_stream::{Batch, Deltas, SlotIds, Worker};
-use cortado_views::{FoldRequest, fold_views};
+use cortado_views::{FoldRequest, TreeError, fold_slots, fold_views};
 use cortado_windows::{Wanted, fold_windows};
 
 use crate::jobs::log::BoundPlan;
 use crate::storage::reading::{Records, ScratchOf, Stop, for_each, read_entry};
 use crate::storage::record::Located;
 use crate::streams::log::StoredSet;
+use crate::streams::shard_work::{Destination, Products, split};
+use crate::streams::task::shards::shares;
 use crate::streams::view_log::StoredView;
 
 /// What a fold computes.
@@ -31,6 +35,8 @@ pub struct FoldTask {
     pub(crate) plan: Arc<BoundPlan>,
     pub(crate) slots: SlotSet,
     pub(crate) target: Target,
+    /// Where its data goes, unless that is the coordinator.
+    pub(crate) destination: Option<Arc<Destination>>,
     /// No other task has them meanwhile.
     pub(crate) ids: Arc<Mutex<SlotIds>>,
     /// The batches that were located.
@@ -54,7 +60,7 @@ impl FoldTask {
 
     /// The output of each slot. If the index loses batches that were not located, the task stops with an empty list
     /// of unreadable records.
-    pub(crate) fn run(&self, records: &dyn Records) -> Result<Vec<(Slot, Bytes)>, Stop> {
+    pub(crate) fn run(&self, records: &dyn Records) -> Result<Products, Stop> {
         let Some(stream) = &self.plan.stream else {
             return Err(Stop::Failed("the job is no stream".to_owned()));
         };
@@ -63,8 +69,9 @@ impl FoldTask {
         let (deltas, scratch) =
             (&Logged { task: self, records }, &ScratchOf { records, demand: None });
         let worker = Worker { slots, deltas, ids: &mut ids, scratch, memory, ids_memory, now };
+        let plain = |outputs: Vec<_>| Ok(Products::from(outputs));
         let outputs = match &self.target {
-            Target::Windows(wanted) => fold_windows(stream, wanted, worker),
+            Target::Windows(wanted) => fold_windows(stream, wanted, worker).map(plain),
             Target::Views { request, set, views } => {
                 let views: Result<Vec<_>, _> = views.iter().map(|view| view.compiled()).collect();
                 let columns = set.columns(stream)?;
@@ -76,7 +83,17 @@ impl FoldTask {
                 } else {
                     worker
                 };
-                fold_views(stream, columns, &views?, request, worker)
+                match self.destination.as_deref() {
+                    None => fold_views(stream, columns, &views?, request, worker).map(plain),
+                    Some(Destination::Hosts(shuffle)) => {
+                        fold_slots(stream, columns, &views?, request, worker)
+                            .map(|answers| split(shuffle, answers))
+                    }
+                    Some(Destination::Parts(names)) => {
+                        fold_views(stream, columns, &views?, request, worker)
+                            .map(|answers| self.parts(*names, answers))
+                    }
+                }
             }
         };
         if let Some(error) = ids.take_error() {
@@ -87,7 +104,23 @@ impl FoldTask {
             for_each(&self.entries, records, |_, _| Ok(()))?;
             return Err(Stop::Unreadable(Vec::new()));
         }
-        Ok(outputs?)
+        Ok(outputs??)
+    }
+
+    /// Moves the blocks of some answers into this worker's shares of the parts.
+    fn parts(
+        &self,
+        names: PartNames,
+        mut outputs: Vec<(Slot, Bytes)>,
+    ) -> Result<Products, TreeError> {
+        let (job, mut parts) = (self.plan.spec.job, BTreeMap::<_, Vec<_>>::new());
+        for (slot, answer) in &mut outputs {
+            for (edge, block) in names.take_blocks(answer)? {
+                parts.entry(EntryKey { job, edge, number: 0 }).or_default().push((*slot, block));
+            }
+        }
+        let entries = parts.iter().flat_map(|(key, deltas)| shares(*key, deltas)).collect();
+        Ok(Products { outputs, entries, ..Products::default() })
     }
 }
 

@@ -1,0 +1,118 @@
+//! Clients that wait for rows from the host of a shard.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cortado_core::coordinator::{Facts, Origin, Outbox, ShardRequest, ShardWork};
+use cortado_protocol::client::{ClientResponse, ErrorKind};
+use cortado_protocol::peer::EdgeCoverage;
+use cortado_protocol::stream::StreamResponse;
+use cortado_protocol::view::ViewResponse;
+use cortado_protocol::{Edge, JobId, NodeId, Slot, SlotSet};
+
+use crate::slot_round::SlotRound;
+
+/// By then the client's node has asked again.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+struct Read {
+    origin: Origin,
+    job: JobId,
+    round: SlotRound,
+    /// Whether it is of a snapshot, and not of a baseline.
+    is_page: bool,
+    since: Duration,
+}
+
+/// The reads by the numbers of their requests.
+#[derive(Default)]
+pub(super) struct Pages(BTreeMap<u64, Read>);
+
+impl Pages {
+    /// Asks a host for the answer to a client.
+    pub(super) fn ask(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        (origin, job): (Origin, JobId),
+        request: (NodeId, SlotSet, ShardRequest),
+    ) {
+        let is_page = matches!(request.2.work, ShardWork::Page(..));
+        let mut read =
+            Read { origin, job, round: SlotRound::at_hosts([request]), is_page, since: facts.now };
+        read.round.ask(facts, out, job);
+        match read.round.asked.keys().next() {
+            Some(&attempt) => _ = self.0.insert(attempt, read),
+            None => read.fail(out, true),
+        }
+    }
+
+    /// A host sends a part of an output; returns whether that is for a client.
+    pub(super) fn on_output(
+        &mut self,
+        out: &mut Outbox,
+        (attempt, slot): (u64, Slot),
+        part: (u32, u32),
+        bytes: &Bytes,
+    ) -> bool {
+        let Some(read) = self.0.get_mut(&attempt) else { return false };
+        read.round.take(attempt, slot, part, bytes.clone());
+        if let Some((response, tail)) = read.round.outputs().ok().and_then(|mut all| all.pop()) {
+            out.answer(read.origin, response, tail);
+            self.0.remove(&attempt);
+        }
+        true
+    }
+
+    /// A host lacks these entries, or else segments in memory.
+    pub(super) fn on_incomplete(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        attempt: u64,
+        missing: &[EdgeCoverage],
+    ) {
+        let Some(read) = self.0.remove(&attempt) else { return };
+        let is_gone = |part: &EdgeCoverage| {
+            let first = facts.retention.floors(read.job).zip(part.coverage.iter().next());
+            part.edge == Edge::JOB
+                || first.is_some_and(|(floors, first)| floors.is_gone(part.edge, first))
+        };
+        read.fail(out, missing.is_empty() || missing.iter().any(is_gone));
+    }
+
+    /// The rows can't be computed.
+    pub(super) fn on_failed(&mut self, out: &mut Outbox, attempt: u64, why: &str) {
+        if let Some(read) = self.0.remove(&attempt) {
+            out.answer(read.origin, ClientResponse::error(ErrorKind::Ended, why), Bytes::new());
+        }
+    }
+
+    pub(super) fn after_restart(&mut self, peer: NodeId) {
+        self.0.values_mut().for_each(|read| read.round.give_up_of(|node| node == peer));
+    }
+
+    /// Ends the reads whose hosts are lost. The client's node asks the coordinator, which knows what has become of the snapshot.
+    pub(super) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
+        self.0.retain(|_, read| facts.now < read.since + PATIENCE);
+        self.0.values_mut().for_each(|read| read.round.ask(facts, out, read.job));
+        self.0
+            .extract_if(.., |_, read| read.round.is_broken)
+            .for_each(|(_, read)| read.fail(out, false));
+    }
+}
+
+impl Read {
+    /// Tells the client to ask again, or to take a new snapshot if the rows of this one are gone.
+    fn fail(&self, out: &mut Outbox, is_gone: bool) {
+        let response = match is_gone && self.is_page {
+            true => ClientResponse::Stream(StreamResponse::View(ViewResponse::Expired)),
+            false => ClientResponse::error(
+                ErrorKind::Unavailable,
+                "no live node has all rows of the view: start the nodes that are down",
+            ),
+        };
+        out.answer(self.origin, response, Bytes::new());
+    }
+}

@@ -1,0 +1,157 @@
+//! Merges the runs of views.
+//!
+//! Hosts store the segments of a logged run in their own slots of the coordinator's entries. The coordinator *reserves* these first,
+//! by writing their meta slots. So no number gets two contents, and segments age like all other outputs.
+
+use bytes::Bytes;
+use cortado_core::coordinator::{MergeAnswer, Outbox, ShardWork, Storage};
+use cortado_protocol::view::ViewId;
+use cortado_stream::{Attachment, Cut, EncodedRound, OutputBatch};
+use cortado_views::{Address, Compaction, Merged, Run};
+
+use super::Maintenance;
+use crate::state::errand::Errand;
+use crate::state::views::{Doing, ViewsError};
+
+impl Maintenance<'_> {
+    /// Begins the merges that are due. With `flush`, runs in memory go to the log.
+    pub(super) fn plan_merges(&mut self, flush: bool) {
+        self.live.manifest.plan_compactions(&self.stream.plan, self.stream.state.until_ms(), flush);
+    }
+
+    /// Goes on with the smallest merges.
+    pub(super) fn compact(&mut self, out: &mut Outbox) -> bool {
+        let is_over =
+            self.live.is_ending && self.live.manifest.has_folded(&self.stream.state.cut());
+        !is_over && self.merge(out, |_| true)
+    }
+
+    /// Goes on with the merges that a successor, shards or the stream's compaction wait for. Under load, smaller merges would
+    /// always come first.
+    pub(super) fn catch_up(&mut self, out: &mut Outbox) -> bool {
+        let compacting = self.stream.state.compacting();
+        let moves_runs = compacting.is_some_and(|compacting| !compacting.output_floors.is_empty());
+        let is_awaited = |merge: &Compaction| {
+            merge.heritage.is_some()
+                || merge.resharding.is_some()
+                || moves_runs && !merge.inputs.iter().all(Run::is_resident)
+        };
+        !self.live.is_ending && self.merge(out, is_awaited)
+    }
+
+    /// Sends errands for some merges, the smallest first. Returns whether it begins a step, to reserve entries for one.
+    pub(super) fn merge(
+        &mut self,
+        out: &mut Outbox,
+        is_wanted: impl Fn(&Compaction) -> bool,
+    ) -> bool {
+        loop {
+            let manifest = &self.live.manifest;
+            let all = manifest
+                .trees
+                .iter()
+                .flat_map(|(view, tree)| tree.compactions.iter().map(|merge| (*view, merge)));
+            let is_open = |merge: &Compaction| {
+                !merge.is_done() && is_wanted(merge) && self.may_send(merge.id(), false)
+            };
+            let next =
+                all.filter(|(_, merge)| is_open(merge)).min_by_key(|(_, merge)| merge.bytes());
+            let Some((view, merge)) = next else { return false };
+            if !merge.is_logged {
+                self.send_merge(view, merge.id(), Storage::Memory(out.fresh_id()));
+            } else if manifest.shards == 0 && merge.resharding.is_none() {
+                self.send_merge(view, merge.id(), Storage::Answer);
+            } else {
+                self.reserve(view, merge.id(), merge.entries);
+                return true;
+            }
+        }
+    }
+
+    fn reserve(&mut self, view: ViewId, id: u64, count: u64) {
+        let (edge, state) = (self.stream.edge, &self.stream.state);
+        self.live.doing = Some(Doing::Reserve(
+            view,
+            id,
+            Storage::Log { edge, first: state.read_of(edge), count },
+        ));
+        let attachment = Some(Attachment::Segment(Bytes::new()));
+        let mut round = EncodedRound::new(
+            OutputBatch { attachment, ..OutputBatch::new(Cut::default(), state.until_ms()) },
+            usize::MAX,
+        );
+        round.entries.resize(count as usize, round.entries[0].clone());
+        self.stream.write(self.job, round);
+    }
+
+    pub(super) fn send_merge(&mut self, view: ViewId, id: u64, storage: Storage) {
+        let mut merges =
+            self.live.manifest.trees.get(&view).into_iter().flat_map(|tree| &tree.compactions);
+        let Some(merge) = merges.find(|merge| merge.id() == id) else { return };
+        let shards = merge.remaining.shards();
+        let round = self.at_hosts(shards, |share| {
+            ShardWork::Merge(view, Box::new(merge.within(share)), storage)
+        });
+        let errand = Errand { view, id, is_sweep: false, storage, round };
+        errand.name().into_iter().for_each(|name| self.note_name(shards, name));
+        self.live.errands.push(errand);
+    }
+
+    /// Takes in the finished errands of merges. Returns whether it begins a step, to write segments for the meta slot.
+    pub(super) fn take_merged(&mut self) -> Result<bool, ViewsError> {
+        while let Some(at) =
+            self.live.errands.iter().position(|errand| !errand.is_sweep && errand.is_done())
+        {
+            let Errand { view, id, storage, round, .. } = self.live.errands.remove(at);
+            let (steps, segments): (Vec<_>, Vec<_>) =
+                round.outputs::<MergeAnswer>()?.into_iter().unzip();
+            let needed = steps.iter().map(|step| step.addition.stripes()).max().unwrap_or(0);
+            match storage {
+                Storage::Memory(name) => self.commit_merge(view, id, steps, Address::Memory(name)),
+                Storage::Log { count, .. } if needed > count => {
+                    self.merge_of(view, id).into_iter().for_each(|merge| merge.entries = needed)
+                }
+                Storage::Log { edge, first, .. } => {
+                    self.commit_merge(view, id, steps, Address::Log(edge, first))
+                }
+                Storage::Answer => {
+                    let (edge, state) = (self.stream.edge, &self.stream.state);
+                    let doing =
+                        Doing::Segments(view, id, steps, Address::Log(edge, state.read_of(edge)));
+                    let pattern = OutputBatch::new(Cut::default(), state.until_ms());
+                    if self.write(
+                        doing,
+                        &pattern,
+                        segments.into_iter().flatten().map(Attachment::Segment),
+                    )? {
+                        return Ok(true);
+                    }
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    pub(super) fn commit_merge(
+        &mut self,
+        view: ViewId,
+        id: u64,
+        steps: Vec<Merged>,
+        first: Address,
+    ) {
+        (self.stream.trouble, self.stream.advanced_at) = (None, self.facts.now);
+        if let Some(merge) = self.merge_of(view, id) {
+            steps.into_iter().for_each(|step| merge.advance(step, first));
+        }
+    }
+
+    fn merge_of(&mut self, view: ViewId, id: u64) -> Option<&mut Compaction> {
+        self.live
+            .manifest
+            .trees
+            .get_mut(&view)?
+            .compactions
+            .iter_mut()
+            .find(|merge| merge.id() == id)
+    }
+}

@@ -1,0 +1,97 @@
+//! Moves shards to other hosts.
+//!
+//! A shard moves once the log has all its runs. If a host loses runs that only its memory had, the views go on from the latest
+//! manifest, as they do under a new coordinator.
+
+use cortado_core::coordinator::{Facts, Outbox};
+use cortado_protocol::{Coverage, JobId, NodeId, SlotSet};
+use cortado_views::{Run, Tree};
+
+use crate::pins::Pins;
+use crate::state::views::Live;
+use crate::stream::{Folded, Phase, Step, Stream};
+
+/// The shards in which some runs are only in memory.
+fn resident_shards<'r>(runs: impl IntoIterator<Item = &'r Run>) -> SlotSet {
+    runs.into_iter().flat_map(Run::resident).fold(SlotSet::EMPTY, |all, (_, shards)| all.or(shards))
+}
+
+impl Live {
+    fn runs(&self) -> impl Iterator<Item = &Run> {
+        self.manifest.trees.values().flat_map(Tree::live_runs)
+    }
+
+    fn lose_hosts(&mut self, is_gone: impl Fn(NodeId) -> bool) {
+        let shards = resident_shards(self.runs());
+        self.is_lost |= self.hosts.sharing(shards).any(|(host, _)| is_gone(host));
+    }
+
+    /// Whether each shard has a host that can serve it.
+    pub(crate) fn has_hosts(&self, facts: &Facts) -> bool {
+        !self.is_lost
+            && self.hosts.sharing(SlotSet::ALL).all(|(host, _)| !facts.members.is_lost(host))
+    }
+}
+
+impl Stream {
+    /// The members have changed. These may have lost their requests and their memory.
+    pub(crate) fn lose_workers(&mut self, is_gone: impl Fn(NodeId) -> bool) {
+        self.hosts.choose_again();
+        self.slot_rounds().for_each(|round| round.give_up_of(&is_gone));
+        // The hosts would wait in vain for the partial states that such a node has sent or received.
+        if let Step::Fold { slots, then: Folded::Views(Phase::Segments) } = &mut self.step {
+            slots.is_broken = true;
+        }
+        if let Some(live) = &mut self.state.views.live {
+            live.lose_hosts(is_gone);
+            live.backoff = Default::default();
+        }
+    }
+
+    /// A host lacks the segments with this name.
+    pub(crate) fn lose_segments(&mut self, name: u64) {
+        if let Some(live) = &mut self.state.views.live {
+            let is_needed = live.runs().flat_map(Run::resident).any(|(own, _)| own == name);
+            live.is_lost |= is_needed;
+        }
+    }
+
+    /// Between two steps, gives those shards their wanted hosts that can move.
+    pub(crate) fn follow_hosts(&mut self, facts: &Facts, job: JobId) {
+        let Some(live) = &mut self.state.views.live else { return };
+        let wanted = self.hosts.wanted(facts, job);
+        if live.hosts != *wanted {
+            live.lose_hosts(|host| facts.members.is_lost(host));
+            let stay = resident_shards(live.manifest.trees.values().flat_map(Tree::merged_runs));
+            let host_of =
+                |shard| if stay.contains(shard) { live.hosts.of(shard) } else { wanted.of(shard) };
+            let hosts =
+                SlotSet::ALL.iter().filter_map(|shard| Some((shard, host_of(shard)?.0))).collect();
+            if live.hosts != hosts {
+                (live.hosts, live.errands) = (hosts, Vec::new());
+                for tree in live.manifest.trees.values_mut() {
+                    tree.sweep.take_if(|sweep| !stay.contains_all(resident_shards(&sweep.runs)));
+                }
+            }
+        }
+        live.is_moving = live.hosts != *wanted;
+        if self.state.views.live.take_if(|live| live.is_lost).is_some() {
+            tracing::info!(%job, "a host has lost its memory, so the views go on from their manifest");
+        }
+    }
+
+    /// Lets the hosts drop the segments that neither the views nor snapshots need.
+    pub(crate) fn retain_segments(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        pins: &Pins,
+    ) {
+        let live = self.state.views.live.as_deref();
+        let runs = live.into_iter().flat_map(Live::runs).chain(pins.runs_of(job));
+        let names = runs.flat_map(Run::resident).map(|(name, _)| name);
+        let needed = Coverage::from_iter(names.chain(live.into_iter().flat_map(Live::new_names)));
+        self.hosts.retain(facts, out, job, &needed);
+    }
+}

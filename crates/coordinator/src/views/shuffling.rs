@@ -1,0 +1,173 @@
+//! The [phases](Phase) of one fold. Partial states go from the slots to the hosts, and the coordinator gets only their descriptions.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use cortado_core::coordinator::{
+    Absorbing, Destination, Outbox, ShardWork, ViewTask, ship_answers,
+};
+use cortado_protocol::view::BatchSet;
+use cortado_protocol::{Slot, SlotSet, frame};
+use cortado_stream::OutputBatch;
+use cortado_views::{DISPLACED, FoldRequest, KeysByView, Scope, Shuffle};
+
+use super::Maintenance;
+use crate::slot_round::SlotRound;
+use crate::state::views::{Doing, Fold, ViewsError};
+use crate::stream::{Folded, Phase, Step};
+
+impl Maintenance<'_> {
+    /// Begins a fold of so many bytes of events.
+    pub(super) fn begin_fold(&mut self, out: &mut Outbox, request: FoldRequest, bytes: u64) {
+        let manifest = &mut self.live.manifest;
+        let shardings = request.views.iter().map(|view| manifest.trees[view].sharding).collect();
+        let shuffle = Shuffle { fold: out.fresh_id(), hosts: self.live.hosts.clone(), shardings };
+        let to = (manifest.shards > 0).then(|| Destination::Hosts(shuffle.clone()));
+        let round =
+            SlotRound::views(self.stream.occupied(self.facts, self.job, &request), &request, to);
+        let has_mixed_keys = request.has_mixed_keys();
+        let FoldRequest { cut, batches, scope, views, .. } = request;
+        let refolded = (!matches!(scope, Scope::New { .. })).then_some(batches);
+        let (stamp, names) =
+            (manifest.next_stamp(), views.iter().map(|_| out.fresh_id()).collect());
+        let (reports, displaced_keys, additions, absorbed) = Default::default();
+        let fold = Fold {
+            cut,
+            views,
+            bytes,
+            refolded,
+            has_mixed_keys,
+            shuffle,
+            stamp,
+            names,
+            reports,
+            displaced_keys,
+            additions,
+            absorbed,
+        };
+        self.begin_phase(Box::new(fold), Phase::States, round);
+    }
+
+    fn begin_phase(&mut self, fold: Box<Fold>, phase: Phase, round: SlotRound) {
+        self.live.doing = Some(Doing::Fold(fold));
+        self.stream.step = Step::Fold { slots: Box::new(round), then: Folded::Views(phase) };
+    }
+
+    /// Takes in the answers of a phase, and begins the next one that has work.
+    pub(super) fn after_phase(
+        &mut self,
+        out: &mut Outbox,
+        mut fold: Box<Fold>,
+        phase: Phase,
+        answers: Vec<(Slot, Bytes)>,
+    ) -> Result<(), ViewsError> {
+        let next = match phase {
+            Phase::States => {
+                self.take_reports(out, &mut fold, answers)?;
+                self.find_keys(&fold).or_else(|| self.make_segments(&fold))
+            }
+            Phase::Keys => {
+                let all = fold.displaced_keys.insert(KeysByView::new());
+                for (_, answer) in answers {
+                    let found: KeysByView = frame::from_postcard(&answer)?;
+                    found
+                        .into_iter()
+                        .for_each(|(view, keys)| all.entry(view).or_default().extend(keys));
+                }
+                self.make_segments(&fold)
+            }
+            Phase::Segments => {
+                fold.additions = answers
+                    .iter()
+                    .map(|(_, answer)| frame::from_postcard(answer))
+                    .collect::<Result<_, _>>()?;
+                None
+            }
+        };
+        match next {
+            Some((phase, round)) => self.begin_phase(fold, phase, round),
+            None => self.combine(out, fold),
+        }
+        Ok(())
+    }
+
+    fn take_reports(
+        &mut self,
+        out: &mut Outbox,
+        fold: &mut Fold,
+        mut answers: Vec<(Slot, Bytes)>,
+    ) -> Result<(), ViewsError> {
+        if self.live.manifest.shards == 0 {
+            answers = ship_answers(out, self.job, self.facts.config.node, &fold.shuffle, &answers)?;
+        }
+        for (slot, answer) in answers {
+            fold.reports.push((slot, frame::from_postcard(&answer)?));
+        }
+        let answered: u64 =
+            fold.reports.iter().map(|(_, report)| report.bytes + report.rest.len() as u64).sum();
+        self.live.growth = Some(answered / fold.bytes.max(1));
+        Ok(())
+    }
+
+    /// Asks for the keys of the displaced events, if there are a few.
+    fn find_keys(&self, fold: &Fold) -> Option<(Phase, SlotRound)> {
+        let (mut slots, mut batches, mut places) =
+            (SlotSet::EMPTY, BatchSet::new(), BTreeSet::new());
+        for (slot, report) in &fold.reports {
+            for &((edge, number), place) in &report.displaced {
+                slots.insert(*slot);
+                batches.entry(edge).or_default().insert(number);
+                places.insert(place);
+            }
+        }
+        let count: usize = fold.reports.iter().map(|(_, report)| report.displaced.len()).sum();
+        if !(1..=DISPLACED).contains(&count) || fold.views.is_empty() || fold.has_mixed_keys {
+            return None;
+        }
+        let request = self.stream.fold_request(
+            self.log,
+            fold.cut.clone(),
+            batches,
+            &BTreeSet::new(),
+            Scope::Displaced(places),
+        );
+        Some((
+            Phase::Keys,
+            SlotRound::views(slots, &FoldRequest { views: fold.views.clone(), ..request }, None),
+        ))
+    }
+
+    /// Asks the hosts that have got partial states, if any have.
+    fn make_segments(&mut self, fold: &Fold) -> Option<(Phase, SlotRound)> {
+        let shards =
+            fold.reports.iter().fold(SlotSet::EMPTY, |all, (_, report)| all.or(report.shards));
+        fold.names.iter().for_each(|name| self.note_name(shards, *name));
+        let views = fold.views.iter().zip(&fold.shuffle.shardings).zip(&fold.names);
+        let views = Vec::from_iter(views.map(|((view, sharding), name)| (*view, *sharding, *name)));
+        let round = self.at_hosts(shards, |share| {
+            let senders =
+                fold.reports.iter().filter(|(_, report)| !report.shards.and(share).is_empty());
+            let slots = senders.map(|(slot, _)| *slot).collect();
+            ShardWork::Absorb {
+                fold: fold.shuffle.fold,
+                slots,
+                stamp: fold.stamp,
+                views: views.clone(),
+            }
+        });
+        (!shards.is_empty()).then_some((Phase::Segments, round))
+    }
+
+    /// Begins the task that combines the counts and the conflicts of the slots.
+    fn combine(&mut self, out: &mut Outbox, mut fold: Box<Fold>) {
+        let state = &self.stream.state;
+        let task = Absorbing {
+            reports: fold.reports.drain(..).map(|(_, report)| report.rest).collect(),
+            views: fold.views.clone(),
+            told: state.views.told.clone(),
+            pattern: OutputBatch::new(fold.cut.clone(), state.until_ms()),
+        };
+        self.live.doing = Some(Doing::Fold(fold));
+        self.stream.run_on_views(out, self.job, ViewTask::Absorb(task));
+    }
+}

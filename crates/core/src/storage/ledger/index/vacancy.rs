@@ -1,0 +1,58 @@
+//! The [vacant](cortado_protocol::entry::EntryHead::vacant) slots of a publisher's batches.
+//!
+//! A node knows them from any record of a batch, or from a peer that it has asked for the batch. A vacant slot is not missing, and
+//! it is not held either: nobody offers, fetches or confirms it.
+
+use cortado_protocol::peer::EdgeCoverage;
+use cortado_protocol::{Coverage, SlotSet};
+
+use super::{EdgeIndex, by_coverage};
+
+impl EdgeIndex {
+    pub(crate) fn note_vacant(&mut self, number: u64, slots: SlotSet) {
+        if !slots.is_empty() && number >= self.floor() {
+            self.stream.get_or_insert_default().vacant.insert(number, slots.minus(SlotSet::META));
+        }
+    }
+
+    /// Those of some batches that are known to be sparse, with their vacant slots.
+    pub(crate) fn sparse(&self, numbers: &Coverage) -> impl Iterator<Item = (u64, SlotSet)> {
+        let known = self.stream.iter().filter(|stream| !stream.vacant.is_empty());
+        let found = known.flat_map(|stream| {
+            numbers.intervals().iter().flat_map(|&(start, end)| stream.vacant.range(start..end))
+        });
+        found.map(|(number, slots)| (*number, *slots))
+    }
+
+    /// The slots that are vacant in all of these batches.
+    pub fn vacant_in(&self, numbers: &Coverage) -> SlotSet {
+        let (count, all) = self
+            .sparse(numbers)
+            .fold((0, SlotSet::ALL), |(count, all), (_, slots)| (count + 1, all.and(slots)));
+        if count == numbers.count() { all } else { SlotSet::EMPTY }
+    }
+
+    /// The vacant part of some batches.
+    pub(crate) fn vacant_of(&self, wanted: &EdgeCoverage) -> Vec<EdgeCoverage> {
+        let runs = self
+            .sparse(&wanted.coverage)
+            .map(|(number, slots)| (number..number + 1, slots.and(wanted.slots)));
+        by_coverage(wanted.edge, &Vec::from_iter(runs))
+    }
+
+    /// Adds what is missing of the sparse ones of some batches to a list. Returns the other batches.
+    pub(super) fn sift_sparse(
+        &self,
+        wanted: &EdgeCoverage,
+        missing: &mut Vec<EdgeCoverage>,
+    ) -> EdgeCoverage {
+        let (mut sparse, mut lacking) = (Coverage::default(), Vec::new());
+        for (number, vacant) in self.sparse(&wanted.coverage) {
+            sparse.insert(number);
+            let slots = wanted.slots.minus(vacant).minus(self.slots(number, false));
+            lacking.extend((!slots.is_empty()).then_some((number..number + 1, slots)));
+        }
+        missing.extend(by_coverage(wanted.edge, &lacking));
+        EdgeCoverage { coverage: wanted.coverage.minus(&sparse), ..*wanted }
+    }
+}

@@ -1,0 +1,92 @@
+//! Counts what the nodes send and sync for their clients.
+
+use std::collections::BTreeMap;
+
+use cortado_protocol::peer::{PeerMessage, ShardMessage, Work};
+
+/// What a message is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Kind {
+    /// An entry, its confirmation, or the report of its commit.
+    Store,
+    /// A request to a coordinator or its answer, and a question of the coordinator to all members.
+    Round,
+    /// A request for a fold.
+    Fold,
+    /// Partial states.
+    Partials,
+    /// A request to a host of shards.
+    Shards,
+    /// The answer of a worker or a host.
+    Output,
+    /// Anything else that clients cause.
+    Other,
+}
+
+/// One message.
+#[derive(Clone, Copy, Debug)]
+pub struct Sent {
+    /// Its purpose.
+    pub kind: Kind,
+    /// The sender's number.
+    pub from: usize,
+    /// The receiver's number.
+    pub to: usize,
+    /// The length of its frame.
+    pub bytes: usize,
+}
+
+/// The messages between nodes and the syncs of their logs, without the upkeep that an idle cluster has, too.
+#[derive(Clone, Debug, Default)]
+pub struct Traffic {
+    /// In the order of their arrival.
+    pub messages: Vec<Sent>,
+    /// By node.
+    pub syncs: BTreeMap<usize, usize>,
+}
+
+impl Traffic {
+    pub(crate) fn note(&mut self, from: usize, to: usize, message: &PeerMessage, bytes: usize) {
+        use PeerMessage as M;
+        let kind = match message {
+            M::Ping
+            | M::DiskStatus(_)
+            | M::Catalog
+            | M::Admit { .. }
+            | M::Admitted { .. }
+            | M::HaveEnded { .. }
+            | M::Offer { .. }
+            | M::Have { .. }
+            | M::Compare { .. }
+            | M::Compared { .. } => return,
+            M::Store | M::Stored { .. } | M::Committed { .. } => Kind::Store,
+            M::Ask { .. }
+            | M::Answer { .. }
+            | M::AskHeld { .. }
+            | M::Held { .. }
+            | M::Shards(_, ShardMessage::Lend(_)) => Kind::Round,
+            M::Work { work: Work::Views | Work::Direct, .. } => Kind::Fold,
+            M::Shards(_, ShardMessage::Partials { .. }) => Kind::Partials,
+            M::Work { work: Work::Shards, .. } => Kind::Shards,
+            M::Output { .. } | M::Outputs { .. } => Kind::Output,
+            _ => Kind::Other,
+        };
+        self.messages.push(Sent { kind, from, to, bytes });
+    }
+
+    /// The messages of a kind.
+    pub fn of(&self, kind: Kind) -> impl Iterator<Item = &Sent> {
+        self.messages.iter().filter(move |sent| sent.kind == kind)
+    }
+
+    /// For each node, the sum of a measure over the messages that it has sent or received.
+    pub fn by_node(&self, measure: impl Fn(&Sent) -> usize) -> BTreeMap<usize, usize> {
+        let mut sums = BTreeMap::new();
+        for sent in &self.messages {
+            [sent.from, sent.to]
+                .into_iter()
+                .for_each(|node| *sums.entry(node).or_default() += measure(sent));
+        }
+        sums
+    }
+}

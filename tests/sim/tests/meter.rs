@@ -1,0 +1,65 @@
+//! What the requests to one meter cost. A machine with few cores hides the busiest node, so the simulator counts.
+
+use sim::traffic::Kind;
+use sim::{Cost, meter_costs};
+
+const REPLICAS: usize = 3;
+
+fn count(cost: &Cost, kind: Kind) -> usize {
+    cost.traffic.of(kind).count()
+}
+
+fn bytes(cost: &Cost, kind: Kind) -> usize {
+    cost.traffic.of(kind).map(|sent| sent.bytes).sum()
+}
+
+fn assert_costs(nodes: usize) {
+    let costs: [Cost; 7] =
+        meter_costs(1, nodes).expect("all requests succeed").try_into().expect("seven kinds");
+    let [bulk, _, look_up, scan, post, other_customer, own_customer] = &costs;
+
+    // Partial states and blocks bypass the coordinator. It gets its share as a host, and descriptions.
+    let partials = bulk.traffic.of(Kind::Partials).filter(|sent| sent.to == bulk.coordinator);
+    assert!(
+        partials.map(|sent| sent.bytes).sum::<usize>() * nodes <= 2 * bytes(bulk, Kind::Partials)
+    );
+    let (described, moved) = (bytes(bulk, Kind::Output), bytes(bulk, Kind::Partials));
+    assert!(4 * described <= moved, "{described} of {moved}");
+
+    // A post reaches the owners of two slots, and one node folds it.
+    assert_eq!(post.hops, 2);
+    assert!(post.traffic.syncs.values().sum::<usize>() <= 2 * REPLICAS * post.requests);
+    assert!(count(post, Kind::Store) <= (4 * REPLICAS + 1) * post.requests);
+    assert!(count(post, Kind::Fold).max(count(post, Kind::Partials)) <= post.requests);
+
+    // Beside its round, a look-up is one request from the client's node to a host, and the answer.
+    assert!((1..=look_up.requests).contains(&count(look_up, Kind::Shards)));
+    assert_eq!(count(look_up, Kind::Output), count(look_up, Kind::Shards));
+    for cost in [look_up, scan] {
+        assert!(cost.traffic.of(Kind::Output).all(|sent| sent.to != cost.coordinator));
+    }
+    assert!(count(scan, Kind::Shards) >= nodes / 2);
+
+    // A repair takes many folds, and only the customer of the displaced event waits for them.
+    assert!(
+        other_customer.hops <= 16 && own_customer.hops > 32,
+        "{}, {}",
+        other_customer.hops,
+        own_customer.hops
+    );
+}
+
+#[test]
+fn on_3_nodes() {
+    assert_costs(3);
+}
+
+#[test]
+fn on_12_nodes() {
+    assert_costs(12);
+}
+
+#[test]
+fn on_48_nodes() {
+    assert_costs(48);
+}
