@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cortado_core::coordinator::{Facts, Outbox};
-use cortado_protocol::peer::{EdgeCoverage, PeerMessage, ShardMessage};
-use cortado_protocol::{Coverage, JobId, META_SLOT, NodeId, Slot};
+use cortado_protocol::peer::{PeerMessage, ShardMessage};
+use cortado_protocol::{Coverage, JobId, META_SLOT, NodeId, Slot, SlotSet};
 use cortado_views::Hosts;
 
 /// A host hears at least this often that its memory is still needed.
@@ -44,11 +44,9 @@ impl HostBook {
         (self.wanted, self.passed_on) = (None, BTreeMap::new());
     }
 
-    /// A host can't get these entries, so their shards go to the next owners.
-    pub(super) fn pass_on(&mut self, missing: &[EdgeCoverage]) {
-        let segments = missing.iter().filter(|part| part.edge.is_output());
-        let shards = segments.map(|part| part.slots).reduce(|all, more| all.or(more));
-        for shard in shards.unwrap_or_default().iter() {
+    /// Some shards go to their next owners.
+    pub(super) fn pass_on(&mut self, shards: SlotSet) {
+        for shard in shards.iter() {
             *self.passed_on.entry(shard).or_default() += 1;
             self.wanted = None;
         }

@@ -316,7 +316,7 @@ impl Streams {
             }
             _ => {
                 if stream.slot_rounds().any(|round| round.pass_on(attempt, missing).is_some()) {
-                    stream.hosts.pass_on(missing);
+                    stream.pass_shards_on(missing);
                 }
                 return;
             }

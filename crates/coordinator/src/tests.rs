@@ -719,6 +719,31 @@ fn events_that_no_owner_has_are_left_out_and_count_as_lost_only_if_no_member_is_
 }
 
 #[test]
+fn an_incomplete_batch_costs_its_neighbours_no_events() {
+    let mut bench = Bench::new();
+    let (job, edge) = (bench.job, Edge::publisher("p", 0));
+    restore(&mut bench.facts, EntryKey { job, edge, number: 1 });
+    let (facts, out) = (&bench.facts, &mut outbox());
+    let request = StreamRequest::Events { edge, from: 0, batches: 2 };
+    let _later = bench.streams.request(facts, out, (facts.config.node, 7), job, request);
+    let lacks =
+        [EdgeCoverage { edge, slots: SlotSet::one(Slot(0)), coverage: Coverage::range(1, 2) }];
+    for _owner in 0..3 {
+        for sent in Vec::from_iter(std::iter::from_fn(|| out.next())) {
+            if let Out::Send(_, PeerMessage::Work { attempt, slots, .. }, _) = sent
+                && slots.contains(Slot(0))
+            {
+                bench.streams.on_incomplete(facts, out, (job, attempt), &lacks);
+            }
+        }
+        let _ = bench.streams.handle(facts, out, Event::Tick);
+    }
+    // All slots are asked again, for the first batch alone.
+    let slots = asked(out).into_iter().map(|(.., slots)| slots).reduce(SlotSet::or);
+    assert_eq!(slots, Some(SlotSet::first(2).or(SlotSet::META)));
+}
+
+#[test]
 fn a_client_that_waits_for_events_gets_an_error_when_they_do_not_come() {
     let mut bench = Bench::new();
     let refused = |out: &mut Outbox| {

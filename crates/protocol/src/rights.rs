@@ -184,6 +184,7 @@ impl ClientRequest {
                     | ViewRequest::Current(_)
                     | ViewRequest::Gaps
                     | ViewRequest::Snapshot { .. }
+                    | ViewRequest::SnapshotForKeys { .. }
                     | ViewRequest::Page(_)
                     | ViewRequest::PageOfColumns(..),
                 )
@@ -202,8 +203,7 @@ impl ClientRequest {
                     | ViewRequest::Replace(..)
                     | ViewRequest::Acknowledge(_)
                     | ViewRequest::UnfilteredPage(_)
-                    | ViewRequest::UnfilteredPageOfColumns(..)
-                    | ViewRequest::SnapshotForKeys { .. },
+                    | ViewRequest::UnfilteredPageOfColumns(..),
                 )
                 | StreamRequest::Vacuum(_)
                 | StreamRequest::Rename(_)

@@ -474,10 +474,11 @@ impl Manifest {
     pub fn rewind(&mut self, other: &Cut) {
         let agreed = self.history.iter().rfind(|(cut, _)| other.contains(cut));
         let agreed = agreed.map_or_else(Progress::default, |(_, progress)| *progress);
-        for Tree { published, published_cut, sweep, .. } in self.trees.values_mut() {
-            published.stamp = published.stamp.min(agreed.stamp);
-            published.closed_ms = published.closed_ms.min(agreed.closed_ms);
-            (*published_cut, *sweep) = Default::default();
+        for tree in self.trees.values_mut() {
+            tree.published.stamp = tree.published.stamp.min(agreed.stamp);
+            tree.published.closed_ms = tree.published.closed_ms.min(agreed.closed_ms);
+            tree.published_cut = Cut::default();
+            tree.give_up_sweep();
         }
     }
 

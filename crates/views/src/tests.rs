@@ -1,7 +1,5 @@
-use std::cell::Cell;
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
 use cortado_engine::sql::{Catalog, Query, StreamTable, Work, prepare};
 use cortado_engine::view::{Draft, EventRows, Having, Value, View};
 use cortado_protocol::backup::Jumps;

@@ -319,6 +319,13 @@ impl Tree {
         }
     }
 
+    /// Gives up its sweep. The next one publishes the rows again that a farewell has ended.
+    pub fn give_up_sweep(&mut self) {
+        if self.sweep.take().is_some_and(|sweep| sweep.successor.is_some()) {
+            self.history.digests.owed = Owed::Rows;
+        }
+    }
+
     /// Its successor is given up, so it publishes the rows again that a farewell has ended.
     pub(crate) fn take_farewell_back(&mut self) {
         let has_begun = self.sweep.take_if(|sweep| sweep.successor.is_some()).is_some();

@@ -53,6 +53,8 @@ pub struct Cost {
 /// A client of a meter.
 struct Client {
     session: Session,
+    /// A session that may only read.
+    reader: Session,
     publisher: Live<PublisherPort<'static>>,
     plan: StreamPlan,
     coordinator: usize,
@@ -119,8 +121,11 @@ impl Client {
         };
         let publisher =
             Live::new(PublisherPort::new(Arc::new(at(node)), job, &()), plan.clone(), options);
+        let reader = Inside::new(machine.connect(Some(node)), Caller::new("reader", Role::Reader));
+        let reader = SessionPort::new(reader).into_session().served();
         Ok(Self {
             session: session(node),
+            reader,
             publisher,
             plan,
             coordinator,
@@ -133,7 +138,7 @@ impl Client {
         let (batches, each) = BULK;
         // Each node learns the stream, and the view publishes its rows.
         self.send(0..each, 30).await?;
-        execute(&mut self.session, &look_up(0)).await?;
+        execute(&mut self.reader, &look_up(0)).await?;
         self.count("a batch of 4,000 events", batches, async |me, nth| {
             me.send((nth + 1) * each..(nth + 2) * each, 30).await
         })
@@ -141,7 +146,7 @@ impl Client {
         self.count("a vacuum", 1, async |me, _| execute(&mut me.session, "VACUUM usage").await)
             .await?;
         self.count("a look-up", POSTS, async |me, nth| {
-            execute(&mut me.session, &look_up(nth)).await
+            execute(&mut me.reader, &look_up(nth)).await
         })
         .await?;
         self.count("a scan", 1, async |me, _| {
@@ -159,7 +164,7 @@ impl Client {
         ] {
             self.count(name, 1, async |me, _| {
                 me.send(event..event + 1, 20).await?;
-                execute(&mut me.session, &look_up(0)).await
+                execute(&mut me.reader, &look_up(0)).await
             })
             .await?;
         }

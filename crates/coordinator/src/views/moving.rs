@@ -4,6 +4,7 @@
 //! manifest, as they do under a new coordinator.
 
 use cortado_core::coordinator::{Facts, Outbox};
+use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::{Coverage, JobId, NodeId, SlotSet};
 use cortado_views::{Run, Tree};
 
@@ -48,6 +49,19 @@ impl Stream {
         }
     }
 
+    /// A host can't get these entries, so their shards move. Runs in memory can't be flushed if their merge needs such entries.
+    pub(crate) fn pass_shards_on(&mut self, missing: &[EdgeCoverage]) {
+        let segments = missing.iter().filter(|part| part.edge.is_output());
+        let shards = segments.fold(SlotSet::EMPTY, |all, part| all.or(part.slots));
+        self.hosts.pass_on(shards);
+        if let Some(live) = &mut self.state.views.live {
+            let merges = live.manifest.trees.values().flat_map(|tree| &tree.compactions);
+            let of_log = merges.filter(|merge| !merge.inputs.iter().all(Run::is_resident));
+            live.is_lost |=
+                !resident_shards(of_log.flat_map(|merge| &merge.inputs)).and(shards).is_empty();
+        }
+    }
+
     /// A host lacks the segments with this name.
     pub(crate) fn lose_segments(&mut self, name: u64) {
         if let Some(live) = &mut self.state.views.live {
@@ -70,7 +84,11 @@ impl Stream {
             if live.hosts != hosts {
                 (live.hosts, live.errands) = (hosts, Vec::new());
                 for tree in live.manifest.trees.values_mut() {
-                    tree.sweep.take_if(|sweep| !stay.contains_all(resident_shards(&sweep.runs)));
+                    if !stay.contains_all(resident_shards(
+                        tree.sweep.iter().flat_map(|sweep| &sweep.runs),
+                    )) {
+                        tree.give_up_sweep();
+                    }
                 }
             }
         }

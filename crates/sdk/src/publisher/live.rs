@@ -305,7 +305,9 @@ impl<P: Port> Live<P> {
                     return Err(ClientError::unavailable(reason));
                 }
                 Err(error) => {
-                    self.open = (error.kind != ErrorKind::Unavailable).then_some(open);
+                    // An earlier attempt may have stored a slot that no other batch with this number would meet.
+                    self.open =
+                        (error.kind != ErrorKind::Unavailable && !self.is_sparse).then_some(open);
                     return Err(error);
                 }
             }

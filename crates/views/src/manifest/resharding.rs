@@ -11,6 +11,7 @@ use cortado_stream::StreamPlan;
 use super::{Manifest, Resharding};
 use crate::run::Run;
 use crate::shard::Sharding;
+use crate::tree::Tree;
 
 impl Manifest {
     /// Takes the next steps towards so many shards. New entries of the log are kept until `until_ms`.
@@ -32,7 +33,7 @@ impl Manifest {
                 continue;
             }
             self.resharding = Resharding::Finishing;
-            self.trees.values_mut().for_each(|tree| tree.sweep = None);
+            self.trees.values_mut().for_each(Tree::give_up_sweep);
             self.begin_copies(|_| true, sharding, plan, until_ms);
             if !self.is_copying() {
                 (self.shards, self.resharding) = (shards, Resharding::Idle);

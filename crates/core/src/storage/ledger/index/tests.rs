@@ -165,3 +165,20 @@ fn sources_are_listed_only_for_the_meta_slot() {
     take(&mut edge, &meta, Location::Durable(record(1)));
     assert_eq!(edge.sources(0).collect::<Vec<_>>(), vec![(2, source)]);
 }
+
+#[test]
+fn a_vacant_slot_is_neither_missing_nor_held() {
+    let (mut index, mut sparse) = (EdgeIndex::default(), entry(1, 0b001));
+    sparse.head.vacant = SlotSet(0b100);
+    take(&mut index, &sparse, Location::Durable(record(1)));
+    let part =
+        |slots| EdgeCoverage { edge: EDGE, slots: SlotSet(slots), coverage: Coverage::range(1, 2) };
+    assert_eq!(index.missing(&[part(0b111)]), [part(0b010)]);
+    assert_eq!(index.held_of(&part(0b111), true), [part(0b001)]);
+    assert_eq!(index.vacant_of(&part(0b111)), [part(0b100)]);
+    // Nothing is known of batch 0.
+    assert_eq!(
+        [1, 0].map(|first| index.vacant_in(&Coverage::range(first, 2))),
+        [SlotSet(0b100), SlotSet::EMPTY]
+    );
+}
