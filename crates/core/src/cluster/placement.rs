@@ -198,7 +198,7 @@ pub(crate) struct Placements {
 
 /// Above this, all placements are dropped, also those of jobs whose end this node never stored. With five
 /// members and 64 slots it is enough for 3,000 jobs.
-const KEPT_BYTES: usize = 2 << 20;
+const KEPT_BYTES: usize = 2_304 << 10;
 
 impl Placements {
     /// Drops all placements, for example because the view has changed.

@@ -72,6 +72,8 @@ fn folds_have_their_released_bytes() {
         Scope::Compact(terms),
         find,
         Scope::Repeats,
+        Scope::Keys([3].into(), [(ViewId(7), [8].into())].into()),
+        Scope::Displaced([Place { edge: Edge::publisher("p", 1), batch: 2, position: 3 }].into()),
     ] {
         let request = FoldRequest {
             cut: cut(),
