@@ -98,7 +98,7 @@ impl Bench {
             views: [("v".to_owned(), self.view.table("v"))].into(),
             ..Catalog::default()
         };
-        let query = Query::new(&format!("SELECT who, n FROM v WHERE who IN ({keys})"));
+        let query = Query::new(format!("SELECT who, n FROM v WHERE who IN ({keys})"));
         prepare("sql", &Work::Reports(vec![("r.csv".to_owned(), query)]), &catalog)
             .unwrap()
             .plan

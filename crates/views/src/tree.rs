@@ -28,7 +28,7 @@ const CROWDED: usize = 12 * FAN_IN;
 pub struct Tree {
     #[serde(with = "crate::run_format")]
     pub(crate) runs: Vec<Run>,
-    /// Which shard has a row. It is stored in [`FieldsV25`](super::manifest_format::FieldsV25).
+    /// Which shard has a row. It is stored from protocol 25 on.
     #[serde(skip)]
     pub sharding: Sharding,
     /// What its rows have told.

@@ -99,6 +99,7 @@ impl Core {
                 if matches!(&entry, JobEntry::Manifest(manifest) if drops_batches(job, manifest)) {
                     done.insert(job);
                 }
+
                 // The publisher may have left while this was being written.
                 if ledger.is_about_over(job, &entry) {
                     with_over.insert(job);
@@ -117,6 +118,7 @@ impl Core {
         let durable = self.facts.ledger.appended(&self.facts.config, &mut self.out, records);
         let mut keys: Vec<_> = durable.iter().map(|durable| durable.key).collect();
         keys.dedup();
+        durable.iter().for_each(|durable| self.doubt_hearsay(durable));
         self.apply(durable);
         let touched: BTreeSet<_> = keys.iter().map(|key| key.job).collect();
         touched.iter().for_each(|job| self.follow_verdicts(*job));

@@ -1,11 +1,13 @@
 //! Verdicts: this node drops its copies of a stream's entries whose numbers belong to other contents.
 
 use cortado_protocol::entry::Entry;
+use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::{Edge, JobId};
 
 use super::Core;
 use crate::facts::Facts;
+use crate::storage::ledger::Durable;
 
 impl Core {
     /// Verdicts are on W disks. Any member may have a copy that lost, also one that owns no part of the job log.
@@ -15,6 +17,17 @@ impl Core {
         }
         self.follow_verdicts(entry.head.key.job);
         self.handoff.sweep_now();
+    }
+
+    /// If a record has verdicts, forgets which slots of their batches seemed to be vacant.
+    pub(super) fn doubt_hearsay(&mut self, Durable { key, job_entry, .. }: &Durable) {
+        if let Some(JobEntry::Verdicts(verdicts)) = job_entry {
+            self.facts.ledger.doubt_vacant(
+                key.job,
+                verdicts.iter().map(|verdict| (verdict.edge, verdict.number)),
+            );
+            self.slot_tasks.forget_ids(key.job);
+        }
     }
 
     /// Drops the copies that a stream's verdicts rule out. They stay in the log, and peers send those that count.

@@ -156,6 +156,15 @@ impl Ledger {
         self.job(job).map(|held| held.missing(&wanted)).unwrap_or(wanted)
     }
 
+    /// Forgets what peers have said of the vacant slots of some batches. They may have had a copy that lost.
+    pub(crate) fn doubt_vacant(&mut self, job: JobId, batches: impl Iterator<Item = (Edge, u64)>) {
+        for (edge, number) in batches {
+            if let Some(index) = self.job_mut(job).edge_of(edge) {
+                index.note_vacant(number, SlotSet::EMPTY);
+            }
+        }
+    }
+
     /// A peer names the vacant slots of some batches.
     pub(crate) fn note_vacant(&mut self, job: JobId, edge: Edge, batches: Vec<(u64, SlotSet)>) {
         if edge.is_publisher() && !self.is_forgotten(job) {

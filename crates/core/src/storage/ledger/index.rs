@@ -97,7 +97,12 @@ impl EdgeIndex {
         for (held, slots) in self.of_number(head.key.number) {
             let both = slots.and(head.slots);
             // A sparse batch and its rival may have no slot in common here.
-            let is_rival = !head.vacant.and(slots).is_empty() && held.source != head.source;
+            let is_rival = held.source != head.source
+                && (!head.vacant.is_empty()
+                    || self
+                        .stream
+                        .as_ref()
+                        .is_some_and(|stream| stream.vacant.contains_key(&head.key.number)));
             let compared = if is_rival { head.slots } else { both };
             let Some(first) = compared.iter().next() else { continue };
             if held.source != head.source || !held.agrees(slots, head) {
@@ -185,7 +190,7 @@ impl EdgeIndex {
             at
         });
         self.chunks[at].1.insert(head, place);
-        self.note_vacant(number, head.vacant);
+        self.set_vacant(number, head.vacant);
         match place {
             Location::Pending(_) => self.pending += 1,
             Location::Durable(_) => self.note_meta(head.key.number),
@@ -235,6 +240,7 @@ impl EdgeIndex {
             self.pending -= 1;
         }
         self.note_meta(number);
+        self.note_vacant(number, SlotSet::EMPTY);
         removed
     }
 

@@ -9,9 +9,18 @@ use cortado_protocol::{Coverage, SlotSet};
 use super::{EdgeIndex, by_coverage};
 
 impl EdgeIndex {
-    pub(crate) fn note_vacant(&mut self, number: u64, slots: SlotSet) {
+    pub(super) fn set_vacant(&mut self, number: u64, slots: SlotSet) {
         if !slots.is_empty() && number >= self.floor() {
             self.stream.get_or_insert_default().vacant.insert(number, slots.minus(SlotSet::META));
+        } else if let Some(stream) = &mut self.stream {
+            stream.vacant.remove(&number);
+        }
+    }
+
+    /// Takes a peer's word, unless this node has a record of the batch.
+    pub(crate) fn note_vacant(&mut self, number: u64, slots: SlotSet) {
+        if self.slots(number, false).is_empty() {
+            self.set_vacant(number, slots);
         }
     }
 
