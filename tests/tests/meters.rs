@@ -24,6 +24,7 @@ mod outputs;
 mod queries;
 mod replays;
 mod retention;
+mod shards;
 mod snapshots;
 mod transactions;
 mod values;

@@ -8,7 +8,11 @@ use cortado_protocol::client::{
 };
 use cortado_protocol::topology::Zones;
 use cortado_protocol::version::Versions;
+use cortado_report::{Ring, StreamWork};
+use cortado_sdk::requests;
+use cortado_sdk::views::{WORKERS_PATIENCE, workers};
 use serde_json::json;
+use tokio::time::timeout;
 
 use super::catalog_command;
 use super::output::{Output, grouped, table, warn};
@@ -56,7 +60,11 @@ pub(super) async fn ring(cluster: &Cluster, output: Output) -> Result<(), Error>
         (ClientResponse::Ring(view), _) => view,
         (other, _) => return Err(unexpected(&other)),
     };
-    output.show(&cortado_report::Ring::from(&view), |_| ring_text(&view))
+    let mut ring = Ring::from(&view);
+    if let Ok(Ok(listing)) = timeout(WORKERS_PATIENCE, requests::jobs(cluster)).await {
+        ring = ring.with_streams(workers(cluster, &listing.jobs).await);
+    }
+    output.show(&ring, |ring| ring_text(&view, &work_text(ring)))
 }
 
 pub(super) async fn drain(cluster: &Cluster, node: NodeId, output: Output) -> Result<(), Error> {
@@ -169,7 +177,29 @@ fn reasons(view: &ClusterView) -> String {
     view.members.iter().filter_map(reason).collect()
 }
 
-fn ring_text(view: &RingView) -> String {
+/// A table of what each node does for each stream, and a blank line.
+fn work_text(ring: &Ring) -> String {
+    let Some(streams) = &ring.streams else {
+        return "the streams could not be listed in time\n\n".to_owned();
+    };
+    let mut rows = Vec::new();
+    for StreamWork { stream, nodes } in streams {
+        for work in nodes.iter().flatten() {
+            let role = if work.coordinates { " (coordinator)" } else { "" };
+            let counts = [work.stores, work.folds, work.hosts].map(|count| count.to_string());
+            rows.push([&[stream.clone(), format!("{}{role}", work.node)][..], &counts].concat());
+        }
+        if nodes.is_none() {
+            rows.push([stream, "no answer", "", "", ""].map(str::to_owned).into());
+        }
+    }
+    if rows.is_empty() {
+        return String::new();
+    }
+    table(&["STREAM", "NODE", "STORES", "FOLDS", "HOSTS"], &[2, 3, 4], rows) + "\n\n"
+}
+
+fn ring_text(view: &RingView, work: &str) -> String {
     let rows = view
         .slots
         .iter()
@@ -186,5 +216,5 @@ fn ring_text(view: &RingView) -> String {
             .collect();
         table(&["JOB", "TO", "ENTRIES"], &[2], rows)
     };
-    format!("{slots}\n\n{moves}\nview {}", view.version)
+    format!("{slots}\n\n{work}{moves}\nview {}", view.version)
 }

@@ -16,12 +16,15 @@ use super::options::{Options, Source, Synthetic};
 use super::text::Text;
 use crate::Error;
 
-/// Most events of a synthetic batch, and of one of a file.
+/// Most events of a synthetic batch.
 const BATCH_EVENTS: u64 = 1_000;
 /// Batches in a second, if that makes at least one event each.
 const BATCHES_PER_SECOND: f64 = 5.0;
-/// Bytes after which a batch of a file ends.
-const FILE_BATCH_BYTES: usize = 256 << 10;
+/// The lines and the bytes after which a batch of a file ends. Each of 64 slots gets enough events to compress them, and the
+/// longest line still fits.
+const BULK_BATCH: (usize, usize) = (4_000, 896 << 10);
+/// The same for a publisher that has begun before protocol 25.
+const SMALL_BATCH: (usize, usize) = (1_000, 256 << 10);
 
 /// Makes the batches of one generation.
 pub(super) struct Maker {
@@ -42,16 +45,22 @@ enum Stop {
 }
 
 /// Cuts lines into batches, always at the same places.
-#[derive(Default)]
 struct Cutter {
+    /// The lines and the bytes after which a batch ends.
+    limits: (usize, usize),
     full: Vec<Events>,
     open: Events,
 }
 
 impl Cutter {
+    fn of(publisher: &Publisher) -> Self {
+        let limits = if publisher.is_bulk() { BULK_BATCH } else { SMALL_BATCH };
+        Self { limits, full: Vec::new(), open: Events::default() }
+    }
+
     fn push(&mut self, line: Line<'_>) {
         self.open.push(line);
-        if self.open.len() as u64 >= BATCH_EVENTS || self.open.payload().len() >= FILE_BATCH_BYTES {
+        if self.open.len() >= self.limits.0 || self.open.payload().len() >= self.limits.1 {
             self.cut();
         }
     }
@@ -135,7 +144,7 @@ impl Maker {
         lines: impl Iterator<Item = Line<'l>>,
         watermark: &mut Watermark,
     ) -> Result<(), Stop> {
-        let mut cutter = Cutter::default();
+        let mut cutter = Cutter::of(self.numbering.publisher());
         for line in lines {
             cutter.push(line);
             self.send_full(&mut cutter, watermark)?;
@@ -149,7 +158,7 @@ impl Maker {
         framer: &mut Framer,
         watermark: &mut Watermark,
     ) -> Result<(), Stop> {
-        let mut cutter = Cutter::default();
+        let mut cutter = Cutter::of(self.numbering.publisher());
         while text.frame(framer, &mut |_, line| cutter.push(line)).map_err(Stop::Failed)? > 0 {
             self.send_full(&mut cutter, watermark)?;
         }
@@ -220,6 +229,17 @@ mod tests {
         let batches = reads(&"{}\n".repeat(1_500), None).into_iter().filter_map(batch);
         let sent = Vec::from_iter(batches.map(|batch| (batch.header.number, batch.lines)));
         assert_eq!(sent, [(0, 1_000), (1, 500), (2, 0)]);
+    }
+
+    #[test]
+    fn a_bulk_batch_keeps_the_limits_with_the_shortest_and_the_longest_lines() {
+        use cortado_protocol::limits::{EVENT_BYTES, EVENTS_BATCH_BYTES};
+        for (len, lines) in [(0, 4_000), (EVENT_BYTES + 1, 14)] {
+            let (mut cutter, text) = (Cutter::of(&Publisher::default().bulk()), vec![b'x'; len]);
+            (0..=lines).for_each(|_| cutter.push(Line { text: &text, claimed: None }));
+            assert_eq!(Vec::from_iter(cutter.full.iter().map(Events::len)), [lines]);
+        }
+        const { assert!(BULK_BATCH.1 + EVENT_BYTES + 2 <= EVENTS_BATCH_BYTES) };
     }
 
     #[test]

@@ -45,6 +45,7 @@ mod barrier;
 mod committed;
 mod compaction;
 mod comparison;
+mod couriers;
 mod crashes;
 mod deliveries;
 mod delivering;
@@ -107,6 +108,8 @@ pub struct Streams {
     pins: pins::Pins,
     /// Clients that wait for the hosts of shards.
     pages: pages::Pages,
+    /// The committed batches that this node sends, for any coordinator.
+    couriers: couriers::Couriers,
     /// When their memory is counted next.
     count_at: Duration,
 }

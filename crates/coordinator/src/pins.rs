@@ -6,15 +6,17 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cortado_core::coordinator::{Facts, Origin, Outbox};
+use cortado_core::coordinator::{Facts, Origin, Outbox, Share};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::peer::{PeerMessage, ShardMessage};
+use cortado_protocol::peer::{Borrowing, PeerMessage, ShardMessage};
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::{StreamRequest, StreamResponse};
-use cortado_protocol::view::{Snapshot, ViewId, ViewResponse};
-use cortado_protocol::{JobId, NodeId, SlotSet, frame};
+use cortado_protocol::view::{KeyRange, PageRequest, Shards, Snapshot, ViewId, ViewResponse};
+use cortado_protocol::{JobId, META_SLOT, NodeId, SlotSet, frame};
 use cortado_views::{Hosts, Pinned, Readable, Run};
 use serde::{Deserialize, Serialize};
+
+use crate::gaps::hide_acknowledged;
 
 /// How long a snapshot is kept after its last use.
 const PINNED_FOR: Duration = Duration::from_secs(15);
@@ -35,6 +37,32 @@ pub(super) struct Pin {
     pub(super) views: BTreeMap<ViewId, Readable>,
 }
 
+impl Pin {
+    /// Where the rows of a page and of all later ones are, if they are in shards and may all be read.
+    pub(super) fn shards(&self, facts: &Facts, page: &PageRequest) -> Option<Shards> {
+        let view = self.views.get(&page.view).filter(|view| is_scannable(view))?;
+        let (bytes, filled) = view.extent(&page.range);
+        let hosts = SlotSet::first(view.sharding.shards.into())
+            .iter()
+            .map(|shard| Some(self.hosts.of(shard)?.0));
+        Some(Shards {
+            coordinator: self.coordinator,
+            snapshot: page.snapshot,
+            view: page.view,
+            hosts: hosts.collect::<Option<_>>()?,
+            bytes,
+            pages: self.hosts.sharing(filled).count() as u64
+                + bytes / facts.config.memory.view_step() as u64,
+        })
+    }
+}
+
+fn is_scannable(view: &Readable) -> bool {
+    view.sharding.shards > 0
+        && view.tainted.is_empty()
+        && !view.extent(&KeyRange::all()).1.contains(META_SLOT)
+}
+
 /// The snapshots by stream and id, each with the time of its last use.
 #[derive(Default)]
 pub(super) struct Pins(BTreeMap<(JobId, u64), (Duration, Pin)>);
@@ -46,12 +74,14 @@ impl Pins {
         facts: &Facts,
         out: &mut Outbox,
         job: JobId,
-        pinned: Pinned,
+        mut pinned: Pinned,
         hosts: Hosts,
         origins: &[Origin],
     ) -> u64 {
         let (id, coordinator) = (out.fresh_id(), facts.config.node);
-        let brief = facts.jobs.get(job).and_then(|log| log.brief.as_ref());
+        let log = facts.jobs.get(job);
+        log.inspect(|log| hide_acknowledged(log.stream(), &mut pinned.snapshot));
+        let brief = log.and_then(|log| log.brief.as_ref());
         let owner = brief.map(|brief| brief.owner().to_owned()).unwrap_or_default();
         let pin = Pin { coordinator, owner, hosts, views: pinned.views };
         let others = BTreeSet::from_iter(
@@ -123,6 +153,31 @@ impl Pins {
             out.send(pin.coordinator, PeerMessage::Shards(job, ShardMessage::Renew(snapshot)));
         }
         Some(pin)
+    }
+
+    /// Tells a host which runs its shards have in a snapshot.
+    pub(super) fn share(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        host: NodeId,
+        job: JobId,
+        wanted: &Borrowing,
+    ) {
+        let pin = self
+            .get(facts, out, job, wanted.snapshot)
+            .filter(|pin| pin.coordinator == facts.config.node);
+        let share = pin.and_then(|pin| {
+            let view = pin.views.get(&wanted.view).filter(|view| is_scannable(view))?;
+            let view = view
+                .within(&KeyRange { windows: wanted.windows, ..KeyRange::all() }, wanted.shards);
+            Some(frame::to_postcard(&Share { owner: pin.owner.clone(), view }))
+        });
+        out.send_with(
+            host,
+            PeerMessage::Shards(job, ShardMessage::Share(wanted.ticket)),
+            share.unwrap_or_default(),
+        );
     }
 
     /// The runs of a stream's snapshots.

@@ -1,4 +1,4 @@
-//! The relay: sends the batches that the catalog has committed for a stream, and tells sessions when they are durable.
+//! The relay: has [couriers](crate::couriers) send the batches that the catalog has committed for a stream, and tells sessions when they are durable.
 //!
 //! A session acknowledges its commit only then. So the read barrier finds those batches like any others, and a query of a
 //! view needs no catalog.
@@ -7,18 +7,19 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_core::coordinator::{Facts, Origin, Outbox, Pending, Relayed};
-use cortado_engine::blocks::unpack_text;
-use cortado_protocol::client::{BatchOutcome, ClientError, ClientResponse, ErrorKind};
-use cortado_protocol::job::BatchHeader;
+use cortado_core::coordinator::{Facts, Origin, Outbox, Pending};
+
+use cortado_protocol::client::{BatchOutcome, ClientResponse, ErrorKind};
+
 use cortado_protocol::outbox::{Found, Position, StoredEvents};
-use cortado_protocol::part::{Piece, Wanted};
-use cortado_protocol::rights::{Caller, Role};
+use cortado_protocol::part::Wanted;
+use cortado_protocol::peer::{PeerMessage, ShardMessage};
 use cortado_protocol::stream::{Publisher, StreamHeader, StreamResponse};
-use cortado_protocol::{Coverage, JobId, content_hash, frame};
+use cortado_protocol::{Coverage, JobId, NodeId, frame};
 
 use crate::barrier::PATIENCE;
 use crate::committed::Committed;
+use crate::couriers::{Order, TIMEOUT};
 use crate::previews::Previews;
 use crate::state::State;
 
@@ -26,8 +27,8 @@ use crate::state::State;
 const FLIGHTS: (usize, usize) = (4, 32);
 /// Pause after a refusal, and between two reports to the catalog.
 const PAUSE: Duration = Duration::from_millis(200);
-/// A batch without an outcome begins again after this time. One whose block nobody has sent for so long may be lost.
-const TIMEOUT: Duration = Duration::from_secs(10);
+/// After this time without an answer of another node, this one is the courier.
+const COURIER_PATIENCE: Duration = Duration::from_secs(2);
 /// Most sessions that wait, and the commits that are remembered for them.
 const SESSIONS: usize = 1_024;
 
@@ -48,8 +49,8 @@ struct Flight {
     ticket: u64,
     /// When it begins again.
     due: Duration,
-    /// The pieces of its block so far.
-    block: Vec<u8>,
+    /// The node that was asked last.
+    courier: Option<NodeId>,
     /// Why it has failed last.
     failure: Option<String>,
     /// Since when its block can't be read.
@@ -151,10 +152,8 @@ impl Relay {
         self.flights.retain(|at, flight| wanted.get(at) == Some(&flight.commit));
         for (at, commit) in wanted {
             let flight = self.flights.entry(at).or_insert_with(|| Flight::new(commit));
-            match facts.now >= flight.due {
-                true if commit.is_skipped => flight.send(facts, out, job, at, Bytes::new()),
-                true => flight.read(facts, out, job, at),
-                false => {}
+            if facts.now >= flight.due {
+                flight.begin(facts, out, job, at);
             }
         }
         self.answer(facts, out, job, version);
@@ -183,37 +182,13 @@ impl Relay {
         }
     }
 
-    /// Takes a piece of a block, if the ticket is one of this stream.
-    pub(super) fn on_read(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        job: JobId,
-        ticket: u64,
-        pieces: &Result<Bytes, ClientError>,
-    ) {
-        let Some((at, flight)) = self.flight(ticket) else { return };
-        let piece = pieces
-            .as_ref()
-            .ok()
-            .and_then(|pieces| frame::from_postcard::<Vec<Piece>>(pieces).ok()?.pop());
-        if let Some(Piece { bytes, is_last, .. }) = piece {
-            flight.block.extend_from_slice(&bytes);
-            if !is_last {
-                return flight.read(facts, out, job, at);
-            }
-            if let Some(payload) = unpack_text(&std::mem::take(&mut flight.block).into()) {
-                return flight.send(facts, out, job, at, payload.into());
-            }
-        }
-        flight.missed_at.get_or_insert(facts.now);
-        flight.fail(
-            facts.now,
-            pieces.as_ref().err().map_or("a block has no events", |error| &error.message),
-        );
+    /// These nodes have lost their orders.
+    pub(super) fn lose_couriers(&mut self, is_gone: impl Fn(NodeId) -> bool) {
+        let lost = self.flights.values_mut().filter(|flight| flight.courier.is_some_and(&is_gone));
+        lost.for_each(|flight| flight.due = Duration::ZERO);
     }
 
-    /// Takes the outcome of a batch, if the ticket is one of this stream. Returns the batch's place if it is durable.
+    /// Takes a courier's answer. Returns the batch's place if it is durable.
     pub(super) fn on_sent(
         &mut self,
         now: Duration,
@@ -249,7 +224,7 @@ impl Flight {
             commit,
             ticket: 0,
             due: Duration::ZERO,
-            block: Vec::new(),
+            courier: None,
             failure: None,
             missed_at: None,
         }
@@ -263,23 +238,36 @@ impl Flight {
         (self.due, self.failure) = (now + PAUSE, Some(why.to_owned()));
     }
 
-    /// Begins a request in the name of the stream's owner, so that no commit reaches the blocks of others.
-    fn begin(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Caller {
-        (self.ticket, self.due) = (out.relay_ticket(), facts.now + TIMEOUT);
-        Caller::new(facts.jobs[job].brief.as_ref().map_or("", |brief| brief.owner()), Role::Client)
+    /// Asks an owner of the block first. After any failure, this node is the courier.
+    fn begin(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, at: Position) {
+        let (order, me) = (self.order(facts, job, at), facts.config.node);
+        let block = order.block.as_ref().filter(|_| self.courier.is_none());
+        let courier = block.and_then(|block| self.owner_of(facts, block)).unwrap_or(me);
+        let patience = if courier == me { TIMEOUT } else { COURIER_PATIENCE };
+        (self.ticket, self.due, self.courier) =
+            (out.fresh_id(), facts.now + patience, Some(courier));
+        out.send_with(
+            courier,
+            PeerMessage::Shards(job, ShardMessage::Carry(self.ticket)),
+            frame::to_postcard(&order),
+        );
     }
 
-    fn read(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, at: Position) {
-        let (caller, StoredEvents { part, slots, .. }) =
-            (self.begin(facts, out, job), self.commit.events);
+    /// If this node owns the only block of a commit, it saves the session a round trip.
+    fn owner_of(&self, facts: &Facts, block: &Wanted) -> Option<NodeId> {
+        let (placement, (_, home)) = (facts.placement(block.part), block.first()?);
+        let is_near =
+            |owner: &NodeId| *owner == facts.config.node && self.commit.events.batches == 1;
+        placement
+            .workers(home)
+            .filter(|owner| facts.is_reached_by_all(*owner))
+            .min_by_key(|owner| !is_near(owner))
+    }
+
+    fn order(&self, facts: &Facts, job: JobId, at: Position) -> Order {
+        let events @ StoredEvents { part, slots, .. } = self.commit.events;
         let numbers = Coverage::from_iter([at.number - self.commit.start.number]);
-        let wanted =
-            Wanted { part, slots, numbers, offset: self.block.len(), scans: vec![Vec::new()] };
-        out.relay(job, Relayed::Read(self.ticket, caller, wanted));
-    }
-
-    fn send(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, at: Position, payload: Bytes) {
-        let (caller, events) = (self.begin(facts, out, job), self.commit.events);
+        let block = Wanted { part, slots, numbers, offset: 0, scans: vec![Vec::new()] };
         // Only the last batch of a commit has a watermark, which tells readers where commits end.
         let is_last = at.number + 1 == self.commit.end().number;
         let watermark_ms = events.newest_ms.unwrap_or(i64::MIN).max(i64::MIN + 1);
@@ -291,7 +279,7 @@ impl Flight {
             sent_at_ms: events.sent_at_ms,
             last: false,
         };
-        let header = BatchHeader::of_events(head, at.number, content_hash(&payload), 0).sparse();
-        out.relay(job, Relayed::Send(self.ticket, caller, header, payload));
+        let owner = facts.jobs[job].brief.as_ref().map_or("", |brief| brief.owner()).to_owned();
+        Order { owner, block: (!self.commit.is_skipped).then_some(block), head, number: at.number }
     }
 }

@@ -183,7 +183,13 @@ impl Streams {
             StreamRequest::PutSchemasUnder { rules, set, files } => {
                 once_planned(put(facts, out, job, (set, files), rules))
             }
-            StreamRequest::Open(publisher) => {
+            StreamRequest::Open(publisher) if publisher.is_bulk() => {
+                return Err(ClientError::bad_input(format!(
+                    "a newer release has begun the input of publisher '{}': continue with that release, or use another name",
+                    publisher.name
+                )));
+            }
+            StreamRequest::Open(publisher) | StreamRequest::OpenBulk(publisher) => {
                 may_open(facts, job, &publisher, state)?;
                 changes::may_write(log, &publisher)?;
                 record(JobEntry::Publisher(publisher))

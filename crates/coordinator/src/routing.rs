@@ -7,7 +7,7 @@ use cortado_protocol::client::ClientRequest;
 use cortado_protocol::peer::StreamNeeds;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::StreamRequest;
-use cortado_protocol::{JobId, NodeId};
+use cortado_protocol::{JobId, NodeId, frame};
 
 use super::status::live_status;
 use super::stream::{Step, Stream};
@@ -28,11 +28,11 @@ impl StreamCoordinator for Streams {
                 }
                 return self.drive(facts, out, job);
             }
-            Event::RelaySent(ticket, outcome) => {
-                let durable = self.all.iter_mut().find_map(|(job, stream)| {
-                    Some((*job, stream.relay.on_sent(facts.now, ticket, &outcome)?))
+            Event::Carried { job, ticket, outcome } => {
+                let durable = self.all.get_mut(&job).and_then(|stream| {
+                    stream.relay.on_sent(facts.now, ticket, &frame::from_postcard(outcome).ok()?)
                 });
-                let Some((job, at)) = durable else { return Next::Nothing };
+                let Some(at) = durable else { return Next::Nothing };
                 let batches = [(at.edge, [at.number].into_iter().collect())].into();
                 return self.handle(facts, out, Event::Committed { job, batches });
             }
@@ -79,6 +79,7 @@ impl StreamCoordinator for Streams {
             Event::Tick => {
                 self.count_memory(facts, out);
                 self.pages.tick(facts, out);
+                self.couriers.tick(facts.now);
                 self.reads.tick(facts, out);
                 self.take_checked(facts);
             }
@@ -89,11 +90,14 @@ impl StreamCoordinator for Streams {
             }
             Event::Lent { job, snapshot, pin } => self.pins.borrow(facts.now, (job, snapshot), pin),
             Event::Renewed { job, snapshot } => self.pins.renew(facts.now, job, snapshot),
-            Event::RelayRead(ticket, pieces) => {
-                for (job, stream) in &mut self.all {
-                    stream.relay.on_read(facts, out, *job, ticket, &pieces);
-                }
+            Event::Borrowing { from, job, wanted } => {
+                self.pins.share(facts, out, from, job, &wanted)
             }
+            Event::Carry { origin, job, order } => {
+                self.couriers.begin(facts, out, origin, job, order)
+            }
+            Event::RelayRead(ticket, pieces) => self.couriers.on_read(out, ticket, pieces),
+            Event::RelaySent(ticket, outcome) => self.couriers.on_sent(out, ticket, &outcome),
             Event::Restarted(peer) => self.after_restart(peer),
             Event::CountAgain => self.count_again(facts),
             Event::NotStored { from, key, reason } => {

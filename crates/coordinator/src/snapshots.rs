@@ -12,7 +12,7 @@ use cortado_stream::{Cut, StreamPlan};
 use cortado_views::{Manifest, Pinned};
 
 use super::barrier::{Kind, Query, Scope};
-use super::gaps::hide_acknowledged;
+
 use super::state::State;
 use super::stream::Stream;
 use crate::events::Reads;
@@ -105,12 +105,12 @@ impl Stream {
         }
         for alike in ready.chunk_by(|a, b| a.scope.times == b.scope.times) {
             let is_wanted = |view| alike.iter().any(|query| query.scope.views.contains(&view));
-            if let Some(mut pinned) = self.snapshot(log, &alike[0].scope.times, is_wanted) {
+            if let Some(pinned) = self.snapshot(log, &alike[0].scope.times, is_wanted) {
                 let origins: Vec<_> = alike.iter().map(|query| query.origin).collect();
                 let is_pinned = alike.iter().any(|query| matches!(query.scope.kind, Kind::Pin(_)));
                 let moment = is_pinned.then(|| self.moment(&pinned));
                 let hosts = self.state.views.live.as_ref().map(|live| live.hosts.clone());
-                hide_acknowledged(log, &mut pinned.snapshot);
+
                 let id = pins.answer(facts, out, job, pinned, hosts.unwrap_or_default(), &origins);
                 moment.into_iter().for_each(|moment| self.moments.keep(facts.now, id, moment));
             }

@@ -26,7 +26,7 @@ pub use crate::streams::holdings::{HandoffMark, Held};
 pub use crate::streams::log::StreamLog;
 pub use crate::streams::retention::{Promised, Retention};
 pub use crate::streams::shard_work::{
-    Destination, MergeAnswer, PageWanted, ShardRequest, ShardWork, Storage, SweepAnswer,
+    Destination, MergeAnswer, PageWanted, ShardRequest, ShardWork, Share, Storage, SweepAnswer,
 };
 pub use crate::streams::shipping::ship_answers;
 pub use crate::streams::task::compacting::{Archiving, Assembling};

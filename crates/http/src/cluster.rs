@@ -3,19 +3,23 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::{Query, State};
+use axum::extract::{Extension, Query, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use cortado_protocol::PROTOCOL_VERSION;
 use cortado_protocol::catalog::CatalogStatus;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::rights::Caller;
 use cortado_protocol::topology::{Tolerance, pg_addrs};
 use cortado_protocol::version::Versions;
 use cortado_report::{Cluster, Event, Ring};
+use cortado_sdk::views::{WORKERS_PATIENCE, workers};
 use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
 use utoipa::{IntoParams, ToSchema};
 
 use crate::answer::{Answer, Problem, Refused};
+use crate::jobs;
 use crate::site::Site;
 
 /// How long an answer may wait for events, in seconds.
@@ -45,23 +49,31 @@ pub(crate) async fn nodes(
     site.answer("nodes", &headers, ask).await
 }
 
-/// The owners of each slot, and moves in progress.
+/// The owners of each slot, moves in progress, and how the nodes share the work of each stream.
 #[utoipa::path(get, path = "/api/v1/ring", tag = "cluster", responses(
     (status = 200, body = Ring),
     (status = 503, body = Problem, description = "the node reads its log, or stops"),
 ))]
 pub(crate) async fn ring(
     State(site): State<Arc<Site>>,
+    Extension(caller): Extension<Caller>,
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
-    let owned_site = Arc::clone(&site);
+    let (owned_site, question) = (Arc::clone(&site), site.question("ring", &caller));
     let ask = async move {
-        match owned_site.ask(ClientRequest::Ring).await? {
-            (ClientResponse::Ring(view), _) => Ok(Answer::json(&Ring::from(&view))),
-            (other, _) => Err(Refused::unexpected(&other)),
+        let mut ring = match owned_site.ask(ClientRequest::Ring).await? {
+            (ClientResponse::Ring(view), _) => Ring::from(&view),
+            (other, _) => return Err(Refused::unexpected(&other)),
+        };
+        if let Ok(Ok(all)) = timeout(WORKERS_PATIENCE, jobs::states(&owned_site)).await {
+            let seen = Vec::from_iter(
+                all.jobs.iter().filter(|job| job.is_stream && caller.sees(&job.owner)).cloned(),
+            );
+            ring = ring.with_streams(workers(owned_site.inside()?, &seen).await);
         }
+        Ok(Answer::json(&ring))
     };
-    site.answer("ring", &headers, ask).await
+    site.answer(&question, &headers, ask).await
 }
 
 /// Which events are wanted.

@@ -70,7 +70,7 @@ impl Port for StreamPort {
         self.inside.ask(ClientRequest::Stream(self.job, request)).await
     }
 
-    async fn takes_sparse(&self) -> bool {
+    async fn has_protocol_25(&self) -> bool {
         cortado_sdk::views::has_protocol_25(&self.inside).await.unwrap_or(false)
     }
 
@@ -172,10 +172,13 @@ impl Publisher {
         Err(Refused::new(StatusCode::CONFLICT, "the stream was stopped: it takes no more events"))
     }
 
-    /// Sends the batches of requests. A mapper still takes batches for a moment after its stream was cancelled,
-    /// when the name may belong to a new stream already. So the coordinator is asked meanwhile.
+    /// Sends the batches of requests. A node of protocol 24 still takes batches for a moment after its stream was cancelled,
+    /// when the name may belong to a new stream already. So the coordinator of such a cluster is asked meanwhile.
     async fn publish(&mut self, batches: &[Events]) -> Result<Vec<Stored>, Refused> {
         self.look().await?;
+        if self.live.has_protocol_25() {
+            return self.send(batches).await;
+        }
         let port = self.port.clone();
         let (sent, is_cancelled) = tokio::join!(self.send(batches), port.is_cancelled());
         let message = "the stream was cancelled: it takes no more events";

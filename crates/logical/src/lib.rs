@@ -29,7 +29,7 @@ pub use self::stored::{
     Constraints, Fit, HIDDEN, LOAD_COLUMN, Load, Loaded, Misfit, ROW_COLUMN, StoredColumn,
     StoredTable, key_of,
 };
-pub use self::streams::{StreamCut, StreamTable, ViewTable};
+pub use self::streams::{Hosted, StreamCut, StreamTable, ViewTable};
 pub use self::table::Table;
 pub use self::window::{Bound, Frame, FrameUnit, Window, WindowCall, WindowFunction};
 

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use cortado_protocol::view::{MIXED_KEYS, Snapshot};
+use cortado_protocol::view::{MIXED_KEYS, Shards, Snapshot};
 use cortado_protocol::{Coverage, Edge, JobId};
 use cortado_types::Field;
 use serde::{Deserialize, Serialize};
@@ -111,4 +111,27 @@ pub struct ViewTable {
     /// The key in the catalog of a table that has its rows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub copy: Option<String>,
+    /// Where its shards are, if their hosts scan it. Nodes know that from protocol 25 on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hosted: Option<Box<Hosted>>,
+}
+
+/// A view that the hosts of its shards scan.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Hosted {
+    /// Its stream.
+    pub job: JobId,
+    /// The client that it belongs to. The hosts compare this with the stream's own log.
+    pub owner: String,
+    /// The shards.
+    pub shards: Shards,
+}
+
+impl Hosted {
+    /// About how many rows it has.
+    #[must_use]
+    pub const fn rows(&self) -> u64 {
+        const ROW_BYTES: u64 = 8;
+        self.shards.bytes.div_ceil(ROW_BYTES)
+    }
 }

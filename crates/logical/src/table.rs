@@ -42,7 +42,7 @@ impl Table {
         match self {
             Self::Stored(table) => table.rows(),
             Self::Stream(stream) => stream.cut.counted,
-            Self::View(_) => VIEW_ROWS,
+            Self::View(view) => view.hosted.as_ref().map_or(VIEW_ROWS, |hosted| hosted.rows()),
         }
     }
 

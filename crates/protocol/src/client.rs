@@ -181,10 +181,12 @@ impl ClientRequest {
                     | ViewRequest::Acknowledge(_)
                     | ViewRequest::PageOfColumns(..)
                     | ViewRequest::UnfilteredPageOfColumns(..)
-                    | ViewRequest::SnapshotForKeys { .. },
+                    | ViewRequest::SnapshotForKeys { .. }
+                    | ViewRequest::Shards(_)
+                    | ViewRequest::Workers,
                 ),
             )
-            | Self::Stream(_, StreamRequest::Outbox(_))
+            | Self::Stream(_, StreamRequest::Outbox(_) | StreamRequest::OpenBulk(_))
             | Self::Catalog(CatalogRequest::Read { .. } | CatalogRequest::Transact(_)) => 25,
             Self::Catalog(_)
             | Self::Blocks(_)

@@ -16,6 +16,7 @@ use crate::refill::{DiskStatus, RefillRequest};
 use crate::rights::Caller;
 use crate::stage::StageMessage;
 use crate::stream::{Floors, Holding};
+use crate::view::ViewId;
 use crate::{Coverage, Edge, EntryKey, JobId, LogId, NodeId, Rules, Slot, SlotSet};
 
 /// First frame in both directions of a link; the sender's [`crate::version::Terms`] are the tail.
@@ -592,6 +593,29 @@ pub enum ShardMessage {
     Lend(u64),
     /// To a coordinator: the sender still reads the snapshot with this id.
     Renew(u64),
+    /// From a host that is to scan its shards, to the coordinator that has the snapshot.
+    Borrow(Borrowing),
+    /// The answer with this ticket. The tail describes the runs, and is empty if the snapshot is gone.
+    Share(u64),
+    /// From a coordinator to a node that is to send a committed batch. The tail says which.
+    Carry(u64),
+    /// The answer with this ticket. The tail has the outcome.
+    Carried(u64),
+}
+
+/// Asks which runs some shards of a view have in a snapshot.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Borrowing {
+    /// Names the answer.
+    pub ticket: u64,
+    /// The id of the snapshot.
+    pub snapshot: u64,
+    /// The view.
+    pub view: ViewId,
+    /// The shards.
+    pub shards: SlotSet,
+    /// The least and the greatest window that is read.
+    pub windows: (i64, i64),
 }
 
 impl PeerMessage {

@@ -185,6 +185,8 @@ impl ClientRequest {
                     | ViewRequest::Gaps
                     | ViewRequest::Snapshot { .. }
                     | ViewRequest::SnapshotForKeys { .. }
+                    | ViewRequest::Shards(_)
+                    | ViewRequest::Workers
                     | ViewRequest::Page(_)
                     | ViewRequest::PageOfColumns(..),
                 )
@@ -194,6 +196,7 @@ impl ClientRequest {
                 StreamRequest::PutSchemas { .. }
                 | StreamRequest::PutSchemasUnder { .. }
                 | StreamRequest::Open(_)
+                | StreamRequest::OpenBulk(_)
                 | StreamRequest::Stop
                 | StreamRequest::Resume
                 | StreamRequest::View(

@@ -68,11 +68,42 @@ pub struct Publisher {
     pub backfill: bool,
     /// The schema set that its batches name if they can be made again: then they are the same as before.
     pub schema_set: u32,
-    /// Batches of its source that earlier generations have delivered.
+    /// Batches of its source that earlier generations have delivered. The highest bit marks a source that is cut into large batches.
     pub skip: u64,
 }
 
 impl Publisher {
+    /// The bit of [`Publisher::skip`] that marks a bulk publisher.
+    const BULK: u64 = 1 << 63;
+
+    /// Whether it cuts its source into large batches. All generations of one source agree on that.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_bulk(&self) -> bool {
+        self.skip & Self::BULK != 0 && !self.edge().is_statement()
+    }
+
+    /// The same as a bulk publisher.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn bulk(self) -> Self {
+        Self { skip: self.skip | Self::BULK, ..self }
+    }
+
+    /// The batches of its source that earlier generations have delivered.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn skipped(&self) -> u64 {
+        self.skip & !Self::BULK
+    }
+
+    /// The same behind so many batches of its source.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn skipping(self, batches: u64) -> Self {
+        Self { skip: self.skip & Self::BULK | batches, ..self }
+    }
+
     /// The edge of its batches.
     #[must_use]
     pub fn edge(&self) -> Edge {
@@ -195,9 +226,20 @@ pub enum StreamRequest {
     /// A request of a transaction.
     #[doc(hidden)]
     Outbox(OutboxRequest),
+    /// Like [`StreamRequest::Open`], for a [bulk](Publisher::is_bulk) publisher. So a program that would cut the source at other
+    /// places can't continue it.
+    #[doc(hidden)]
+    OpenBulk(Publisher),
 }
 
 impl StreamRequest {
+    /// The request that opens a publisher.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn open(publisher: Publisher) -> Self {
+        if publisher.is_bulk() { Self::OpenBulk(publisher) } else { Self::Open(publisher) }
+    }
+
     /// The request that puts a schema set in force, in the oldest form that can name its rules.
     #[must_use]
     pub fn put_schemas(rules: Rules, set: u32, files: Vec<SchemaFile>) -> Self {

@@ -1,7 +1,7 @@
 //! Materialized views of streams, and the snapshots that queries read.
 //!
 //! A query asks a stream's coordinator for a [`Snapshot`], which includes every batch that was acknowledged before.
-//! It then reads views page by page from the hosts of their shards, or names the snapshot's batches in the plan of a job.
+//! It then reads views page by page from the hosts of their shards, or names these [`Shards`] or the snapshot's batches in the plan of a job.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::gaps::{LateGaps, ViewGaps};
 use crate::late_times::LateTimes;
 use crate::outbox::Position;
-use crate::{Coverage, Edge};
+use crate::{Coverage, Edge, NodeId};
 
 /// Most views of one stream.
 pub const VIEWS: usize = 256;
@@ -148,16 +148,23 @@ pub enum ViewRequest {
         /// The views.
         views: Vec<ViewId>,
     },
+    /// Asks where a page and all later ones are. Answered by [`ViewResponse::Shards`] or [`ViewResponse::Expired`].
+    #[doc(hidden)]
+    Shards(PageRequest),
+    /// Answered by [`ViewResponse::Workers`]. A stream without columns answers it, too.
+    #[doc(hidden)]
+    Workers,
 }
 
 impl ViewRequest {
-    /// The page that it asks for, if any.
+    /// The page that it is about, if any.
     #[doc(hidden)]
     #[must_use]
     pub const fn page(&self) -> Option<&PageRequest> {
         match self {
             Self::Page(page)
             | Self::UnfilteredPage(page)
+            | Self::Shards(page)
             | Self::PageOfColumns(page, _)
             | Self::UnfilteredPageOfColumns(page, _) => Some(page),
             _ => None,
@@ -235,6 +242,46 @@ pub enum ViewResponse {
         /// The gaps of each view, also the acknowledged ones.
         views: BTreeMap<ViewId, ViewGaps>,
     },
+    /// Where some rows are; `None` if the view has no shards yet.
+    #[doc(hidden)]
+    Shards(Option<Shards>),
+    /// What each node does for the stream, ordered by id.
+    #[doc(hidden)]
+    Workers(Vec<Worker>),
+}
+
+/// Where some rows of a view are, as of a snapshot.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Shards {
+    /// The node that has the snapshot.
+    pub coordinator: NodeId,
+    /// See [`Snapshot::id`].
+    pub snapshot: u64,
+    /// The view.
+    pub view: ViewId,
+    /// The host of each shard.
+    pub hosts: Vec<NodeId>,
+    /// The bytes of the runs that may have the rows.
+    pub bytes: u64,
+    /// The rows take at least about so many pages.
+    pub pages: u64,
+}
+
+/// What one node does for a stream.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Worker {
+    /// The node.
+    pub node: NodeId,
+    /// Whether it coordinates the stream.
+    pub coordinates: bool,
+    /// The number of slots that it owns.
+    pub stores: u8,
+    /// The number of slots that it folds.
+    pub folds: u8,
+    /// The number of shards that it hosts.
+    pub hosts: u8,
 }
 
 /// The state of a view.

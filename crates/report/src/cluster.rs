@@ -2,8 +2,10 @@
 
 use cortado_protocol::catalog::CatalogStatus;
 use cortado_protocol::client::{ClusterView, MemberView, RingView};
+use cortado_protocol::job::ListedJob;
 use cortado_protocol::topology;
 use cortado_protocol::version::Versions;
+use cortado_protocol::view::Worker;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -193,6 +195,32 @@ pub struct Ring {
     pub slots: Vec<Slot>,
     /// Moves in progress.
     pub moves: Vec<Move>,
+    /// The running streams that the caller may look at; null if they could not be listed in time.
+    pub streams: Option<Vec<StreamWork>>,
+}
+
+/// How the nodes share the work of a stream.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+pub struct StreamWork {
+    /// Its name.
+    pub stream: String,
+    /// The members that answer; null if the stream's coordinator did not say that in time.
+    pub nodes: Option<Vec<NodeWork>>,
+}
+
+/// What one node does for a stream.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+pub struct NodeWork {
+    /// The node.
+    pub node: String,
+    /// Whether it coordinates the stream.
+    pub coordinates: bool,
+    /// The number of slots that it owns.
+    pub stores: u8,
+    /// The number of slots whose events it folds.
+    pub folds: u8,
+    /// The number of shards of each view that it hosts.
+    pub hosts: u8,
 }
 
 /// A slot.
@@ -317,6 +345,26 @@ impl From<&RingView> for Ring {
             version: view.version,
             slots: view.slots.iter().map(slot).collect(),
             moves: view.moves.iter().map(moves).collect(),
+            streams: None,
         }
+    }
+}
+
+impl Ring {
+    /// The same with the work of these streams.
+    #[must_use]
+    pub fn with_streams(self, streams: Vec<(&ListedJob, Option<Vec<Worker>>)>) -> Self {
+        let node = |Worker { node, coordinates, stores, folds, hosts }| NodeWork {
+            node: node.to_string(),
+            coordinates,
+            stores,
+            folds,
+            hosts,
+        };
+        let streams = streams.into_iter().map(|(stream, workers)| StreamWork {
+            stream: stream.plan.clone(),
+            nodes: workers.map(|workers| workers.into_iter().map(node).collect()),
+        });
+        Self { streams: Some(streams.collect()), ..self }
     }
 }

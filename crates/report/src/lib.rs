@@ -10,7 +10,9 @@ mod stream;
 mod terminal;
 mod text;
 
-pub use cluster::{Catalog, Cluster, Member, Move, Overdue, Ring, Slot, Supervisor};
+pub use cluster::{
+    Catalog, Cluster, Member, Move, NodeWork, Overdue, Ring, Slot, StreamWork, Supervisor,
+};
 pub use cortado_engine::thousands as grouped;
 pub use event::{Event, time_of};
 pub use job::{File, Job, Rejected, Stage, Table};

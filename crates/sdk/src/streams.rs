@@ -13,7 +13,7 @@ use cortado_protocol::stream::{LateTimes, LetterFilter, Vacuum, Vacuumed};
 use cortado_protocol::stream::{SchemaFile, StreamRequest, StreamResponse, StreamStatus};
 use cortado_protocol::view::{Acknowledgement, ViewId, ViewRequest, ViewResponse};
 use cortado_report::newest;
-use cortado_stream::{StreamPlan, slots_of_stream};
+use cortado_stream::StreamPlan;
 use tokio::time::Instant;
 
 use crate::requests::{self, Requests, status_after};
@@ -69,14 +69,14 @@ pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started
         let message = "CHECK needs protocol 25: upgrade all nodes first; see `cortado nodes`";
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
     }
-    let slots = slots_of_stream(view.members.len(), view.slots);
+
     let job = terms::new_job_id();
     let spec = JobSpec {
         job,
         owner: String::new(),
         plan_name: new.name.to_owned(),
         plan_toml: new.text.to_owned(),
-        slots,
+        slots: view.slots,
         tables: Vec::new(),
     };
     await_catalog(cluster).await?;

@@ -24,11 +24,13 @@ pub fn new_query_id(keeps: bool) -> JobId {
     JobId::query(now().as_millis() as u64, keeps, random())
 }
 
-/// The slots of a job: the usual number, unless a load or a stream that it reads has more.
+/// The slots of a job: the usual number, unless a load, a stream or a view that it reads has more.
 #[must_use]
 pub fn slots_for(plan: &Plan, usual: u8) -> u8 {
     let loads = plan.stored().iter().flat_map(|table| &table.loads).map(|load| load.slots);
-    loads.chain(plan.streams().iter().map(|stream| stream.slots)).fold(usual, u8::max)
+    let shards =
+        plan.views().iter().filter_map(|view| Some(view.hosted.as_ref()?.shards.hosts.len() as u8));
+    loads.chain(plan.streams().iter().map(|stream| stream.slots)).chain(shards).fold(usual, u8::max)
 }
 
 /// Sixty-four random bits.

@@ -1,13 +1,22 @@
-//! Requests about the views of one stream.
+//! Requests about the views of streams.
+
+use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::job::{JobState, ListedJob};
 use cortado_protocol::stream::{StreamRequest, StreamResponse};
-use cortado_protocol::view::{ViewRequest, ViewResponse, ViewStatus};
+use cortado_protocol::view::{ViewRequest, ViewResponse, ViewStatus, Worker};
+use futures_util::{StreamExt, stream};
+use tokio::time::{Instant, timeout_at};
 
 use crate::Error;
 use crate::requests::{Requests, status_after};
+
+/// How long the ring waits for its streams. People look at it while nodes fail.
+pub const WORKERS_PATIENCE: Duration = Duration::from_secs(1);
+const WORKERS_AT_ONCE: usize = 16;
 
 /// The answer and its tail; `None` if the stream or the view was dropped.
 pub async fn ask(
@@ -53,4 +62,23 @@ pub async fn list(cluster: &dyn Requests, stream: JobId) -> Result<Vec<ViewStatu
         Ok(None) | Err(Error::BadInput(_)) => Ok(Vec::new()),
         Err(error) => Err(error),
     }
+}
+
+/// What each node does for each running stream of a list; `None` for a stream whose coordinator does not say that soon.
+pub async fn workers<'j>(
+    cluster: &dyn Requests,
+    jobs: &'j [ListedJob],
+) -> Vec<(&'j ListedJob, Option<Vec<Worker>>)> {
+    let running =
+        Vec::from_iter(jobs.iter().filter(|job| job.is_stream && job.state == JobState::Running));
+    let deadline = Instant::now() + WORKERS_PATIENCE;
+    let of = |job| async move {
+        match timeout_at(deadline, ask(cluster, job, ViewRequest::Workers)).await {
+            Ok(Ok(Some((ViewResponse::Workers(workers), _)))) => Some(workers),
+            _ => None,
+        }
+    };
+    let ids = Vec::from_iter(running.iter().map(|stream| stream.job));
+    let answers: Vec<_> = stream::iter(ids).map(of).buffered(WORKERS_AT_ONCE).collect().await;
+    running.into_iter().zip(answers).collect()
 }

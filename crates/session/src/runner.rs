@@ -25,11 +25,12 @@ use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 
 use self::ready::Ready;
+use crate::job::Done;
 use crate::planner::{Lookup, Planner};
 use crate::shared::Plans;
-use crate::sources::Sources;
+use crate::sources::{Sources, ViewRows};
 use crate::work::{PLAN, columns_of, not_planned, prepare_again, unrounded, work_of};
-use crate::{Answer, Rows, StatementContext, Transaction};
+use crate::{Answer, Event, Rows, StatementContext, Transaction};
 
 /// How often a query begins, while snapshots expire or definitions change under it.
 const ATTEMPTS: usize = 6;
@@ -172,12 +173,37 @@ impl Run<'_> {
 
     /// Plans a query, and computes its rows.
     pub(crate) async fn query(&mut self, work: Work) -> Result<Rows, Error> {
-        let ready = self.ready(PLAN, work).await?;
-        self.rows(ready).await
+        let (prepared, done) = self.plan_and_compute(work).await?;
+        Ok(done.into_rows(columns_of(&prepared)))
+    }
+
+    /// Plans a query, and computes it. If a host fails to scan its shards, the query begins again with pages.
+    pub(crate) async fn plan_and_compute(
+        &mut self,
+        mut work: Work,
+    ) -> Result<(Prepared, Done), Error> {
+        let mut rows = ViewRows::AtHosts;
+        loop {
+            let ready = self.ready_with(PLAN, work, rows).await?;
+            let again = ready.sources.are_views_hosted().then(|| ready.work.clone());
+            match (self.compute(ready).await, again) {
+                (Err(error), Some(again)) if error.is_stale() => {
+                    (work, rows) = (again, ViewRows::Fetched)
+                }
+                (outcome, _) => return outcome,
+            }
+            if !self.cx.is_aside {
+                self.cx.listener.tell(Event::Again);
+            }
+        }
     }
 
     /// Plans queries under this name, and reads their streams.
     pub(crate) async fn ready(&mut self, name: &str, work: Work) -> Result<Ready, Error> {
+        self.ready_with(name, work, ViewRows::Fetched).await
+    }
+
+    async fn ready_with(&mut self, name: &str, work: Work, rows: ViewRows) -> Result<Ready, Error> {
         let (shared, is_shared) =
             (Arc::clone(self.txn.shared()), self.cx.sources.is_none() && self.txn.port().is_some());
         let hides_none = self.txn.temporary().objects().len() == 0;
@@ -208,10 +234,12 @@ impl Run<'_> {
                 })?;
                 port.enter_slow_queue().await?;
             }
-            let read = sources.read(self.txn, self.cx, &prepared.plan);
+            let read = sources.read(self.txn, self.cx, &prepared.plan, rows);
             if let Some(pages) = read.await? {
                 let prepared = match work {
-                    Work::Reports(_) if !sources.needs_job() => prepared,
+                    Work::Reports(_) if !sources.needs_job() && !sources.are_views_hosted() => {
+                        prepared
+                    }
                     _ => prepare_again(self.cx, name, &work, &sources.catalog)?,
                 };
                 self.warn_of_views(&sources.views).await?;

@@ -6,11 +6,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use cortado_engine::Plan;
-use cortado_engine::sql::{Catalog, StoredTable};
+use cortado_engine::sql::{Catalog, Hosted, StoredTable};
 use cortado_engine::view::Having;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::NameId;
-use cortado_protocol::view::{KeyRange, PageRequest, Snapshot};
+use cortado_protocol::view::{KeyRange, PageRequest, Snapshot, ViewRequest, ViewResponse};
 use cortado_sdk::Error;
 
 use crate::listener::{Event, Listener};
@@ -19,7 +19,7 @@ use crate::system::Known;
 use crate::tables::Table;
 use crate::views::named::{NamedStream, OpenView};
 use crate::views::pages::Pages;
-use crate::views::{gaps, late};
+use crate::views::{gaps, late, requests};
 use crate::{StatementContext, Transaction};
 
 /// Before the name of a stream, this names its events with their hidden columns.
@@ -30,6 +30,20 @@ pub(crate) const KEYS_OF: &str = "#keys of ";
 /// The name of the view that a name of a query reads.
 pub(crate) fn view_name(name: &str) -> &str {
     name.strip_prefix(KEYS_OF).unwrap_or(name)
+}
+
+/// Up to so many pages cost less than a query on the nodes.
+const FEW_PAGES: u64 = 4;
+/// Hosts fetch so many bytes of tables to join them with a smaller view.
+const JOINED_BYTES: u64 = 4 << 20;
+
+/// Where the rows of views are read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ViewRows {
+    /// The session fetches their pages.
+    Fetched,
+    /// The hosts of their shards scan them, if that pays.
+    AtHosts,
 }
 
 /// The files, tables, streams and views of a statement, by the names that it gives them.
@@ -91,12 +105,13 @@ impl Sources {
     }
 
     /// Takes one snapshot of each stream, puts its cut into the catalog, and fetches the pages that the plan needs
-    /// of each view. Returns `None` if the statement has to begin again.
+    /// of each view, unless the hosts are to scan these. Returns `None` if the statement has to begin again.
     pub(crate) async fn read(
         &mut self,
         txn: &mut Transaction,
         cx: StatementContext<'_>,
         plan: &Plan,
+        rows: ViewRows,
     ) -> Result<Option<BTreeMap<String, Pages>>, Error> {
         let listener = cx.listener;
         self.views.values().try_for_each(|view| txn.check_views_of(view.stream.job()))?;
@@ -109,14 +124,24 @@ impl Sources {
             let names_keys = |(name, _): (&String, _)| {
                 plan.key_range(name).is_some_and(|range| !range.prefixes.iter().any(Vec::is_empty))
             };
-            if times.is_empty() && self.views_of(job).all(names_keys) && txn.knows_protocol_25() {
-                found = self.read_stream(txn, cx, plan, &stream, &Reach::Keys, &mut pages).await?;
+            let is_look_up = self.views_of(job).all(names_keys);
+            if times.is_empty() && is_look_up && txn.knows_protocol_25() {
+                found = self.snapshot(txn, cx, &stream, &Reach::Keys).await?;
+                found = self.fetch_pages(txn, cx, plan, job, found, &mut pages).await?;
             }
             // The keys may be those of a repair.
             if found.is_none() {
-                found = self
-                    .read_stream(txn, cx, plan, &stream, &Reach::Times(times), &mut pages)
-                    .await?;
+                found = self.snapshot(txn, cx, &stream, &Reach::Times(times)).await?;
+                let is_hosted = match found
+                    .as_ref()
+                    .filter(|_| rows == ViewRows::AtHosts && !is_look_up)
+                {
+                    Some(snapshot) => self.leave_to_hosts(txn, plan, &stream, snapshot.id).await?,
+                    None => false,
+                };
+                if !is_hosted {
+                    found = self.fetch_pages(txn, cx, plan, job, found, &mut pages).await?;
+                }
             }
             let Some(snapshot) = found else { return Ok(None) };
             taken.push((stream, snapshot));
@@ -137,22 +162,79 @@ impl Sources {
         Ok(Some(pages))
     }
 
-    /// Takes the snapshot of one stream, and adds the pages of its views. Returns `None` if that has to begin again.
-    async fn read_stream(
+    /// Takes the snapshot of one stream. Returns `None` if the statement has to begin again.
+    async fn snapshot(
+        &self,
+        txn: &mut Transaction,
+        cx: StatementContext<'_>,
+        stream: &NamedStream,
+        reach: &Reach,
+    ) -> Result<Option<Arc<Snapshot>>, Error> {
+        let wanted: Vec<_> = self.views_of(stream.job()).map(|(_, view)| view.id).collect();
+        let snapshot = txn.cut(stream, &wanted, reach, cx.listener).await?;
+        Ok(snapshot.filter(|snapshot| self.fits(stream.job(), snapshot)))
+    }
+
+    /// Whether the hosts of their shards scan the views.
+    pub(crate) fn are_views_hosted(&self) -> bool {
+        self.catalog.views.values().any(|view| view.hosted.is_some())
+    }
+
+    /// Puts the hosts of all views into the catalog, if a transient query can scan them there and moves less that way. Returns
+    /// whether it has.
+    async fn leave_to_hosts(
+        &mut self,
+        txn: &mut Transaction,
+        plan: &Plan,
+        stream: &NamedStream,
+        snapshot: u64,
+    ) -> Result<bool, Error> {
+        let (port, job) = (Arc::clone(&txn.remote()?.port), stream.job());
+        let is_transient =
+            self.catalog.files.is_empty() && !self.has_private && !port.caller().name.is_empty();
+        let is_unfiltered = self.views.keys().any(|name| name.starts_with(KEYS_OF));
+        if !is_transient
+            || is_unfiltered
+            || self.all_streams().len() > 1
+            || !txn.knows_protocol_25()
+        {
+            return Ok(false);
+        }
+        let (mut all, mut pages, mut bytes) = (BTreeMap::new(), 0, 0);
+        for (name, view) in &self.views {
+            let Some(range) = plan.key_range(name) else { continue };
+            let is_scanned = range.prefixes.iter().any(Vec::is_empty);
+            let first = PageRequest { snapshot, view: view.id, range, from: Vec::new() };
+            let Some((ViewResponse::Shards(Some(shards)), _)) =
+                requests::ask(&*port, job, ViewRequest::Shards(first)).await?
+            else {
+                return Ok(false);
+            };
+            if is_scanned {
+                (pages, bytes) = (pages.max(shards.pages), bytes + shards.bytes);
+            }
+            all.insert(name, Box::new(Hosted { job, owner: stream.listed.owner.clone(), shards }));
+        }
+        let joined: u64 =
+            plan.stored().iter().flat_map(|table| &table.loads).map(|load| load.bytes).sum();
+        if pages > FEW_PAGES && joined <= bytes.max(JOINED_BYTES) {
+            self.catalog.views.iter_mut().for_each(|(name, view)| view.hosted = all.remove(name));
+        }
+        Ok(self.are_views_hosted())
+    }
+
+    /// Adds the pages of a stream's views. Returns their snapshot, unless that has expired.
+    async fn fetch_pages(
         &self,
         txn: &mut Transaction,
         cx: StatementContext<'_>,
         plan: &Plan,
-        stream: &NamedStream,
-        reach: &Reach,
+        job: JobId,
+        snapshot: Option<Arc<Snapshot>>,
         pages: &mut BTreeMap<String, Pages>,
     ) -> Result<Option<Arc<Snapshot>>, Error> {
-        let (port, job) = (&Arc::clone(&txn.remote()?.port), stream.job());
-        let wanted: Vec<_> = self.views_of(job).map(|(_, view)| view.id).collect();
-        let snapshot = txn.cut(stream, &wanted, reach, cx.listener).await?;
-        let Some(snapshot) = snapshot.filter(|snapshot| self.fits(job, snapshot)) else {
-            return Ok(None);
-        };
+        let Some(snapshot) = snapshot else { return Ok(None) };
+        let port = &Arc::clone(&txn.remote()?.port);
         for (name, view) in self.views_of(job) {
             let Some(range) = plan.key_range(name) else {
                 pages.insert(name.clone(), Pages::default());

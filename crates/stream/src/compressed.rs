@@ -58,16 +58,6 @@ impl Compressed {
         Self::of_bytes(&frame::to_postcard_with_tail(value, tail))
     }
 
-    /// Reads what [`Compressed::with_tail`] made.
-    ///
-    /// # Errors
-    /// If it is no such value.
-    pub fn value_and_tail<T: DeserializeOwned, E: DeserializeOwned + Default>(
-        &self,
-    ) -> Result<(T, E), FrameError> {
-        frame::with_optional_tail(&self.bytes()?)
-    }
-
     /// The bytes before compression.
     pub fn bytes(&self) -> Result<Vec<u8>, FrameError> {
         let len = zstd::zstd_safe::get_frame_content_size(&self.0).ok().flatten();

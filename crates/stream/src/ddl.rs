@@ -17,16 +17,6 @@ const TEXTS: [&str; 9] =
     ["retention", "horizon", "lateness", "idle", "skew", "future", "seal", "pane", "events_at"];
 const SIZES: [&str; 2] = ["retention_bytes", "quota_bytes"];
 
-/// The slots of a new stream in a cluster of so many nodes, where a job gets `usual`.
-///
-/// A batch is cut into one delta for each slot, and small deltas compress badly. So a stream gets only the slots
-/// that keep all nodes busy.
-#[must_use]
-pub fn slots_of_stream(nodes: usize, usual: u8) -> u8 {
-    const LEAST: usize = 8;
-    u8::try_from(nodes.saturating_mul(2).max(LEAST)).map_or(usual, |slots| slots.min(usual))
-}
-
 #[derive(Serialize)]
 struct Written<'w> {
     name: &'w str,

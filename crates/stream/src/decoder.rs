@@ -2,9 +2,10 @@
 
 use cortado_engine::view::{EventChunk, EventColumn, EventRows, Value, ValueReader};
 use cortado_engine::{CompileError, DeltaError, Type};
-use cortado_json::{Document, Node};
+use cortado_json::Document;
 use cortado_protocol::{content_hash, frame};
 
+use crate::carried::Cell;
 use crate::event::Fact;
 use crate::plan::{Column, Columns, StreamPlan, time_of};
 use crate::statement::Target;
@@ -80,11 +81,16 @@ pub struct Decoder<'c> {
     misfits: Vec<Misfit<'c>>,
     /// The memory for the next event.
     spare: Document<'static>,
+    /// The layout whose carried values serve all inputs, if there is one, and the number of cells that these need.
+    layout: Option<(u64, usize)>,
+    cells: Vec<Cell>,
 }
 
 /// A column that is decoded.
 struct Input<'c> {
     column: &'c Column,
+    /// Its place among the stream's columns.
+    place: usize,
     reader: ValueReader,
     is_time: bool,
     /// Whether its [`misfit_marker`] is wanted instead of its value.
@@ -106,7 +112,8 @@ impl<'c> Decoder<'c> {
                 (column, _) => (column?, false),
             };
             let reader = column.reader_for(wanted.ty);
-            Ok(Input { column, reader, is_time, is_marker, buffer: Vec::new() })
+            let place = columns.iter().take_while(|other| other.name() != column.name()).count();
+            Ok(Input { column, place, reader, is_time, is_marker, buffer: Vec::new() })
         };
         let implied = implied_columns().into_iter().filter(|_| columns.iter().len() == 0);
         let all = Vec::from_iter(hidden_columns().into_iter().chain(implied));
@@ -118,9 +125,20 @@ impl<'c> Decoder<'c> {
         let mut wanted = wanted.to_vec();
         wanted.sort_by_key(place);
         let declared = wanted.iter().filter(|column| place(column).is_none());
-        let inputs = declared.map(input).collect::<Result<_, CompileError>>()?;
+        let inputs: Vec<_> = declared.map(input).collect::<Result<_, CompileError>>()?;
+        let is_widened = inputs.iter().any(|input| input.reader.ty() != input.column.ty());
+        let cells = inputs.iter().map(|input| input.place + 1).max().filter(|_| !is_widened);
+        let layout = cells.map(|cells| (columns.layout(), cells));
         let (hidden, rows) = (wanted.iter().filter_map(place).collect(), EventRows::new(&wanted));
-        Ok(Self { inputs, hidden, rows, misfits: Vec::new(), spare: Document::exact() })
+        Ok(Self {
+            inputs,
+            hidden,
+            rows,
+            misfits: Vec::new(),
+            spare: Document::exact(),
+            layout,
+            cells: Vec::new(),
+        })
     }
 
     /// Adds the event with this time and this line.
@@ -131,24 +149,11 @@ impl<'c> Decoder<'c> {
         self.push_fact(pane, &Fact::new("", at_ms, 0, 0), line)
     }
 
-    /// The same, with the facts that hidden columns need.
-    pub(crate) fn push_fact(
-        &mut self,
-        pane: i64,
-        fact: &Fact<'_>,
-        line: &[u8],
-    ) -> Result<(), DeltaError> {
-        self.push_inspected(pane, fact, line, |_| ())
-    }
-
-    /// The same, and shows the event to the caller if any column is read from it.
-    pub(crate) fn push_inspected(
-        &mut self,
-        pane: i64,
-        fact: &Fact<'_>,
-        line: &[u8],
-        inspect: impl FnOnce(Node<'_>),
-    ) -> Result<(), DeltaError> {
+    /// The same, with the facts that hidden columns need. It parses the line only if the event carries no values.
+    ///
+    /// # Errors
+    /// Like [`Decoder::push`].
+    pub fn push_fact(&mut self, pane: i64, fact: &Fact<'_>, line: &[u8]) -> Result<(), DeltaError> {
         let (at_ms, horizon) =
             (fact.at_ms, fact.horizon_ms.map_or(Value::Null, |ms| Value::Number(ms.into())));
         let (id, json) = (Value::Text(fact.id.as_bytes()), Value::Text(line));
@@ -159,9 +164,22 @@ impl<'c> Decoder<'c> {
             self.rows.push(pane, hidden);
             return Ok(());
         }
+        if let Some((_, cells)) = self.layout.filter(|(layout, _)| *layout == fact.carried.layout)
+            && fact.carried.decode(cells, &mut self.cells).is_some()
+        {
+            let mut fit = true;
+            let values = self.inputs.iter().map(|input| {
+                let value = self.cells[input.place].value(input.column.ty(), at_ms, line);
+                fit &= value.is_some();
+                let value = value.filter(|_| !input.is_marker).unwrap_or(Value::Null);
+                if input.is_time { time_of(value, at_ms) } else { value }
+            });
+            self.rows.push(pane, values.chain(hidden));
+            return if fit { Ok(()) } else { Err(DeltaError::Malformed("values of an event")) };
+        }
         let mut document = std::mem::replace(&mut self.spare, Document::exact());
         let event = document.read(line).map_err(|_| DeltaError::Malformed("line of an event"))?;
-        inspect(event);
+
         let number = self.rows.len();
         let values = self.inputs.iter_mut().map(|input| {
             match input.column.read_with(&input.reader, event, &mut input.buffer) {

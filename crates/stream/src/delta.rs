@@ -1,5 +1,6 @@
 //! The delta of a slot: the facts and the lines of its events in one batch. Its first byte tells its form.
 
+mod annex;
 pub(crate) mod block;
 mod key_column;
 mod packed;
@@ -15,7 +16,9 @@ use cortado_protocol::limits::EVENTS_PER_BATCH;
 use cortado_protocol::stream::{EventTerms, StoredEvent};
 use cortado_protocol::{Edge, Rules, content_hash, frame};
 
+use crate::carried::Carried;
 use crate::event::{Fact, Facts, Kept, Spelling, Standing};
+use annex::Annex;
 use block::Block;
 use packed::{MARK, Packed};
 use terms::Terms;
@@ -44,8 +47,12 @@ pub(crate) fn encode<'l>(
         return Encoded { plain_bytes: bytes.len(), bytes, identity: None };
     }
     let (packed, identity) = Packed::new(facts, lines);
-    let terms = Terms::of(facts).encode();
-    let bytes = [frame::to_postcard(&(MARK, &packed)), terms.clone()].concat().into();
+    let terms = Terms::of(facts);
+    let bytes = match Annex::of(facts) {
+        Some(annex) => frame::to_postcard(&(MARK, &packed, &terms, Some(annex))),
+        None => frame::to_postcard_with_tail(&(MARK, &packed), &terms),
+    };
+    let terms = terms.encode();
     let plain_bytes = packed.plain_bytes() + terms.len();
     Encoded { bytes, plain_bytes, identity: Some(with_terms(identity, &terms)) }
 }
@@ -67,13 +74,21 @@ fn with_terms(identity: u64, terms: &[u8]) -> u64 {
 /// The hash that an entry has for a compressed delta of events; `None` if the bytes are none.
 #[must_use]
 pub fn delta_identity(delta: &[u8]) -> Option<u64> {
-    let (packed, terms): (Packed, _) =
-        postcard::take_from_bytes(delta.strip_prefix(&[MARK])?).ok()?;
-    Some(with_terms(packed.identity()?, terms))
+    let (packed, terms, annex) = sections(delta.strip_prefix(&[MARK])?)?;
+    annex.map_or(Some(()), |annex| annex.open().map(drop))?;
+    Some(with_terms(packed.identity()?, &terms.encode()))
+}
+
+/// What follows the mark.
+fn sections(bytes: &[u8]) -> Option<(Packed, Terms, Option<Annex>)> {
+    let (packed, rest) = postcard::take_from_bytes(bytes).ok()?;
+    let (terms, annex) =
+        if rest.is_empty() { Default::default() } else { frame::with_optional_tail(rest).ok()? };
+    Some((packed, terms, annex))
 }
 
 /// A delta that is being read.
-pub struct Delta<'d>(Form<'d>);
+pub struct Delta<'d>(Form<'d>, Option<Annex>);
 
 enum Form<'d> {
     Empty,
@@ -84,27 +99,26 @@ enum Form<'d> {
 impl Block<'_> {
     /// Its events, with their lines.
     pub(crate) fn events(&self) -> Result<Delta<'static>, cortado_engine::FinalError> {
-        self.opened().map(|opened| Delta(Form::Packed(opened)))
+        self.opened().map(|opened| Delta(Form::Packed(opened), None))
     }
 }
 
 impl<'d> Delta<'d> {
     /// Decompresses the facts, but not the lines.
     pub fn open(bytes: &'d [u8]) -> Result<Self, DeltaError> {
-        Ok(Self(match bytes {
-            [] => Form::Empty,
+        Ok(match bytes {
+            [] => Self(Form::Empty, None),
             _ if Block::is_one(bytes) => {
                 let read = |range: Range<usize>| bytes.get(range).map(Bytes::copy_from_slice);
                 return Block::open(&read).and_then(|block| block.events()).map_err(|_| BAD_FACTS);
             }
             [MARK, rest @ ..] => {
-                let (packed, terms): (Packed, Terms) =
-                    frame::with_optional_tail(rest).map_err(|_| BAD_FACTS)?;
+                let (packed, terms, annex) = sections(rest).ok_or(BAD_FACTS)?;
                 let unpacked = packed.unpack().ok_or(BAD_FACTS)?;
-                Form::Packed(Box::new((packed, unpacked, terms, None)))
+                Self(Form::Packed(Box::new((packed, unpacked, terms, None))), annex)
             }
-            _ => Form::Plain(bytes),
-        }))
+            _ => Self(Form::Plain(bytes), None),
+        })
     }
 
     /// The facts, in the order of their positions.
@@ -151,13 +165,15 @@ impl<'d> Delta<'d> {
                 &unpacked[..]
             }
         };
-        let mut buffer = Vec::new();
+        let (layout, rows) = self.1.as_ref().and_then(Annex::open).unwrap_or_default();
+        let (mut buffer, mut rows) = (Vec::new(), &rows[..]);
         for fact in &facts.facts {
             let line = match self.0 {
                 Form::Packed(_) => packed::next_line(&mut lines, fact.id, &mut buffer),
                 _ => plain::next_line(&mut lines),
             };
-            visit(fact, line.ok_or(BAD_LINES)?)?;
+            let carried = Carried { layout, cells: annex::next_cells(&mut rows) };
+            visit(&Fact { carried, ..fact.clone() }, line.ok_or(BAD_LINES)?)?;
         }
         if lines.is_empty() { Ok(()) } else { Err(BAD_LINES.into()) }
     }

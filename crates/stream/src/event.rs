@@ -6,6 +6,8 @@ use cortado_protocol::content_hash;
 use cortado_protocol::stream::Place;
 use serde::{Deserialize, Serialize};
 
+use crate::carried::Carried;
+
 /// The facts of an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fact<'a> {
@@ -27,6 +29,8 @@ pub struct Fact<'a> {
     pub(crate) horizon_ms: Option<i64>,
     /// What a part knows of it. Its `position` is then its row there.
     pub kept: Option<Kept>,
+    /// Its values, while it is mapped or visited with its line.
+    pub(crate) carried: Carried<'a>,
 }
 
 impl<'a> Fact<'a> {
@@ -42,6 +46,7 @@ impl<'a> Fact<'a> {
             spelling: Spelling::ANY,
             horizon_ms: None,
             kept: None,
+            carried: Carried::default(),
         }
     }
 }

@@ -10,6 +10,7 @@
 //! arrived, were mapped or folded has no effect.
 
 pub mod batch_set;
+mod carried;
 pub mod compaction;
 mod compressed;
 mod counting;
@@ -53,7 +54,7 @@ pub use batch_set::Batch;
 pub use compressed::Compressed;
 pub use counting::Counting;
 pub use cut::Cut;
-pub use ddl::{alter, plan_of, slots_of_stream, statement_of, with_options};
+pub use ddl::{alter, plan_of, statement_of, with_options};
 pub use decoder::{Decoder, Misfit, hidden_columns, implied_columns, layout_of, misfit_marker};
 pub use dedup::{Dedup, History, Outcome, Role, Seen, Sighting, SlotIds};
 pub use defect::Defect;
@@ -68,7 +69,9 @@ pub use glance::{Claimed, glance};
 pub use late::{LateEvents, late_rows};
 pub use letter_rows::{Conflict, conflict_row, dead_row, shortened};
 pub use letters::{CodedLetter, DeadLetter, DeadLetters, Kind, LetterCause, TOO_LATE};
-pub use map::{check_inserted, dead_letters, is_valid, map_events, map_uncommitted, valid_event};
+pub use map::{
+    check_inserted, dead_letters, is_valid, map_carrying, map_events, map_uncommitted, valid_event,
+};
 pub use mismatch::Mismatch;
 pub use outputs::{Attachment, OutputBatch, OutputRow, PublishedWindow};
 pub use packed_rows::PackedRows;

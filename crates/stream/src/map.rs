@@ -12,6 +12,7 @@ use cortado_protocol::stream::{EventTerms, Place, Publisher, StoredEvent, Stream
 use cortado_protocol::{Edge, META_SLOT, Rules, Slot};
 
 use crate::batch_set::Batch;
+use crate::carried::{Carried, Cell};
 use crate::counting::Counting;
 use crate::defect::Defect;
 use crate::delta::{self, Encoded};
@@ -35,6 +36,22 @@ pub fn map_events(
     number: u64,
     payload: &[u8],
 ) -> Result<Mapped, MapError> {
+    map_carrying(plan, schemas, slots, header, number, payload, false)
+}
+
+/// Like [`map_events`]. If the deltas `carry` the values of their events, only nodes of protocol 25 read them. Their identities stay the same.
+///
+/// # Errors
+/// Like [`map_events`].
+pub fn map_carrying(
+    plan: &StreamPlan,
+    schemas: &SchemaSet,
+    slots: usize,
+    header: &StreamHeader,
+    number: u64,
+    payload: &[u8],
+    carry: bool,
+) -> Result<Mapped, MapError> {
     let lines = memchr::memchr_iter(b'\n', payload).count();
     if lines > EVENTS_PER_BATCH {
         return Err(MapError::Events(lines));
@@ -48,7 +65,7 @@ pub fn map_events(
     let edge = header.edge();
     let is_statement = edge.is_statement() && plan.has_columns();
     let sent = Sent { edge, batch: number, at_ms: header.sent_at_ms, is_statement };
-    let mut reader = Reader::new(plan, schemas, sent);
+    let mut reader = Reader { carries: carry, ..Reader::new(plan, schemas, sent) };
     let (events, records) = match is_statement {
         true if edge.is_outbox() => Record::split(payload),
         true if number == 0 => (&[][..], Vec::from_iter(Record::decode(payload))),
@@ -208,6 +225,8 @@ struct Event<'b> {
     /// The number of the texts by which it is counted; see [`Counting`].
     counted: u32,
     horizon_ms: Option<i64>,
+    /// The place of its values in [`Reader::cells`].
+    cells: Range<usize>,
 }
 
 /// Where and when a batch was sent.
@@ -237,6 +256,9 @@ struct Reader<'b> {
     text: Vec<u8>,
     /// The ids of all valid events, one behind the other.
     ids: String,
+    /// Whether it keeps their values, and those.
+    carries: bool,
+    cells: Vec<u8>,
 }
 
 impl<'b> Reader<'b> {
@@ -244,12 +266,23 @@ impl<'b> Reader<'b> {
         let (counting, text) = (Counting::new(plan, schemas.rules()), Vec::new());
         // Events with equal content must have equal values in every column, also in one that is added later.
         let event = if plan.has_columns() { Document::exact() } else { Document::default() };
-        Self { plan, schemas, sent, counting, event, text, ids: String::new() }
+        Self {
+            plan,
+            schemas,
+            sent,
+            counting,
+            event,
+            text,
+            ids: String::new(),
+            carries: false,
+            cells: Vec::new(),
+        }
     }
 
     /// The deltas of the slots that have events. Each event comes with its position in the batch.
     fn deltas(&self, of_slots: &[Vec<(u32, Event<'_>)>]) -> Vec<(Slot, Encoded)> {
         let mut places = vec![NONE; self.counting.texts().all().count()];
+        let layout = self.schemas.columns(self.plan).layout();
         let (mut all, mut deltas) = (Facts::default(), Vec::new());
         for (slot, events) in (0..).zip(of_slots).filter(|(_, events)| !events.is_empty()) {
             // A delta contains only the texts of its own events, in the order of their first use.
@@ -264,13 +297,22 @@ impl<'b> Reader<'b> {
                 }
                 all.numbers.len() - numbers.len()..all.numbers.len()
             };
-            for &(position, Event { ref id, at_ms, content, counted, horizon_ms, .. }) in events {
+            for &(position, Event { ref id, ref cells, at_ms, content, counted, horizon_ms, .. }) in
+                events
+            {
                 let (keys, paths) = match counted {
                     NONE => Default::default(),
                     _ => self.counting.numbers(counted),
                 };
                 let fact = Fact::new(&self.ids[id.clone()], at_ms, content, position);
-                all.facts.push(Fact { keys: list(keys), paths: list(paths), horizon_ms, ..fact });
+                let carried = Carried { layout, cells: &self.cells[cells.clone()] };
+                all.facts.push(Fact {
+                    keys: list(keys),
+                    paths: list(paths),
+                    horizon_ms,
+                    carried,
+                    ..fact
+                });
             }
             let lines = events.iter().map(|(_, event)| event.line);
             deltas.push((Slot(slot), delta::encode(self.schemas.rules(), &all, lines)));
@@ -319,7 +361,15 @@ impl<'b> Reader<'b> {
             Err(_) => TOMBSTONE,
         };
         let Target { at_ms, horizon_ms, .. } = *target;
-        Ok(Event { line, id: first..self.ids.len(), at_ms, content, counted: NONE, horizon_ms })
+        Ok(Event {
+            line,
+            id: first..self.ids.len(),
+            at_ms,
+            content,
+            counted: NONE,
+            horizon_ms,
+            cells: 0..0,
+        })
     }
 
     /// An `INSERT` may say when an event has `arrived`.
@@ -330,7 +380,7 @@ impl<'b> Reader<'b> {
         arrived: Option<i64>,
         line: &'b [u8],
     ) -> Result<Event<'b>, Defect> {
-        let Self { plan, schemas, sent, counting, event, text, ids } = self;
+        let Self { plan, schemas, sent, counting, event, text, ids, carries, cells } = self;
         let Sent { edge, batch, at_ms: sent_at_ms, .. } = *sent;
         if line.len() > EVENT_BYTES {
             return Err(Defect::TooLarge { limit: EVENT_BYTES });
@@ -355,11 +405,27 @@ impl<'b> Reader<'b> {
             };
             return Err(Defect::Future { field, sent_at_ms });
         }
-        columns.check(event, at_ms, text)?;
+        let (start, mut has_all) = (cells.len(), *carries);
+        columns.check(event, at_ms, text, |ty, value| {
+            has_all =
+                has_all && Cell::of(value, ty, at_ms, line).map(|cell| cell.put(cells)).is_some();
+        })?;
+        // So the values of a batch take no more room than its lines.
+        if !has_all || cells.len() - start > line.len() {
+            cells.truncate(start);
+        }
         let counted = counting.of(event)?;
         let content = plan.event_id().content(event, rules, text);
         let horizon_ms = columns.horizon_ms(at_ms);
-        Ok(Event { line, id: first..ids.len(), at_ms, content, counted, horizon_ms })
+        Ok(Event {
+            line,
+            id: first..ids.len(),
+            at_ms,
+            content,
+            counted,
+            horizon_ms,
+            cells: start..cells.len(),
+        })
     }
 }
 

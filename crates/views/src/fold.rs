@@ -269,7 +269,7 @@ impl Views<'_> {
                     of_view.error.get_or_insert_with(|| error.to_string());
                 }
             }
-            self.decoder.push(pane, fact.at_ms, line)?;
+            self.decoder.push_fact(pane, fact, line)?;
             if self.decoder.is_full() { self.flush(state, effect) } else { Ok(()) }
         })
     }

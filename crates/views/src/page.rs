@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use cortado_engine::view::{Having, View, Wanted};
+use cortado_engine::view::{Having, Wanted};
 use cortado_protocol::limits::BATCH_BYTES;
 use cortado_protocol::view::{KeyRange, Snapshot, UnknownColumns, ViewId};
 use cortado_protocol::{META_SLOT, Slot, SlotSet, frame};
@@ -11,10 +11,10 @@ use cortado_stream::{Compressed, Cut};
 use serde::{Deserialize, Serialize};
 
 use crate::error::TreeError;
-use crate::rows::Rows;
+use crate::rows::{RangeScan, Rows};
 use crate::run::{self, Reading, Run};
 use crate::run_format;
-use crate::scan::{Group, Scan};
+
 use crate::shard::{KeySet, Sharding, hash_of};
 
 /// A snapshot with the views that can be read in it.
@@ -190,6 +190,59 @@ impl Readable {
         Self { runs: run::within(self.runs_in(range), shards), tainted: KeySet::new(), ..*self }
     }
 
+    /// The bytes of the runs that a range reads, and their shards.
+    #[must_use]
+    pub fn extent(&self, range: &KeyRange) -> (u64, SlotSet) {
+        (self.runs_in(range).map(|run| run.bytes).sum(), run::shards_of(self.runs_in(range)))
+    }
+
+    /// Begins to read a range in one shard, from a key on.
+    fn open<'r>(
+        &'r self,
+        range: &KeyRange,
+        shard: Slot,
+        from: &[u8],
+        reading: Reading<'r>,
+    ) -> Result<RangeScan<'r>, TreeError> {
+        let kept = self.expired_ms.map_or(i64::MIN, |at| reading.view.first_open(at));
+        let is_own = |prefix: &&Vec<u8>| self.sharding.of(prefix).is_none_or(|own| own == shard);
+        let own = KeyRange {
+            prefixes: range.prefixes.iter().filter(is_own).cloned().collect(),
+            windows: (range.windows.0.max(kept), range.windows.1),
+        };
+        RangeScan::new(&self.runs, shard, own, from, reading)
+    }
+
+    /// Visits the keys and states of a range in some shards, as long as the visitor says so. A view without keys gets at
+    /// least one visit from the shard of its row.
+    ///
+    /// # Errors
+    /// If a run can't be read.
+    pub fn scan(
+        &self,
+        range: &KeyRange,
+        shards: SlotSet,
+        reading: Reading<'_>,
+        mut visit: impl FnMut(&[(&[u8], &[u8])]) -> bool,
+    ) -> Result<(), TreeError> {
+        let mut rows = Rows::new(reading.view);
+        let mut owes_visit = self.sharding.of(&[]).is_some_and(|only| shards.contains(only));
+        for shard in shards.iter() {
+            let mut shard = self.open(range, shard, &[], reading)?;
+            while shard.fill(&mut rows, &mut 0, reading.step_bytes)?.is_some() {
+                if rows.len() > 0 && !visit(&rows.all()) {
+                    return Ok(());
+                }
+                owes_visit &= rows.len() == 0;
+                rows.clear();
+            }
+        }
+        if rows.len() > 0 || owes_visit {
+            visit(&rows.all());
+        }
+        Ok(())
+    }
+
     /// The rows of a range from a bookmark on, as far as they are in shards that this has runs of. Only the `wanted`
     /// columns are computed.
     ///
@@ -204,33 +257,15 @@ impl Readable {
         reading: Reading<'_>,
     ) -> Result<Page, TreeError> {
         let (view, here) = (reading.view, run::shards_of(&self.runs).or(SlotSet::one(start.shard)));
-        let kept = self.expired_ms.map_or(i64::MIN, |at| view.first_open(at));
-        let (least, greatest) = (range.windows.0.max(kept), range.windows.1);
-        let (mut rows, mut group, mut read) = (Rows::new(view), Group::default(), 0);
+        let (mut rows, mut read) = (Rows::new(view), 0);
         // Each page opens all runs, so a long read takes larger ones.
         let bytes = if start.is_first { reading.step_bytes } else { 6 * reading.step_bytes };
         let (mut next, mut begun) =
             (Some(Bookmark { is_first: false, ..start.clone() }), Vec::new());
         while let Some(at) = next.take_if(|at| here.contains(at.shard)) {
-            let is_own =
-                |prefix: &&Vec<u8>| self.sharding.of(prefix).is_none_or(|shard| shard == at.shard);
-            let own = Vec::from_iter(range.prefixes.iter().filter(is_own).cloned());
-            let (mut prefixes, from) =
-                (&own[..], own.first().map_or(&at.from, |first| first.max(&at.from)));
-            let runs = self.runs.iter().filter(|run| run.bounds.meets((least, greatest)));
-            let mut scan = Scan::new(runs, at.shard, from, reading)?;
+            let mut shard = self.open(range, at.shard, &at.from, reading)?;
             begun.push((rows.len(), at.clone()));
-            while read < 8 * bytes
-                && rows.bytes() <= bytes
-                && scan.skip_to(&mut prefixes)?.is_some()
-                && scan.next(&mut group)?
-            {
-                read += group.bytes();
-                if group.has_state() && (least..=greatest).contains(&View::window_of(&group.key)) {
-                    rows.push(&group)?;
-                }
-            }
-            if let Some(key) = scan.skip_to(&mut prefixes)? {
+            if let Some(key) = shard.fill(&mut rows, &mut read, bytes)? {
                 next = Some(Bookmark { from: key.to_vec(), ..at });
                 break;
             }

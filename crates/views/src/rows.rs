@@ -1,9 +1,12 @@
 //! Keys with their complete states, from which the engine makes rows.
 
 use cortado_engine::view::{Merger, View};
+use cortado_protocol::Slot;
+use cortado_protocol::view::KeyRange;
 
 use crate::error::TreeError;
-use crate::scan::Group;
+use crate::run::{Reading, Run};
+use crate::scan::{Group, Scan};
 
 /// Collects keys with their merged states, until the engine makes rows of them.
 pub(crate) struct Rows<'v> {
@@ -26,6 +29,11 @@ impl<'v> Rows<'v> {
         Ok(())
     }
 
+    pub(crate) fn clear(&mut self) {
+        self.bytes.clear();
+        self.places.clear();
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.places.len()
     }
@@ -40,5 +48,54 @@ impl<'v> Rows<'v> {
             .iter()
             .map(|&[key, state, end]| (&self.bytes[key..state], &self.bytes[state..end]))
             .collect()
+    }
+}
+
+/// Reads the rows of a range in one shard.
+pub(crate) struct RangeScan<'s> {
+    scan: Scan<'s>,
+    range: KeyRange,
+    /// The number of the prefixes that it has passed.
+    passed: usize,
+    group: Group,
+}
+
+impl<'s> RangeScan<'s> {
+    /// Begins at a key.
+    pub(crate) fn new(
+        runs: &'s [Run],
+        shard: Slot,
+        range: KeyRange,
+        from: &[u8],
+        reading: Reading<'s>,
+    ) -> Result<Self, TreeError> {
+        let from = range.prefixes.first().map_or(from, |first| from.max(first));
+        let runs = runs.iter().filter(|run| run.bounds.meets(range.windows));
+        let scan = Scan::new(runs, shard, from, reading)?;
+        Ok(Self { scan, range, passed: 0, group: Group::default() })
+    }
+
+    /// Adds rows until these have so many bytes, or eight times as many were `read`. Returns the next key, if there is one.
+    pub(crate) fn fill(
+        &mut self,
+        rows: &mut Rows<'_>,
+        read: &mut usize,
+        bytes: usize,
+    ) -> Result<Option<&[u8]>, TreeError> {
+        let Self { scan, range, passed, group } = self;
+        let (mut prefixes, windows) =
+            (&range.prefixes[*passed..], range.windows.0..=range.windows.1);
+        while *read < 8 * bytes
+            && rows.bytes() <= bytes
+            && scan.skip_to(&mut prefixes)?.is_some()
+            && scan.next(group)?
+        {
+            *read += group.bytes();
+            if group.has_state() && windows.contains(&View::window_of(&group.key)) {
+                rows.push(group)?;
+            }
+        }
+        *passed = range.prefixes.len() - prefixes.len();
+        scan.skip_to(&mut prefixes)
     }
 }

@@ -132,7 +132,9 @@ fn bytes_read(task: &Task) -> u64 {
         Task::Fold(fold) => size(&fold.entries),
         Task::ReadEvents { entries, .. } => size(entries),
         Task::Rejects { summaries, .. } => size(summaries),
-        Task::Stage { pieces, batches, .. } => cortado_core::task::input_bytes(pieces, batches),
+        Task::Stage { pieces, batches, views, .. } => {
+            cortado_core::task::input_bytes(pieces, batches, views)
+        }
         Task::End(ending, merged) => {
             size(&ending.summaries)
                 + merged.reports.iter().map(|report| report.content.len()).sum::<u64>()
@@ -188,6 +190,7 @@ mod tests {
             batches: vec![(cortado_engine::stages::Source::Upload(0), vec![record])],
             memory: 1 << 20,
             demand: std::sync::Weak::new(),
+            views: Vec::new(),
             float_sums: false,
         }
     }

@@ -27,7 +27,7 @@ use cortado_protocol::job::{
     StageStatus, TableFiles, TableStatus, TableTotal,
 };
 use cortado_protocol::peer::{
-    Admission, EdgeCoverage, Fact, Hello, NotStored, PeerMessage, PlaceWish, RosterNews,
+    Admission, Borrowing, EdgeCoverage, Fact, Hello, NotStored, PeerMessage, PlaceWish, RosterNews,
     ShardMessage, StreamAdmission, Work,
 };
 use cortado_protocol::refill::{DiskMark, DiskStatus, RefillRequest, RefillStep};
@@ -502,6 +502,19 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         empty(PeerMessage::Shards(job, ShardMessage::Lost(2))),
         empty(PeerMessage::Shards(job, ShardMessage::Lend(2))),
         empty(PeerMessage::Shards(job, ShardMessage::Renew(2))),
+        empty(PeerMessage::Shards(
+            job,
+            ShardMessage::Borrow(Borrowing {
+                ticket: 1,
+                snapshot: 2,
+                view: ViewId(3),
+                shards: SlotSet::first(4),
+                windows: (5, 6),
+            }),
+        )),
+        empty(PeerMessage::Shards(job, ShardMessage::Share(2))),
+        empty(PeerMessage::Shards(job, ShardMessage::Carry(2))),
+        empty(PeerMessage::Shards(job, ShardMessage::Carried(2))),
         empty(PeerMessage::Pace { job: JobId(7), limits: vec![(Edge::RESULT, 9)] }),
         empty(PeerMessage::AskHeld { job, round: 2 }),
         empty(PeerMessage::Held {

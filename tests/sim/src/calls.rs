@@ -91,7 +91,10 @@ impl World {
             {
                 hosted.jobs.push(spec.job);
             }
-            ClientRequest::Stream(_, StreamRequest::Open(publisher)) => {
+            ClientRequest::Stream(
+                _,
+                StreamRequest::Open(publisher) | StreamRequest::OpenBulk(publisher),
+            ) => {
                 hosted.publishers.insert(publisher.edge());
             }
             _ => {}
@@ -138,7 +141,7 @@ impl World {
                 **request,
                 ClientRequest::Catalog(_)
                     | ClientRequest::Blocks(BlockRequest::Put { .. })
-                    | ClientRequest::Stream(_, StreamRequest::Open(_))
+                    | ClientRequest::Stream(_, StreamRequest::Open(_) | StreamRequest::OpenBulk(_))
             ),
         };
         self.scenario.bad_calls
@@ -184,7 +187,10 @@ impl World {
     fn watch_lanes(&mut self, node: usize, call: &Call) {
         match &call.message {
             Message::Request(request) => {
-                if let ClientRequest::Stream(_, StreamRequest::Open(publisher)) = &**request
+                if let ClientRequest::Stream(
+                    _,
+                    StreamRequest::Open(publisher) | StreamRequest::OpenBulk(publisher),
+                ) = &**request
                     && publisher.edge().is_correction()
                     && call.seat.is_some()
                 {

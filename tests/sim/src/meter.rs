@@ -32,6 +32,7 @@ const CUSTOMERS: usize = 2_000;
 /// The batches of the bulk publish, and the events of each.
 const BULK: (usize, usize) = (8, 4_000);
 const POSTS: usize = 40;
+const INSERTS: usize = 8;
 /// In this time the nodes finish what a request has left them.
 const PAUSE: Duration = Duration::from_millis(600);
 
@@ -150,7 +151,7 @@ impl Client {
         })
         .await?;
         self.count("a scan", 1, async |me, _| {
-            execute(&mut me.session, "SELECT max(subject), sum(tokens) FROM hourly").await
+            execute(&mut me.reader, "SELECT max(subject), sum(tokens) FROM hourly").await
         })
         .await?;
         let first = (batches + 1) * each;
@@ -168,6 +169,10 @@ impl Client {
             })
             .await?;
         }
+        self.count("an INSERT of 1,000 events", INSERTS, async |me, nth| {
+let insert = format!("INSERT INTO usage SELECT md5('{nth}-' || n), '2023-11-14T21:00:00Z', 'c0', n FROM generate_series(1, 1000) AS g(n)");
+execute(&mut me.session, &insert).await
+}).await?;
         Ok(self.costs)
     }
 

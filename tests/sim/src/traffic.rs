@@ -19,6 +19,10 @@ pub enum Kind {
     Shards,
     /// The answer of a worker or a host.
     Output,
+    /// A request for a task of a query.
+    Stage,
+    /// A request to send a committed batch.
+    Carry,
     /// Anything else that clients cause.
     Other,
 }
@@ -69,6 +73,8 @@ impl Traffic {
             M::Shards(_, ShardMessage::Partials { .. }) => Kind::Partials,
             M::Work { work: Work::Shards, .. } => Kind::Shards,
             M::Output { .. } | M::Outputs { .. } => Kind::Output,
+            M::Work { work: Work::Stage(_), .. } => Kind::Stage,
+            M::Shards(_, ShardMessage::Carry(_)) => Kind::Carry,
             _ => Kind::Other,
         };
         self.messages.push(Sent { kind, from, to, bytes });

@@ -14,9 +14,9 @@ fn bytes(cost: &Cost, kind: Kind) -> usize {
 }
 
 fn assert_costs(nodes: usize) {
-    let costs: [Cost; 7] =
-        meter_costs(1, nodes).expect("all requests succeed").try_into().expect("seven kinds");
-    let [bulk, _, look_up, scan, post, other_customer, own_customer] = &costs;
+    let costs: [Cost; 8] =
+        meter_costs(1, nodes).expect("all requests succeed").try_into().expect("eight kinds");
+    let [bulk, _, look_up, scan, post, other_customer, own_customer, insert] = &costs;
 
     // Partial states and blocks bypass the coordinator. It gets its share as a host, and descriptions.
     let partials = bulk.traffic.of(Kind::Partials).filter(|sent| sent.to == bulk.coordinator);
@@ -35,10 +35,17 @@ fn assert_costs(nodes: usize) {
     // Beside its round, a look-up is one request from the client's node to a host, and the answer.
     assert!((1..=look_up.requests).contains(&count(look_up, Kind::Shards)));
     assert_eq!(count(look_up, Kind::Output), count(look_up, Kind::Shards));
-    for cost in [look_up, scan] {
-        assert!(cost.traffic.of(Kind::Output).all(|sent| sent.to != cost.coordinator));
-    }
-    assert!(count(scan, Kind::Shards) >= nodes / 2);
+    assert!(look_up.traffic.of(Kind::Output).all(|sent| sent.to != look_up.coordinator));
+
+    // A scan is a stage at the hosts, which work side by side and send no pages.
+    assert!(count(scan, Kind::Stage) >= nodes / 2 && scan.hops <= 20, "{}", scan.hops);
+    assert_eq!(count(scan, Kind::Shards) + count(scan, Kind::Output), 0);
+
+    // An owner of its block sends a statement's batch. The coordinator is one for its share of them.
+    assert!(
+        insert.requests - count(insert, Kind::Carry)
+            <= (2 * insert.requests * REPLICAS).div_ceil(nodes)
+    );
 
     // A repair takes many folds, and only the customer of the displaced event waits for them.
     assert!(

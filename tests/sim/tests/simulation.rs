@@ -100,6 +100,19 @@ fn views_are_the_models_under_mixed_faults() {
 }
 
 #[test]
+fn views_get_their_shards_through_a_fault_at_any_step() {
+    let (ms, mut struck) = (Duration::from_millis, 0);
+    for seed in 0..24 {
+        let views = Some(Views { round_part: 1 << 10, head_start: ms(1_000), pace: ms(500) });
+        let scenario = Scenario { publishers: 3, views, ..Scenario::calm(3, 0) };
+        let outcome = run(seed, scenario.with_resharding(seed));
+        assert!(outcome.views.rows > 0 && outcome.views.queries > 0, "seed {seed}");
+        struck += outcome.seen.len();
+    }
+    assert!(struck >= 12, "{struck}");
+}
+
+#[test]
 fn the_acknowledged_copy_counts_although_a_node_comes_back_with_another_one() {
     for seed in 0..12 {
         let scenario = aimed_at(PlantedBug::TrustOwnCopy, seed);

@@ -21,7 +21,7 @@ use super::changes;
 use super::checks::{check_definition, check_inputs};
 use crate::barrier::{Kind, Scope};
 use crate::errors::{is_to_end, just_begun};
-use crate::gaps::hide_acknowledged;
+
 use crate::hosts::HostBook;
 use crate::stream::Stream;
 use crate::{Streams, reading, snapshots};
@@ -84,8 +84,12 @@ impl Streams {
                 let shown = ViewSpec { definition: Bytes::new(), webhook, ..spec };
                 now(response(ViewResponse::Options(shown)))
             }
+            ViewRequest::Workers => {
+                now(response(ViewResponse::Workers(self.running(log, job)?.workers(facts, job))))
+            }
             ViewRequest::Page(_)
             | ViewRequest::UnfilteredPage(_)
+            | ViewRequest::Shards(_)
             | ViewRequest::PageOfColumns(..)
             | ViewRequest::UnfilteredPageOfColumns(..) => {
                 self.page(facts, out, (origin, job), request)
@@ -159,7 +163,7 @@ impl Streams {
         if stream.plan.has_columns() { Ok(stream) } else { Err(no_columns()) }
     }
 
-    /// Asks the host of a shard for a page, if its snapshot is still there.
+    /// Asks the host of a shard for a page, or says where its rows are, if its snapshot is still there.
     pub(crate) fn page(
         &mut self,
         facts: &Facts,
@@ -167,6 +171,12 @@ impl Streams {
         (origin, job): (Origin, JobId),
         request: ViewRequest,
     ) -> Answer {
+        if let ViewRequest::Shards(page) = &request {
+            let pin = self.pins.get(facts, out, job, page.snapshot);
+            return now(response(pin.map_or(ViewResponse::Expired, |pin| {
+                ViewResponse::Shards(pin.shards(facts, page))
+            })));
+        }
         let is_filtered = matches!(request, ViewRequest::Page(_) | ViewRequest::PageOfColumns(..));
         let columns = match &request {
             ViewRequest::PageOfColumns(_, columns)
@@ -222,9 +232,7 @@ impl Streams {
             Some(end) if is_list => response(ViewResponse::Views(end.snapshot.views)),
             Some(mut end) => {
                 end.snapshot.ended = true;
-                if let Some(log) = facts.jobs.get(job) {
-                    hide_acknowledged(log.stream(), &mut end.snapshot);
-                }
+
                 let hosts = self.hosts_of(facts, job);
                 self.pins.answer(facts, out, job, *end, hosts, &[origin]);
                 return;

@@ -5,7 +5,8 @@
 
 use cortado_core::coordinator::{Facts, Outbox};
 use cortado_protocol::peer::EdgeCoverage;
-use cortado_protocol::{Coverage, JobId, NodeId, SlotSet};
+use cortado_protocol::view::Worker;
+use cortado_protocol::{Coverage, JobId, NodeId, Slot, SlotSet};
 use cortado_views::{Run, Tree};
 
 use crate::pins::Pins;
@@ -35,9 +36,28 @@ impl Live {
 }
 
 impl Stream {
+    /// What each member does for the stream.
+    pub(crate) fn workers(&self, facts: &Facts, job: JobId) -> Vec<Worker> {
+        let placement = facts.placement(job);
+        let sharded = self.state.views.live.as_ref().filter(|live| live.manifest.shards > 0);
+        let count =
+            |has: &dyn Fn(Slot) -> bool| self.slots.iter().filter(|slot| has(*slot)).count() as u8;
+        let worker = |&node: &NodeId| Worker {
+            node,
+            coordinates: node == facts.config.node,
+            stores: count(&|slot| placement.owners(slot).any(|owner| owner == node)),
+            folds: count(&|slot| placement.workers(slot).next() == Some(node)),
+            hosts: count(&|shard| {
+                sharded.and_then(|live| live.hosts.of(shard)).is_some_and(|(host, _)| host == node)
+            }),
+        };
+        facts.members.reachable.iter().map(worker).collect()
+    }
+
     /// The members have changed. These may have lost their requests and their memory.
     pub(crate) fn lose_workers(&mut self, is_gone: impl Fn(NodeId) -> bool) {
         self.hosts.choose_again();
+        self.relay.lose_couriers(&is_gone);
         self.slot_rounds().for_each(|round| round.give_up_of(&is_gone));
         // The hosts would wait in vain for the partial states that such a node has sent or received.
         if let Step::Fold { slots, then: Folded::Views(Phase::Segments) } = &mut self.step {

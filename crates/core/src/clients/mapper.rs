@@ -442,7 +442,8 @@ fn map_events(facts: &Facts, out: &mut Outbox, known: &Known, batch: Batch) {
     let mapping = mapping(plan, edge, &batch);
     let (slots, schemas) = (usize::from(plan.spec.slots), Arc::clone(schemas));
     let (plan, header, payload) = (Arc::clone(stream), head.clone(), batch.payload);
-    let task = Task::MapEvents { key: mapping.key, plan, slots, schemas, header, payload };
+    let (key, carry) = (mapping.key, facts.has_protocol_25());
+    let task = Task::MapEvents { key, plan, slots, schemas, header, payload, carry };
     out.run(task, Purpose::Map(mapping));
 }
 

@@ -5,7 +5,7 @@ use cortado_catalog::Change;
 use cortado_protocol::client::{BatchOutcome, ClientError, ClientRequest, ClientResponse};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::JobEntry;
-use cortado_protocol::peer::{EdgeCoverage, NotStored, StreamNeeds};
+use cortado_protocol::peer::{Borrowing, EdgeCoverage, NotStored, StreamNeeds};
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::{Holding, StreamRequest};
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, NodeId, Slot};
@@ -124,6 +124,12 @@ pub enum Event<'e> {
     Lent { job: JobId, snapshot: u64, pin: &'e Bytes },
     /// A node still reads a snapshot that it has borrowed.
     Renewed { job: JobId, snapshot: u64 },
+    /// A host asks for the runs that it is to scan.
+    Borrowing { from: NodeId, job: JobId, wanted: Borrowing },
+    /// A coordinator asks this node to send a committed batch.
+    Carry { origin: Origin, job: JobId, order: &'e Bytes },
+    /// The answer to such a request.
+    Carried { job: JobId, ticket: u64, outcome: &'e Bytes },
 
     // Tasks and webhooks.
     /// The task of a stream's step has ended.

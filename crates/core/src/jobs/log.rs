@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use cortado_engine::sql::{Load, StoredTable, StreamTable};
+use cortado_engine::sql::{Hosted, Load, StoredTable, StreamTable, ViewTable};
 use cortado_engine::stages::{Source, Stages};
 use cortado_engine::{Budget, Layout, Plan};
 use cortado_protocol::client::ClientError;
@@ -118,6 +118,13 @@ impl BoundPlan {
         if let Source::Stream(at) = source { self.plan.streams().get(at) } else { None }
     }
 
+    /// The name and the hosts of the view that a source of its stages is.
+    pub(crate) fn hosted_view(&self, source: Source) -> Option<(&str, &Hosted)> {
+        let Source::View(at) = source else { return None };
+        let view = self.plan.views().get(at)?;
+        Some((&view.name, view.hosted.as_deref()?))
+    }
+
     /// The stages that compute its result.
     pub(crate) fn stages(&self) -> Stages {
         Stages::new(&self.plan, self.spec.slots)
@@ -176,7 +183,13 @@ fn check_stored(spec: &JobSpec, plan: &Plan) -> Result<(), ClientError> {
 /// Checks that the streams which a plan reads fit the job, and that it needs no pages of views.
 fn check_streams(spec: &JobSpec, plan: &Plan) -> Result<(), ClientError> {
     let refuse = |message: String| Err(ClientError::bad_input(message));
-    if let Some(view) = plan.views().iter().find(|view| plan.key_range(&view.name).is_some()) {
+    let needs_pages = |view: &&ViewTable| match &view.hosted {
+        Some(hosted) => {
+            !spec.job.is_query() || !(1..=spec.slots.into()).contains(&hosted.shards.hosts.len())
+        }
+        None => plan.key_range(&view.name).is_some(),
+    };
+    if let Some(view) = plan.views().iter().find(needs_pages) {
         return refuse(format!(
             "a job gets the rows of the view '{}' as a file, and the plan names none",
             view.name

@@ -9,6 +9,7 @@ mod answering;
 mod exchange;
 mod fold;
 mod hosting;
+mod loan;
 mod pulling;
 mod resident;
 mod stage_task;
@@ -30,6 +31,7 @@ use cortado_protocol::{Coverage, Edge, JobId, NodeId, Rules, Slot, SlotSet, fram
 use self::exchange::{Exchange, say_starved};
 use self::fold::{Fold, IdCache};
 use self::hosting::Hosting;
+use self::loan::Loan;
 use self::stage_task::StageTask;
 use crate::config::PlantedBug;
 use crate::facts::Facts;
@@ -37,7 +39,7 @@ use crate::jobs::log::BoundPlan;
 use crate::jobs::plan_cache::NotReady;
 use crate::jobs::purpose::{Purpose, WorkKey};
 use crate::jobs::slow::ASK_AGAIN_AFTER;
-use crate::jobs::sources::{Lack, of_log, outrun};
+use crate::jobs::sources::{Lack, of_log, outrun, shards_moved};
 use crate::jobs::task::{Task, TaskOutput};
 use crate::outbox::Outbox;
 use crate::storage::ledger::index::numbers;
@@ -109,6 +111,8 @@ struct SlotWork {
     kind: Kind,
     /// The plan that the coordinator has lent.
     lent: Option<Arc<BoundPlan>>,
+    /// The views that its stage scans, once the plan is known.
+    loans: Option<Vec<Loan>>,
     /// The job whose entries the work waits for: its own, a load, or a stream.
     awaited: JobId,
     /// The nodes that are still to be asked for them.
@@ -136,7 +140,22 @@ impl SlotWork {
     fn stage_task(&self, facts: &Facts) -> Option<StageTask> {
         let Kind::Stage(request) = &self.kind else { return None };
         let (ends, stage) = (request.ends.clone(), request.stage);
-        Some(StageTask { plan: self.plan(facts)?, ends, stage, partitions: self.slots })
+        let loans = self.loans.clone().unwrap_or_default();
+        Some(StageTask { plan: self.plan(facts)?, ends, stage, partitions: self.slots, loans })
+    }
+
+    /// Asks for the runs of the views that its stage scans, once.
+    fn ask_for_views(&mut self, facts: &Facts, out: &mut Outbox) {
+        if let (Kind::Stage(request), None) = (&self.kind, &self.loans)
+            && let Some(plan) = self.plan(facts)
+        {
+            let ask = |source: &_| Loan::ask(facts, out, &plan, *source, self.slots);
+            self.loans = Some(plan.stages().reads(request.stage).iter().filter_map(ask).collect());
+        }
+    }
+
+    fn scans_views(&self) -> bool {
+        self.loans.as_ref().is_some_and(|loans| !loans.is_empty())
     }
 
     /// The slots that store its input.
@@ -153,7 +172,7 @@ impl SlotWork {
             return task.lack(facts);
         }
         if let Kind::Shards(request) = &self.kind {
-            return hosting::lack(facts, self.job, &request.work);
+            return hosting::lack(facts, self.job, &request.work.inputs());
         }
         let (job, slots) = (self.job, self.read_slots(facts));
         let wanted = self.needs.iter().filter(|(_, coverage)| !coverage.is_empty());
@@ -273,6 +292,7 @@ impl SlotTasks {
             needs,
             kind,
             lent: None,
+            loans: None,
             awaited,
             sources,
             page,
@@ -340,6 +360,7 @@ impl SlotTasks {
                 return;
             }
         }
+        work.ask_for_views(facts, out);
         let lack = work.lack(facts);
         if let Some(Lack::Gaps(job, _) | Lack::Pending(job)) = lack
             && job != work.awaited
@@ -368,6 +389,9 @@ impl SlotTasks {
         awaited: JobId,
         gaps: Vec<EdgeCoverage>,
     ) {
+        if self.all.get(&key).is_some_and(SlotWork::scans_views) {
+            return self.fail(out, key, shards_moved());
+        }
         let Some(SlotWork { job, .. }) = self.all.remove(&key) else { return };
         let (to, attempt) = key;
         if awaited == job {
@@ -538,6 +562,20 @@ impl SlotTasks {
         self.advance_all(facts, out, |work| work.awaited == job);
     }
 
+    /// A coordinator answers a request for runs with this ticket.
+    pub(crate) fn on_share(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        answer: (NodeId, u64),
+        tail: &[u8],
+    ) {
+        for loan in self.all.values_mut().flat_map(|work| &mut work.loans).flatten() {
+            loan.on_share(facts.now, &mut self.hosting, answer, tail);
+        }
+        self.advance_all(facts, out, SlotWork::scans_views);
+    }
+
     /// Continues the folds that may have waited for another one.
     fn advance_folds(&mut self, facts: &Facts, out: &mut Outbox) {
         self.advance_all(facts, out, |work| matches!(work.kind, Kind::Fold(_)));
@@ -569,7 +607,9 @@ impl SlotTasks {
         self.lent.retain(|_, (used, _)| now < *used + LENT_FOR);
         self.ids.tick(facts);
         self.hosting.tick(now);
-        self.advance_all(facts, out, |work| matches!(work.kind, Kind::Fold(_) | Kind::Shards(_)));
+        self.advance_all(facts, out, |work| {
+            matches!(work.kind, Kind::Fold(_) | Kind::Shards(_)) || work.scans_views()
+        });
         self.retry(facts, out, |asking| now >= asking.since + SOURCE_PATIENCE);
     }
 
@@ -663,7 +703,7 @@ fn sources(facts: &Facts, job: JobId, slots: SlotSet) -> VecDeque<NodeId> {
 /// them, but a reader and a view have to learn that they are gone. The same holds for views that are dropped.
 fn retired_of(facts: &Facts, work: &SlotWork) -> Vec<EdgeCoverage> {
     if let Kind::Shards(request) = &work.kind {
-        return hosting::gone(facts, work.job, &request.work);
+        return hosting::gone(facts, work.job, &request.work.inputs());
     }
     let wanted = work
         .needs

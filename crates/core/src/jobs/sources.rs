@@ -29,6 +29,13 @@ pub(crate) fn outrun(table: &str) -> String {
     )).into()
 }
 
+/// Why a query fails if a host can't scan its shards of a view. Its session begins again.
+pub(crate) fn shards_moved() -> String {
+    SqlState::SERIALIZATION
+        .with("the shards of a view have moved before the query had read them")
+        .into()
+}
+
 /// Some entries of the job log.
 pub(crate) fn of_log(coverage: Coverage) -> EdgeCoverage {
     EdgeCoverage { edge: Edge::JOB, slots: SlotSet::META, coverage }

@@ -20,7 +20,7 @@ use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{BatchHeader, Manifest};
 use cortado_protocol::stream::StreamHeader;
 use cortado_protocol::{EntryKey, JobId, META_SLOT, SlotSet, client_key, frame};
-use cortado_stream::{SchemaSet, StreamPlan, map_events};
+use cortado_stream::{SchemaSet, StreamPlan, map_carrying};
 
 use self::batches::LoggedBatches;
 pub use self::blocks::BlockReading;
@@ -35,6 +35,7 @@ pub use crate::storage::reading::Records;
 use crate::storage::reading::{ScratchOf, Stop, for_each, read_whole};
 use crate::storage::record::Located;
 use crate::streams::shard_work::Products;
+use crate::streams::task::shard_reader::ViewScan;
 use crate::streams::task::shards::ShardTask;
 use crate::streams::task::slots::{self, FoldTask};
 use crate::streams::task::{self, StreamOutput, StreamTask};
@@ -68,6 +69,8 @@ pub enum Task {
         header: StreamHeader,
         /// The events, one a line.
         payload: Bytes,
+        /// Whether the deltas carry the values of the columns.
+        carry: bool,
     },
     /// Compute some partitions of a stage.
     Stage {
@@ -81,6 +84,8 @@ pub enum Task {
         pieces: Vec<Run>,
         /// For each source that the stage reads, its records in the slots with the numbers of the partitions.
         batches: Vec<(Source, Vec<Located>)>,
+        /// The views that it scans.
+        views: Vec<ViewScan>,
         /// Bytes of memory it may take.
         memory: usize,
         /// The task ends early once this is dropped.
@@ -151,6 +156,7 @@ impl Task {
             Self::Evict(..) | Self::Load(_) => "scratch",
             Self::Fold(fold) => fold.name(),
             Self::ReadEvents { .. } => "read_events",
+            Self::Shards(task) if task.is_resharding() => "reshard",
             Self::Stream(
                 _,
                 StreamTask::Publish(_) | StreamTask::Late(_) | StreamTask::Views(_),
@@ -275,14 +281,25 @@ pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
         Task::Plan(_) if records.is_stopping() => Ok(TaskOutput::Abandoned),
         Task::Plan(planning) => Ok(TaskOutput::Planned(planning.run())),
         Task::Map { plan, header, payload } => Ok(map(&plan, &header, &payload, records)),
-        Task::Stage { plan, stage, partitions, pieces, batches, memory, demand, float_sums } => {
+        Task::Stage {
+            plan,
+            stage,
+            partitions,
+            pieces,
+            batches,
+            views,
+            memory,
+            demand,
+            float_sums,
+        } => {
             let scratch = ScratchOf { demand: Some(demand), ..scratch };
-            records.takes(memory.min(input_bytes(&pieces, &batches) as usize));
+            records.takes(memory.min(input_bytes(&pieces, &batches, &views) as usize));
             let stages = if float_sums { plan.stages().with_float_sums() } else { plan.stages() };
             let unreadable = Default::default();
             let batches = LoggedBatches {
                 plan: &plan,
                 sources: &batches,
+                views: &views,
                 partitions,
                 scratch: &scratch,
                 memory: memory / 4,
@@ -312,9 +329,11 @@ pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
                 .map(|outputs| TaskOutput::Outputs(outputs.into()))
         }
         Task::Shards(task) => task.run(records).map(TaskOutput::Outputs),
-        Task::MapEvents { key, plan, slots, schemas, header, payload } => Ok(TaskOutput::Mapped(
-            map_events(&plan, &schemas, slots, &header, key.number, &payload),
-        )),
+        Task::MapEvents { key, plan, slots, schemas, header, payload, carry } => {
+            Ok(TaskOutput::Mapped(map_carrying(
+                &plan, &schemas, slots, &header, key.number, &payload, carry,
+            )))
+        }
         Task::Stream(_, task) => task::execute(task, records).map(TaskOutput::Stream),
         Task::Blocks(reading) => reading.run(records).map(TaskOutput::Loaded),
         Task::Export(wanted, slots, offset) => {
@@ -334,11 +353,16 @@ pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
     }
 }
 
-/// The bytes of the pieces and the records of a [`Task::Stage`].
+/// The bytes of the pieces, the records and the runs of a [`Task::Stage`].
 #[must_use]
-pub fn input_bytes(pieces: &[Run], batches: &[(Source, Vec<Located>)]) -> u64 {
+pub fn input_bytes(pieces: &[Run], batches: &[(Source, Vec<Located>)], views: &[ViewScan]) -> u64 {
     let records = batches.iter().flat_map(|(_, records)| records);
-    pieces.iter().map(Run::len).chain(records.map(|(_, record, _)| record.len.into())).sum()
+    pieces
+        .iter()
+        .map(Run::len)
+        .chain(records.map(|(_, record, _)| record.len.into()))
+        .chain(views.iter().map(ViewScan::bytes))
+        .sum()
 }
 
 fn map(

@@ -1,4 +1,4 @@
-//! The coordinator of streams as a client of its own node: it reads the blocks of committed events, and sends them as
+//! A courier of commits as a client of its own node: it reads the blocks of committed events, and sends them as
 //! batches. So they take the way of all other batches.
 
 use std::sync::Arc;

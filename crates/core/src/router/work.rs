@@ -87,6 +87,18 @@ impl Core {
                 self.tell_streams(Event::Lent { job, snapshot, pin: tail })
             }
             ShardMessage::Renew(snapshot) => self.tell_streams(Event::Renewed { job, snapshot }),
+            ShardMessage::Borrow(wanted) => {
+                self.tell_streams(Event::Borrowing { from, job, wanted })
+            }
+            ShardMessage::Share(ticket) => {
+                self.slot_tasks.on_share(&self.facts, &mut self.out, (from, ticket), tail)
+            }
+            ShardMessage::Carry(ticket) => {
+                self.tell_streams(Event::Carry { origin: (from, ticket), job, order: tail })
+            }
+            ShardMessage::Carried(ticket) => {
+                self.tell_streams(Event::Carried { job, ticket, outcome: tail })
+            }
         }
     }
 

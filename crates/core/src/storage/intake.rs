@@ -61,7 +61,9 @@ fn answer_if_outdated(sender: &mut Notices<'_>, entry: &Entry, moved: bool) -> b
         sender.ended();
     }
     // The batches of streams and loads are kept, so their ledgers do not refuse them.
-    let done = facts.jobs.get(key.job).is_some_and(JobLog::is_done);
+    // Every batch of a stream reaches the owners of its job log, so no post has to ask whether the stream was cancelled.
+    let has_ended = |log: &JobLog| log.is_done() || log.cancelled && key.edge.is_publisher();
+    let done = facts.jobs.get(key.job).is_some_and(has_ended);
     if !moved && done && key.edge.is_upload() {
         sender.send(refusal(NotStored::Ended));
     } else if !moved && is_too_late(facts, entry) {

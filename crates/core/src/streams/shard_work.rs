@@ -134,9 +134,28 @@ pub(crate) struct Shipment {
     pub(crate) bytes: Bytes,
 }
 
-impl ShardWork {
+/// What a coordinator tells a host that is to scan some shards.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Share {
+    /// The owner of the stream.
+    pub owner: String,
+    /// The view, within these shards.
+    pub view: Readable,
+}
+
+/// What a host reads for some work.
+pub(crate) struct Inputs<'i> {
     /// The views whose definitions it needs.
-    pub(crate) fn views(&self) -> Vec<ViewId> {
+    pub(crate) views: Vec<ViewId>,
+    pub(crate) runs: &'i [Run],
+}
+
+impl ShardWork {
+    pub(crate) fn inputs(&self) -> Inputs<'_> {
+        Inputs { views: self.views(), runs: self.runs() }
+    }
+
+    fn views(&self) -> Vec<ViewId> {
         match self {
             Self::Absorb { views, .. } => views.iter().map(|(view, ..)| *view).collect(),
             Self::Merge(view, merge, _) => {

@@ -20,6 +20,7 @@ mod archived;
 pub(crate) mod compacting;
 mod outputs;
 mod parts;
+pub(crate) mod shard_reader;
 pub(crate) mod shards;
 pub(crate) mod slots;
 mod summary;

@@ -1,7 +1,7 @@
 //! Finishes the keys and states of a view as its rows.
 
 use bytes::Bytes;
-use cortado_exec::chunk::{Builder, Chunk, Emit, ROW_BYTES, too_wide};
+use cortado_exec::chunk::{Builder, Chunk, Emit, EventChunk, ROW_BYTES, VisitEvents, too_wide};
 use cortado_exec::error::FinalError;
 use cortado_exec::operators::filter::passing;
 use cortado_exec::operators::project::project_some;
@@ -54,11 +54,37 @@ impl View {
         if !self.plan.keys.is_empty() || groups.iter().any(|(_, state)| !state.is_empty()) {
             return Ok(frame::to_postcard(&Page::Rows(chunks)));
         }
+        let (key, nothing) = self.group_of_nothing();
+        let row = self.encoded(&[(&key, &nothing)], having, wanted).map_err(Diagnostic::from);
+        Ok(frame::to_postcard(&Page::Otherwise(row)))
+    }
+
+    /// Visits the rows that a query sees of these keys and states. Without any, a view without keys still has its row.
+    ///
+    /// # Errors
+    /// Like [`View::page`], and those of `visit`.
+    pub fn visit_rows(
+        &self,
+        groups: &[(&[u8], &[u8])],
+        wanted: Wanted<'_>,
+        visit: VisitEvents<'_>,
+    ) -> Result<(), FinalError> {
+        if groups.is_empty() && self.plan.keys.is_empty() {
+            let (key, nothing) = self.group_of_nothing();
+            return self.visit_rows(&[(&key, &nothing)], wanted, visit);
+        }
+        let shown = self.has_having().then(|| self.shown(groups)).transpose()?;
+        self.finish(shown.as_deref().unwrap_or(groups), wanted, &mut |chunk| {
+            visit(&EventChunk::of(self.columns(), chunk))
+        })
+    }
+
+    /// The key and the state of a view without keys and events.
+    fn group_of_nothing(&self) -> (Vec<u8>, Vec<u8>) {
         let (mut key, mut nothing) = (Vec::new(), Vec::new());
         key::put_window(&mut key, None);
         self.merger().take(&mut nothing);
-        let row = self.encoded(&[(&key, &nothing)], having, wanted).map_err(Diagnostic::from);
-        Ok(frame::to_postcard(&Page::Otherwise(row)))
+        (key, nothing)
     }
 
     fn encoded(

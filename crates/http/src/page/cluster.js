@@ -102,6 +102,16 @@ function drawMoves() {
   );
 }
 
+function drawWork() {
+  const work = (ring?.streams ?? []).flatMap(({ stream, nodes }) => (nodes ?? [{ node: 'no answer' }]).map((own) => ({ stream, ...own })));
+  hide(byId('work-card'), !work.length);
+  keyed(
+    byId('work'), work, ({ stream, node }) => `${stream} ${node}`,
+    () => row(['', '', 'n', 'n', 'n']),
+    (tr, { stream, node, coordinates, stores, folds, hosts }) => cells(tr, [stream, coordinates ? `${node} (coordinator)` : node, ...[stores, folds, hosts].map((slots) => number(slots ?? NaN))]),
+  );
+}
+
 function drawSlots() {
   if (!byId('slots').closest('details').open) return;
   keyed(
@@ -116,6 +126,7 @@ function draw() {
   keyed(byId('members'), view.members, ({ id }) => id, makeMember, updateMember);
   attention();
   drawMoves();
+  drawWork();
   showTimeline(view);
   if (!ring) return;
   const chosen = near ?? pinned;

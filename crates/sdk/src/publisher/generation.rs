@@ -43,7 +43,7 @@ pub async fn open_repeatable(
 ) -> Result<Opened, ClientError> {
     loop {
         let status = informed_status(port, None).await?;
-        let (publisher, before) = choose(&status, name, backfill)?;
+        let (publisher, before) = choose(&status, name, backfill, port.has_protocol_25().await)?;
         if record(port, &publisher, &status).await? {
             // The process before may have died between the two steps of `follow`.
             for left in unended(&status, name) {
@@ -121,7 +121,7 @@ pub async fn follow(
     publisher: &Publisher,
     skip: u64,
 ) -> Result<Option<Publisher>, ClientError> {
-    let next = reopen(port, Publisher { skip, ..publisher.clone() }).await?;
+    let next = reopen(port, publisher.clone().skipping(skip)).await?;
     if next.is_some() {
         end(port, publisher).await?;
     }
@@ -234,7 +234,7 @@ async fn record(
     publisher: &Publisher,
     chosen_by: &StreamStatus,
 ) -> Result<bool, ClientError> {
-    match ask_patiently(port, StreamRequest::Open(publisher.clone())).await {
+    match ask_patiently(port, StreamRequest::open(publisher.clone())).await {
         Ok(_) => Ok(true),
         Err(_) if is_outdated(port, publisher, chosen_by).await? => Ok(false),
         Err(refused) => Err(refused),
@@ -270,6 +270,7 @@ fn choose(
     status: &StreamStatus,
     name: &str,
     backfill: bool,
+    may_be_bulk: bool,
 ) -> Result<(Publisher, Vec<Seal>), ClientError> {
     let next = next(status, name, backfill)?;
     let all = of_name(status, name);
@@ -290,7 +291,7 @@ fn choose(
             }
             Ok((newest.publisher.clone(), sealed(earlier, newest.publisher.skip).0))
         }
-        _ => Ok((next, Vec::new())),
+        _ => Ok((if may_be_bulk { next.bulk() } else { next }, Vec::new())),
     }
 }
 
@@ -418,17 +419,23 @@ mod tests {
         let publishers = vec![listed(0, 10, None), listed(1, 70, seal(4)), listed(2, 70, seal(2))];
         let mut status =
             StreamStatus { publishers, schema_set: Some(0), ..StreamStatus::default() };
-        let (publisher, seals) = choose(&status, "p", false).unwrap();
+        let (publisher, seals) = choose(&status, "p", false, true).unwrap();
         assert_eq!((publisher.generation, publisher.opened_ms, seals.len()), (3, 70, 2));
+        // Only a new source is cut into large batches, and then by all its generations.
+        assert!(!publisher.is_bulk() && choose(&status, "q", false, true).unwrap().0.is_bulk());
+        let mut bulk = status.clone();
+        bulk.publishers[2].publisher = bulk.publishers[2].publisher.clone().bulk().skipping(5);
+        let (next, own) = choose(&bulk, "p", false, false).unwrap();
+        assert_eq!((next.is_bulk(), next.skipped(), own.len()), (true, 5, 1));
         // A generation that has not ended goes on, with the options that it has.
         status.publishers.push(PublisherStatus { ended: false, ..listed(3, 70, None) });
         assert_eq!(
-            choose(&status, "p", false).unwrap(),
+            choose(&status, "p", false, true).unwrap(),
             (status.publishers[3].publisher.clone(), seals)
         );
-        assert_eq!(choose(&status, "p", true).unwrap_err().kind, ErrorKind::BadInput);
+        assert_eq!(choose(&status, "p", true, true).unwrap_err().kind, ErrorKind::BadInput);
         // It has followed a generation that was sealed before its process could end it.
         status.publishers[3].publisher.skip = 6;
-        assert_eq!(choose(&status, "p", false).unwrap().1, []);
+        assert_eq!(choose(&status, "p", false, true).unwrap().1, []);
     }
 }

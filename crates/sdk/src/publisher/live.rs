@@ -131,6 +131,11 @@ impl<P: Port> Live<P> {
         self.open.is_some()
     }
 
+    /// Whether all nodes are known to speak protocol 25.
+    pub fn has_protocol_25(&self) -> bool {
+        self.is_sparse
+    }
+
     /// Whether the stream was to end at the last look.
     pub fn is_stopping(&self) -> bool {
         self.is_stopping
@@ -156,7 +161,7 @@ impl<P: Port> Live<P> {
             return Ok(open);
         }
         let (set, schemas) = schemas::newest(&self.port, &self.plan).await?;
-        self.is_sparse = self.is_sparse || self.port.takes_sparse().await;
+        self.is_sparse = self.is_sparse || self.port.has_protocol_25().await;
         let Opened { publisher, status, .. } = self.open_any().await?;
         let (job, generation) = (self.port.job(), publisher.generation);
         tracing::info!(%job, publisher = publisher.name, generation, "opened");
@@ -227,7 +232,7 @@ impl<P: Port> Live<P> {
     async fn refresh(&mut self) -> Result<Option<schemas::Fetched>, ClientError> {
         let status = status_in(self.port.ask(StreamRequest::Status).await?.0)?;
         self.learn(&status);
-        self.is_sparse = self.is_sparse || self.port.takes_sparse().await;
+        self.is_sparse = self.is_sparse || self.port.has_protocol_25().await;
         if self.open.as_ref().is_none_or(|open| status.schema_set <= Some(open.set)) {
             return Ok(None);
         }

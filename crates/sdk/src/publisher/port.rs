@@ -34,8 +34,8 @@ pub trait Port: Sync {
         payload: Bytes,
     ) -> impl Future<Output = Result<Outcome, ClientError>> + Send;
 
-    /// Whether all nodes are known to take [sparse](BatchHeader::sparse) batches.
-    fn takes_sparse(&self) -> impl Future<Output = bool> + Send {
+    /// Whether all nodes are known to take [sparse](BatchHeader::sparse) batches and bulk publishers.
+    fn has_protocol_25(&self) -> impl Future<Output = bool> + Send {
         async { false }
     }
 

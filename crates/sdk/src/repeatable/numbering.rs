@@ -58,7 +58,7 @@ impl Numbering {
     /// Turns to the next batch of the source. Returns whether it counts already, because an earlier generation has sent it.
     pub fn counts_already(&mut self) -> bool {
         self.made += 1;
-        if self.made <= self.publisher.skip {
+        if self.made <= self.publisher.skipped() {
             return true;
         }
         self.before.iter_mut().any(|(seal, number)| {

@@ -71,7 +71,7 @@ impl publisher::Port for PublisherPort<'_> {
         Ok(self.port.ask(ClientRequest::Stream(self.job, request)).await?)
     }
 
-    async fn takes_sparse(&self) -> bool {
+    async fn has_protocol_25(&self) -> bool {
         crate::views::has_protocol_25(&*self.port).await.unwrap_or(false)
     }
 

@@ -90,6 +90,7 @@ impl Run<'_> {
             && !self.cx.is_in_block
             && self.cx.with.is_none()
             && ready.pages.is_empty()
+            && !ready.sources.are_views_hosted()
             && !ready.sources.has_private
     }
 }
@@ -111,7 +112,10 @@ async fn in_place(run: &mut Run<'_>, ready: &Ready, keeps: bool) -> Result<Optio
         return Ok(None);
     };
     let writes = prepared.plan.write().is_some();
-    if sources.needs_job() || writes && run.cx.env.options.detach && !run.cx.is_aside {
+    if sources.needs_job()
+        || sources.are_views_hosted()
+        || writes && run.cx.env.options.detach && !run.cx.is_aside
+    {
         return Ok(None);
     }
     if !sources.has_only_views() && (port.caller().name.is_empty() || port.prefers_nodes()) {

@@ -76,13 +76,13 @@ pub(super) async fn run_query(
     if needs_no_receipt && let Some(rows) = run.brief_rows(&work_of(query)).await? {
         return Ok(answer(rows));
     }
-    let ready = run.ready(PLAN, work_of(query)).await?;
     if run.cx.env.options.detach {
+        let ready = run.ready(PLAN, work_of(query)).await?;
         ready.check_public()?;
         let job = run.job_of(ready).await?;
         return detach_job(run, &job, Purpose::Query).await;
     }
-    run.rows(ready).await.map(answer)
+    run.query(work_of(query)).await.map(answer)
 }
 
 pub(super) async fn describe_query(run: &mut Run<'_>, query: &Query) -> Result<Answer, Error> {
@@ -99,8 +99,7 @@ pub(super) async fn explain(
     if !analyze {
         return Ok(Answer::Plan(stages_of(&run.plan_query(query).await?)));
     }
-    let ready = run.ready(PLAN, work_of(query)).await?;
-    let (prepared, mut done) = run.compute(ready).await?;
+    let (prepared, mut done) = run.plan_and_compute(work_of(query)).await?;
     if let (Some(remote), Some(job)) = (run.txn.cluster(), done.job.filter(|job| !job.is_query())) {
         done.stages = remote.profile(job).await?;
     }

@@ -20,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use super::key_column::Segment;
 use super::packed::{Packed, Unpacked};
 use super::terms::Terms;
+use crate::carried::Carried;
 use crate::compressed::Compressed;
 use crate::decoder::{Decoder, signature};
 use crate::event::{Fact, Facts, Kept, Standing};
@@ -95,6 +96,8 @@ pub(crate) struct Row {
     pub(crate) kept: Kept,
     id: String,
     pub(crate) line: Vec<u8>,
+    /// The cells of its carried values.
+    cells: Vec<u8>,
     /// Its keys and its paths.
     texts: [Box<[Arc<str>]>; 2],
 }
@@ -115,12 +118,14 @@ impl Row {
                 [&fact.keys, &fact.paths].map(|list| list.clone().map(&text).collect()),
             ),
         };
+        let cells = fact.carried.cells.to_vec();
         let fact = Fact {
             spelling: fact.spelling,
+            carried: Carried { layout: fact.carried.layout, cells: &[] },
             horizon_ms: fact.horizon_ms,
             ..Fact::new("", fact.at_ms, fact.content, 0)
         };
-        Self { fact, kept, id, line, texts }
+        Self { fact, kept, id, line, cells, texts }
     }
 }
 
@@ -187,19 +192,27 @@ fn typed_chunks(
     if typed.is_empty() {
         return Ok(None);
     }
-    let (mut decoder, mut chunks) = (Decoder::new(columns, typed)?, Vec::new());
+    let of_key =
+        key.map(|(_, column)| EventColumn { name: column.name().to_owned(), ty: column.ty() });
+    let (mut decoder, mut chunks) =
+        (Decoder::new(columns, &[typed, of_key.as_slice()].concat())?, Vec::new());
     for (number, row) in (1..).zip(rows) {
-        let mut is_spelled = key.is_none();
-        decoder.push_inspected(0, &row.fact, &row.line, |event| {
-            is_spelled = key.is_none_or(|(segment, column)| {
-                matches!(column.read(event, &mut Vec::new()), Some(Value::Text(text)) if text == segment.text(&row.id))
-            });
-        })?;
-        if !is_spelled {
-            return Ok(None);
-        }
+        let carried = Carried { cells: &row.cells, ..row.fact.carried };
+        decoder.push_fact(0, &Fact { carried, ..row.fact.clone() }, &row.line)?;
         if decoder.is_full() || number == rows.len() {
             let chunk = decoder.take();
+            if let Some((segment, _)) = key {
+                let (keys, ids) =
+                    (chunk.pick(of_key.as_slice())?, rows[number - chunk.len()..number].iter());
+                let is_spelled = |(at, row): (usize, &&Row)| {
+                    keys.vectors[0].cell(at)
+                        == Value::Text(segment.text(&row.id)).cell(&mut Vec::new())
+                };
+                if !ids.enumerate().all(is_spelled) {
+                    return Ok(None);
+                }
+            }
+            let chunk = EventChunk::of(typed, chunk.pick(typed)?);
             chunks.push(chunk.pack().map(|bytes| (chunk.len() as u32, bytes)));
         }
     }

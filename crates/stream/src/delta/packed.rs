@@ -20,18 +20,18 @@ const HOLE_BYTES: usize = 6;
 
 /// Some bytes of a delta. They are compressed if that makes them fewer.
 #[derive(Serialize, Deserialize)]
-struct Section {
+pub(super) struct Section {
     len: usize,
     stored: Bytes,
 }
 
 impl Section {
-    fn new(plain: Bytes) -> Self {
+    pub(super) fn new(plain: Bytes) -> Self {
         let (len, packed) = (plain.len(), compress(&plain));
         Self { len, stored: if packed.len() < len { packed.into() } else { plain } }
     }
 
-    fn plain(&self) -> Option<Bytes> {
+    pub(super) fn plain(&self) -> Option<Bytes> {
         if self.len == self.stored.len() {
             return Some(self.stored.clone());
         }

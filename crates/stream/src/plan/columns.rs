@@ -6,7 +6,7 @@ use cortado_engine::sql::Check;
 use cortado_engine::view::{EventColumn, Value, ValueReader};
 use cortado_engine::{Checks, CompileError, Type};
 use cortado_json::{Node, REASON_CHARS};
-use cortado_protocol::Rules;
+use cortado_protocol::{Rules, content_hash, frame};
 use serde::{Deserialize, Serialize};
 
 use super::field::Field;
@@ -184,6 +184,7 @@ pub struct Columns {
     quota_bytes: Option<u64>,
     options: Option<Arc<Options>>,
     checks: Option<Arc<Checks>>,
+    layout: u64,
 }
 
 impl Columns {
@@ -202,7 +203,11 @@ impl Columns {
                 return Err(why.into());
             }
         }
-        Ok(Self { all: all.into(), time, quota_bytes: None, options: None, checks: None })
+        let layout = content_hash(&frame::to_postcard(&(
+            time,
+            Vec::from_iter(all.iter().map(Column::definition)),
+        )));
+        Ok(Self { all: all.into(), time, quota_bytes: None, options: None, checks: None, layout })
     }
 
     /// The same with these `CHECK` constraints.
@@ -269,6 +274,11 @@ impl Columns {
             return Ok(());
         };
         if rules < Rules::V3 { Err(Rules::V3.needed_by(unknown).into()) } else { Ok(()) }
+    }
+
+    /// A hash of all that decides the values of an event, and their order.
+    pub(crate) const fn layout(&self) -> u64 {
+        self.layout
     }
 
     /// The columns, in order.
@@ -378,15 +388,17 @@ impl Columns {
         }))
     }
 
-    /// Checks the values of an event whose time is read already.
+    /// Checks the values of an event whose time is read already, and shows each one to the caller.
     pub(crate) fn check(
         &self,
         event: Node<'_>,
         at_ms: i64,
         buffer: &mut Vec<u8>,
+        mut show: impl FnMut(Type, Value<'_>),
     ) -> Result<(), Defect> {
         for (at, declared) in self.iter().enumerate() {
             if self.time == Some(at) {
+                show(declared.ty(), declared.read(event, buffer).unwrap_or(Value::Null));
                 continue;
             }
             let (column, path) = (|| declared.name().to_owned(), || declared.field.path().to_vec());
@@ -394,7 +406,7 @@ impl Columns {
                 Some(Value::Null) if declared.table.required => {
                     return Err(Defect::NoValue { column: column(), path: path() });
                 }
-                Some(_) => {}
+                Some(value) => show(declared.ty(), value),
                 None => {
                     let ty = declared.spelling().to_owned();
                     return Err(Defect::Value { column: column(), path: path(), ty });

@@ -155,10 +155,7 @@ impl Columns {
     /// Whether other columns read the same values from each event, in the same order.
     #[must_use]
     pub fn reads_like(&self, other: &Self) -> bool {
-        let all = |columns: &Self| {
-            serde_json::to_value(Vec::from_iter(columns.iter().map(Column::definition))).ok()
-        };
-        all(self) == all(other) && self.time() == other.time()
+        self.layout() == other.layout() && self.time() == other.time()
     }
 
     /// The column with a name, in any case.

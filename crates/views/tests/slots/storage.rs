@@ -1,7 +1,8 @@
 //! Compressed deltas.
 
-use cortado_protocol::wide_hash;
-use cortado_stream::{delta_identity, slots_of_stream, stored_events, time_text};
+use cortado_engine::MemoryScratch;
+use cortado_protocol::{Rules, wide_hash};
+use cortado_stream::{Decoder, Delta, delta_identity, stored_events, time_text};
 
 use crate::stream::{SENT_MS, Stream};
 
@@ -27,8 +28,8 @@ fn cloud_event(number: i64) -> String {
 
 #[test]
 fn a_batch_takes_about_a_fifth_of_its_bytes() {
-    let mut stream = usage(slots_of_stream(3, 64));
-    let lines = Vec::from_iter((0..1_000).map(cloud_event)).join("\n");
+    let mut stream = usage(64);
+    let lines = Vec::from_iter((0..4_000).map(cloud_event)).join("\n");
     let (batch, dead) = stream.send("p", &lines);
     let stored: usize = stream.batches[&batch].iter().map(|(_, delta)| delta.len()).sum();
     assert!(dead.is_empty() && 100 * stored <= 22 * lines.len(), "{stored} of {}", lines.len());
@@ -56,5 +57,75 @@ fn lines_return_as_they_were_sent_and_no_damage_keeps_the_identity() {
         damaged[at] ^= 1 << bit;
         let is_same = stored_events(0, &damaged).as_ref() == Ok(&events);
         assert!(is_same || delta_identity(&damaged) != Some(identity), "byte {at}");
+    }
+}
+
+const TYPED: &str =
+    "(id text PRIMARY KEY, time timestamp, t text, n bigint, d decimal(38, 2), f double, b boolean,
+    u uuid, seen timestamp) WITH (time = 'time')";
+
+/// A stream with one batch, whose events have these further members.
+fn typed(carries: bool, members: &[&str]) -> Stream {
+    let mut stream = Stream::create(TYPED).unwrap();
+    (stream.slots, stream.carries, stream.rules) = (1, carries, Rules::NEWEST);
+    ["ADD COLUMN x numeric", "ADD COLUMN j jsonb"]
+        .iter()
+        .for_each(|add| stream.alter(add, &[]).unwrap());
+    let line = |(id, more)| {
+        format!(r#"{{"id":"event-{id}","time":"2026-01-01T00:00:00.123456Z",{more}}}"#)
+    };
+    let (_, dead) =
+        stream.send("p", &Vec::from_iter(members.iter().enumerate().map(line)).join("\n"));
+    assert_eq!(dead, []);
+    stream
+}
+
+#[test]
+fn carried_values_are_those_of_the_line_under_any_later_columns() {
+    let members = [
+        r#""t":"plain é","n":-9223372036854775808,"d":1.25,"f":-0.0,"b":true,"x":1.50"#,
+        r#""t":"","n":"7","seen":"0001-01-01 00:00:00","x":"1e3","later":5"#,
+        r#""t":"an \"escape\"","n":1"#,
+        r#""t":{"a": [1]},"j":{"b": null}"#,
+        r#""t":12.50,"n":null,"f":1e300"#,
+        r#""d":123456789012345678901234567890.12"#,
+        r#""u":"01890A5D-AC96-774B-BCCE-B302099A8057""#,
+    ];
+    let mut both = [true, false].map(|carries| typed(carries, &members));
+    let [carrying, plain] =
+        both.each_ref().map(|stream| stream.batches.values().next().unwrap()[0].1.clone());
+    assert!(carrying.len() > plain.len());
+    assert_eq!(delta_identity(&carrying).unwrap(), delta_identity(&plain).unwrap());
+    for change in [
+        "SET (quota_bytes = 1000000000)",
+        "ALTER COLUMN n TYPE text",
+        "DROP COLUMN t",
+        "ADD COLUMN later bigint",
+    ] {
+        let [carrying, plain] = both.each_mut().map(|stream| {
+            stream.alter(change, &[]).unwrap();
+            let texts = Vec::from_iter(
+                stream
+                    .columns()
+                    .iter()
+                    .map(|column| format!("max({0}::text) AS of_{0}", column.name())),
+            );
+            let view = stream.view(&format!("SELECT id, {} FROM s GROUP BY id", texts.join(", ")));
+            stream.scan(&view, i64::MIN, 1 << 20, &MemoryScratch::new(0))
+        });
+        assert_eq!((carrying.len(), carrying), (members.len(), plain), "{change}");
+    }
+}
+
+#[test]
+fn a_line_with_carried_values_is_not_parsed() {
+    for carries in [true, false] {
+        let stream = typed(carries, &[r#""t":"a","n":1,"d":1.25,"f":0.5,"b":true,"x":2"#]);
+        let (columns, delta) = (stream.columns(), &stream.batches.values().next().unwrap()[0].1);
+        let mut decoder = Decoder::new(&columns, &columns.typed()).unwrap();
+        let without_brace = Delta::open(delta)
+            .unwrap()
+            .for_each(|fact, line| decoder.push_fact(0, fact, &line[..line.len() - 1]));
+        assert_eq!(without_brace.is_ok(), carries);
     }
 }

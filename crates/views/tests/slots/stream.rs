@@ -11,7 +11,7 @@ use cortado_protocol::{Rules, Slot, SlotSet};
 use cortado_stream::rekey::Rekeying;
 use cortado_stream::{
     Batch, Columns, DeadLetter, Scan, SchemaSet, StreamPlan, Summary, VisitDelta, alter,
-    map_events, plan_of, scan_slot,
+    map_carrying, plan_of, scan_slot,
 };
 
 /// 2027-01-15 08:00:00.
@@ -28,6 +28,8 @@ pub(crate) struct Stream {
     pub(crate) rules: Rules,
     /// Whether readers rekey the batches.
     pub(crate) has_mixed_keys: bool,
+    /// Whether the next batch carries its values.
+    pub(crate) carries: bool,
     files: Vec<SchemaFile>,
 }
 
@@ -49,6 +51,7 @@ impl Stream {
             batches: BTreeMap::new(),
             rules: Rules::V2,
             has_mixed_keys: false,
+            carries: true,
             files: Vec::new(),
         })
     }
@@ -92,8 +95,15 @@ impl Stream {
         };
         let schemas = SchemaSet::compile(&self.plan, &self.files, self.rules).unwrap();
         let batch = (header.edge(), self.batches.len() as u64);
-        let mapped =
-            map_events(&self.plan, &schemas, self.slots, &header, batch.1, lines.as_bytes());
+        let mapped = map_carrying(
+            &self.plan,
+            &schemas,
+            self.slots,
+            &header,
+            batch.1,
+            lines.as_bytes(),
+            self.carries,
+        );
         let mut deltas = mapped.unwrap().deltas;
         let summary = Summary::decode(&deltas.pop().unwrap().1).unwrap();
         self.batches.insert(batch, deltas);

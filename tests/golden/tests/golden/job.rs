@@ -101,6 +101,7 @@ pub(crate) fn compute(plan: &Arc<BoundPlan>, log: &Log) -> Run {
             batches: stages.reads(stage).iter().map(records).collect(),
             memory: MEMORY,
             demand: Arc::downgrade(&demand),
+            views: Vec::new(),
             float_sums: false,
         }
     };

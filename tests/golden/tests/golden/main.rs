@@ -13,6 +13,7 @@ mod numbers;
 mod parts;
 mod payloads;
 mod rules;
+mod shards;
 mod sql;
 mod stages;
 mod statements;

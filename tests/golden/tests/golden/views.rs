@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use crate::values::{cut, output, publisher};
 
 /// Makes a value whose fields are private.
-fn of_json<T: DeserializeOwned>(fields: Value) -> T {
+pub(crate) fn of_json<T: DeserializeOwned>(fields: Value) -> T {
     serde_json::from_value(fields).expect("the sample has all fields")
 }
 
@@ -96,7 +96,7 @@ fn folds_have_their_released_bytes() {
     golden.check();
 }
 
-fn manifest() -> Manifest {
+pub(crate) fn manifest() -> Manifest {
     let progress = json!({ "stamp": 6, "closed_ms": 7, "final_ms": -8 });
     let run = json!({
         "id": 9, "logged": [[output(), Coverage::range(1, 3)]], "bytes": 10, "until_ms": 11,

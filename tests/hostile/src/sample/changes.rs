@@ -6,12 +6,12 @@ use cortado_protocol::gaps::{LateGaps, ViewGaps};
 use cortado_protocol::job::{JobEntry, JobSpec};
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::{
-    Content, Floors, LateSpan, LateTimes, LetterFilter, Place, StreamRequest, StreamResponse,
-    Vacuum, Vacuumed, Verdict,
+    Content, Floors, LateSpan, LateTimes, LetterFilter, Place, Publisher, StreamRequest,
+    StreamResponse, Vacuum, Vacuumed, Verdict,
 };
 use cortado_protocol::view::{
-    Acknowledgement, KeyRange, PageRequest, Succession, ViewId, ViewOptions, ViewRequest,
-    ViewResponse,
+    Acknowledgement, KeyRange, PageRequest, Shards, Succession, ViewId, ViewOptions, ViewRequest,
+    ViewResponse, Worker,
 };
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, PartOf, Rules, Slot, SlotSet};
 
@@ -139,15 +139,18 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
             view_gaps(),
         ))),
         StreamRequest::View(ViewRequest::PageOfColumns(page.clone(), [0, 4].into())),
-        StreamRequest::View(ViewRequest::UnfilteredPageOfColumns(page, [1].into())),
+        StreamRequest::View(ViewRequest::UnfilteredPageOfColumns(page.clone(), [1].into())),
         StreamRequest::View(ViewRequest::SnapshotForKeys { query: 1, views: vec![ViewId(2)] }),
+        StreamRequest::View(ViewRequest::Shards(page)),
+        StreamRequest::View(ViewRequest::Workers),
+        StreamRequest::open(Publisher { name: "p".into(), ..Publisher::default() }.bulk()),
     ]
     .map(|request| ClientRequest::Stream(JobId(1), request))
     .into_iter()
     .chain(of_backups)
 }
 
-pub(super) fn responses() -> [ClientResponse; 6] {
+pub(super) fn responses() -> [ClientResponse; 8] {
     let vacuumed = Vacuumed {
         absent: vec![node()],
         undelivered: vec!["v".into()],
@@ -164,6 +167,21 @@ pub(super) fn responses() -> [ClientResponse; 6] {
             late: LateGaps { all: late(3), acknowledged: late(2) },
             views: [(ViewId(4), view_gaps())].into(),
         }),
+        StreamResponse::View(ViewResponse::Shards(Some(Shards {
+            coordinator: node(),
+            snapshot: 1,
+            view: ViewId(2),
+            hosts: vec![node()],
+            bytes: 3,
+            pages: 4,
+        }))),
+        StreamResponse::View(ViewResponse::Workers(vec![Worker {
+            node: node(),
+            coordinates: true,
+            stores: 2,
+            folds: 3,
+            hosts: 4,
+        }])),
     ]
     .map(ClientResponse::Stream)
 }

@@ -89,7 +89,7 @@ impl Requests for SessionPort {
             }
             match request {
                 // The lane then goes by the status alone.
-                ClientRequest::Stream(_, StreamRequest::Open(_))
+                ClientRequest::Stream(_, StreamRequest::Open(_) | StreamRequest::OpenBulk(_))
                     if self.planted == Some(PlantedBug::TrustListedLane) =>
                 {
                     match self.inside.ask(request).await {

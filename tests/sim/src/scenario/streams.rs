@@ -6,7 +6,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
 use super::draws::short;
-use super::{Fault, Lasting, Scenario, Views};
+use super::{Fault, Lasting, Scenario, Strike, Views};
 
 impl Scenario {
     /// The cluster, the faults and the publishers of a seed, and a stream with columns as the only work.
@@ -40,6 +40,19 @@ impl Scenario {
             changes: rng.random(),
             ..drawn
         }
+    }
+
+    /// The same if it has views, but these begin without shards. Faults strike while the views get them.
+    #[must_use]
+    pub fn with_resharding(mut self, seed: u64) -> Self {
+        let rng = &mut StdRng::seed_from_u64(seed ^ 0x5_4a2d);
+        if let Some(views) = self.views.filter(|_| self.steps.is_empty()) {
+            let at = views.head_start + Duration::from_millis(rng.random_range(2_000..6_000));
+            self.upgrade = Some((at, Duration::from_millis(rng.random_range(200..900))));
+            let fault = [Fault::Crash, Fault::Cut][rng.random_range(0..2)];
+            self.strikes.push(Strike { stage: "reshard", after: rng.random_range(0..8), fault });
+        }
+        self
     }
 
     /// The same with twins, if it has a stream on three nodes that lose no copies.

@@ -129,7 +129,13 @@ pub(super) struct Watch {
 }
 
 fn opened_by(request: &ClientRequest) -> Option<Edge> {
-    let ClientRequest::Stream(_, StreamRequest::Open(publisher)) = request else { return None };
+    let ClientRequest::Stream(
+        _,
+        StreamRequest::Open(publisher) | StreamRequest::OpenBulk(publisher),
+    ) = request
+    else {
+        return None;
+    };
     Some(publisher.edge())
 }
 

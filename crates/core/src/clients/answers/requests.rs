@@ -347,6 +347,7 @@ fn takes_numbers(request: &StreamRequest) -> bool {
     matches!(
         request,
         StreamRequest::Open(_)
+            | StreamRequest::OpenBulk(_)
             | StreamRequest::PutSchemas { set: 1.., .. }
             | StreamRequest::PutSchemasUnder { set: 1.., .. }
             | StreamRequest::Coverage { whole: false, .. }

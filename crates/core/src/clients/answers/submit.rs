@@ -137,7 +137,12 @@ fn submitted(
     bound.plan.write().map_or(Ok(()), |write| caller.may_with(Right::Change, &write.owner))?;
     let tables = bound.plan.stored().iter().map(|table| ("table", &table.name, &table.owner));
     let streams = bound.plan.streams().iter().map(|stream| ("stream", &stream.name, &stream.owner));
-    for (kind, name, owner) in tables.chain(streams) {
+    let views = bound
+        .plan
+        .views()
+        .iter()
+        .filter_map(|view| Some(("view", &view.name, &view.hosted.as_ref()?.owner)));
+    for (kind, name, owner) in tables.chain(streams).chain(views) {
         caller.may_with(Right::Look, owner).map_err(|refused| {
             ClientError::new(refused.kind, format!("the {kind} '{name}': {refused}"))
         })?;

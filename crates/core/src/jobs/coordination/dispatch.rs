@@ -13,6 +13,7 @@ use super::schedule::Schedule;
 use super::{Coordination, Next, PROFILES, RETRY_AFTER};
 use crate::facts::Facts;
 use crate::jobs::purpose::Purpose;
+use crate::jobs::sources::shards_moved;
 use crate::jobs::task::Task;
 use crate::outbox::Outbox;
 
@@ -100,6 +101,9 @@ impl Coordination {
         tracing::info!(%job, ?cause, "a task does not get its input");
         match cause {
             Starvation::Gone(producer) => schedule.input_gone(attempt, producer),
+            Starvation::Silent(_) if schedule.needs_hosts() => {
+                return self.fail(facts, job, shards_moved());
+            }
             Starvation::Silent(producer) => {
                 schedule.input_silent(facts.config.node, attempt, producer)
             }

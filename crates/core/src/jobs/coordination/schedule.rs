@@ -6,13 +6,14 @@
 //! ends first counts. No task is slow before one of its stage has ended: only that shows how long the work takes.
 //!
 //! The partitions of a stage that reads batches are slots, so its tasks go to their owners. All loads have the same
-//! owners for a slot.
+//! owners for a slot. Those of a stage that scans a view are shards, and only their hosts can compute them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_engine::sql::Hosted;
 use cortado_engine::stages::{Source, Stages};
 use cortado_membership::ring;
 use cortado_protocol::client::StageProfile;
@@ -50,6 +51,8 @@ struct Attempt {
     asked_at: Option<Duration>,
     /// Whether it has a backup, or is one.
     backed_up: bool,
+    /// Whether it has shards of a view.
+    scans_view: bool,
     /// How long it took, and what it made.
     done: Option<(Duration, Vec<Exchanged>)>,
 }
@@ -89,6 +92,12 @@ impl Schedule {
             for source in stages.reads(stage) {
                 if let Some(stream) = plan.stream_of(*source) {
                     stream_source::weigh(stream, &mut bytes);
+                } else if let Some((_, Hosted { shards, .. })) = plan.hosted_view(*source) {
+                    let each = (shards.bytes / shards.hosts.len() as u64).clamp(1, u32::MAX.into());
+                    bytes
+                        .iter_mut()
+                        .take(shards.hosts.len())
+                        .for_each(|bytes| *bytes += each * SCAN_DISCOUNT);
                 } else if let Some(batches) = TableBatches::of(&plan, &ends, *source) {
                     batches.weigh(facts, *source, &mut bytes);
                 }
@@ -110,6 +119,18 @@ impl Schedule {
             (None, Source::Load { load, .. }) => Some(load.job),
             (None, _) => Some(self.job),
         }
+    }
+
+    /// The host of each shard, if a stage scans a view.
+    fn hosts(&self, stage: u8) -> &[NodeId] {
+        let view =
+            self.stages.reads(stage).iter().find_map(|source| self.plan.hosted_view(*source));
+        view.map_or(&[], |(_, hosted)| &hosted.shards.hosts)
+    }
+
+    /// Whether some stage scans a view.
+    pub(super) fn needs_hosts(&self) -> bool {
+        self.plan.plan.views().iter().any(|view| view.hosted.is_some())
     }
 
     fn of(&self, stage: u8) -> impl Iterator<Item = (u64, &Attempt)> {
@@ -134,6 +155,10 @@ impl Schedule {
     /// Begins the tasks that are needed and possible, and repeats the requests that are due. Returns whether it began
     /// a scan of uploaded batches that no other task has.
     pub(super) fn advance(&mut self, facts: &Facts, out: &mut Outbox) -> bool {
+        // A host has no backup.
+        self.attempts.retain(|_, attempt| {
+            attempt.done.is_some() || !attempt.scans_view || !facts.gets_no_answer_of(attempt.node)
+        });
         let (mut needed, mut scans) = (BTreeSet::from([self.stages.last()]), false);
         while let Some(stage) = needed.pop_last() {
             let open =
@@ -210,6 +235,8 @@ impl Schedule {
                 *given = given.saturating_add(bytes / discount);
                 let producers = producers.clone();
                 let (began, backed_up) = (facts.now, slow.is_some());
+                let scans_view =
+                    !partitions.and(SlotSet::first(self.hosts(stage).len())).is_empty();
                 let attempt = Attempt {
                     stage,
                     node,
@@ -219,6 +246,7 @@ impl Schedule {
                     began,
                     asked_at: None,
                     backed_up,
+                    scans_view,
                     done: None,
                 };
                 self.attempts.insert(out.fresh_id(), attempt);
@@ -252,7 +280,12 @@ impl Schedule {
             let placement = facts.placement(holder);
             // A node that stands in for an absent owner would have to fetch its whole share of the loads.
             let lasting = facts.lasting_placement(holder).filter(|_| holder != self.job);
-            let owners = |slot| {
+            let owners = |slot: Slot| {
+                if let Some(&host) = self.hosts(stage).get(usize::from(slot.0)) {
+                    // In the place of a host, this node fails the query.
+                    let is_gone = facts.members.is_lost(host) || facts.gets_no_answer_of(host);
+                    return vec![if is_gone { me } else { host }];
+                }
                 let (mut owners, tried) =
                     (placement.owners(slot).collect(), self.tried.get(&(stage, slot)));
                 prefer(&mut owners, |owner| tried.is_none_or(|tried| !tried.contains(owner)));
@@ -272,8 +305,10 @@ impl Schedule {
     /// Asks other nodes for the partitions of slow tasks, once for each.
     fn back_up(&mut self, facts: &Facts, out: &mut Outbox) {
         let is_slow = |attempt: &Attempt| {
-            let is_open =
-                attempt.done.is_none() && !attempt.backed_up && attempt.stage != self.stages.last();
+            let is_open = attempt.done.is_none()
+                && !attempt.backed_up
+                && !attempt.scans_view
+                && attempt.stage != self.stages.last();
             let is_late = || {
                 facts.now >= attempt.began + SLOW_AFTER
                     && self.patience(attempt).is_some_and(|time| facts.now >= attempt.began + time)

@@ -15,8 +15,9 @@ use cortado_views::{Address, Fences, Run};
 use crate::facts::Facts;
 use crate::jobs::sources::{Lack, of_log};
 use crate::storage::excerpt::Excerpt;
-use crate::streams::shard_work::{ShardRequest, ShardWork};
-use crate::streams::task::shards::{Segment, ShardTask};
+use crate::streams::shard_work::{Inputs, ShardRequest, ShardWork};
+use crate::streams::task::shard_reader::{Segment, ShardReader};
+use crate::streams::task::shards::ShardTask;
 
 /// How long the memory stays after the last word of its coordinator.
 const LEASE: Duration = Duration::from_secs(60);
@@ -26,7 +27,7 @@ const LEASE: Duration = Duration::from_secs(60);
 pub(crate) struct Hosting(BTreeMap<(JobId, NodeId), Lease>);
 
 /// What this host keeps for one coordinator of a stream.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub(crate) struct Lease {
     until: Duration,
     /// By name and shard.
@@ -97,11 +98,46 @@ impl Lease {
         shards: SlotSet,
         request: Arc<ShardRequest>,
     ) -> Option<ShardTask> {
+        let is_absorbed =
+            |name| matches!(request.work, ShardWork::Absorb { fold, .. } if fold == name);
+        Some(ShardTask {
+            job,
+            slot: shards.iter().next().unwrap_or(META_SLOT),
+            reader: self.reader(facts, job, &request.work.inputs())?,
+            parcels: self
+                .parcels
+                .extract_if(.., |(fold, _), _| is_absorbed(*fold))
+                .map(|(_, bytes)| bytes)
+                .collect(),
+            jumps: facts.jobs.get(job)?.stream().heritage.jumps.clone(),
+            request,
+        })
+    }
+
+    /// The segments of some runs, for a scan that may outlast their snapshot; `None` if one is not here.
+    pub(super) fn copy(&self, runs: &[Run]) -> Option<Self> {
+        let stripes = runs.iter().flat_map(Run::resident);
+        let places =
+            stripes.flat_map(|(name, shards)| shards.iter().map(move |shard| (name, shard)));
+        let segments = places.map(|place| Some((place, self.segments.get(&place)?.clone())));
+        Some(Self {
+            segments: segments.collect::<Option<_>>()?,
+            fences: self.fences.clone(),
+            ..Self::default()
+        })
+    }
+
+    /// The reader of some inputs, if all are here.
+    pub(super) fn reader(
+        &self,
+        facts: &Facts,
+        job: JobId,
+        inputs: &Inputs<'_>,
+    ) -> Option<ShardReader> {
         let log = facts.jobs.get(job)?.stream();
-        let views =
-            request.work.views().into_iter().map(|id| Some((id, Arc::clone(log.views.get(id)?))));
+        let views = inputs.views.iter().map(|id| Some((*id, Arc::clone(log.views.get(*id)?))));
         let mut segments = BTreeMap::new();
-        for stripe in request.work.runs().iter().flat_map(|run| &run.stripes) {
+        for stripe in inputs.runs.iter().flat_map(|run| &run.stripes) {
             for shard in stripe.shards.iter() {
                 segments.insert(
                     (stripe.address, shard),
@@ -109,22 +145,11 @@ impl Lease {
                 );
             }
         }
-        let is_absorbed =
-            |name| matches!(request.work, ShardWork::Absorb { fold, .. } if fold == name);
-        Some(ShardTask {
-            job,
-            slot: shards.iter().next().unwrap_or(META_SLOT),
+        Some(ShardReader {
             views: views.collect::<Option<_>>()?,
             segments,
-            parcels: self
-                .parcels
-                .extract_if(.., |(fold, _), _| is_absorbed(*fold))
-                .map(|(_, bytes)| bytes)
-                .collect(),
             fences: self.fences.clone(),
             step_bytes: facts.config.memory.view_step(),
-            jumps: log.heritage.jumps.clone(),
-            request,
         })
     }
 
@@ -170,8 +195,8 @@ impl Hosting {
 }
 
 /// The entries with the segments that some work reads.
-fn logged(work: &ShardWork) -> impl Iterator<Item = EdgeCoverage> {
-    work.runs().iter().flat_map(|run| &run.stripes).filter_map(|stripe| match stripe.address {
+fn logged(inputs: &Inputs<'_>) -> impl Iterator<Item = EdgeCoverage> {
+    inputs.runs.iter().flat_map(|run| &run.stripes).filter_map(|stripe| match stripe.address {
         Address::Log(edge, number) => Some(EdgeCoverage {
             edge,
             slots: stripe.shards,
@@ -182,27 +207,29 @@ fn logged(work: &ShardWork) -> impl Iterator<Item = EdgeCoverage> {
 }
 
 /// What some work needs, although it is retired or dropped here.
-pub(super) fn gone(facts: &Facts, job: JobId, work: &ShardWork) -> Vec<EdgeCoverage> {
+pub(super) fn gone(facts: &Facts, job: JobId, inputs: &Inputs<'_>) -> Vec<EdgeCoverage> {
     let is_dropped =
         |view: &_| facts.jobs.get(job).is_some_and(|log| log.stream().views.is_gone(*view));
-    let dropped =
-        of_log(work.views().into_iter().filter(is_dropped).map(JobEntry::number_of_view).collect());
+    let dropped = of_log(
+        inputs.views.iter().copied().filter(is_dropped).map(JobEntry::number_of_view).collect(),
+    );
     let retired =
-        logged(work).filter(|part| part.coverage.end() <= facts.ledger.floor(job, part.edge));
+        logged(inputs).filter(|part| part.coverage.end() <= facts.ledger.floor(job, part.edge));
     retired.chain([dropped]).filter(|part| !part.coverage.is_empty()).collect()
 }
 
 /// What some work lacks of the log.
-pub(super) fn lack(facts: &Facts, job: JobId, work: &ShardWork) -> Option<Lack> {
+pub(super) fn lack(facts: &Facts, job: JobId, inputs: &Inputs<'_>) -> Option<Lack> {
     let is_here = |part: &EdgeCoverage| {
         let held =
             facts.ledger.edge(job, part.edge).map(|held| held.slots(part.coverage.end() - 1, true));
         held.is_some_and(|held| held.contains_all(part.slots))
     };
     let log = facts.jobs.get(job).filter(|_| facts.knows(job));
-    let unknown = work
-        .views()
-        .into_iter()
+    let unknown = inputs
+        .views
+        .iter()
+        .copied()
         .filter(|view| log.is_none_or(|log| log.stream().views.get(*view).is_none()));
     let mut definitions = Coverage::from_iter(unknown.map(JobEntry::number_of_view));
     let has_spec = || {
@@ -216,7 +243,7 @@ pub(super) fn lack(facts: &Facts, job: JobId, work: &ShardWork) -> Option<Lack> 
         definitions = Coverage::range(0, JobEntry::NUMBERS);
     }
     let wanted =
-        [of_log(definitions)].into_iter().chain(logged(work).filter(|part| !is_here(part)));
+        [of_log(definitions)].into_iter().chain(logged(inputs).filter(|part| !is_here(part)));
     let wanted = Vec::from_iter(wanted.filter(|part| !part.coverage.is_empty()));
     if wanted.is_empty() {
         return None;

@@ -9,6 +9,7 @@ use cortado_engine::Run;
 use cortado_engine::stages::Source;
 use cortado_protocol::{JobId, SlotSet};
 
+use super::loan::Loan;
 use crate::config::PlantedBug;
 use crate::facts::Facts;
 use crate::jobs::log::BoundPlan;
@@ -24,6 +25,8 @@ pub(super) struct StageTask {
     pub(super) ends: Vec<u64>,
     pub(super) stage: u8,
     pub(super) partitions: SlotSet,
+    /// The views that it scans.
+    pub(super) loans: Vec<Loan>,
 }
 
 impl StageTask {
@@ -50,6 +53,7 @@ impl StageTask {
             |source: &Source| self.plan.stream_of(*source).is_some_and(|stream| stream.job == job);
         self.sources().iter().any(|(_, batches)| batches.job == job)
             || self.plan.stages().reads(self.stage).iter().any(is_stream)
+            || self.loans.iter().any(|loan| loan.job() == job)
     }
 
     /// What this node lacks of the task's batches. Gaps are those of the first job that has any.
@@ -59,7 +63,9 @@ impl StageTask {
         {
             return Some(Lack::Lost(outrun(self.plan.table_of(dropped.job))));
         }
-        if let Some(lack) = self.streams().iter().find_map(|(_, batches)| batches.lack(facts)) {
+        let of_streams = || self.streams().iter().find_map(|(_, batches)| batches.lack(facts));
+        if let Some(lack) = self.loans.iter().find_map(|loan| loan.lack(facts)).or_else(of_streams)
+        {
             return Some(lack);
         }
         let gaps = |of_job: &[TableBatches]| {
@@ -90,6 +96,7 @@ impl StageTask {
             partitions: self.partitions,
             pieces,
             batches: self.sources().into_iter().map(locate).chain(streams).collect(),
+            views: self.loans.iter().map(|loan| loan.scan(facts)).collect::<Option<_>>()?,
             memory: facts.config.memory.operators,
             demand: Arc::downgrade(demand),
             float_sums: facts.config.planted == Some(PlantedBug::FloatSums),

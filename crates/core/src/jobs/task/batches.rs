@@ -1,9 +1,10 @@
 //! The batches of a task, read from this node's log for the engine.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use cortado_engine::FinalError;
-use cortado_engine::Mapped;
 use cortado_engine::blocks::in_memory;
 use cortado_engine::sql::StreamTable;
 use cortado_engine::stages::{Batches, Held, Source};
@@ -19,18 +20,21 @@ use cortado_stream::{Scan, SchemaSet, StreamPlan, VisitDelta, map_uncommitted, s
 
 use crate::jobs::log::{BoundPlan, job_entry};
 use crate::storage::excerpt::home_of;
-use crate::storage::reading::{ScratchOf, read_entry};
+use crate::storage::reading::{ScratchOf, Stop, read_entry};
 use crate::storage::record::Located;
+use crate::streams::task::shard_reader::ViewScan;
 
+type DeltasBySlot = BTreeMap<Slot, Vec<(Batch, Bytes)>>;
 type Visit<'v> = &'v mut dyn FnMut(Held<'_>) -> Result<(), FinalError>;
 
 /// The stored batches that one task reads.
 pub(super) struct LoggedBatches<'a> {
     pub(super) sources: &'a [(Source, Vec<Located>)],
+    pub(super) views: &'a [ViewScan],
     pub(super) partitions: SlotSet,
     pub(super) plan: &'a BoundPlan,
     pub(super) scratch: &'a ScratchOf<'a>,
-    /// Bytes in which the scan of a stream sorts ids.
+    /// Bytes in which the scan of a stream sorts ids. It keeps as many of batches.
     pub(super) memory: usize,
     /// The records that were found unreadable.
     pub(super) unreadable: RefCell<Vec<Located>>,
@@ -77,17 +81,28 @@ impl Batches for LoggedBatches<'_> {
         wanted: &[EventColumn],
         visit: VisitEvents<'_>,
     ) -> Result<(), FinalError> {
+        if let Some(view) = self.views.iter().find(|view| view.source == source) {
+            return view.run(self.scratch.records, wanted, visit).unwrap_or_else(
+                |stop| match stop {
+                    Stop::Unreadable(records) => self.report(records).and(Err(FinalError::Damaged)),
+                    Stop::Mismatch(why) | Stop::Failed(why) => Err(FinalError::Spec(why)),
+                },
+            );
+        }
         let records = self.records_of(source);
         let Some(stream) = self.plan.stream_of(source).filter(|_| !records.is_empty()) else {
             return Ok(());
         };
         let (plan, files) = self.definitions(records)?;
         let columns = plan.columns_in(&files).map_err(FinalError::Spec)?;
-        let own = uncommitted(stream, &plan, &files)?;
-        let (parts, records): (Vec<_>, Vec<_>) =
+        let mut at_hand = uncommitted(stream, &plan, &files)?;
+        let (parts, mut records): (Vec<Located>, Vec<_>) =
             records.iter().partition(|(key, ..)| key.edge.is_part());
-        let (horizon_ms, times, records) = (plan.horizon_ms(), &stream.cut.times, &records);
         let (slots, is_mixed) = (stream.slots.into(), stream.cut.has_mixed_keys());
+        if !is_mixed {
+            self.read_ahead(&mut records, &mut at_hand)?;
+        }
+        let (horizon_ms, times, records) = (plan.horizon_ms(), &stream.cut.times, &records);
         self.partitions.and(SlotSet::first(slots)).iter().try_for_each(|slot| {
             let blocks = &|visit: VisitBlock<'_>| self.blocks(&parts, slot, visit);
             let scan = Scan {
@@ -102,10 +117,11 @@ impl Batches for LoggedBatches<'_> {
             let wanted = SlotSet::one(slot);
             let read = if is_mixed { SlotSet::first(slots) } else { wanted };
             let deltas = |take: VisitDelta<'_>| {
-                for (batch, mapped) in &own {
-                    let mut of_slot = mapped.deltas.iter().filter(|(other, _)| *other == slot);
-                    of_slot.try_for_each(|(_, delta)| take(*batch, delta))?;
-                }
+                at_hand
+                    .get(&slot)
+                    .into_iter()
+                    .flatten()
+                    .try_for_each(|(batch, delta)| take(*batch, delta))?;
                 self.entries(records, read, |entry, held| {
                     let mut deltas =
                         Vec::from_iter(entry.deltas().filter(|(slot, _)| held.contains(*slot)));
@@ -124,6 +140,26 @@ impl Batches for LoggedBatches<'_> {
 impl LoggedBatches<'_> {
     fn records_of(&self, source: Source) -> &[Located] {
         self.sources.iter().find(|(other, _)| *other == source).map_or(&[], |(_, records)| records)
+    }
+
+    /// Takes the records of batches out of a list and reads them, as far as they fit the memory. The others are read twice for each slot.
+    fn read_ahead(
+        &self,
+        records: &mut Vec<Located>,
+        deltas: &mut DeltasBySlot,
+    ) -> Result<(), FinalError> {
+        let mut bytes = 0;
+        let first = Vec::from_iter(records.extract_if(.., |(_, record, _)| {
+            bytes += record.len as usize;
+            bytes <= self.memory
+        }));
+        self.entries(&first, self.partitions, |entry, held| {
+            let batch = (entry.head.key.edge, entry.head.key.number);
+            for (slot, delta) in entry.deltas().filter(|(slot, _)| held.contains(*slot)) {
+                deltas.entry(slot).or_default().push((batch, delta));
+            }
+            Ok(())
+        })
     }
 
     /// Visits the blocks that some parts have in a slot, and reads no more of them than the visitor does.
@@ -213,11 +249,19 @@ fn uncommitted(
     stream: &StreamTable,
     plan: &StreamPlan,
     files: &[SchemaFile],
-) -> Result<Vec<(Batch, Mapped)>, FinalError> {
+) -> Result<DeltasBySlot, FinalError> {
+    let mut deltas = DeltasBySlot::new();
     if stream.cut.uncommitted.is_empty() {
-        return Ok(Vec::new());
+        return Ok(deltas);
     }
     let schemas = SchemaSet::compile(plan, files, Rules::NEWEST)
         .map_err(|error| FinalError::Spec(error.to_string()))?;
-    Ok(map_uncommitted(plan, &schemas, stream.slots.into(), &stream.cut.uncommitted)?)
+    for (batch, mapped) in
+        map_uncommitted(plan, &schemas, stream.slots.into(), &stream.cut.uncommitted)?
+    {
+        for (slot, delta) in mapped.deltas {
+            deltas.entry(slot).or_default().push((batch, delta));
+        }
+    }
+    Ok(deltas)
 }

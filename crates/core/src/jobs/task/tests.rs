@@ -85,6 +85,7 @@ fn between_the_slices_of_a_scan_short_tasks_run() {
             batches: vec![(Source::Upload(0), entries.clone())],
             memory,
             demand: Arc::downgrade(&demand),
+            views: Vec::new(),
             float_sums: false,
         };
         let TaskOutput::Computed(Computed::Output(output)) = execute(task, &tape) else {

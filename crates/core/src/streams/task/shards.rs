@@ -1,30 +1,26 @@
 //! The task of a host: it absorbs, merges, sweeps or reads its shards of a view.
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cortado_engine::view::{Having, View};
+use cortado_engine::view::Having;
 use cortado_protocol::backup::Jumps;
 use cortado_protocol::client::ClientResponse;
 use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::limits::CHUNK_BYTES;
 use cortado_protocol::stream::StreamResponse;
 use cortado_protocol::view::{ViewId, ViewResponse};
-use cortado_protocol::{EntryKey, JobId, META_SLOT, Slot, SlotSet, frame};
-use cortado_stream::{Attachment, PackedRows};
-use cortado_views::{
-    Address, Compaction, Fences, Label, Parcel, Reading, Sharding, Sweep, TreeError, merge_partials,
-};
+use cortado_protocol::{EntryKey, JobId, Slot, SlotSet, frame};
+use cortado_stream::PackedRows;
+use cortado_views::{Compaction, Label, Parcel, Sharding, Sweep, TreeError, merge_partials};
 
-use super::parts::read;
-use crate::storage::excerpt::{self, Excerpt};
+use super::shard_reader::ShardReader;
+
 use crate::storage::reading::{Records, Stop};
 use crate::streams::shard_work::{
     MergeAnswer, PageWanted, Products, ShardRequest, ShardWork, Storage, SweepAnswer,
 };
-use crate::streams::view_log::StoredView;
 
 /// Bytes of a view's rows after which an entry ends, before compression.
 const ROWS_BYTES: usize = 2 << 20;
@@ -36,38 +32,11 @@ pub struct ShardTask {
     pub(crate) request: Arc<ShardRequest>,
     /// The slot of its output.
     pub(crate) slot: Slot,
-    pub(crate) views: BTreeMap<ViewId, Arc<StoredView>>,
-    pub(crate) segments: BTreeMap<(Address, Slot), Segment>,
+    pub(crate) reader: ShardReader,
     /// The encoded [`Parcel`]s of a fold.
     pub(crate) parcels: Vec<Bytes>,
-    pub(crate) fences: Fences,
-    pub(crate) step_bytes: usize,
+
     pub(crate) jumps: Jumps,
-}
-
-/// Where this node has a segment.
-#[derive(Debug)]
-pub(crate) enum Segment {
-    Resident(Bytes),
-    Logged(Excerpt),
-}
-
-impl Segment {
-    fn load(&self, shard: Slot, records: &dyn Records) -> Result<Bytes, Stop> {
-        let bytes = match self {
-            Self::Resident(bytes) => Some(bytes.clone()),
-            Self::Logged(excerpt) if shard == META_SLOT => {
-                match read(&excerpt.located, records)?.batch.attachment {
-                    Some(Attachment::Segment(bytes)) => Some(bytes),
-                    _ => None,
-                }
-            }
-            Self::Logged(excerpt) => {
-                excerpt::read(&[*excerpt], records)?.pop().and_then(|entry| entry.delta(shard))
-            }
-        };
-        Ok(bytes.ok_or(TreeError::Malformed)?)
-    }
 }
 
 impl ShardTask {
@@ -86,7 +55,7 @@ impl ShardTask {
             ShardWork::Page(view, wanted) => self.page(*view, wanted, records)?,
             ShardWork::Baseline(view, shard, baseline, after) => {
                 let (label, mut cursor) = (self.label(*view), after.clone());
-                let rows = self.read(*view, records, |reading| {
+                let rows = self.reader.read(*view, records, |reading| {
                     baseline.page(*shard, &mut cursor, label, reading)
                 })?;
                 response(
@@ -99,31 +68,17 @@ impl ShardTask {
         Ok(made)
     }
 
-    fn view(&self, view: ViewId) -> Result<&View, Stop> {
-        Ok(self.views[&view].compiled()?)
+    /// Whether it copies runs from the meta slot into shards.
+    pub(crate) fn is_resharding(&self) -> bool {
+        matches!(&self.request.work, ShardWork::Merge(_, merge, _) if merge.resharding.is_some())
     }
 
     fn label(&self, view: ViewId) -> Label<'_> {
-        Label { name: &self.views[&view].spec.name, ids: (self.job, view), jumps: &self.jumps }
-    }
-
-    fn read<T>(
-        &self,
-        view: ViewId,
-        records: &dyn Records,
-        work: impl FnOnce(Reading<'_>) -> Result<T, TreeError>,
-    ) -> Result<T, Stop> {
-        let stopped = RefCell::new(None);
-        let load = |address, shard| {
-            let segment = self.segments.get(&(address, shard)).ok_or(TreeError::Malformed)?;
-            segment.load(shard, records).map_err(|stop| {
-                stopped.replace(Some(stop));
-                TreeError::Missing
-            })
-        };
-        let (view, fences, step_bytes) = (self.view(view)?, &self.fences, self.step_bytes);
-        work(Reading { view, load: &load, fences, step_bytes })
-            .map_err(|error| stopped.take().unwrap_or(error.into()))
+        Label {
+            name: &self.reader.views[&view].spec.name,
+            ids: (self.job, view),
+            jumps: &self.jumps,
+        }
     }
 
     fn absorb(
@@ -143,7 +98,7 @@ impl ShardTask {
             let lists: Option<Vec<_>> =
                 slots.iter().map(|slot| by_slot.get(&slot)?.get(at)).collect();
             let (addition, stripes) = merge_partials(
-                self.view(view)?,
+                self.reader.view(view)?,
                 sharding,
                 &lists.ok_or(TreeError::Malformed)?,
                 stamp,
@@ -162,12 +117,12 @@ impl ShardTask {
         records: &dyn Records,
         made: &mut Products,
     ) -> Result<MergeAnswer, Stop> {
-        let new = self.view(view)?;
+        let new = self.reader.view(view)?;
         let (merged, stripes) = match &merge.heritage {
             Some(heritage) => {
-                self.read(heritage.old, records, |reading| merge.inherit(reading, new))?
+                self.reader.read(heritage.old, records, |reading| merge.inherit(reading, new))?
             }
-            None => self.read(view, records, |reading| merge.step(reading))?,
+            None => self.reader.read(view, records, |reading| merge.step(reading))?,
         };
         match storage {
             Storage::Answer => {
@@ -198,7 +153,7 @@ impl ShardTask {
         made: &mut Products,
     ) -> Result<SweepAnswer, Stop> {
         let (rows, swept, digests) =
-            self.read(view, records, |reading| sweep.step(self.label(view), reading))?;
+            self.reader.read(view, records, |reading| sweep.step(self.label(view), reading))?;
         made.resident.extend(digests.into_iter().map(|stripe| (name, stripe)));
         let pieces = in_pieces(&rows, ROWS_BYTES, String::len).map(PackedRows::of).collect();
         let bytes = rows.iter().map(|row| row.len() as u64).sum();
@@ -209,8 +164,9 @@ impl ShardTask {
         let PageWanted { view, range, start, is_filtered, columns } = wanted;
         let having = if *is_filtered { Having::Applies } else { Having::Ignored };
         let is_wanted = |at| columns.as_ref().is_none_or(|columns| columns.contains(&at));
-        let page =
-            self.read(id, records, |reading| view.page(range, start, having, &is_wanted, reading))?;
+        let page = self
+            .reader
+            .read(id, records, |reading| view.page(range, start, having, &is_wanted, reading))?;
         Ok(response(StreamResponse::View(ViewResponse::Page { next: page.next }), page.rows))
     }
 }

@@ -28,7 +28,13 @@ impl Bench {
         let (mut out, mut exchange) = (Outbox::new(1), Exchange::default());
         let plan = Arc::new(BoundPlan::new(spec_of(JOB), Rules::V2).unwrap());
         let stage = plan.stages().last();
-        let task = StageTask { plan, ends: vec![0], stage, partitions: SlotSet::first(4) };
+        let task = StageTask {
+            loans: Vec::new(),
+            plan,
+            ends: vec![0],
+            stage,
+            partitions: SlotSet::first(4),
+        };
         exchange.start(&facts, &mut out, key(), task, &[(node("b"), PRODUCER)]);
         let mut bench = Self { facts, out, exchange };
         assert_eq!(bench.did(), "pull 0");
