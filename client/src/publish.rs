@@ -12,6 +12,7 @@
 use std::sync::Arc;
 
 use cortado_protocol::JobId;
+use cortado_sdk::publisher::generation::BatchSize;
 pub(crate) use cortado_sdk::publisher::now_ms;
 use cortado_sdk::publisher::repeatable_schemas;
 use cortado_sdk::repeatable::Repeatable;
@@ -58,9 +59,18 @@ pub async fn publish(
         }
         None => None,
     };
-    let mut publisher =
-        Repeatable::open(cluster.clone(), job, &options.publisher, options.backfill, observer)
-            .await?;
+    // Roll-ups can make the deltas of a large batch exceed an entry.
+    let is_bulk = plan.has_columns() && !matches!(options.source, Source::Synthetic(_));
+    let batches = if is_bulk { BatchSize::Bulk } else { BatchSize::Small };
+    let mut publisher = Repeatable::open(
+        cluster.clone(),
+        job,
+        &options.publisher,
+        options.backfill,
+        batches,
+        observer,
+    )
+    .await?;
     loop {
         let numbering = publisher.numbering().await?;
         let schemas = match options.source {

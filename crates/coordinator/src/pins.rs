@@ -26,6 +26,8 @@ const IN_USE_FOR: Duration = Duration::from_secs(1);
 const RENEW_EVERY: Duration = Duration::from_millis(250);
 /// Most snapshots that are kept.
 const PINS: usize = 1_024;
+/// Rows take about so many times the bytes of their runs.
+const COMPRESSION: u64 = 4;
 
 /// Where the rows of a snapshot are.
 #[derive(Serialize, Deserialize)]
@@ -41,7 +43,7 @@ impl Pin {
     /// Where the rows of a page and of all later ones are, if they are in shards and may all be read.
     pub(super) fn shards(&self, facts: &Facts, page: &PageRequest) -> Option<Shards> {
         let view = self.views.get(&page.view).filter(|view| is_scannable(view))?;
-        let (bytes, filled) = view.extent(&page.range);
+        let (bytes, _) = view.extent(&page.range);
         let hosts = SlotSet::first(view.sharding.shards.into())
             .iter()
             .map(|shard| Some(self.hosts.of(shard)?.0));
@@ -51,8 +53,7 @@ impl Pin {
             view: page.view,
             hosts: hosts.collect::<Option<_>>()?,
             bytes,
-            pages: self.hosts.sharing(filled).count() as u64
-                + bytes / facts.config.memory.view_step() as u64,
+            pages: (COMPRESSION * bytes).div_ceil(facts.config.memory.view_step() as u64),
         })
     }
 }

@@ -18,7 +18,7 @@ use tokio::task::JoinSet;
 
 pub use self::numbering::Numbering;
 use crate::publisher::Port as _;
-use crate::publisher::generation::{Opened, follow, go_on, open_repeatable};
+use crate::publisher::generation::{BatchSize, Opened, follow, go_on, open_repeatable};
 use crate::upload::{Port, PublisherPort, Read, Reads, Sent, Uploader};
 use crate::{Error, Observer, requests, streams};
 
@@ -57,10 +57,12 @@ impl<'a> Repeatable<'a> {
         job: JobId,
         name: &str,
         backfill: bool,
+        batches: BatchSize,
         observer: &'a dyn Observer,
     ) -> Result<Self, Error> {
         let port = PublisherPort::new(Arc::clone(&cluster), job, observer);
-        let Opened { publisher, before, status } = open_repeatable(&port, name, backfill).await?;
+        let Opened { publisher, before, status } =
+            open_repeatable(&port, name, backfill, batches).await?;
         let set = Arc::new(AtomicU32::new(status.schema_set.unwrap_or_default()));
         let mut watcher = JoinSet::new();
         watcher.spawn(watch_set(Arc::clone(&cluster), job, Arc::clone(&set)));

@@ -64,8 +64,9 @@ pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started
         return adopt(cluster, job, new).await;
     }
     let (view, rules) = cluster.terms().await?;
-    let has_checks = |plan: StreamPlan| !plan.columns().checks().is_empty();
-    if StreamPlan::parse(new.text).is_ok_and(has_checks) && !has_protocol_25(cluster).await? {
+    let plan = StreamPlan::parse(new.text).ok();
+    let has_checks = |plan: &StreamPlan| !plan.columns().checks().is_empty();
+    if plan.as_ref().is_some_and(has_checks) && !has_protocol_25(cluster).await? {
         let message = "CHECK needs protocol 25: upgrade all nodes first; see `cortado nodes`";
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
     }
@@ -76,7 +77,11 @@ pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started
         owner: String::new(),
         plan_name: new.name.to_owned(),
         plan_toml: new.text.to_owned(),
-        slots: view.slots,
+        slots: if plan.is_some_and(|plan| plan.has_columns()) {
+            view.slots
+        } else {
+            slots_for_windows(view.members.len()).min(view.slots)
+        },
         tables: Vec::new(),
     };
     await_catalog(cluster).await?;
@@ -92,6 +97,12 @@ pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started
     }
     put_first_set(cluster, job, new.schemas).await?;
     Ok(Started::New(job))
+}
+
+/// The slots that keep so many nodes busy. The coordinator makes the rows of windows, so more slots would only compress worse.
+fn slots_for_windows(nodes: usize) -> u8 {
+    const LEAST: usize = 8;
+    u8::try_from(nodes.saturating_mul(2).max(LEAST)).unwrap_or(u8::MAX)
 }
 
 /// Waits until the catalog has begun, which decides between two new streams of one name.

@@ -32,8 +32,6 @@ pub(crate) fn view_name(name: &str) -> &str {
     name.strip_prefix(KEYS_OF).unwrap_or(name)
 }
 
-/// Up to so many pages cost less than a query on the nodes.
-const FEW_PAGES: u64 = 4;
 /// Hosts fetch so many bytes of tables to join them with a smaller view.
 const JOINED_BYTES: u64 = 4 << 20;
 
@@ -217,7 +215,8 @@ impl Sources {
         }
         let joined: u64 =
             plan.stored().iter().flat_map(|table| &table.loads).map(|load| load.bytes).sum();
-        if pages > FEW_PAGES && joined <= bytes.max(JOINED_BYTES) {
+        // The rows of one page are computed at once, without a place in any queue.
+        if pages > 1 && joined <= bytes.max(JOINED_BYTES) {
             self.catalog.views.iter_mut().for_each(|(name, view)| view.hosted = all.remove(name));
         }
         Ok(self.are_views_hosted())

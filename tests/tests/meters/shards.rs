@@ -8,8 +8,13 @@ use super::meter::{HOURLY, Meter, prompt, usage};
 const REFUNDS: &str =
     "CREATE MATERIALIZED VIEW refunds AS SELECT count(*) AS n FROM usage WHERE type = 'refund'";
 const LARGE: &str = "CREATE MATERIALIZED VIEW large AS
-    SELECT subject, 1 / (count(*) - 2) AS failing FROM usage GROUP BY ALL HAVING sum(tokens) >= 1400";
+    SELECT subject, ('x' || count(*))::bigint AS failing FROM usage GROUP BY ALL HAVING sum(tokens) >= 29900";
 const SUMS: &str = "SELECT count(*), sum(tokens), max(n) FROM hourly, refunds";
+
+/// A name that does not compress, so that the views are worth a scan at their hosts.
+fn customer(number: u32) -> String {
+    format!("{:x}", cortado_protocol::content_hash(&number.to_le_bytes()))
+}
 
 /// Waits until so many nodes share the slots and the shards evenly.
 fn await_shares(meter: &Meter, nodes: u64) {
@@ -29,9 +34,9 @@ fn await_shares(meter: &Meter, nodes: u64) {
 fn added_nodes_take_their_shares_and_scan_their_shards() {
     let mut meter = Meter::up(3, &[&usage("retention = '90d'"), HOURLY, REFUNDS, LARGE]);
     meter.post(&Vec::from_iter(
-        (0..1_000).map(|id| prompt(id, "11-01T10:00", &format!("c{}", id % 500), id)),
+        (0..20_000).map(|id| prompt(id, "11-01T10:00", &customer(id % 10_000), id)),
     ));
-    assert_eq!(meter.rows(SUMS), json!([[500, 499_500, 0]]));
+    assert_eq!(meter.rows(SUMS), json!([[10_000, 199_990_000, 0]]));
     await_shares(&meter, 3);
     meter.cluster.local("add").args(&["--count", "3"]).run().ok();
     await_shares(&meter, 6);
@@ -39,20 +44,21 @@ fn added_nodes_take_their_shares_and_scan_their_shards() {
 
     // Only stages on the nodes have times.
     assert!(meter.sql(&format!("EXPLAIN ANALYZE {SUMS}")).run().ok().stdout.contains(" ms"));
-    meter.csv("CREATE TABLE plans AS SELECT 'c7' AS subject");
+    meter.csv(&format!("CREATE TABLE plans AS SELECT '{}' AS subject", customer(7)));
     meter.token = meter.cluster.token("dashboard", "reader");
-    assert_eq!(meter.rows(SUMS), json!([[500, 499_500, 0]]));
+    assert_eq!(meter.rows(SUMS), json!([[10_000, 199_990_000, 0]]));
     assert_eq!(
         meter.rows("SELECT sum(tokens) FROM hourly JOIN plans USING (subject)"),
-        json!([[514]])
+        json!([[10_014]])
     );
     assert_eq!(meter.rows("SELECT count(subject) FROM large"), json!([[50]]));
-    assert!(meter.ask("SELECT * FROM large").json_error().contains("division by zero"));
+    let look_up = meter.ask(&format!("SELECT * FROM large WHERE subject = '{}'", customer(9_999)));
+    assert!(meter.ask("SELECT * FROM large").json_error().ends_with(&look_up.json_error()));
 
     let coordinator = meter.cluster.coordinator(&meter.job());
     meter.cluster.kill(&meter.cluster.others(&coordinator)[0]);
     meter.node = coordinator;
     let answer = meter.ask(SUMS).json();
-    assert_eq!(answer["rows"], json!([[500, 499_500, 0]]));
+    assert_eq!(answer["rows"], json!([[10_000, 199_990_000, 0]]));
     assert_eq!(answer["cuts"].as_array().unwrap().len(), 1);
 }

@@ -67,39 +67,27 @@ impl Core {
         message: ShardMessage,
         tail: &Bytes,
     ) {
-        let (hosting, now) = (&mut self.slot_tasks.hosting, self.facts.now);
-        match message {
+        let (facts, out, tasks) = (&self.facts, &mut self.out, &mut self.slot_tasks);
+        let event = match message {
             ShardMessage::Partials { coordinator, fold, slots, offset, len } => {
-                hosting.lease(now, job, coordinator).receive(
-                    from,
-                    (fold, slots),
-                    offset,
-                    len,
-                    tail,
-                );
-                self.slot_tasks.after_append(&self.facts, &mut self.out, job);
+                let lease = tasks.hosting.lease(facts.now, job, coordinator);
+                lease.receive(from, (fold, slots), offset, len, tail);
+                return tasks.after_append(facts, out, job);
             }
             ShardMessage::Retain { names, below } => {
-                hosting.lease(now, job, from).retain(&names, below)
+                return tasks.hosting.lease(facts.now, job, from).retain(&names, below);
             }
-            ShardMessage::Lost(name) => self.tell_streams(Event::SegmentsLost { job, name }),
-            ShardMessage::Lend(snapshot) => {
-                self.tell_streams(Event::Lent { job, snapshot, pin: tail })
-            }
-            ShardMessage::Renew(snapshot) => self.tell_streams(Event::Renewed { job, snapshot }),
-            ShardMessage::Borrow(wanted) => {
-                self.tell_streams(Event::Borrowing { from, job, wanted })
-            }
-            ShardMessage::Share(ticket) => {
-                self.slot_tasks.on_share(&self.facts, &mut self.out, (from, ticket), tail)
-            }
+            ShardMessage::Share(ticket) => return tasks.on_share(facts, out, (from, ticket), tail),
+            ShardMessage::Lost(name) => Event::SegmentsLost { job, name },
+            ShardMessage::Lend(snapshot) => Event::Lent { job, snapshot, pin: tail },
+            ShardMessage::Renew(snapshot) => Event::Renewed { job, snapshot },
+            ShardMessage::Borrow(wanted) => Event::Borrowing { from, job, wanted },
             ShardMessage::Carry(ticket) => {
-                self.tell_streams(Event::Carry { origin: (from, ticket), job, order: tail })
+                Event::Carry { origin: (from, ticket), job, order: tail }
             }
-            ShardMessage::Carried(ticket) => {
-                self.tell_streams(Event::Carried { job, ticket, outcome: tail })
-            }
-        }
+            ShardMessage::Carried(ticket) => Event::Carried { job, ticket, outcome: tail },
+        };
+        self.tell_streams(event);
     }
 
     /// A coordinator, a producer or a consumer says something about the stages of a job.

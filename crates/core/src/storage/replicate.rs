@@ -55,6 +55,13 @@ struct Outstanding {
 /// The key of an entry, with its slots if it is a [share](EntryHead::is_share).
 type Name = (EntryKey, SlotSet);
 
+/// A head without the lengths of its deltas, which depend on whether these carry values.
+fn content_of(head: &EntryHead) -> EntryHead {
+    let mut head = head.clone();
+    head.parts.iter_mut().for_each(|part| part.len = 0);
+    head
+}
+
 /// Entries on their way to W nodes.
 #[derive(Default)]
 pub(crate) struct Replicator {
@@ -155,7 +162,7 @@ impl Replicator {
         }
         let name = (key, if entry.head.is_share() { entry.head.slots } else { SlotSet::EMPTY });
         if let Some(outstanding) = self.outstanding.get_mut(&name) {
-            if outstanding.entry.head != entry.head {
+            if content_of(&outstanding.entry.head) != content_of(&entry.head) {
                 failed(out, key, asker, conflict(key));
             } else if let (Asker::Batch { tickets, .. }, Asker::Batch { tickets: more, .. })
             | (Asker::Block(tickets), Asker::Block(more)) =

@@ -32,6 +32,15 @@ pub struct Opened {
     pub status: StreamStatus,
 }
 
+/// How a new source is cut. One that has begun keeps its size: see [`Publisher::is_bulk`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BatchSize {
+    /// As every release does.
+    Small,
+    /// Into large batches, once all nodes speak protocol 25.
+    Bulk,
+}
+
 /// Opens the generation with which a publisher continues whose batches can be made again.
 ///
 /// # Errors
@@ -40,10 +49,12 @@ pub async fn open_repeatable(
     port: &impl Port,
     name: &str,
     backfill: bool,
+    batches: BatchSize,
 ) -> Result<Opened, ClientError> {
+    let may_be_bulk = batches == BatchSize::Bulk && port.has_protocol_25().await;
     loop {
         let status = informed_status(port, None).await?;
-        let (publisher, before) = choose(&status, name, backfill, port.has_protocol_25().await)?;
+        let (publisher, before) = choose(&status, name, backfill, may_be_bulk)?;
         if record(port, &publisher, &status).await? {
             // The process before may have died between the two steps of `follow`.
             for left in unended(&status, name) {

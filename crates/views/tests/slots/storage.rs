@@ -28,11 +28,18 @@ fn cloud_event(number: i64) -> String {
 
 #[test]
 fn a_batch_takes_about_a_fifth_of_its_bytes() {
-    let mut stream = usage(64);
-    let lines = Vec::from_iter((0..4_000).map(cloud_event)).join("\n");
-    let (batch, dead) = stream.send("p", &lines);
-    let stored: usize = stream.batches[&batch].iter().map(|(_, delta)| delta.len()).sum();
-    assert!(dead.is_empty() && 100 * stored <= 22 * lines.len(), "{stored} of {}", lines.len());
+    // A small batch of a stream from an earlier release, and a bulk batch of a new stream.
+    for (slots, events, percent) in [(8, 1_000, 22), (64, 4_000, 23)] {
+        let mut stream = usage(slots);
+        let lines = Vec::from_iter((0..events).map(cloud_event)).join("\n");
+        let (batch, dead) = stream.send("p", &lines);
+        let stored: usize = stream.batches[&batch].iter().map(|(_, delta)| delta.len()).sum();
+        assert!(
+            dead.is_empty() && 100 * stored <= percent * lines.len(),
+            "{stored} of {}",
+            lines.len()
+        );
+    }
 }
 
 #[test]

@@ -7,7 +7,7 @@ use cortado_protocol::frame::{from_postcard, to_postcard};
 use cortado_protocol::stream::{Cursor, StreamHeader};
 use cortado_protocol::{EntryKey, JobId, Rules, SlotSet};
 use cortado_stream::{SchemaSet, map_carrying};
-use cortado_views::{Baseline, Report};
+use cortado_views::Report;
 use golden::{Format, Golden};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use crate::statements::{MIDNIGHT_MS, PLAN, event};
 use crate::values::{cut, output, publisher};
-use crate::views::{manifest, of_json};
+use crate::views::of_json;
 
 fn add<T: Serialize + DeserializeOwned>(golden: &mut Golden, name: &str, fields: Value) {
     golden.bytes(name, &to_postcard(&of_json::<T>(fields)));
@@ -59,9 +59,8 @@ fn requests_to_hosts_have_their_released_bytes() {
         "view": readable(), "range": { "prefixes": [[1]], "windows": [2, 3] }, "is_filtered": false, "columns": [4],
         "start": { "shard": 5, "from": [6], "later": slots, "is_first": true },
     });
-    let mut filled = manifest();
-    filled.refolds.clear();
-    let baseline = Baseline::of(&filled, of_json(json!(2)), cut(), 3).unwrap();
+    let baseline =
+        json!({ "view": readable(), "cut": cut(), "progress": progress(1), "checkpoint_ms": 2 });
     for (name, work) in [
         ("Absorb", json!({ "fold": 1, "slots": slots, "stamp": 2, "views": [[3, sharding(), 4]] })),
         ("Merge", json!([1, merge, { "Log": { "edge": output(), "first": 2, "count": 3 } }])),
@@ -108,7 +107,7 @@ fn answers_of_hosts_have_their_released_bytes() {
 
 #[test]
 fn sparse_heads_and_carried_values_have_their_released_bytes() {
-    let mut golden = Golden::new(Format::Payloads, "shards");
+    let mut golden = Golden::new(Format::Payloads, "sparse-and-carried");
     let key = EntryKey { job: JobId(1), edge: publisher(), number: 2 };
     let mut entry = Entry::new(key, Source::default(), SlotSet::META, &[]);
     entry.head.vacant = SlotSet::first(3);

@@ -96,7 +96,7 @@ fn folds_have_their_released_bytes() {
     golden.check();
 }
 
-pub(crate) fn manifest() -> Manifest {
+fn manifest() -> Manifest {
     let progress = json!({ "stamp": 6, "closed_ms": 7, "final_ms": -8 });
     let run = json!({
         "id": 9, "logged": [[output(), Coverage::range(1, 3)]], "bytes": 10, "until_ms": 11,

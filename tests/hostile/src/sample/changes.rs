@@ -143,7 +143,7 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
         StreamRequest::View(ViewRequest::SnapshotForKeys { query: 1, views: vec![ViewId(2)] }),
         StreamRequest::View(ViewRequest::Shards(page)),
         StreamRequest::View(ViewRequest::Workers),
-        StreamRequest::open(Publisher { name: "p".into(), ..Publisher::default() }.bulk()),
+        StreamRequest::OpenBulk(Publisher { name: "p".into(), ..Publisher::default() }.bulk()),
     ]
     .map(|request| ClientRequest::Stream(JobId(1), request))
     .into_iter()

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::{JobId, Rules};
+use cortado_sdk::publisher::generation::BatchSize;
 use cortado_sdk::publisher::{self, Events, Lane, Live, LiveOptions, Naming};
 use cortado_sdk::repeatable::{Numbering, Repeatable};
 use cortado_sdk::upload::{PublisherPort, Read, reads_from};
@@ -162,7 +163,8 @@ impl Producer {
     async fn publish_repeatable(&self) -> Result<(), Error> {
         let Feed { name, backfill, .. } = &self.feed;
         let mut publisher =
-            Repeatable::open(self.port.clone(), self.job, name, *backfill, &()).await?;
+            Repeatable::open(self.port.clone(), self.job, name, *backfill, BatchSize::Bulk, &())
+                .await?;
         loop {
             let (numbering, (sender, reads)) = (publisher.numbering().await?, mpsc::channel(1));
             let has_ended = tokio::select! {

@@ -9,7 +9,7 @@ use cortado_protocol::job::BatchHeader;
 use cortado_protocol::stream::{PublisherStatus, Retirement, Seal, StreamResponse};
 
 use super::*;
-use crate::publisher::generation::open_repeatable;
+use crate::publisher::generation::{BatchSize, open_repeatable};
 
 const PLAN: &str = "name = 's'\n[stream]\nid = 'i'\ntime = { field = 't', format = 'unix_ms' }\n\
                     retention = '1h'\n[[windows]]\noutput = 'w'\nevery = '1s'\ngroup_by = ['g']";
@@ -170,9 +170,12 @@ async fn a_status_that_lacks_a_sealed_generation_lets_no_batch_count_twice() {
 async fn a_publisher_waits_for_schemas_only_if_absent_members_may_have_them() {
     let without_schemas = [ClientError::not_found("none"), ClientError::unavailable("away")].into();
     let stream = Mutex::new(Stream { without_schemas, ..Stream::default() });
-    let refused = open_repeatable(&&stream, "p", false).await.unwrap_err();
+    let refused = open_repeatable(&&stream, "p", false, BatchSize::Small).await.unwrap_err();
     assert!(refused.message.contains("no schema set yet"), "{refused}");
-    assert_eq!(open_repeatable(&&stream, "p", false).await.unwrap().status.schema_set, Some(0));
+    assert_eq!(
+        open_repeatable(&&stream, "p", false, BatchSize::Small).await.unwrap().status.schema_set,
+        Some(0)
+    );
 }
 
 #[tokio::test]
