@@ -546,6 +546,12 @@ fn the_first_commit_of_an_outbox_keeps_the_correction_of_the_last_lane() {
 }
 
 #[test]
+fn a_lane_and_an_outbox_that_open_together_lose_no_update() {
+    let seed = 11_000_090;
+    assert!(run(seed, Scenario::with_metering(seed)).changes.on_streams > 0);
+}
+
+#[test]
 fn snapshots_and_restored_backups_have_what_was_committed_when_they_were_made() {
     let mut all = Changes::default();
     let scenario = |seed| Scenario { moments: 0.3, ..Scenario::with_metering(seed) };

@@ -197,7 +197,9 @@ async fn try_open(port: &impl Port, publisher: &Publisher) -> Result<bool, Clien
         let status = status(port).await?;
         let is_listed =
             status.publishers.iter().any(|listed| listed.publisher == *publisher && !listed.ended);
-        let is_alone = rivals(&status, &publisher.name, Some(publisher)).next().is_none();
+        // The outbox may have opened at the same moment. Each side looks for the other once its own entry is stored.
+        let is_alone = rivals(&status, &publisher.name, Some(publisher)).next().is_none()
+            && !status.publishers.iter().any(|listed| listed.publisher.edge().is_outbox());
         match answer {
             // Two coordinators may each have opened one.
             Ok(_) if is_listed && is_alone => return Ok(true),

@@ -149,6 +149,12 @@ impl Transaction {
         };
         *reuses = false;
         let (retired_ms, status) = self.after_barrier(stream).await?;
+        // A lane may have opened at the same moment. The catalog knows nothing of its statement, so that one ends first.
+        if status.publishers.iter().any(|listed| listed.publisher.edge().is_lane() && !listed.ended)
+        {
+            *reuses = true;
+            return Err(Error::stale());
+        }
         let fence =
             Fence { retired_ms, schema_set: status.schema_set.unwrap_or(0), ..Fence::default() };
         self.edit_outbox(job, (version, false), StreamEdit::Open { edge, unused_at, fence }).await
