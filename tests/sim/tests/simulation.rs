@@ -552,6 +552,12 @@ fn a_lane_and_an_outbox_that_open_together_lose_no_update() {
 }
 
 #[test]
+fn a_commit_whose_repetition_is_refused_has_an_unknown_outcome() {
+    let seed = 11_004_171;
+    assert!(run(seed, Scenario::with_metering(seed)).changes.unknown > 0);
+}
+
+#[test]
 fn snapshots_and_restored_backups_have_what_was_committed_when_they_were_made() {
     let mut all = Changes::default();
     let scenario = |seed| Scenario { moments: 0.3, ..Scenario::with_metering(seed) };
