@@ -3,11 +3,12 @@
 //! can't scan that batch until an owner is back.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use cortado::dataset::TableWork;
 use cortado::job::{PlanSource, new_job_id, submit};
-use cortado::{Cluster as Client, Target, dataset, upload};
+use cortado::{Cluster as Client, Observer, Progress, Target, dataset, upload};
 use cortado_membership::ring;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::{Coverage, JobId, META_SLOT, NodeId, home_slot};
@@ -25,6 +26,18 @@ fn job_with_a_batch_at_the_last(nodes: &[NodeId], replicas: usize, slots: u8) ->
             && home[..replicas].iter().all(|owner| last.contains(owner))
     };
     std::iter::repeat_with(new_job_id).find(fits).unwrap()
+}
+
+/// Counts batches. A status may have fewer, because an acknowledgement does not wait for the coordinator's disk.
+#[derive(Default)]
+struct Acknowledged(AtomicU64);
+
+impl Observer for Acknowledged {
+    fn note(&self, progress: Progress<'_>) {
+        if let Progress::Durable { .. } = progress {
+            self.0.fetch_add(1, Ordering::Relaxed);
+        }
+    }
 }
 
 /// Uploads a dataset, pauses the owners of its first batch, and declares the tables. Returns the
@@ -51,16 +64,19 @@ fn stuck_in_finish(
             only: Some(Coverage::range(0, 1 << 32)),
             ..TableWork::default()
         };
-        let tables = spec.tables.len() as u16;
-        upload(&client, data.dir(), &spec, (0..tables).map(all).collect(), &()).await.unwrap();
+        let mut ends = Vec::new();
+        for table in 0..spec.tables.len() as u16 {
+            let sent = Acknowledged::default();
+            upload(&client, data.dir(), &spec, vec![all(table)], &sent).await.unwrap();
+            ends.push(ClientRequest::EndTable { job, table, batches: sent.0.into_inner() });
+        }
         let job_text = job.to_string();
         let status = cluster.status(&job_text);
         assert_eq!(status["state"], "uploading", "{status}");
         let coordinator = status["coordinator"].as_str().unwrap().to_owned();
         stopped.iter().for_each(|node| cluster.pause(node));
-        for (table, status) in (0..).zip(status["tables"].as_array().unwrap()) {
-            let batches = status["batches"].as_u64().unwrap();
-            client.request(&ClientRequest::EndTable { job, table, batches }).await.unwrap();
+        for end in ends {
+            client.request(&end).await.unwrap();
         }
         (job_text, coordinator, stopped)
     })
