@@ -12,7 +12,7 @@ use cortado_protocol::client::{
 use cortado_protocol::job::{BatchHeader, JobState};
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{JobId, Rules};
-use cortado_sdk::publisher::{Events, Live, Outcome, Port, Stored};
+use cortado_sdk::publisher::{Events, Live, Outcome, Port, Stored, refused_batch};
 use cortado_session::inside::Inside;
 use cortado_session::lock;
 use tokio::sync::{mpsc, oneshot};
@@ -79,6 +79,7 @@ impl Port for StreamPort {
         loop {
             let outcome = self.inside.send(self.job, header.clone(), payload.clone()).await;
             // Any other attempt may have stored a part of the batch.
+            let may_have_stored = !is_held;
             is_held &= outcome.as_ref().is_ok_and(BatchOutcome::is_held);
             let reason = match outcome {
                 Ok(BatchOutcome::Durable { rejected, .. }) => {
@@ -87,7 +88,7 @@ impl Port for StreamPort {
                 Ok(BatchOutcome::Refused(error)) => match error.kind {
                     ErrorKind::Ended => return Ok(Outcome::Closed),
                     ErrorKind::Unavailable => error.message,
-                    _ => return Err(error),
+                    _ => return Err(refused_batch(error, may_have_stored)),
                 },
                 Ok(BatchOutcome::Retry { reason }) => reason,
                 Err(error) => error.message,
@@ -152,9 +153,9 @@ impl Publisher {
     async fn wait(&mut self, posts: &mut mpsc::Receiver<Post>) -> Option<Post> {
         while self.live.is_open() {
             tokio::select! {
-                            post = posts.recv() => return post,
-                            // The next request learns the reason of a refusal by itself.
-                            () = sleep(self.live.look_in()) => drop(self.look().await),
+                post = posts.recv() => return post,
+                // The next request learns the reason of a refusal by itself.
+                () = sleep(self.live.look_in()) => drop(self.look().await),
             }
             lock(&self.state).rules = self.live.rules();
         }

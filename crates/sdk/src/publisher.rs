@@ -24,6 +24,6 @@ pub use framer::Framer;
 pub use header::{Stamp, now_ms};
 pub use lane::{Lane, Withdrawal};
 pub use live::{Live, LiveOptions, Naming, Stored};
-pub use port::{Outcome, Port};
+pub use port::{Outcome, Port, refused_batch};
 pub use schemas::{newest_rules, repeatable_schemas};
 pub use watermark::Watermark;

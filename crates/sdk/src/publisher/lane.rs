@@ -174,12 +174,7 @@ impl<P: Port> Lane<P> {
         let (schema_set, sent_at_ms) = (self.schema_set(), now_ms());
         let stamp = Stamp { number, schema_set, low_watermark_ms, sent_at_ms, last };
         let header = stamp.header(self.port.job(), &self.publisher, &payload);
-        let sent = self.port.send(header, payload).await.map_err(|refusal| match refusal.kind {
-            // One node may refuse the commit that another has stored, for example by its clock.
-            ErrorKind::BadInput if number == 0 => ClientError::unavailable(refusal.message),
-            _ => refusal,
-        });
-        match sent? {
+        match self.port.send(header, payload).await? {
             Outcome::Durable { rejected: 0 } => Ok(true),
             Outcome::Durable { .. } => {
                 Err(ClientError::bad_input("a node has refused an event, so nothing was stored"))

@@ -103,8 +103,8 @@ pub struct Live<P> {
     /// Windows that end by this time are retired.
     retired_ms: Option<i64>,
     is_stopping: bool,
-    /// Whether its batches go only to the slots of their events. Nobody makes them again, so they have no rivals with events.
-    is_sparse: bool,
+    /// If so, its batches go only to the slots of their events. Nobody makes them again, so they have no rivals with events.
+    has_protocol_25: bool,
     sent_at: Instant,
     looked_at: Instant,
 }
@@ -120,7 +120,7 @@ impl<P: Port> Live<P> {
             open: None,
             retired_ms: None,
             is_stopping: false,
-            is_sparse: false,
+            has_protocol_25: false,
             sent_at: Instant::now(),
             looked_at: Instant::now(),
         }
@@ -133,7 +133,7 @@ impl<P: Port> Live<P> {
 
     /// Whether all nodes are known to speak protocol 25.
     pub fn has_protocol_25(&self) -> bool {
-        self.is_sparse
+        self.has_protocol_25
     }
 
     /// Whether the stream was to end at the last look.
@@ -161,7 +161,7 @@ impl<P: Port> Live<P> {
             return Ok(open);
         }
         let (set, schemas) = schemas::newest(&self.port, &self.plan).await?;
-        self.is_sparse = self.is_sparse || self.port.has_protocol_25().await;
+        self.has_protocol_25 = self.has_protocol_25 || self.port.has_protocol_25().await;
         let Opened { publisher, status, .. } = self.open_any().await?;
         let (job, generation) = (self.port.job(), publisher.generation);
         tracing::info!(%job, publisher = publisher.name, generation, "opened");
@@ -232,7 +232,7 @@ impl<P: Port> Live<P> {
     async fn refresh(&mut self) -> Result<Option<schemas::Fetched>, ClientError> {
         let status = status_in(self.port.ask(StreamRequest::Status).await?.0)?;
         self.learn(&status);
-        self.is_sparse = self.is_sparse || self.port.has_protocol_25().await;
+        self.has_protocol_25 = self.has_protocol_25 || self.port.has_protocol_25().await;
         if self.open.as_ref().is_none_or(|open| status.schema_set <= Some(open.set)) {
             return Ok(None);
         }
@@ -289,7 +289,7 @@ impl<P: Port> Live<P> {
             let stamp =
                 Stamp { number, schema_set: open.set, low_watermark_ms, sent_at_ms, last: false };
             let header = stamp.header(self.port.job(), &open.publisher, &payload);
-            let header = if self.is_sparse { header.sparse() } else { header };
+            let header = if self.has_protocol_25 { header.sparse() } else { header };
             let mut stored = Stored {
                 publisher: open.publisher.name.clone(),
                 place: Place { edge: open.publisher.edge(), batch: number, position: 0 },
@@ -311,8 +311,8 @@ impl<P: Port> Live<P> {
                 }
                 Err(error) => {
                     // An earlier attempt may have stored a slot that no other batch with this number would meet.
-                    self.open =
-                        (error.kind != ErrorKind::Unavailable && !self.is_sparse).then_some(open);
+                    self.open = (error.kind != ErrorKind::Unavailable && !self.has_protocol_25)
+                        .then_some(open);
                     return Err(error);
                 }
             }

@@ -57,6 +57,14 @@ pub enum Outcome {
     Held(String),
 }
 
+/// The error for a refused batch. Another attempt `may_have_stored` it, for example at a node with another clock. Then the
+/// outcome is unknown, unless the whole stream is gone.
+#[must_use]
+pub fn refused_batch(refusal: ClientError, may_have_stored: bool) -> ClientError {
+    let is_gone = matches!(refusal.kind, ErrorKind::NotFound | ErrorKind::Ended);
+    if may_have_stored && !is_gone { ClientError::unavailable(refusal.message) } else { refusal }
+}
+
 /// Sends a request until the answer is something else than "not now", or the port's patience is over.
 pub(crate) async fn ask_patiently(
     port: &impl Port,

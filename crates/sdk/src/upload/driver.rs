@@ -48,6 +48,8 @@ pub enum Sent {
 /// What the loop tells its owner.
 pub(super) enum Note {
     Progress(Progress<'static>),
+    /// A batch has gone to a node.
+    Attempt,
     /// A node has answered "not now". It `is_held` if the stream takes no events, and has stored none of the batch.
     Deferred {
         reason: String,
@@ -60,6 +62,7 @@ impl Note {
     pub(super) fn tell(self, observer: &dyn Observer) {
         match self {
             Self::Progress(progress) => observer.note(progress),
+            Self::Attempt => {}
             Self::Deferred { reason, .. } => observer.note(Progress::Waiting(&reason)),
             Self::Queued(status) => observer.note(Progress::Status(&status)),
         }
@@ -230,7 +233,9 @@ impl<'a> Driver<'a> {
                 (Some(batch), Some(LinkState::Open(link))) => link.try_send(batch.clone()).is_ok(),
                 _ => false,
             };
-            if !is_sent {
+            if is_sent {
+                (self.tell)(Note::Attempt);
+            } else {
                 // The link has ended; its last event is still in the queue.
                 self.schedule.node_down(node);
             }
@@ -347,7 +352,10 @@ impl<'a> Driver<'a> {
     fn defer(&mut self, node: NodeId, key: Key, reason: String, is_held: bool) {
         self.schedule.retry(Instant::now(), node, key);
         self.causes.add(node, &NoAnswer::new(&reason));
-        (self.tell)(Note::Deferred { reason, is_held });
+        // A late answer says nothing about the batches that have followed.
+        if self.batches.contains_key(&key) {
+            (self.tell)(Note::Deferred { reason, is_held });
+        }
     }
 
     fn on_members(&mut self, Members { alive, down, .. }: Members) {

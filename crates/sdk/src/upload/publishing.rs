@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use super::driver::{Driver, Note, Sent};
 use super::port::Port;
 use super::source::{Read, reads_from};
-use crate::publisher::{self, Outcome};
+use crate::publisher::{self, Outcome, refused_batch};
 use crate::{Error, Observer, Progress};
 
 /// The way from a publisher to its stream, through any node that is alive.
@@ -82,15 +82,16 @@ impl publisher::Port for PublisherPort<'_> {
         let lines = memchr::memchr_iter(b'\n', &payload).count() as u64;
         // A publisher waits for as long as the nodes answer. A statement has a caller who waits.
         let is_statement = header.stream.as_ref().is_some_and(|head| head.edge().is_statement());
-        let (began, mut was_always_held) = (Instant::now(), true);
+        // Each attempt that was not held may have stored a part of the batch.
+        let (began, mut open_attempts) = (Instant::now(), 0_usize);
         // If the loop has just ended, its result says why.
         let _ = upload.batches.send(Read::Batch(Batch { header, payload, lines })).await;
         while let Some(note) = upload.notes.recv().await {
             match note {
+                Note::Attempt => open_attempts += 1,
                 Note::Deferred { reason, is_held } => {
-                    // Any other attempt may have stored a part of the batch.
-                    was_always_held &= is_held;
-                    if is_statement && was_always_held {
+                    open_attempts = open_attempts.saturating_sub(is_held.into());
+                    if is_statement && is_held && open_attempts == 0 {
                         return Ok(Outcome::Held(reason));
                     } else if is_statement && began.elapsed() >= self.patience() {
                         return Err(ClientError::unavailable(reason));
@@ -107,7 +108,8 @@ impl publisher::Port for PublisherPort<'_> {
             }
         }
         match upload.task.join_next().await {
-            Some(Ok(sent)) => Ok(sent.map(|_| Outcome::Closed)?),
+            Some(Ok(Ok(_))) => Ok(Outcome::Closed),
+            Some(Ok(Err(error))) => Err(refused_batch(error.into(), open_attempts > 1)),
             _ => Err(ClientError::unavailable("the upload has failed")),
         }
     }
