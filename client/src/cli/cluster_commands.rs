@@ -10,9 +10,8 @@ use cortado_protocol::topology::Zones;
 use cortado_protocol::version::Versions;
 use cortado_report::{Ring, StreamWork};
 use cortado_sdk::requests;
-use cortado_sdk::views::{WORKERS_PATIENCE, workers};
+use cortado_sdk::views::workers;
 use serde_json::json;
-use tokio::time::timeout;
 
 use super::catalog_command;
 use super::output::{Output, grouped, table, warn};
@@ -60,10 +59,8 @@ pub(super) async fn ring(cluster: &Cluster, output: Output) -> Result<(), Error>
         (ClientResponse::Ring(view), _) => view,
         (other, _) => return Err(unexpected(&other)),
     };
-    let mut ring = Ring::from(&view);
-    if let Ok(Ok(listing)) = timeout(WORKERS_PATIENCE, requests::jobs(cluster)).await {
-        ring = ring.with_streams(workers(cluster, &listing.jobs).await);
-    }
+    let listing = async { requests::jobs(cluster).await.map(|listing| listing.jobs) };
+    let ring = Ring::from(&view).with_streams(workers(cluster, listing).await);
     output.show(&ring, |ring| ring_text(&view, &work_text(ring)))
 }
 

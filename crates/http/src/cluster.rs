@@ -13,9 +13,8 @@ use cortado_protocol::rights::Caller;
 use cortado_protocol::topology::{Tolerance, pg_addrs};
 use cortado_protocol::version::Versions;
 use cortado_report::{Cluster, Event, Ring};
-use cortado_sdk::views::{WORKERS_PATIENCE, workers};
+use cortado_sdk::views::workers;
 use serde::{Deserialize, Serialize};
-use tokio::time::timeout;
 use utoipa::{IntoParams, ToSchema};
 
 use crate::answer::{Answer, Problem, Refused};
@@ -61,17 +60,21 @@ pub(crate) async fn ring(
 ) -> Result<Response, Refused> {
     let (owned_site, question) = (Arc::clone(&site), site.question("ring", &caller));
     let ask = async move {
-        let mut ring = match owned_site.ask(ClientRequest::Ring).await? {
+        let ring = match owned_site.ask(ClientRequest::Ring).await? {
             (ClientResponse::Ring(view), _) => Ring::from(&view),
             (other, _) => return Err(Refused::unexpected(&other)),
         };
-        if let Ok(Ok(all)) = timeout(WORKERS_PATIENCE, jobs::states(&owned_site)).await {
-            let seen = Vec::from_iter(
-                all.jobs.iter().filter(|job| job.is_stream && caller.sees(&job.owner)).cloned(),
-            );
-            ring = ring.with_streams(workers(owned_site.inside()?, &seen).await);
-        }
-        Ok(Answer::json(&ring))
+
+        let listing = async {
+            jobs::states(&owned_site).await.map(|all| {
+                all.jobs
+                    .iter()
+                    .filter(|job| job.is_stream && caller.sees(&job.owner))
+                    .cloned()
+                    .collect()
+            })
+        };
+        Ok(Answer::json(&ring.with_streams(workers(owned_site.inside()?, listing).await)))
     };
     site.answer(&question, &headers, ask).await
 }

@@ -353,7 +353,7 @@ impl From<&RingView> for Ring {
 impl Ring {
     /// The same with the work of these streams.
     #[must_use]
-    pub fn with_streams(self, streams: Vec<(&ListedJob, Option<Vec<Worker>>)>) -> Self {
+    pub fn with_streams(self, streams: Option<Vec<(ListedJob, Option<Vec<Worker>>)>>) -> Self {
         let node = |Worker { node, coordinates, stores, folds, hosts }| NodeWork {
             node: node.to_string(),
             coordinates,
@@ -361,8 +361,9 @@ impl Ring {
             folds,
             hosts,
         };
+        let Some(streams) = streams else { return self };
         let streams = streams.into_iter().map(|(stream, workers)| StreamWork {
-            stream: stream.plan.clone(),
+            stream: stream.plan,
             nodes: workers.map(|workers| workers.into_iter().map(node).collect()),
         });
         Self { streams: Some(streams.collect()), ..self }

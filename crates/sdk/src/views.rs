@@ -9,13 +9,13 @@ use cortado_protocol::job::{JobState, ListedJob};
 use cortado_protocol::stream::{StreamRequest, StreamResponse};
 use cortado_protocol::view::{ViewRequest, ViewResponse, ViewStatus, Worker};
 use futures_util::{StreamExt, stream};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::Error;
 use crate::requests::{Requests, status_after};
 
 /// How long the ring waits for its streams. People look at it while nodes fail.
-pub const WORKERS_PATIENCE: Duration = Duration::from_secs(1);
+const WORKERS_PATIENCE: Duration = Duration::from_secs(1);
 const WORKERS_AT_ONCE: usize = 16;
 
 /// The answer and its tail; `None` if the stream or the view was dropped.
@@ -65,12 +65,13 @@ pub async fn list(cluster: &dyn Requests, stream: JobId) -> Result<Vec<ViewStatu
 }
 
 /// What each node does for each running stream of a list; `None` for a stream whose coordinator does not say that soon.
-pub async fn workers<'j>(
+/// There is no list if the listing fails or is slow.
+pub async fn workers<E>(
     cluster: &dyn Requests,
-    jobs: &'j [ListedJob],
-) -> Vec<(&'j ListedJob, Option<Vec<Worker>>)> {
-    let running =
-        Vec::from_iter(jobs.iter().filter(|job| job.is_stream && job.state == JobState::Running));
+    listing: impl Future<Output = Result<Vec<ListedJob>, E>>,
+) -> Option<Vec<(ListedJob, Option<Vec<Worker>>)>> {
+    let mut running = timeout(WORKERS_PATIENCE, listing).await.ok()?.ok()?;
+    running.retain(|job| job.is_stream && job.state == JobState::Running);
     let deadline = Instant::now() + WORKERS_PATIENCE;
     let of = |job| async move {
         match timeout_at(deadline, ask(cluster, job, ViewRequest::Workers)).await {
@@ -80,5 +81,5 @@ pub async fn workers<'j>(
     };
     let ids = Vec::from_iter(running.iter().map(|stream| stream.job));
     let answers: Vec<_> = stream::iter(ids).map(of).buffered(WORKERS_AT_ONCE).collect().await;
-    running.into_iter().zip(answers).collect()
+    Some(running.into_iter().zip(answers).collect())
 }

@@ -173,8 +173,12 @@ impl Run<'_> {
 
     /// Plans a query, and computes its rows.
     pub(crate) async fn query(&mut self, work: Work) -> Result<Rows, Error> {
-        let (prepared, done) = self.plan_and_compute(work).await?;
-        Ok(done.into_rows(columns_of(&prepared)))
+        self.plan_and_compute(work).await.map(rows_of)
+    }
+
+    /// Computes the rows of a query that is planned.
+    pub(crate) async fn rows(&mut self, ready: Ready) -> Result<Rows, Error> {
+        self.compute(ready).await.map(rows_of)
     }
 
     /// Plans a query, and computes it. If a host fails to scan its shards, the query begins again with pages.
@@ -258,11 +262,6 @@ impl Run<'_> {
         )))
     }
 
-    pub(crate) async fn rows(&mut self, ready: Ready) -> Result<Rows, Error> {
-        let columns = columns_of(&ready.prepared);
-        Ok(self.compute(ready).await?.1.into_rows(columns))
-    }
-
     /// The rows of a query whose result the cluster does not keep.
     pub(crate) async fn rows_aside(&mut self, query: Query) -> Result<Rows, Error> {
         self.work_aside(unrounded(query)).await
@@ -283,4 +282,8 @@ impl Run<'_> {
         rows.receipt.as_deref().map_or(Ok(()), crate::rejects::check_accepted)?;
         Ok(rows)
     }
+}
+
+fn rows_of((prepared, done): (Prepared, Done)) -> Rows {
+    done.into_rows(columns_of(&prepared))
 }

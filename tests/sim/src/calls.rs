@@ -7,12 +7,12 @@ use cortado_core::Input;
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::part::BlockRequest;
-use cortado_protocol::stream::StreamRequest;
 use rand::RngExt;
 
 use crate::actor::Actor;
 use crate::event::Event;
 use crate::hosted::{Call, Hosted, Message, Returned, key_of};
+use crate::opening::opened_by;
 use crate::world::World;
 
 /// The timers of hosted programs are at most so late.
@@ -91,13 +91,7 @@ impl World {
             {
                 hosted.jobs.push(spec.job);
             }
-            ClientRequest::Stream(
-                _,
-                StreamRequest::Open(publisher) | StreamRequest::OpenBulk(publisher),
-            ) => {
-                hosted.publishers.insert(publisher.edge());
-            }
-            _ => {}
+            other => hosted.publishers.extend(opened_by(other)),
         }
         if hosted.witness.is_none() {
             self.journal.borrow_mut().sent(request);
@@ -137,12 +131,12 @@ impl World {
     fn strikes_call(&mut self, client: usize, call: &Call, share: f64) -> bool {
         let may_store = match &call.message {
             Message::Batch(..) => true,
-            Message::Request(request) => matches!(
-                **request,
-                ClientRequest::Catalog(_)
-                    | ClientRequest::Blocks(BlockRequest::Put { .. })
-                    | ClientRequest::Stream(_, StreamRequest::Open(_) | StreamRequest::OpenBulk(_))
-            ),
+            Message::Request(request) => {
+                matches!(
+                    **request,
+                    ClientRequest::Catalog(_) | ClientRequest::Blocks(BlockRequest::Put { .. })
+                ) || opened_by(request).is_some()
+            }
         };
         self.scenario.bad_calls
             && self.is_writer(client)
@@ -187,11 +181,7 @@ impl World {
     fn watch_lanes(&mut self, node: usize, call: &Call) {
         match &call.message {
             Message::Request(request) => {
-                if let ClientRequest::Stream(
-                    _,
-                    StreamRequest::Open(publisher) | StreamRequest::OpenBulk(publisher),
-                ) = &**request
-                    && publisher.edge().is_correction()
+                if opened_by(request).is_some_and(|edge| edge.is_correction())
                     && call.seat.is_some()
                 {
                     for strike in self.due_strikes("open") {

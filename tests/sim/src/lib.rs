@@ -30,6 +30,7 @@ mod maps;
 mod meter;
 mod net;
 mod node;
+mod opening;
 mod outage;
 mod outcome;
 mod parts;

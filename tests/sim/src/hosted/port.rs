@@ -12,7 +12,6 @@ use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::job::{BatchHeader, JobSpec, JobStatus};
 use cortado_protocol::part::BlockRequest;
 use cortado_protocol::rights::Caller;
-use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{JobId, Rules};
 use cortado_sdk::publisher::{Outcome, Port as _};
 use cortado_sdk::upload::{self, Polling, PublisherPort, Read, Reads, Source, Uploader};
@@ -23,6 +22,7 @@ use futures_util::{StreamExt, stream};
 
 use super::host::elapsed;
 use super::outside::Outside;
+use crate::opening::opened_by;
 
 pub(crate) const POLLING: Polling = Polling { wait: STATUS_WAIT, every: Duration::from_millis(20) };
 /// About so many bytes make a batch of a file: one or two rows.
@@ -89,8 +89,8 @@ impl Requests for SessionPort {
             }
             match request {
                 // The lane then goes by the status alone.
-                ClientRequest::Stream(_, StreamRequest::Open(_) | StreamRequest::OpenBulk(_))
-                    if self.planted == Some(PlantedBug::TrustListedLane) =>
+                _ if opened_by(&request).is_some()
+                    && self.planted == Some(PlantedBug::TrustListedLane) =>
                 {
                     match self.inside.ask(request).await {
                         Err(error) if error.kind == ErrorKind::Unavailable => {

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::Edge;
-use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::stream::{Place, Seal, StreamHeader, StreamRequest};
+use cortado_protocol::client::ClientResponse;
+use cortado_protocol::stream::{Place, Seal, StreamHeader};
 use cortado_stream::statement::WITHDRAWAL;
 use tokio::sync::Notify;
 
@@ -16,6 +16,7 @@ use super::clock::FUTURE_MS;
 use super::feed::Line;
 use super::schemas;
 use crate::hosted::{Message, Returned, Witness};
+use crate::opening::opened_by;
 
 /// The publishers of a stream share one with its owner.
 #[derive(Default)]
@@ -126,17 +127,6 @@ pub(super) struct Watch {
     pub(super) producer: usize,
     /// After so many more openings and batches have been acknowledged, it tells the producer to go for good.
     pub(super) leaves: Option<(usize, Rc<Notify>)>,
-}
-
-fn opened_by(request: &ClientRequest) -> Option<Edge> {
-    let ClientRequest::Stream(
-        _,
-        StreamRequest::Open(publisher) | StreamRequest::OpenBulk(publisher),
-    ) = request
-    else {
-        return None;
-    };
-    Some(publisher.edge())
 }
 
 impl Witness for Watch {

@@ -1,0 +1,12 @@
+//! Recognizes the requests that open publishers.
+
+use cortado_protocol::Edge;
+use cortado_protocol::client::ClientRequest;
+use cortado_protocol::stream::StreamRequest::{Open, OpenBulk};
+
+pub(crate) fn opened_by(request: &ClientRequest) -> Option<Edge> {
+    match request {
+        ClientRequest::Stream(_, Open(publisher) | OpenBulk(publisher)) => Some(publisher.edge()),
+        _ => None,
+    }
+}
