@@ -12,9 +12,12 @@ use cortado_protocol::outbox::Found;
 use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::stream::{StoredEvent, StreamResponse};
 use cortado_protocol::{Coverage, Edge, JobId, META_SLOT, NodeId, PartOf, Slot, SlotSet, frame};
+use serde::{Deserialize, Serialize};
 
 use super::reading;
 use crate::slot_round::SlotRound;
+
+mod referral;
 
 /// Most batches in one answer.
 const BATCHES: u16 = 64;
@@ -34,9 +37,12 @@ struct Read {
     since: Duration,
     /// Whether the stream's coordinator waits for it, and no client.
     for_stream: bool,
+    /// Whether a coordinator has [referred](referral) it to this node.
+    is_referred: bool,
 }
 
 /// The kinds of requests.
+#[derive(Serialize, Deserialize)]
 enum RequestKind {
     /// The events of the batches from `from` up to `next`. Slots that no owner could complete are left out: a
     /// batch that was not acknowledged may be missing there.
@@ -54,6 +60,8 @@ enum RequestKind {
 #[derive(Default)]
 pub(super) struct Reads {
     all: BTreeMap<Origin, Read>,
+    /// The requests that this coordinator has referred to their clients' nodes, each with its stream and the time.
+    referred: BTreeMap<Origin, (JobId, Duration)>,
     /// Answers for the coordinators of streams: which batches of a publisher are complete, if that could be
     /// found out.
     checked: Vec<(JobId, Edge, Option<Coverage>)>,
@@ -99,7 +107,7 @@ impl Reads {
         let batches = facts.not_void(job, edge, Coverage::range(from, next));
         let slots = SlotRound::events(slots, edge, &batches);
         let wanted = RequestKind::Events { from, next, prefix, gone, left_out: SlotSet::EMPTY };
-        self.ask(facts, out, origin, Read::new(facts, job, edge, slots, wanted))
+        self.refer_or_ask(facts, out, origin, Read::new(facts, job, edge, slots, wanted))
     }
 
     /// A client requests a slot of a part. Returns the answer if there is one now.
@@ -118,7 +126,7 @@ impl Reads {
             return Some(compacted());
         }
         let slots = SlotRound::events(SlotSet::one(slot), edge, &Coverage::range(0, 1));
-        self.ask(facts, out, origin, Read::new(facts, job, edge, slots, RequestKind::Part))
+        self.refer_or_ask(facts, out, origin, Read::new(facts, job, edge, slots, RequestKind::Part))
     }
 
     /// A client asks which batches are complete in all slots, so that it sends the others. Returns the
@@ -255,7 +263,10 @@ impl Reads {
         lacks: &[EdgeCoverage],
     ) {
         for read in self.all.values_mut() {
-            let Some(lacking) = read.slots.pass_on(attempt, lacks) else { continue };
+            let Some(lacking) = read.slots.pass_on(attempt, lacks).filter(|_| !read.is_referred)
+            else {
+                continue;
+            };
             match &mut read.wanted {
                 // The client asks again, and then learns if the part is gone.
                 RequestKind::Part | RequestKind::Search => {
@@ -330,8 +341,14 @@ impl Reads {
 
     /// Repeats the requests that are due, and gives up those whose time is over.
     pub(super) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
+        self.referred.retain(|_, (_, since)| facts.now < *since + PATIENCE);
         let late = |_: &Origin, read: &mut Read| {
-            facts.now >= read.since + PATIENCE || !facts.is_coordinator(read.job)
+            let is_in_vain = if read.is_referred {
+                read.slots.is_broken
+            } else {
+                !facts.is_coordinator(read.job)
+            };
+            is_in_vain || facts.now >= read.since + PATIENCE
         };
         for (origin, read) in self.all.extract_if(.., late) {
             // Its query has a shorter patience.
@@ -357,7 +374,9 @@ impl Reads {
         job: JobId,
         doubt: impl Fn() -> Option<String>,
     ) {
-        let Some(why) = (!self.all.is_empty()).then(doubt).flatten() else { return };
+        let has_reads = !(self.all.is_empty() && self.referred.is_empty());
+        let Some(why) = has_reads.then(doubt).flatten() else { return };
+        self.recall(out, job);
         self.all.retain(|origin, read| {
             if read.job != job || !matches!(read.wanted, RequestKind::Events { .. }) {
                 return true;
@@ -378,7 +397,7 @@ impl Reads {
 impl Read {
     /// A request of a client that begins now.
     fn new(facts: &Facts, job: JobId, edge: Edge, slots: SlotRound, wanted: RequestKind) -> Self {
-        Self { job, edge, slots, wanted, since: facts.now, for_stream: false }
+        Self { job, edge, slots, wanted, since: facts.now, for_stream: false, is_referred: false }
     }
 
     /// A check which of the batches on this node are complete in all slots.

@@ -1,5 +1,4 @@
-//! Rows of events that came too late for their windows: the owners of all slots are asked for the events
-//! of their batches.
+//! Rows of events that came too late for their windows: the owners of the slots pick these events from their batches.
 
 use std::sync::Arc;
 
@@ -18,7 +17,11 @@ impl Stream {
         let numbers: Coverage = late.batches.iter().map(|batch| batch.number).collect();
         // The meta slot of a part has the names of its publishers.
         let slots = if late.edge.is_part() { self.slots.or(SlotSet::META) } else { self.slots };
-        let mut slots = Box::new(SlotRound::events(slots, late.edge, &numbers));
+        let last_window = late.batches.iter().flat_map(|batch| &batch.windows).max();
+        let before_ms = last_window
+            .filter(|_| facts.has_protocol_25())
+            .map(|start| self.plan.end_of((0, *start)));
+        let mut slots = Box::new(SlotRound::events_before(slots, late.edge, &numbers, before_ms));
         slots.ask(facts, out, job);
         self.step = Step::Fold { slots, then: Folded::Late(late) };
         true

@@ -96,6 +96,10 @@ impl StreamCoordinator for Streams {
             Event::Carry { origin, job, order } => {
                 self.couriers.begin(facts, out, origin, job, order)
             }
+            Event::Referred { origin, job, referral } => {
+                self.reads.on_referred(facts, out, (origin, job), referral)
+            }
+            Event::Recalled(origin) => self.reads.on_recalled(out, origin),
             Event::RelayRead(ticket, pieces) => self.couriers.on_read(out, ticket, pieces),
             Event::RelaySent(ticket, outcome) => self.couriers.on_sent(out, ticket, &outcome),
             Event::Restarted(peer) => self.after_restart(peer),

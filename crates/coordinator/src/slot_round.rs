@@ -16,6 +16,7 @@ use cortado_core::coordinator::{Destination, Facts, Outbox, ShardRequest};
 use cortado_protocol::peer::{EdgeCoverage, PeerMessage, Work};
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, Slot, SlotSet, frame};
 use cortado_views::FoldRequest;
+use serde::{Deserialize, Serialize};
 
 /// The least time before a fold for views is slow. Another owner has to read the ids of a whole horizon first.
 const VIEWS_PATIENCE: Duration = Duration::from_secs(2);
@@ -29,6 +30,14 @@ pub(crate) struct Asked {
     pub(crate) at: Duration,
     /// Whether another worker was asked for these slots too, or this request is the backup.
     pub(crate) backed_up: bool,
+}
+
+/// Some work, and the slots of each worker.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Assignment {
+    work: Work,
+    wanted: Bytes,
+    workers: Vec<(NodeId, SlotSet)>,
 }
 
 /// One round of work on a set of slots.
@@ -87,6 +96,31 @@ impl SlotRound {
         Self { hosts, ..round.exclusive(1) }
     }
 
+    /// The first requests of a new round, for another node to send.
+    pub(crate) fn assignment(&mut self, facts: &Facts, job: JobId) -> Assignment {
+        let workers = next_requests(facts, job, self)
+            .into_iter()
+            .map(|((_, node), slots)| (node, slots))
+            .collect();
+        Assignment { work: self.work.clone(), wanted: self.wanted.clone(), workers }
+    }
+
+    /// An exclusive round with the workers that another node has chosen.
+    pub(crate) fn assigned(
+        out: &mut Outbox,
+        Assignment { work, wanted, workers }: Assignment,
+    ) -> Self {
+        let open = workers.iter().fold(SlotSet::EMPTY, |all, (_, slots)| all.or(*slots));
+        let due = |(node, slots)| {
+            (out.fresh_id(), Asked { node, slots, at: Duration::ZERO, backed_up: false })
+        };
+        Self {
+            wanted,
+            asked: workers.into_iter().map(due).collect(),
+            ..Self::new(work, open).exclusive(open.len())
+        }
+    }
+
     /// Makes the work exclusive. A worker gets so many slots at a time.
     pub(crate) fn exclusive(self, slots: usize) -> Self {
         Self { exclusive: Some(slots), ..self }
@@ -101,7 +135,17 @@ impl SlotRound {
 
     /// A read of the events of some batches of a stream.
     pub(crate) fn events(slots: SlotSet, edge: Edge, batches: &Coverage) -> Self {
-        let wanted = frame::to_postcard(&(edge, batches));
+        Self::events_before(slots, edge, batches, None)
+    }
+
+    /// The same, without the events from a time on. A time needs protocol 25.
+    pub(crate) fn events_before(
+        slots: SlotSet,
+        edge: Edge,
+        batches: &Coverage,
+        before_ms: Option<i64>,
+    ) -> Self {
+        let wanted = frame::to_postcard_with_tail(&(edge, batches), &before_ms);
         Self { wanted, ..Self::new(Work::Events, slots) }
     }
 

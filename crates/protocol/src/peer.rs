@@ -601,6 +601,10 @@ pub enum ShardMessage {
     Carry(u64),
     /// The answer with this ticket. The tail has the outcome.
     Carried(u64),
+    /// From a coordinator, instead of the answer with this id. The tail says which workers have the wanted events.
+    Refer(u64),
+    /// From that coordinator, if the workers may have copies that do not count. The node asks again.
+    Recall(u64),
 }
 
 /// Asks which runs some shards of a view have in a snapshot.
@@ -726,7 +730,8 @@ pub enum Work {
     Windows,
     /// Only complete some batches of a stream; the tail names them (postcard, edge and coverage).
     Complete,
-    /// Send the events of some batches of a stream; the tail names them (postcard, edge and coverage).
+    /// Send the events of some batches of a stream; the tail names them (postcard, edge and coverage). From protocol 25 on,
+    /// an optional time may follow: only earlier events are wanted.
     Events,
     /// Compute the stage with this number, for the partitions that the slots name. The tail lists the
     /// [producers](crate::stage::Producer) of its input. The job's rules and specification may follow.

@@ -515,6 +515,8 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         empty(PeerMessage::Shards(job, ShardMessage::Share(2))),
         empty(PeerMessage::Shards(job, ShardMessage::Carry(2))),
         empty(PeerMessage::Shards(job, ShardMessage::Carried(2))),
+        empty(PeerMessage::Shards(job, ShardMessage::Refer(2))),
+        empty(PeerMessage::Shards(job, ShardMessage::Recall(2))),
         empty(PeerMessage::Pace { job: JobId(7), limits: vec![(Edge::RESULT, 9)] }),
         empty(PeerMessage::AskHeld { job, round: 2 }),
         empty(PeerMessage::Held {

@@ -109,6 +109,12 @@ impl Forwarding {
         id
     }
 
+    /// A node leaves the answer to this one. Returns whether the request still waits for that node.
+    pub(crate) fn take_over(&mut self, facts: &Facts, from: NodeId, id: u64) -> bool {
+        let question = self.questions.get_mut(&id).filter(|question| question.target == Some(from));
+        question.map(|question| question.target = Some(facts.config.node)).is_some()
+    }
+
     /// Sends a request to the node that can answer it now.
     fn ask(&mut self, facts: &Facts, out: &mut Outbox, id: u64) {
         let Some(question) = self.questions.get_mut(&id) else { return };

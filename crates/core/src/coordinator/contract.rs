@@ -130,6 +130,10 @@ pub enum Event<'e> {
     Carry { origin: Origin, job: JobId, order: &'e Bytes },
     /// The answer to such a request.
     Carried { job: JobId, ticket: u64, outcome: &'e Bytes },
+    /// A coordinator leaves the read of events for a client of this node to this node.
+    Referred { origin: Origin, job: JobId, referral: &'e Bytes },
+    /// It takes that read back.
+    Recalled(Origin),
 
     // Tasks and webhooks.
     /// The task of a stream's step has ended.

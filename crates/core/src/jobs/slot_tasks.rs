@@ -72,8 +72,8 @@ pub(crate) enum Kind {
     Fold(Fold),
     /// Work on the shards of a view.
     Shards(Arc<ShardRequest>),
-    /// Read the events of a stream.
-    Events,
+    /// Read the events of a stream: all, or those before a time.
+    Events(Option<i64>),
     /// Only complete the slots.
     Gather,
 }
@@ -85,7 +85,7 @@ impl Kind {
 
     /// Whether the specification must be known.
     fn needs_plan(&self) -> bool {
-        !matches!(self, Self::Events | Self::Gather | Self::Shards(_))
+        !matches!(self, Self::Events(_) | Self::Gather | Self::Shards(_))
     }
 }
 
@@ -452,9 +452,9 @@ impl SlotTasks {
                 let outputs = Vec::from_iter(slots.iter().map(|slot| (slot, Bytes::new())));
                 return send_outputs(facts, out, key, job, &outputs);
             }
-            Kind::Events => {
+            Kind::Events(before_ms) => {
                 let entries = facts.located(job, needs.iter(), slots);
-                Task::ReadEvents { slots, entries, memory }
+                Task::ReadEvents { slots, entries, before_ms, memory }
             }
             Kind::Stage(_) => return,
             Kind::Shards(request) => match self
@@ -676,7 +676,8 @@ pub(crate) fn wanted_of(
         Work::Shards => {
             frame::from_postcard(tail).map(|request| (Kind::Shards(Arc::new(request)), Vec::new()))
         }
-        Work::Events => frame::from_postcard(tail).map(|batches| (Kind::Events, vec![batches])),
+        Work::Events => frame::with_optional_tail(tail)
+            .map(|(batches, before_ms)| (Kind::Events(before_ms), vec![batches])),
         Work::Complete => frame::from_postcard(tail).map(|batches| (Kind::Gather, vec![batches])),
     };
     read.inspect_err(|error| tracing::warn!(%from, %error, "refused work that can't be read")).ok()
@@ -708,7 +709,7 @@ fn retired_of(facts: &Facts, work: &SlotWork) -> Vec<EdgeCoverage> {
     let wanted = work
         .needs
         .iter()
-        .filter(|_| matches!(work.kind, Kind::Events | Kind::Fold(Fold::Views(..))));
+        .filter(|_| matches!(work.kind, Kind::Events(_) | Kind::Fold(Fold::Views(..))));
     let retired = wanted.map(|(edge, coverage)| {
         let retired = Coverage::range(0, facts.ledger.floor(work.job, *edge));
         EdgeCoverage { edge: *edge, slots: work.slots, coverage: coverage.and(&retired) }

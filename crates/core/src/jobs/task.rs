@@ -109,6 +109,8 @@ pub enum Task {
         slots: SlotSet,
         /// All entries of these batches that speak for any of the slots.
         entries: Vec<Located>,
+        /// Events from this time on may be left out.
+        before_ms: Option<i64>,
         /// Bytes of memory it may take.
         memory: usize,
     },
@@ -324,8 +326,8 @@ pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
         }
         Task::Load(run) => run.read().map(TaskOutput::Loaded).map_err(Stop::from),
         Task::Fold(fold) => fold.run(records).map(TaskOutput::Outputs),
-        Task::ReadEvents { slots, entries, memory } => {
-            slots::events(slots, &entries, records, memory)
+        Task::ReadEvents { slots, entries, before_ms, memory } => {
+            slots::events(slots, &entries, before_ms, records, memory)
                 .map(|outputs| TaskOutput::Outputs(outputs.into()))
         }
         Task::Shards(task) => task.run(records).map(TaskOutput::Outputs),

@@ -86,6 +86,11 @@ impl Core {
                 Event::Carry { origin: (from, ticket), job, order: tail }
             }
             ShardMessage::Carried(ticket) => Event::Carried { job, ticket, outcome: tail },
+            ShardMessage::Refer(id) if self.forwarding.take_over(facts, from, id) => {
+                Event::Referred { origin: (facts.config.node, id), job, referral: tail }
+            }
+            ShardMessage::Refer(_) => return,
+            ShardMessage::Recall(id) => Event::Recalled((facts.config.node, id)),
         };
         self.tell_streams(event);
     }

@@ -107,7 +107,8 @@ fn fold(corpus: &Corpus, wanted: &Wanted, slot: Slot, log: &Log) -> (Slot, Bytes
 }
 
 fn events(golden: &mut Golden, log: &Log) {
-    let task = Task::ReadEvents { slots: ALL_SLOTS, entries: log.all(), memory: 1 << 30 };
+    let task =
+        Task::ReadEvents { before_ms: None, slots: ALL_SLOTS, entries: log.all(), memory: 1 << 30 };
     let TaskOutput::Outputs(parts) = log.execute(task) else { panic!("no events are read") };
     let parts = parts.outputs;
     for (slot, part) in &parts {

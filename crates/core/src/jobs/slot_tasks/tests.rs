@@ -39,8 +39,12 @@ impl Bench {
     }
 
     fn ask(&mut self, losses: u64) {
-        let wanted =
-            SlotRequest { job: JOB, slots: SlotSet::META, needs: up_to(&[2]), kind: Kind::Events };
+        let wanted = SlotRequest {
+            job: JOB,
+            slots: SlotSet::META,
+            needs: up_to(&[2]),
+            kind: Kind::Events(None),
+        };
         self.tasks.start(&self.facts, &mut self.out, key(), wanted, losses);
     }
 

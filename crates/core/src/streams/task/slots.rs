@@ -23,6 +23,7 @@ const FACT_BYTES: usize = 20;
 pub(crate) fn events(
     slots: SlotSet,
     entries: &[Located],
+    before_ms: Option<i64>,
     records: &dyn Records,
     memory: usize,
 ) -> Result<Vec<(Slot, Bytes)>, Stop> {
@@ -42,7 +43,8 @@ pub(crate) fn events(
         let number = entry.head.key.number;
         for (slot, events) in all.iter_mut().filter(|(slot, _)| wanted.contains(*slot)) {
             let delta = entry.delta(*slot).unwrap_or_default();
-            let stored = stored_events(number, &delta)?;
+            let mut stored = stored_events(number, &delta)?;
+            stored.retain(|event| before_ms.is_none_or(|at| event.at_ms < at));
             taken += stored
                 .iter()
                 .map(|event| event.raw.len() + event.id.len() + FACT_BYTES)
