@@ -120,7 +120,7 @@ impl Stream {
                 .retain(|view| !manifest.begin_major_compaction(*view, &self.plan, until_ms));
             compacting.views.is_empty()
                 && !manifest.has_major_compaction()
-                && !manifest.trees.values().any(has_old_runs)
+                && !manifest.live_runs().flat_map(Run::logged).any(is_old)
         });
         compacting.is_complete =
             compacting.todo.is_empty() && compacting.outputs.is_empty() && has_moved_runs;

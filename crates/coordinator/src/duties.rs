@@ -103,6 +103,7 @@ impl Stream {
         // A checkpoint needs a moment at which all late events have their rows, and the views have all events.
         let is_sound = !self.stuck && self.trouble.is_none() && self.is_settled_here(facts, job);
         if is_sound
+            && !self.state.views.live.as_ref().is_some_and(|live| self.overtakes_repair(live))
             && !self.state.is_torn(&self.state.cut())
             && self.retiring.as_ref().is_some_and(|retiring| {
                 retiring.waits_for_views || retiring.waits_for_rows && self.state.has_late()

@@ -41,7 +41,6 @@ use cortado_stream::{Attachment, OutputBatch, StreamPlan};
 mod admission;
 mod age;
 mod barrier;
-
 mod committed;
 mod compaction;
 mod comparison;
@@ -85,7 +84,6 @@ mod state;
 mod status;
 mod stream;
 mod vacuum;
-
 mod views;
 
 use events::{Reads, Searched};

@@ -12,7 +12,7 @@ use cortado_protocol::peer::{Borrowing, PeerMessage, ShardMessage};
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::{StreamRequest, StreamResponse};
 use cortado_protocol::view::{KeyRange, PageRequest, Shards, Snapshot, ViewId, ViewResponse};
-use cortado_protocol::{JobId, META_SLOT, NodeId, SlotSet, frame};
+use cortado_protocol::{JobId, NodeId, SlotSet, frame};
 use cortado_views::{Hosts, Pinned, Readable, Run};
 use serde::{Deserialize, Serialize};
 
@@ -42,8 +42,8 @@ pub(super) struct Pin {
 impl Pin {
     /// Where the rows of a page and of all later ones are, if they are in shards and may all be read.
     pub(super) fn shards(&self, facts: &Facts, page: &PageRequest) -> Option<Shards> {
-        let view = self.views.get(&page.view).filter(|view| is_scannable(view))?;
-        let (bytes, _) = view.extent(&page.range);
+        let view = self.views.get(&page.view).filter(|view| view.is_scannable())?;
+        let bytes = view.bytes_in(&page.range);
         let hosts = SlotSet::first(view.sharding.shards.into())
             .iter()
             .map(|shard| Some(self.hosts.of(shard)?.0));
@@ -56,12 +56,6 @@ impl Pin {
             pages: (COMPRESSION * bytes).div_ceil(facts.config.memory.view_step() as u64),
         })
     }
-}
-
-fn is_scannable(view: &Readable) -> bool {
-    view.sharding.shards > 0
-        && view.tainted.is_empty()
-        && !view.extent(&KeyRange::all()).1.contains(META_SLOT)
 }
 
 /// The snapshots by stream and id, each with the time of its last use.
@@ -169,7 +163,7 @@ impl Pins {
             .get(facts, out, job, wanted.snapshot)
             .filter(|pin| pin.coordinator == facts.config.node);
         let share = pin.and_then(|pin| {
-            let view = pin.views.get(&wanted.view).filter(|view| is_scannable(view))?;
+            let view = pin.views.get(&wanted.view).filter(|view| view.is_scannable())?;
             let view = view
                 .within(&KeyRange { windows: wanted.windows, ..KeyRange::all() }, wanted.shards);
             Some(frame::to_postcard(&Share { owner: pin.owner.clone(), view }))

@@ -12,7 +12,6 @@ use cortado_stream::{Cut, StreamPlan};
 use cortado_views::{Manifest, Pinned};
 
 use super::barrier::{Kind, Query, Scope};
-
 use super::state::State;
 use super::stream::Stream;
 use crate::events::Reads;
@@ -27,10 +26,11 @@ pub(super) fn statuses(log: &StreamLog, manifest: &Manifest) -> Vec<ViewStatus> 
     log.views.current().map(|view| manifest.status(view.id, &view.spec.name)).collect()
 }
 
-/// What a query waits for, if anything.
+/// What a query of a manifest waits for, if anything.
 fn obstacle(
     facts: &Facts,
     state: &State,
+    manifest: Option<&Manifest>,
     plan: &StreamPlan,
     log: &StreamLog,
     query: &Query,
@@ -43,7 +43,6 @@ fn obstacle(
     if matches!(query.scope.kind, Kind::Coverage(..)) {
         return Some("the publisher's last batches are on their way");
     }
-    let manifest = state.manifest();
     let has_begun = if plan.has_columns() { manifest.is_some() } else { state.has_caught_up() };
     if !has_begun || state.gone_before() < held.retired_ms {
         return Some("the stream's coordinator has just begun");
@@ -74,6 +73,10 @@ fn obstacle(
     }
 }
 
+fn repaired(state: &State) -> Option<&Manifest> {
+    state.manifest()?.repaired()
+}
+
 /// The times of the panes that have some of these times, without those before `from_ms`.
 fn kept_panes(plan: &StreamPlan, times: &Range<i64>, from_ms: Option<i64>) -> Range<i64> {
     let start = from_ms.map_or(times.start, |from_ms| from_ms.max(times.start));
@@ -96,23 +99,11 @@ impl Stream {
         let (log, read) = (facts.jobs[job].stream(), self.state.cut());
         free_numbers::answer(facts, out, job, &mut self.queries);
         let for_all = self.obstacle_for_all(facts, job);
-        let mut ready = Vec::new();
         if for_all.is_none() {
             self.serve_searches(facts, out, job, reads);
-            ready = self
-                .queries
-                .take(|query| obstacle(facts, &self.state, &self.plan, log, query).is_none());
-        }
-        for alike in ready.chunk_by(|a, b| a.scope.times == b.scope.times) {
-            let is_wanted = |view| alike.iter().any(|query| query.scope.views.contains(&view));
-            if let Some(pinned) = self.snapshot(log, &alike[0].scope.times, is_wanted) {
-                let origins: Vec<_> = alike.iter().map(|query| query.origin).collect();
-                let is_pinned = alike.iter().any(|query| matches!(query.scope.kind, Kind::Pin(_)));
-                let moment = is_pinned.then(|| self.moment(&pinned));
-                let hosts = self.state.views.live.as_ref().map(|live| live.hosts.clone());
-
-                let id = pins.answer(facts, out, job, pinned, hosts.unwrap_or_default(), &origins);
-                moment.into_iter().for_each(|moment| self.moments.keep(facts.now, id, moment));
+            self.answer_from(State::manifest, facts, out, job, pins);
+            if repaired(&self.state).is_some() {
+                self.answer_from(repaired, facts, out, job, pins);
             }
         }
         let overdue = self.queries.take(|query| query.is_overdue(facts.now));
@@ -121,6 +112,7 @@ impl Stream {
             let why = for_all.as_deref().or(failure.as_deref()).or(obstacle(
                 facts,
                 &self.state,
+                self.state.manifest(),
                 &self.plan,
                 log,
                 &query,
@@ -131,6 +123,33 @@ impl Stream {
             self.queries.keep(query, &read);
         }
         self.queries.go_on(facts, out, job, &read);
+    }
+
+    /// Answers the queries for which a manifest has all that they need.
+    fn answer_from(
+        &mut self,
+        manifest_of: fn(&State) -> Option<&Manifest>,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        pins: &mut Pins,
+    ) {
+        let (log, manifest) = (facts.jobs[job].stream(), manifest_of(&self.state));
+        let ready = self
+            .queries
+            .take(|query| obstacle(facts, &self.state, manifest, &self.plan, log, query).is_none());
+        for alike in ready.chunk_by(|a, b| a.scope.times == b.scope.times) {
+            let is_wanted = |view| alike.iter().any(|query| query.scope.views.contains(&view));
+            if let Some(pinned) = self.snapshot_of(manifest, log, &alike[0].scope.times, is_wanted)
+            {
+                let origins: Vec<_> = alike.iter().map(|query| query.origin).collect();
+                let is_pinned = alike.iter().any(|query| matches!(query.scope.kind, Kind::Pin(_)));
+                let moment = is_pinned.then(|| self.moment(manifest, &pinned));
+                let hosts = self.state.views.live.as_ref().map(|live| live.hosts.clone());
+                let id = pins.answer(facts, out, job, pinned, hosts.unwrap_or_default(), &origins);
+                moment.into_iter().for_each(|moment| self.moments.keep(facts.now, id, moment));
+            }
+        }
     }
 
     /// Lets a query wait at the barrier.
@@ -153,8 +172,8 @@ impl Stream {
     }
 
     /// What [`Stream::narrow`] needs of a snapshot that was just taken.
-    fn moment(&self, Pinned { snapshot, cut, .. }: &Pinned) -> Moment {
-        let panes = self.state.manifest().into_iter().flat_map(|manifest| &manifest.panes);
+    fn moment(&self, manifest: Option<&Manifest>, Pinned { snapshot, cut, .. }: &Pinned) -> Moment {
+        let panes = manifest.into_iter().flat_map(|manifest| &manifest.panes);
         let counted = panes.map(|(start, pane)| (*start, pane.counted.unsigned_abs())).collect();
         Moment {
             cut: cut.clone(),
@@ -225,6 +244,16 @@ impl Stream {
         times: &Range<i64>,
         is_wanted: impl Fn(ViewId) -> bool,
     ) -> Option<Pinned> {
+        self.snapshot_of(self.state.manifest(), log, times, is_wanted)
+    }
+
+    fn snapshot_of(
+        &self,
+        manifest: Option<&Manifest>,
+        log: &StreamLog,
+        times: &Range<i64>,
+        is_wanted: impl Fn(ViewId) -> bool,
+    ) -> Option<Pinned> {
         if !self.plan.has_columns() {
             let retired =
                 self.state.last_checkpoint().is_some_and(|checkpoint| checkpoint.windows > 0)
@@ -236,7 +265,7 @@ impl Stream {
             let snapshot = Snapshot { counted: self.state.index.valid_in(&events.times), ..events };
             return Some(Pinned { snapshot, cut, views: BTreeMap::new() });
         }
-        let manifest @ Manifest { cut, trees, panes, .. } = self.state.manifest()?;
+        let manifest @ Manifest { cut, trees, panes, .. } = manifest?;
         let from_ms = manifest
             .retired_ms()
             .or_else(|| (self.state.counts().retired > 0).then_some(manifest.progress.final_ms));

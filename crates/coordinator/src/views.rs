@@ -12,7 +12,7 @@ use cortado_protocol::job::JobEntry;
 use cortado_protocol::view::ViewId;
 use cortado_protocol::{Coverage, Edge, JobId, Slot, SlotSet};
 use cortado_stream::{Attachment, EncodedRound, OutputBatch};
-use cortado_views::{Absorbed, Resharding, Tree};
+use cortado_views::{Absorbed, Resharding};
 
 use super::reading;
 use super::state::views::{Doing, Live, ViewsError};
@@ -194,6 +194,7 @@ impl Maintenance<'_> {
         if self.live.manifest.resharding == Resharding::Finishing {
             return Ok(self.merge(out, |merge| merge.resharding.is_some()));
         }
+        self.sweep_repaired();
         self.plan_folds()?;
         self.plan_heritages();
         self.plan_sweeps();
@@ -269,10 +270,7 @@ impl Maintenance<'_> {
             // The merges that the stream's compaction counts on have given way.
             state.compacting.take_if(|_| !had_shards);
         }
-        if !had_shards
-            && manifest.shards > 0
-            && manifest.trees.values().flat_map(Tree::live_runs).next().is_some()
-        {
+        if !had_shards && manifest.shards > 0 && manifest.live_runs().next().is_some() {
             tracing::info!(job = %self.job, manifest.shards, "the views have got shards");
             self.insist_on_save();
         }
@@ -296,12 +294,12 @@ impl Maintenance<'_> {
         }
     }
 
-    /// Whether there is room for a step of the merge or the sweep with this id.
-    fn may_send(&self, id: u64, is_sweep: bool) -> bool {
+    /// Whether there is room for a step of a view's merge or sweep with this id.
+    fn may_send(&self, view: ViewId, id: u64, is_sweep: bool) -> bool {
         let mut alike = self.live.errands.iter().filter(|errand| errand.is_sweep == is_sweep);
         self.live.backoff.is_over(self.facts.now)
             && alike.clone().count() < ERRANDS
-            && alike.all(|errand| errand.id != id)
+            && alike.all(|errand| (errand.view, errand.id) != (view, id))
     }
 
     /// A round in which the hosts of some shards work on their shares.

@@ -13,7 +13,7 @@ use crate::run::{Addition, Address, Run};
 use crate::shard::KeysByView;
 
 /// What a fold changes.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Absorbed {
     /// The changes of the counts, by the start of the pane.
     pub counts: BTreeMap<i64, Counts>,
@@ -28,7 +28,7 @@ pub struct Absorbed {
 }
 
 /// What a fold adds to one view.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Added {
     pub(crate) run: Run,
     pub(crate) failed: Vec<(i64, u64)>,

@@ -30,8 +30,10 @@ use crate::tree::{History, Stage, Tree};
 mod repair;
 mod resharding;
 
-/// Most displaced events whose keys are looked up, and most tainted keys of a view.
-pub const DISPLACED: usize = 256;
+/// Most displaced events of one fold whose keys are looked up.
+pub const DISPLACED: usize = 1 << 16;
+/// Most tainted keys of a view.
+const TAINTED: usize = 256;
 /// Number of earlier manifests that [`Manifest::rewind`] can go back to.
 const HISTORY: usize = 8;
 
@@ -73,6 +75,12 @@ pub struct Manifest {
     /// How far the views are with getting shards.
     #[serde(skip)]
     pub resharding: Resharding,
+    /// The [branch](repair) of the last repair of keys.
+    #[serde(skip)]
+    branch: Option<Box<Self>>,
+    /// Whether a branch has become too large since the views were last exact.
+    #[serde(skip)]
+    has_outgrown_branch: bool,
 }
 
 /// How far the views are with getting shards.
@@ -205,6 +213,13 @@ impl Manifest {
             && self.cut.reaches(cut)
     }
 
+    /// All runs that are still needed.
+    pub fn live_runs(&self) -> impl Iterator<Item = &Run> {
+        let of_branch =
+            self.branch.iter().flat_map(|branch| branch.trees.values()).flat_map(Tree::states);
+        self.trees.values().flat_map(Tree::live_runs).chain(of_branch)
+    }
+
     /// Bytes of the runs that are only in memory. The manifest can be written when there are none.
     #[must_use]
     pub fn resident_bytes(&self) -> u64 {
@@ -214,6 +229,7 @@ impl Manifest {
 
     /// Adds a view, and has it filled.
     pub fn add_view(&mut self, view: ViewId, batches_of: BatchesOf<'_>) {
+        self.drop_branch();
         self.trees.insert(view, Tree { from_ms: self.retired_ms(), ..Tree::default() });
         let panes = self.panes.keys().copied().collect();
         let (cut, batches) = (self.cut.clone(), batches_of(&panes));
@@ -230,6 +246,7 @@ impl Manifest {
 
     /// Drops a view. If it has an `heir`, that one goes on from its published rows.
     pub fn drop_view(&mut self, view: ViewId, heir: Option<ViewId>) {
+        self.drop_branch();
         let old = self.trees.remove(&view);
         let awaited = old.as_ref().and_then(Tree::succession);
         if let Some(stays) = awaited.and_then(|(awaited, _)| self.trees.get_mut(&awaited)) {
@@ -255,11 +272,18 @@ impl Manifest {
 
     /// Takes in a fold of these batches of the first [`Refold`].
     pub fn refolded(&mut self, batches: &BatchSet, absorbed: Absorbed) {
+        if let Some(branch) = self.branch.as_mut().filter(|branch| branch.is_repairing()) {
+            branch.refolded(batches, absorbed.clone());
+        }
         if let Some(refold) = self.refolds.front_mut() {
             refold.batches = batch_set::minus(&refold.batches, batches);
         }
         self.add_runs(absorbed);
         self.end_refolds();
+        if !self.has_displaced() {
+            self.drop_branch();
+            self.has_outgrown_branch = false;
+        }
     }
 
     fn add_runs(&mut self, mut absorbed: Absorbed) {
@@ -283,7 +307,7 @@ impl Manifest {
         let is_old = |run: &Run| {
             !run.is_resident()
                 && (run.until_ms <= next_ms && run.until_ms < until_ms
-                    || run.void_keys() > 2 * DISPLACED)
+                    || run.void_keys() > 2 * TAINTED)
         };
         for tree in self.trees.values_mut() {
             tree.compactions.retain(|compaction| compaction.is_logged || !flush);
@@ -367,6 +391,7 @@ impl Manifest {
         if !self.trees.contains_key(&succession.of) {
             return;
         }
+        self.drop_branch();
         if is_whole {
             self.trees.insert(view, Tree::default());
         } else {
@@ -472,6 +497,7 @@ impl Manifest {
     /// Another coordinator has published rows as of this cut. They may have higher revisions than this manifest's
     /// rows, and yet lack events. So whatever changed since both agreed is published again.
     pub fn rewind(&mut self, other: &Cut) {
+        self.drop_branch();
         let agreed = self.history.iter().rfind(|(cut, _)| other.contains(cut));
         let agreed = agreed.map_or_else(Progress::default, |(_, progress)| *progress);
         for tree in self.trees.values_mut() {

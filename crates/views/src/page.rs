@@ -14,7 +14,6 @@ use crate::error::TreeError;
 use crate::rows::{RangeScan, Rows};
 use crate::run::{self, Reading, Run};
 use crate::run_format;
-
 use crate::shard::{KeySet, Sharding, hash_of};
 
 /// A snapshot with the views that can be read in it.
@@ -190,10 +189,18 @@ impl Readable {
         Self { runs: run::within(self.runs_in(range), shards), tainted: KeySet::new(), ..*self }
     }
 
-    /// The bytes of the runs that a range reads, and their shards.
+    /// The bytes of the runs that may have rows of a range.
     #[must_use]
-    pub fn extent(&self, range: &KeyRange) -> (u64, SlotSet) {
-        (self.runs_in(range).map(|run| run.bytes).sum(), run::shards_of(self.runs_in(range)))
+    pub fn bytes_in(&self, range: &KeyRange) -> u64 {
+        self.runs_in(range).map(|run| run.bytes).sum()
+    }
+
+    /// Whether all its rows are in shards, and may be read.
+    #[must_use]
+    pub fn is_scannable(&self) -> bool {
+        self.sharding.shards > 0
+            && self.tainted.is_empty()
+            && !run::shards_of(&self.runs).contains_all(SlotSet::META)
     }
 
     /// Begins to read a range in one shard, from a key on.

@@ -147,26 +147,47 @@ impl Bench {
         self.events.extend(events);
     }
 
-    fn displace(&mut self, at: usize) {
-        if self.events.get(at).is_none_or(|event| self.is_retired(event)) {
-            return;
-        }
+    /// Folds the displacement of an event, and returns that event.
+    fn take_out(&mut self, at: usize) -> Option<Event> {
+        self.events.get(at).filter(|event| !self.is_retired(event))?;
         let mut absorbed = Absorbed::default();
-        let Event { hour, who, n } = self.events.swap_remove(at);
+        let event @ Event { hour, who, n } = self.events.swap_remove(at);
         let keys = KeySet::from([self.hash_of(who)]);
         absorbed.displaced.insert(hour * HOUR);
-        absorbed.displaced_keys = (n % 4 > 0).then(|| [(VIEW, keys.clone())].into());
+        absorbed.displaced_keys = (n % 4 > 0).then(|| [(VIEW, keys)].into());
         self.manifest.folded(Cut::default(), absorbed);
-        self.manifest.begin_repair(&self.plan, &|_| some_batches());
-        assert!(!self.manifest.is_exact(VIEW));
-        let is_of_keys = self.manifest.shards > 0 && n % 4 > 0;
-        assert_eq!(self.manifest.tainted(VIEW), is_of_keys.then_some(keys));
-        let mut again = self.events.clone();
-        again.retain(|event| !is_of_keys || event.who == who);
-        again.retain(|event| self.manifest.refolds[0].panes.contains(&(event.hour * HOUR)));
-        let absorbed = self.absorbed(&again);
-        self.manifest.refolded(&some_batches(), absorbed);
-        assert!(self.manifest.is_exact(VIEW));
+        Some(event)
+    }
+
+    /// Displaces events, each during the repair of the one before if that is possible.
+    fn displace(&mut self, places: &[usize]) {
+        let (mut places, mut next) = (places.iter().copied(), None);
+        while let Some(Event { hour, who, n }) =
+            next.take().or_else(|| self.take_out(places.next()?))
+        {
+            let keys = KeySet::from([self.hash_of(who)]);
+            self.manifest.begin_repair(&self.plan, &|_| some_batches());
+            assert!(!self.manifest.is_exact(VIEW));
+            let is_of_keys = self.manifest.shards > 0 && n % 4 > 0;
+            assert_eq!(self.manifest.tainted(VIEW), is_of_keys.then_some(keys));
+            let mut again = self.events.clone();
+            again.retain(|event| !is_of_keys || event.who == who);
+            again.retain(|event| self.manifest.refolds[0].panes.contains(&(event.hour * HOUR)));
+            let totals = self.totals();
+            if is_of_keys && let Some(at) = places.next() {
+                self.fold(vec![Event { hour, who: at as i64 % 60, n }]);
+                next = self.take_out(at);
+                self.compact(false);
+            }
+            let absorbed = self.absorbed(&again);
+            self.manifest.refolded(&some_batches(), absorbed);
+            assert_eq!(self.manifest.is_exact(VIEW), next.is_none());
+            if next.is_some() {
+                self.manifest.sweep_repaired(VIEW, &self.view);
+                self.end_sweep();
+                assert_eq!(self.published, totals);
+            }
+        }
     }
 
     /// Takes one step of a compaction.
@@ -188,8 +209,14 @@ impl Bench {
 
     /// Publishes what has changed, and compares all totals with those of the events. Returns the number of rows.
     fn publish(&mut self) -> usize {
-        let mut count = 0;
         self.begin_sweep();
+        let count = self.end_sweep();
+        assert_eq!(self.published, self.totals());
+        count
+    }
+
+    fn end_sweep(&mut self) -> usize {
+        let mut count = 0;
         while let Some(sweep) = self.tree().sweep.clone() {
             let (rows, swept, digests) = self.read(|reading| sweep.step(LABEL, reading));
             count += rows.len();
@@ -201,17 +228,20 @@ impl Bench {
             }
             self.manifest.swept(VIEW, vec![swept], self.host.keep(digests));
         }
+        count
+    }
+
+    fn totals(&self) -> BTreeMap<i64, i64> {
         let mut totals = BTreeMap::new();
         self.events.iter().for_each(|event| *totals.entry(event.who).or_default() += event.n);
-        assert_eq!(self.published, totals);
-        count
+        totals
     }
 }
 
 #[derive(Clone, Debug)]
 enum Action {
     Fold(Vec<Event>),
-    Displace(usize),
+    Displace(Vec<usize>),
     Compact(bool),
     RetireDay(i64),
     Restart,
@@ -224,7 +254,7 @@ fn action() -> impl Strategy<Value = Action> {
         (0..96_i64, 0..60_i64, 1..1_000_i64).prop_map(|(hour, who, n)| Event { hour, who, n });
     prop_oneof![
         12 => prop::collection::vec(event, 1..20).prop_map(Action::Fold),
-        6 => (0..100_usize).prop_map(Action::Displace),
+        6 => prop::collection::vec(0..100_usize, 1..4).prop_map(Action::Displace),
         12 => prop::bool::weighted(0.3).prop_map(Action::Compact),
         1 => (0..3_i64).prop_map(Action::RetireDay),
         2 => Just(Action::Restart),
@@ -242,7 +272,7 @@ proptest! {
         for action in actions {
             match action {
                 Action::Fold(events) => bench.fold(events),
-                Action::Displace(at) => bench.displace(at),
+                Action::Displace(places) => bench.displace(&places),
                 Action::Compact(flush) => bench.compact(flush),
                 Action::RetireDay(day) => bench.manifest.retire(bench.manifest.progress.final_ms.max(day * 24 * HOUR), i64::MAX, |_| 0),
                 Action::Restart => bench.restart(),
@@ -256,6 +286,25 @@ proptest! {
         bench.manifest.rewind(&Cut::default());
         bench.publish();
     }
+}
+
+#[test]
+fn a_branch_that_outgrows_its_memory_is_given_up_until_the_views_are_exact() {
+    let mut bench = Bench::with_shards();
+    bench.fold((0..3).map(|who| Event { hour: 0, who, n: 1 }).collect());
+    bench.take_out(0);
+    bench.manifest.begin_repair(&bench.plan, &|_| some_batches());
+    let with_branch = bench.manifest.live_runs().count();
+    bench.manifest.limit_branch(bench.manifest.resident_bytes());
+    assert!(!bench.manifest.has_outgrown_branch());
+    bench.manifest.limit_branch(bench.manifest.resident_bytes() - 1);
+    assert!(bench.manifest.has_outgrown_branch());
+    assert_eq!(2 * bench.manifest.live_runs().count(), with_branch);
+
+    let absorbed = bench.absorbed(&[]);
+    bench.manifest.refolded(&some_batches(), absorbed);
+    assert!(bench.manifest.is_exact(VIEW) && !bench.manifest.has_outgrown_branch());
+    bench.publish();
 }
 
 #[test]

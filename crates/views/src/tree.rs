@@ -21,7 +21,7 @@ const FAN_IN: usize = 8;
 /// All runs below eight times this many bytes count as of one size.
 const SMALL_BYTES: u64 = 1 << 10;
 /// Number of runs at which folds wait for compactions. It is more than all tiers can have without a compaction.
-const CROWDED: usize = 12 * FAN_IN;
+pub(crate) const CROWDED: usize = 12 * FAN_IN;
 
 /// The log-structured merge tree of one view. Times are milliseconds since the Unix epoch.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -292,7 +292,12 @@ impl Tree {
 
     /// Begins to publish what has changed.
     pub fn begin_sweep(&mut self, view: &View, cut: Cut, now: Progress) {
-        let (runs, since, purged_ms) = (self.runs.clone(), self.published, self.purged_ms());
+        self.begin_sweep_of(self.runs.clone(), view, cut, now);
+    }
+
+    /// The same for the runs that it had at an earlier cut.
+    pub(crate) fn begin_sweep_of(&mut self, runs: Vec<Run>, view: &View, cut: Cut, now: Progress) {
+        let (since, purged_ms) = (self.published, self.purged_ms());
         let until = Progress { final_ms: now.final_ms.max(since.final_ms), ..now };
         let mut sweep = Sweep {
             runs,

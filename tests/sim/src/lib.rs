@@ -53,7 +53,7 @@ pub use aim::aimed_at;
 pub use checked::Checked;
 pub use data::Dataset;
 pub use loss::{Loss, Step};
-pub use meter::{Cost, meter_costs};
+pub use meter::{Cost, batches_beside_a_vacuum, meter_costs};
 pub use outage::Outage;
 pub use outcome::Outcome;
 pub use round_trips::round_trips;

@@ -1,6 +1,6 @@
 //! Counts what the requests to one meter cost, in a cluster of any size.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::ops::Range;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use cortado_membership::ring;
 use cortado_protocol::rights::{Caller, Role};
+use cortado_protocol::stream::{Place, StreamRequest};
 use cortado_protocol::{JobId, Rules, content_hash};
-use cortado_sdk::publisher::{Events, Line, Live, LiveOptions, Naming};
+use cortado_sdk::publisher::{Events, Line, Live, LiveOptions, Naming, Port};
 use cortado_sdk::upload::PublisherPort;
 use cortado_sdk::{Error, requests, streams};
 use cortado_session::inside::Inside;
@@ -28,6 +29,7 @@ const SETUP: &str = "
     CREATE STREAM usage (id text PRIMARY KEY, time timestamptz, subject text, tokens bigint) WITH (time = 'time');
     CREATE MATERIALIZED VIEW hourly WITH (refresh = '1h') AS
       SELECT subject, date_trunc('hour', time) AS hour, sum(tokens) AS tokens FROM usage GROUP BY ALL;";
+const SCAN: &str = "SELECT max(subject), sum(tokens) FROM hourly";
 const CUSTOMERS: usize = 2_000;
 /// The batches of the bulk publish, and the events of each.
 const BULK: (usize, usize) = (8, 4_000);
@@ -57,6 +59,7 @@ struct Client {
     /// A session that may only read.
     reader: Session,
     publisher: Live<PublisherPort<'static>>,
+    port: PublisherPort<'static>,
     plan: StreamPlan,
     coordinator: usize,
     traffic: Rc<RefCell<Traffic>>,
@@ -68,19 +71,39 @@ struct Client {
 /// # Errors
 /// If a request fails.
 pub fn meter_costs(seed: u64, nodes: usize) -> Result<Vec<Cost>, String> {
+    with_client(seed, nodes, async |client, machine| {
+        client.run(session_at(machine, 0, Role::Reader)).await
+    })
+}
+
+/// Publishes batches that each displace an event, until a `VACUUM` has ended. Returns their number, which is `limit` at most.
+///
+/// # Errors
+/// If a request fails.
+pub fn batches_beside_a_vacuum(seed: u64, limit: usize) -> Result<usize, String> {
+    with_client(seed, 3, async move |client, machine| {
+        client.beside_a_vacuum(session_at(machine, 0, Role::Admin), limit).await
+    })
+}
+
+fn with_client<T: Default + 'static>(
+    seed: u64,
+    nodes: usize,
+    work: impl AsyncFnOnce(Client, &Machine) -> Result<T, Error> + 'static,
+) -> Result<T, String> {
     let mut world = World::new(seed, far_apart(nodes));
     world.config.slots = 64;
     // A fold takes one bulk batch.
     world.config.memory.round_part = 32 << 10;
-    let (traffic, costs) =
-        (Rc::clone(world.traffic.get_or_insert_default()), Rc::new(RefCell::new(Vec::new())));
-    let found = Rc::clone(&costs);
+    let (traffic, outcome) =
+        (Rc::clone(world.traffic.get_or_insert_default()), Rc::<RefCell<T>>::default());
+    let found = Rc::clone(&outcome);
     let program = async move |machine: Machine| {
-        let run = async { Client::open(&machine, nodes, traffic).await?.run().await };
-        run.await.map(|costs| _ = found.replace(costs)).map_err(|error| error.to_string())
+        let run = async { work(Client::open(&machine, nodes, traffic).await?, &machine).await };
+        run.await.map(|outcome| _ = found.replace(outcome)).map_err(|error| error.to_string())
     };
     world.clients.push(Actor::Hosted(Box::new(Hosted::new(program))));
-    world.run(LIMIT).map(|_| costs.take())
+    world.run(LIMIT).map(|_| outcome.take())
 }
 
 async fn execute(session: &mut Session, text: &str) -> Result<(), Error> {
@@ -91,9 +114,19 @@ async fn execute(session: &mut Session, text: &str) -> Result<(), Error> {
     Ok(())
 }
 
+fn session_at(machine: &Machine, node: usize, role: Role) -> Session {
+    let name = if role == Role::Admin { "admin" } else { "reader" };
+    let port = Inside::new(machine.connect(Some(node)), Caller::new(name, role));
+    SessionPort::new(port).into_session().served()
+}
+
 fn coordinator_of(job: JobId, nodes: usize) -> usize {
     let members = Vec::from_iter((0..nodes).map(node_id));
     ring::first_owner(ring::job_key(job), &members).and_then(node_index).expect("there are nodes")
+}
+
+fn hops_since(began: Duration) -> u32 {
+    (elapsed() - began).div_duration_f64(ROUND_TRIP / 2).round() as u32
 }
 
 fn look_up(customer: usize) -> String {
@@ -107,8 +140,7 @@ impl Client {
         traffic: Rc<RefCell<Traffic>>,
     ) -> Result<Self, Error> {
         let at = |node| Inside::new(machine.connect(Some(node)), Caller::new("admin", Role::Admin));
-        let session = |node| SessionPort::new(at(node)).into_session().served();
-        execute(&mut session(0), SETUP).await?;
+        execute(&mut session_at(machine, 0, Role::Admin), SETUP).await?;
         let job = streams::find(&at(0), "usage").await?.expect("it was just created").job;
         let plan = StreamPlan::parse(&requests::spec(&at(0), job).await?.plan_toml)
             .expect("a node took the plan");
@@ -120,14 +152,13 @@ impl Client {
             backfill: false,
             disorder_ms: 0,
         };
-        let publisher =
-            Live::new(PublisherPort::new(Arc::new(at(node)), job, &()), plan.clone(), options);
-        let reader = Inside::new(machine.connect(Some(node)), Caller::new("reader", Role::Reader));
-        let reader = SessionPort::new(reader).into_session().served();
+        let port = || PublisherPort::new(Arc::new(at(node)), job, &());
+        let publisher = Live::new(port(), plan.clone(), options);
         Ok(Self {
-            session: session(node),
-            reader,
+            session: session_at(machine, node, Role::Admin),
+            reader: session_at(machine, node, Role::Reader),
             publisher,
+            port: port(),
             plan,
             coordinator,
             traffic,
@@ -135,7 +166,7 @@ impl Client {
         })
     }
 
-    async fn run(mut self) -> Result<Vec<Cost>, Error> {
+    async fn run(mut self, mut scanner: Session) -> Result<Vec<Cost>, Error> {
         let (batches, each) = BULK;
         // Each node learns the stream, and the view publishes its rows.
         self.send(0..each, 30).await?;
@@ -144,16 +175,19 @@ impl Client {
             me.send((nth + 1) * each..(nth + 2) * each, 30).await
         })
         .await?;
+        let Place { edge, batch: from, .. } = self.send(0..1, 30).await?;
+        self.count("an audit of a batch", 1, async |me, _| {
+            let request = StreamRequest::Events { edge, from, batches: 1 };
+            Ok(me.port.ask(request).await?)
+        })
+        .await?;
         self.count("a vacuum", 1, async |me, _| execute(&mut me.session, "VACUUM usage").await)
             .await?;
         self.count("a look-up", POSTS, async |me, nth| {
             execute(&mut me.reader, &look_up(nth)).await
         })
         .await?;
-        self.count("a scan", 1, async |me, _| {
-            execute(&mut me.reader, "SELECT max(subject), sum(tokens) FROM hourly").await
-        })
-        .await?;
+        self.count("a scan", 1, async |me, _| execute(&mut me.reader, SCAN).await).await?;
         let first = (batches + 1) * each;
         self.count("a post", POSTS, async |me, nth| {
             me.send(first + nth..first + nth + 1, 30).await
@@ -170,16 +204,82 @@ impl Client {
             .await?;
         }
         self.count("an INSERT of 1,000 events", INSERTS, async |me, nth| {
-let insert = format!("INSERT INTO usage SELECT md5('{nth}-' || n), '2023-11-14T21:00:00Z', 'c0', n FROM generate_series(1, 1000) AS g(n)");
-execute(&mut me.session, &insert).await
-}).await?;
+            let rows = format!("SELECT md5('{nth}-' || n), '2023-11-14T21:00:00Z', 'c0', n");
+            let insert = format!("INSERT INTO usage {rows} FROM generate_series(1, 1000) AS g(n)");
+            execute(&mut me.session, &insert).await
+        })
+        .await?;
+        self.count_beside_repairs(&mut scanner).await?;
         Ok(self.costs)
     }
 
+    /// Reads while each repair is followed by the next one, and after a large correction.
+    async fn count_beside_repairs(&mut self, scanner: &mut Session) -> Result<(), Error> {
+        execute(&mut self.session, "VACUUM usage").await?;
+        self.traffic.take();
+        self.send(2..3, 20).await?;
+        let (began, mut most) = (elapsed(), 0);
+        let look_ups = async {
+            for event in 3..3 + POSTS {
+                let began = elapsed();
+                self.send(event..event + 1, 20).await?;
+                execute(&mut self.reader, &look_up(0)).await?;
+                most = most.max(hops_since(began));
+            }
+            Ok(())
+        };
+        let scan = async { execute(scanner, SCAN).await.map(|()| hops_since(began)) };
+        let ((), of_scan) = tokio::try_join!(look_ups, scan)?;
+        self.note("earlier retries without a pause, and the slowest look-up", POSTS, most);
+        self.note("a scan beside them", 1, of_scan);
+
+        tokio::time::sleep(20 * PAUSE).await;
+        execute(&mut self.session, "DELETE FROM usage WHERE subject = 'c0' AND tokens <= 40")
+            .await?;
+        self.traffic.take();
+        let began = elapsed();
+        execute(&mut self.reader, &look_up(1)).await?;
+        self.note(
+            "a look-up after a DELETE of 320 events of another customer",
+            1,
+            hops_since(began),
+        );
+        Ok(())
+    }
+
+    async fn beside_a_vacuum(mut self, mut admin: Session, limit: usize) -> Result<usize, Error> {
+        const EACH: usize = 500;
+        self.send(0..EACH, 30).await?;
+        let has_ended = Cell::new(false);
+        let vacuum = async {
+            tokio::time::sleep(20 * ROUND_TRIP).await;
+            execute(&mut admin, "VACUUM usage").await.map(|()| has_ended.set(true))
+        };
+        let publish = async {
+            let mut sent = 1;
+            while sent < limit && !has_ended.get() {
+                let new = (sent * EACH..(sent + 1) * EACH).map(|number| (number, 30));
+                self.send_each(new.chain([(sent * EACH - 1, 20)])).await?;
+                sent += 1;
+            }
+            Ok(sent)
+        };
+        Ok(tokio::try_join!(vacuum, publish)?.1)
+    }
+
+    fn note(&mut self, name: &'static str, requests: usize, hops: u32) {
+        let (traffic, coordinator) = (self.traffic.take(), self.coordinator);
+        self.costs.push(Cost { name, requests, hops, traffic, coordinator });
+    }
+
     /// Sends the events with some numbers, at a minute of one of two hours.
-    async fn send(&mut self, numbers: Range<usize>, minute: u8) -> Result<(), Error> {
+    async fn send(&mut self, numbers: Range<usize>, minute: u8) -> Result<Place, Error> {
+        self.send_each(numbers.map(|number| (number, minute))).await
+    }
+
+    async fn send_each(&mut self, all: impl Iterator<Item = (usize, u8)>) -> Result<Place, Error> {
         let mut events = Events::default();
-        for number in numbers {
+        for (number, minute) in all {
             let (id, hour, customer) = (
                 content_hash(&number.to_le_bytes()),
                 20 + number / CUSTOMERS % 2,
@@ -191,15 +291,15 @@ execute(&mut me.session, &insert).await
             );
             events.push(Line::new(&self.plan, Rules::NEWEST, line.as_bytes()));
         }
-        Ok(self.publisher.send(&events).await.map(drop)?)
+        Ok(self.publisher.send(&events).await?.place)
     }
 
     /// Makes some requests one after the other, once the nodes are at rest.
-    async fn count(
+    async fn count<T>(
         &mut self,
         name: &'static str,
         requests: usize,
-        request: impl AsyncFn(&mut Self, usize) -> Result<(), Error>,
+        request: impl AsyncFn(&mut Self, usize) -> Result<T, Error>,
     ) -> Result<(), Error> {
         tokio::time::sleep(20 * PAUSE).await;
         self.traffic.take();
@@ -208,13 +308,11 @@ execute(&mut me.session, &insert).await
             self.publisher.look().await?;
             let began = elapsed();
             request(self, nth).await?;
-            hops.push((elapsed() - began).div_duration_f64(ROUND_TRIP / 2).round() as u32);
+            hops.push(hops_since(began));
             tokio::time::sleep(PAUSE).await;
         }
         hops.sort_unstable();
-        let (hops, traffic, coordinator) =
-            (hops[requests / 2], self.traffic.take(), self.coordinator);
-        self.costs.push(Cost { name, requests, hops, traffic, coordinator });
+        self.note(name, requests, hops[requests / 2]);
         Ok(())
     }
 }

@@ -23,6 +23,8 @@ pub enum Kind {
     Stage,
     /// A request to send a committed batch.
     Carry,
+    /// The promises and the news of a checkpoint. All members take part, and thousands of posts share one.
+    Checkpoint,
     /// Anything else that clients cause.
     Other,
 }
@@ -75,6 +77,7 @@ impl Traffic {
             M::Output { .. } | M::Outputs { .. } => Kind::Output,
             M::Work { work: Work::Stage(_), .. } => Kind::Stage,
             M::Shards(_, ShardMessage::Carry(_)) => Kind::Carry,
+            M::Retire { .. } | M::Retiring { .. } | M::Retired { .. } => Kind::Checkpoint,
             _ => Kind::Other,
         };
         self.messages.push(Sent { kind, from, to, bytes });

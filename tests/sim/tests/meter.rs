@@ -1,7 +1,7 @@
 //! What the requests to one meter cost. A machine with few cores hides the busiest node, so the simulator counts.
 
 use sim::traffic::Kind;
-use sim::{Cost, meter_costs};
+use sim::{Cost, batches_beside_a_vacuum, meter_costs};
 
 const REPLICAS: usize = 3;
 
@@ -14,9 +14,10 @@ fn bytes(cost: &Cost, kind: Kind) -> usize {
 }
 
 fn assert_costs(nodes: usize) {
-    let costs: [Cost; 8] =
-        meter_costs(1, nodes).expect("all requests succeed").try_into().expect("eight kinds");
-    let [bulk, _, look_up, scan, post, other_customer, own_customer, insert] = &costs;
+    let costs: [Cost; 12] =
+        meter_costs(1, nodes).expect("all requests succeed").try_into().expect("all kinds");
+    let [bulk, audit, _, look_up, scan, post, other_customer, own_customer, insert, ..] = &costs;
+    let [.., beside_retries, scan_beside_retries, after_delete] = &costs;
 
     // Partial states and blocks bypass the coordinator. It gets its share as a host, and descriptions.
     let partials = bulk.traffic.of(Kind::Partials).filter(|sent| sent.to == bulk.coordinator);
@@ -26,10 +27,20 @@ fn assert_costs(nodes: usize) {
     let (described, moved) = (bytes(bulk, Kind::Output), bytes(bulk, Kind::Partials));
     assert!(4 * described <= moved, "{described} of {moved}");
 
+    // The events of an audit go from the workers to the client's node.
+    assert!(
+        count(audit, Kind::Output) > 0
+            && audit.traffic.of(Kind::Output).all(|sent| sent.to != audit.coordinator)
+    );
+
     // A post reaches the owners of two slots, and one node folds it.
     assert_eq!(post.hops, 2);
     assert!(post.traffic.syncs.values().sum::<usize>() <= 2 * REPLICAS * post.requests);
     assert!(count(post, Kind::Store) <= (4 * REPLICAS + 1) * post.requests);
+    // At any size it also has a report (1), a fold (9), and its shares of merges and of what its publisher asks each second.
+    let others =
+        post.traffic.messages.len() - count(post, Kind::Store) - count(post, Kind::Checkpoint);
+    assert!(others <= 18 * post.requests, "{others}");
     assert!(count(post, Kind::Fold).max(count(post, Kind::Partials)) <= post.requests);
 
     // Beside its round, a look-up is one request from the client's node to a host, and the answer.
@@ -54,6 +65,10 @@ fn assert_costs(nodes: usize) {
         other_customer.hops,
         own_customer.hops
     );
+    // So it is however many repairs follow each other, and however many events they have. A scan waits for two at most.
+    assert!(beside_retries.hops < own_customer.hops, "{}", beside_retries.hops);
+    assert!(after_delete.hops <= 24, "{}", after_delete.hops);
+    assert!(scan_beside_retries.hops <= 6 * own_customer.hops, "{}", scan_beside_retries.hops);
 }
 
 #[test]
@@ -69,4 +84,10 @@ fn on_12_nodes() {
 #[test]
 fn on_48_nodes() {
     assert_costs(48);
+}
+
+#[test]
+fn repairs_without_a_pause_hold_up_no_checkpoint_for_long() {
+    let batches = batches_beside_a_vacuum(1, 300).expect("all requests succeed");
+    assert!(batches < 150, "{batches}");
 }

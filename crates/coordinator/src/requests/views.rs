@@ -21,7 +21,6 @@ use super::changes;
 use super::checks::{check_definition, check_inputs};
 use crate::barrier::{Kind, Scope};
 use crate::errors::{is_to_end, just_begun};
-
 use crate::hosts::HostBook;
 use crate::stream::Stream;
 use crate::{Streams, reading, snapshots};

@@ -149,9 +149,9 @@ impl State {
 
     /// The entries with the segments that the views need, and those that are reserved for more.
     pub(crate) fn segments(&self) -> impl Iterator<Item = (Edge, Coverage)> {
-        let trees = self.manifest().into_iter().flat_map(|manifest| manifest.trees.values());
+        let runs = self.manifest().into_iter().flat_map(Manifest::live_runs);
         let reserved =
             self.views.live.iter().flat_map(|live| &live.errands).filter_map(Errand::reserved);
-        trees.flat_map(|tree| tree.live_runs()).flat_map(Run::logged).chain(reserved)
+        runs.flat_map(Run::logged).chain(reserved)
     }
 }

@@ -18,6 +18,8 @@ use super::sweep_pacer::SweepPacer;
 
 /// Most cuts of published rows that are kept for one edge.
 const CUTS: usize = 64;
+/// A checkpoint needs a moment at which all views are exact. If it has waited for so many repairs, the next ones run alone.
+const OVERTAKEN: u32 = 3;
 
 /// The state of the views does not fit the log. The coordinator drops it, and goes on from the latest manifest.
 #[derive(Debug, thiserror::Error)]
@@ -89,7 +91,7 @@ pub(crate) struct Live {
     /// Whether a host has lost runs that only its memory had.
     pub(crate) is_lost: bool,
     pub(crate) saving: Saving,
-    /// The repairs that have begun since all views were exact.
+    /// The repairs that have begun since something waits for all views to be exact.
     pub(crate) repairs: u32,
     /// The number of the work whose turn is next.
     pub(crate) turn: usize,
@@ -175,6 +177,12 @@ impl Live {
             _ => {}
         }
         names
+    }
+
+    /// Whether a repair is in progress that lets new batches be folded.
+    pub(crate) fn may_overtake(&self) -> bool {
+        self.repairs <= OVERTAKEN
+            && self.manifest.refolds.front().is_some_and(|repair| repair.keys.is_some())
     }
 
     /// What rows would tell now.

@@ -15,15 +15,19 @@ use cortado_views::{FoldRequest, Refold, Scope, Tree};
 
 use super::Maintenance;
 use crate::state::views::{Fold, Live, ViewsError};
+use crate::stream::Stream;
 
 /// Pause between two folds that nobody waits for.
 const FOLD_EVERY: Duration = Duration::from_millis(250);
 /// How many times the bytes of their events new views are assumed to answer with.
 const FIRST_GROWTH: u64 = 16;
 
-/// During so many repairs in a row, look-ups get new batches folded. These may displace further events, so the next
-/// repair runs alone, and scans get a moment at which all rows are exact.
-const OVERTAKEN: u32 = 3;
+impl Stream {
+    /// Whether new batches are folded during a repair. They make the next repair longer, so only look-ups cause that.
+    pub(crate) fn overtakes_repair(&self, live: &Live) -> bool {
+        live.may_overtake() && self.queries.has_look_ups()
+    }
+}
 
 impl Maintenance<'_> {
     /// Sets the next target if the last one is complete, and passes batches without events.
@@ -32,7 +36,7 @@ impl Maintenance<'_> {
         let is_wanted = self.facts.now >= self.live.fold_at || self.is_fold_awaited(&read);
         if is_wanted
             && self.has_reached_target()
-            && (!self.live.manifest.is_repairing() || self.may_overtake())
+            && (!self.live.manifest.is_repairing() || self.stream.overtakes_repair(self.live))
         {
             // Silent publishers close no window that is still running. This node's clock may be behind theirs.
             let clock_ms =
@@ -51,11 +55,12 @@ impl Maintenance<'_> {
         Ok(())
     }
 
-    /// Whether new batches are folded although a repair is in progress.
-    fn may_overtake(&self) -> bool {
-        let is_of_keys =
-            self.live.manifest.refolds.front().is_some_and(|repair| repair.keys.is_some());
-        is_of_keys && self.live.repairs <= OVERTAKEN && self.stream.queries.has_look_ups()
+    /// Whether something waits for the end of all repairs, and can't use their branches.
+    fn is_exactness_awaited(&self) -> bool {
+        self.live.is_awaited
+            || self.is_hurried()
+            || self.live.manifest.has_outgrown_branch()
+            || self.live.manifest.trees.values().any(|tree| tree.succession().is_some())
     }
 
     /// Whether a checkpoint, a publisher or a query waits for a fold of the batches that were read.
@@ -68,17 +73,15 @@ impl Maintenance<'_> {
         if !self.has_reached_target() {
             return;
         }
+        let is_awaited = self.is_exactness_awaited();
         let (stream, Live { manifest, closing_ms, is_ending, repairs, .. }) =
             (&self.stream, &mut *self.live);
         let closed_ms =
             closing_ms.map_or(i64::MIN, |at| at.saturating_sub(stream.plan.lateness_ms()));
         manifest.progress.closed_ms =
             if *is_ending { i64::MAX } else { manifest.progress.closed_ms.max(closed_ms) };
-        *repairs = if manifest.has_displaced() {
-            *repairs + u32::from(!manifest.is_repairing())
-        } else {
-            0
-        };
+        let begins_repair = manifest.has_displaced() && !manifest.is_repairing();
+        *repairs = if is_awaited { *repairs + u32::from(begins_repair) } else { 0 };
         let cut = manifest.cut.clone();
         manifest.begin_repair(&stream.plan, &|panes| stream.state.batches_of(panes, &cut));
     }
@@ -156,7 +159,11 @@ impl Maintenance<'_> {
         self.note_unsaved(fold.bytes);
         if let Some(batches) = fold.refolded {
             self.live.manifest.refolded(&batches, absorbed);
-            self.complete_target();
+            self.live.manifest.limit_branch(2 * self.facts.config.memory.view_runs());
+            // Scans and sweeps get the branch before the next repair replaces it.
+            if self.live.manifest.repaired().is_none() {
+                self.complete_target();
+            }
             return Ok(());
         }
         if self.facts.config.planted == Some(PlantedBug::IgnoreDisplaced) {

@@ -51,11 +51,10 @@ impl Maintenance<'_> {
                 .trees
                 .iter()
                 .flat_map(|(view, tree)| tree.compactions.iter().map(|merge| (*view, merge)));
-            let is_open = |merge: &Compaction| {
-                !merge.is_done() && is_wanted(merge) && self.may_send(merge.id(), false)
+            let is_open = |&(view, merge): &(ViewId, &Compaction)| {
+                !merge.is_done() && is_wanted(merge) && self.may_send(view, merge.id(), false)
             };
-            let next =
-                all.filter(|(_, merge)| is_open(merge)).min_by_key(|(_, merge)| merge.bytes());
+            let next = all.filter(is_open).min_by_key(|(_, merge)| merge.bytes());
             let Some((view, merge)) = next else { return false };
             if !merge.is_logged {
                 self.send_merge(view, merge.id(), Storage::Memory(out.fresh_id()));

@@ -19,12 +19,8 @@ fn resident_shards<'r>(runs: impl IntoIterator<Item = &'r Run>) -> SlotSet {
 }
 
 impl Live {
-    fn runs(&self) -> impl Iterator<Item = &Run> {
-        self.manifest.trees.values().flat_map(Tree::live_runs)
-    }
-
     fn lose_hosts(&mut self, is_gone: impl Fn(NodeId) -> bool) {
-        let shards = resident_shards(self.runs());
+        let shards = resident_shards(self.manifest.live_runs());
         self.is_lost |= self.hosts.sharing(shards).any(|(host, _)| is_gone(host));
     }
 
@@ -85,7 +81,8 @@ impl Stream {
     /// A host lacks the segments with this name.
     pub(crate) fn lose_segments(&mut self, name: u64) {
         if let Some(live) = &mut self.state.views.live {
-            let is_needed = live.runs().flat_map(Run::resident).any(|(own, _)| own == name);
+            let is_needed =
+                live.manifest.live_runs().flat_map(Run::resident).any(|(own, _)| own == name);
             live.is_lost |= is_needed;
         }
     }
@@ -103,6 +100,7 @@ impl Stream {
                 SlotSet::ALL.iter().filter_map(|shard| Some((shard, host_of(shard)?.0))).collect();
             if live.hosts != hosts {
                 (live.hosts, live.errands) = (hosts, Vec::new());
+                live.manifest.drop_branch();
                 for tree in live.manifest.trees.values_mut() {
                     if !stay.contains_all(resident_shards(
                         tree.sweep.iter().flat_map(|sweep| &sweep.runs),
@@ -127,7 +125,8 @@ impl Stream {
         pins: &Pins,
     ) {
         let live = self.state.views.live.as_deref();
-        let runs = live.into_iter().flat_map(Live::runs).chain(pins.runs_of(job));
+        let runs =
+            live.into_iter().flat_map(|live| live.manifest.live_runs()).chain(pins.runs_of(job));
         let names = runs.flat_map(Run::resident).map(|(name, _)| name);
         let needed = Coverage::from_iter(names.chain(live.into_iter().flat_map(Live::new_names)));
         self.hosts.retain(facts, out, job, &needed);

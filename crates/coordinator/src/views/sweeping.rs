@@ -9,11 +9,11 @@ use cortado_engine::view::Heir;
 use cortado_protocol::frame::FrameError;
 use cortado_protocol::view::ViewId;
 use cortado_stream::{Attachment, OutputBatch, PackedRows};
-use cortado_views::{Progress, Remaining, Tree};
+use cortado_views::{Manifest, Progress, Remaining, Tree};
 
 use super::{Maintenance, query};
 use crate::state::errand::Errand;
-use crate::state::views::{Doing, ViewsError};
+use crate::state::views::{Doing, Live, ViewsError};
 
 /// A row that a successor would publish again counts like so many bytes of events.
 const ROW_BYTES: u64 = 256;
@@ -36,12 +36,8 @@ impl Maintenance<'_> {
             let (pace, manifest) = (live.paces.entry(view).or_default(), &mut live.manifest);
             // Otherwise the successor could not rely on the digests.
             let farewell = successor.filter(|_| !manifest.owes_sweep(view));
-            let has_news = |tree: &Tree| {
-                let is_idle = tree.sweep.is_none() && tree.succession().is_none();
-                is_idle
-                    && !tree.has_said_farewell
-                    && (farewell.is_some() || tree.has_news(progress))
-            };
+            let has_news =
+                |tree: &Tree| may_sweep(tree) && (farewell.is_some() || tree.has_news(progress));
             if (pace.is_due(now)
                 || live.is_ending
                 || live.is_awaited
@@ -72,6 +68,28 @@ impl Maintenance<'_> {
         }
     }
 
+    /// Begins the sweeps that are due from the branch of a repair that has just ended.
+    pub(super) fn sweep_repaired(&mut self) {
+        let (now, state, Live { manifest, paces, .. }) =
+            (self.facts.now, &self.stream.state, &mut *self.live);
+        let may_publish = |branch: &Manifest| {
+            branch.cut.reaches(&state.views.published) && !state.is_torn(&branch.cut)
+        };
+        if !manifest.repaired().is_some_and(may_publish) {
+            return;
+        }
+        for view in self.log.views.current() {
+            let pace = paces.entry(view.id).or_default();
+            if pace.is_due(now)
+                && manifest.trees.get(&view.id).is_some_and(may_sweep)
+                && let Some(query) = view.query()
+            {
+                pace.begin(now);
+                manifest.sweep_repaired(view.id, query);
+            }
+        }
+    }
+
     /// Sends errands for the sweeps that have waited longest.
     pub(super) fn sweep(&mut self, out: &mut Outbox) {
         loop {
@@ -81,7 +99,7 @@ impl Maintenance<'_> {
                 .trees
                 .iter()
                 .filter_map(|(view, tree)| Some((*view, tree.sweep.as_ref()?)));
-            let open = sweeps.filter(|(_, sweep)| self.may_send(sweep.id(), true));
+            let open = sweeps.filter(|(view, sweep)| self.may_send(*view, sweep.id(), true));
             let next =
                 open.min_by_key(|(view, _)| self.live.paces.get(view).map(|pace| pace.stepped_at));
             let Some((view, sweep)) = next else { return };
@@ -165,6 +183,10 @@ impl Maintenance<'_> {
             self.note_unsaved(rows * ROW_BYTES);
         }
     }
+}
+
+fn may_sweep(tree: &Tree) -> bool {
+    tree.sweep.is_none() && tree.succession().is_none() && !tree.has_said_farewell
 }
 
 /// The rows of each entry of a step.

@@ -2,17 +2,22 @@
 //!
 //! If the first keys of these events are known, only their states are voided. They are *tainted* until the repair ends, and all
 //! other keys can be read meanwhile.
+//!
+//! New batches are folded during such a repair. These may displace further events, so that the views are never exact.
+//! Therefore the repair also goes into a *branch*: a copy of the manifest that stays at the repair's cut. Scans and sweeps read that.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use cortado_engine::view::View;
 use cortado_protocol::view::ViewId;
 use cortado_stream::{StreamPlan, start_of};
 
-use super::{BatchesOf, DISPLACED, Manifest, Refold};
+use super::{BatchesOf, Manifest, Refold, TAINTED};
 use crate::page::Readable;
 use crate::run::Void;
 use crate::shard::{KeySet, KeysByView};
+use crate::tree::{CROWDED, Tree};
 
 impl Manifest {
     /// Notes the panes of displaced events, with their keys if these are known.
@@ -28,7 +33,7 @@ impl Manifest {
             }),
             None => None,
         };
-        self.displaced_keys = known.filter(|all| all.values().all(|keys| keys.len() <= DISPLACED));
+        self.displaced_keys = known.filter(|all| all.values().all(|keys| keys.len() <= TAINTED));
         self.displaced.extend(panes);
     }
 
@@ -55,13 +60,59 @@ impl Manifest {
         self.refolds.iter_mut().for_each(|fill| fill.panes.retain(|pane| !panes.contains(pane)));
         let (views, cut, batches) =
             (self.trees.keys().copied().collect(), self.cut.clone(), batches_of(&panes));
+        let is_of_keys = keys.is_some();
         self.refolds.push_front(Refold { views, cut, panes, batches, is_repair: true, keys });
         self.end_refolds();
+        self.drop_branch();
+        if is_of_keys && self.is_repairing() {
+            // The digests of its sweeps need a stamp of their own.
+            self.next_stamp();
+            self.branch = Some(Box::new(self.clone()));
+        }
+    }
+
+    /// The branch, from the end of its repair until the next repair begins.
+    #[must_use]
+    pub fn repaired(&self) -> Option<&Self> {
+        self.branch.as_deref().filter(|branch| !branch.is_repairing())
+    }
+
+    /// Gives the branch up, because the views or their hosts change.
+    pub fn drop_branch(&mut self) {
+        self.branch = None;
+    }
+
+    /// Gives the branch up if it keeps more than so many bytes in memory, or too many runs. Nothing merges or flushes these.
+    pub fn limit_branch(&mut self, bytes: u64) {
+        let is_large = |branch: &mut Box<Self>| {
+            branch.resident_bytes() > bytes
+                || branch.trees.values().any(|tree| tree.runs.len() > 2 * CROWDED)
+        };
+        self.has_outgrown_branch |= self.branch.take_if(is_large).is_some();
+    }
+
+    /// Whether scans and sweeps have to wait for the end of all repairs, because a branch was too large.
+    #[must_use]
+    pub fn has_outgrown_branch(&self) -> bool {
+        self.has_outgrown_branch && self.has_displaced()
+    }
+
+    /// Begins to publish a view as of the repaired branch, unless that was done. The repair has later stamps than the branch, so
+    /// the next sweep looks at its keys again.
+    pub fn sweep_repaired(&mut self, id: ViewId, view: &View) {
+        if let (Some(branch), Some(tree)) = (&self.branch, self.trees.get_mut(&id))
+            && branch.is_exact(id)
+            && tree.published.stamp < branch.progress.stamp
+        {
+            let digests = tree.runs.iter().filter(|run| run.has_digests());
+            let runs = branch.trees[&id].states().chain(digests).cloned().collect();
+            tree.begin_sweep_of(runs, view, branch.cut.clone(), branch.progress);
+        }
     }
 
     /// Whether a repair may be limited to some keys. Fills, and the counts of failed events, know only whole panes.
     fn can_repair_only(&self, keys: &KeysByView, spans: &[Range<i64>]) -> bool {
-        let fits = |(view, tree): (_, &crate::tree::Tree)| {
+        let fits = |(view, tree): (_, &Tree)| {
             keys.contains_key(view)
                 && spans.iter().all(|span| tree.failed.range(span.clone()).next().is_none())
         };

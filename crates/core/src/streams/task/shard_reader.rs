@@ -91,7 +91,7 @@ pub struct ViewScan {
 impl ViewScan {
     /// About the bytes that it reads.
     pub(crate) fn bytes(&self) -> u64 {
-        self.view.extent(&self.range).0 * self.shards.len() as u64
+        self.view.bytes_in(&self.range) * self.shards.len() as u64
             / u64::from(self.view.sharding.shards.max(1))
     }
 

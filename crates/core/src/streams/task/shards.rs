@@ -16,7 +16,6 @@ use cortado_stream::PackedRows;
 use cortado_views::{Compaction, Label, Parcel, Sharding, Sweep, TreeError, merge_partials};
 
 use super::shard_reader::ShardReader;
-
 use crate::storage::reading::{Records, Stop};
 use crate::streams::shard_work::{
     MergeAnswer, PageWanted, Products, ShardRequest, ShardWork, Storage, SweepAnswer,
