@@ -139,6 +139,7 @@ impl Streams {
         stream.answer_queries(facts, out, job, &mut self.pins, &mut self.reads);
         if let Some(manifest) = stream.state.manifest() {
             stream.pace.go_on(facts, out, job, &manifest.cut);
+            stream.pace.greet(facts, out, job, &stream.state);
         }
         if now < stream.resume_at {
             return Next::Nothing;

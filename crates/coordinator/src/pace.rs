@@ -2,14 +2,17 @@
 //!
 //! So a query has little to wait for at its read barrier.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cortado_core::coordinator::{Facts, Outbox};
 use cortado_protocol::peer::PeerMessage;
+use cortado_protocol::stream::Publisher;
 use cortado_protocol::{Edge, JobId};
 use cortado_stream::Cut;
 
 use super::reading;
+use super::state::State;
 
 /// The batches by which a publisher may be ahead. A query waits until they are folded, but small folds cost throughput.
 const AHEAD: u64 = 32;
@@ -22,7 +25,9 @@ pub(super) struct Pace {
     /// The cut of the views when the limits were sent.
     folded: Cut,
     /// For each publisher with a limit, the end of its batches at which a fold should begin.
-    marks: Vec<(Edge, u64)>,
+    marks: BTreeMap<Edge, u64>,
+    /// The number of publishers at the last look for new ones.
+    publishers: usize,
     close_until: Duration,
 }
 
@@ -39,7 +44,24 @@ impl Pace {
             .any(|(edge, mark)| (self.folded.of(*edge) + 1..=read.of(*edge)).contains(mark))
     }
 
-    /// Sends new limits if the views have advanced.
+    /// Gives the publishers that have just opened their first limit, if the views are queried. Without one, a publisher
+    /// would send its whole window before the first fold.
+    pub(super) fn greet(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, state: &State) {
+        let log = facts.jobs[job].stream();
+        if std::mem::replace(&mut self.publishers, log.publishers.len()) == log.publishers.len() {
+            return;
+        }
+        self.marks.retain(|edge, _| log.publishers.contains_key(edge));
+        if facts.now < self.close_until {
+            let open = state.publishers(log).filter(|publisher| !state.has_ended(publisher));
+            let is_new = |edge: &Edge| !edge.is_statement() && self.folded.of(*edge) == 0;
+            let new = Vec::from_iter(open.map(Publisher::edge).filter(is_new));
+            let limits = new.into_iter().map(|edge| self.limit(facts.now, edge, 0)).collect();
+            send(facts, out, job, limits);
+        }
+    }
+
+    /// Sends new limits if the views have advanced. A small batch lifts the limit of its publisher.
     pub(super) fn go_on(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, folded: &Cut) {
         if self.folded == *folded {
             return;
@@ -48,16 +70,67 @@ impl Pace {
             reading::source(facts, job, edge, number)
                 .is_some_and(|source| facts.config.memory.is_large_batch(source.bytes as usize))
         };
-        let is_paced =
-            |&(edge, end): &(Edge, u64)| end > self.folded.of(edge) && is_large(edge, end - 1);
-        let paced = Vec::from_iter(folded.edges().filter(is_paced));
-        let ahead = if facts.now < self.close_until { AHEAD_OF_QUERIES } else { AHEAD };
-        self.folded.clone_from(folded);
-        if !paced.is_empty() {
-            self.marks = paced.iter().map(|(edge, end)| (*edge, end + ahead / 2)).collect();
-            let limits = paced.into_iter().map(|(edge, end)| (edge, end + ahead)).collect();
-            let members = facts.members.reachable.iter().copied();
-            out.send_to_all(members, &PeerMessage::Pace { job, limits });
+        let (before, mut limits) =
+            (std::mem::replace(&mut self.folded, folded.clone()), Vec::new());
+        for (edge, end) in folded.edges().filter(|(edge, end)| *end > before.of(*edge)) {
+            if is_large(edge, end - 1) {
+                limits.push(self.limit(facts.now, edge, end));
+            } else if self.marks.remove(&edge).is_some() {
+                limits.push((edge, u64::MAX));
+            }
+        }
+        send(facts, out, job, limits);
+    }
+
+    /// The first batch that waits, of a publisher that is folded up to `end`.
+    fn limit(&mut self, now: Duration, edge: Edge, end: u64) -> (Edge, u64) {
+        let ahead = if now < self.close_until { AHEAD_OF_QUERIES } else { AHEAD };
+        self.marks.insert(edge, end + ahead / 2);
+        (edge, end + ahead)
+    }
+}
+
+fn send(facts: &Facts, out: &mut Outbox, job: JobId, limits: Vec<(Edge, u64)>) {
+    if !limits.is_empty() {
+        out.send_to_all(
+            facts.members.reachable.iter().copied(),
+            &PeerMessage::Pace { job, limits },
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cortado_core::testing::{Out, facts_of, outbox};
+    use cortado_protocol::job::JobEntry;
+
+    use super::*;
+
+    const JOB: JobId = JobId(1);
+
+    fn limits(out: &mut Outbox) -> Vec<(Edge, u64)> {
+        match out.next() {
+            Some(Out::Send(_, PeerMessage::Pace { limits, .. }, _)) => limits,
+            None => Vec::new(),
+            Some(_) => panic!("nothing else is said"),
+        }
+    }
+
+    #[test]
+    fn a_publisher_that_opens_beside_queries_has_a_limit_until_it_sends_a_small_batch() {
+        let (mut facts, mut out, mut pace) = (facts_of(&["a"]), outbox(), Pace::default());
+        let publisher = Publisher { name: "p".into(), ..Publisher::default() };
+        let edge = publisher.edge();
+        facts.jobs.apply(JOB, facts.now, 0, JobEntry::Publisher(publisher));
+        pace.queried(facts.now);
+        for expected in [vec![(edge, AHEAD_OF_QUERIES)], Vec::new()] {
+            pace.greet(&facts, &mut out, JOB, &State::default());
+            assert_eq!(limits(&mut out), expected);
+        }
+        assert!(pace.presses(&Cut::from_iter([(edge, 1)])));
+        for (end, expected) in [(1, vec![(edge, u64::MAX)]), (2, Vec::new())] {
+            pace.go_on(&facts, &mut out, JOB, &Cut::from_iter([(edge, end)]));
+            assert_eq!(limits(&mut out), expected);
         }
     }
 }

@@ -21,6 +21,9 @@ const CLIENTS: usize = 64 << 20;
 /// Less input is computed in the time that it takes to spread it.
 const TASK: usize = 512 << 10;
 
+/// The bytes of a batch that is no post any more.
+pub(crate) const LARGE_BATCH: usize = 64 << 10;
+
 /// Most jobs that are kept, and the memory that is reckoned for each.
 const KEPT_JOBS: usize = 10_000;
 const KEPT_JOB_BYTES: usize = 4 << 10;
@@ -109,7 +112,7 @@ impl Budget {
 
     /// Whether a batch of so many bytes may wait: for other batches, or for the views of its stream. A post does not.
     pub fn is_large_batch(&self, bytes: usize) -> bool {
-        bytes >= self.view_step().min(64 << 10)
+        bytes >= self.view_step().min(LARGE_BATCH)
     }
 
     /// Divides a node's memory, for this number of folds at a time.

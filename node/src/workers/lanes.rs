@@ -13,6 +13,9 @@ const PATIENCE: Duration = Duration::from_millis(10);
 /// have in memory is then little more than what the larger one has.
 const SMALLER: u64 = 8;
 
+/// So many other short tasks go before one that is [bulk](Task::is_bulk). Together they take less time than that one.
+const OVERTAKING: usize = 32;
+
 /// The number of long tasks that may run at once on so many threads.
 #[must_use]
 pub fn long_tasks(threads: usize) -> usize {
@@ -27,7 +30,7 @@ pub(super) struct Waiting {
     pub(super) reads: u64,
 }
 
-/// Two queues.
+/// The queues of short and of long tasks.
 ///
 /// Short tasks (batches, single records) go first, because clients wait for them. Long tasks (folds,
 /// windows, results) leave one thread free, and run in slices. Between two of them their thread runs others
@@ -36,9 +39,14 @@ pub(super) struct Waiting {
 /// Batches can arrive without a pause for hours. Long tasks get half of the time then, so that results do
 /// not fall behind, and clients wait instead: one that has waited for [`PATIENCE`] is next.
 ///
+/// Short tasks that are bulk have a queue of their own, so that a post or a look-up waits for no publisher's window.
+///
 /// The core bounds the lanes: the short one by the batches in flight, the long one by jobs and slots.
 pub(super) struct Lanes {
     short: VecDeque<Waiting>,
+    bulk: VecDeque<Waiting>,
+    /// The short tasks that have gone before the first one of `bulk`.
+    overtaken: usize,
     long: VecDeque<Waiting>,
     running_short: usize,
     running_long: usize,
@@ -54,6 +62,8 @@ impl Lanes {
     pub(super) fn new(threads: usize) -> Self {
         Self {
             short: VecDeque::new(),
+            bulk: VecDeque::new(),
+            overtaken: 0,
             long: VecDeque::new(),
             running_short: 0,
             running_long: 0,
@@ -65,7 +75,9 @@ impl Lanes {
 
     pub(super) fn push(&mut self, id: u64, task: Task, now: Instant) {
         let waiting = Waiting { id, reads: bytes_read(&task), task };
-        if waiting.task.is_short() {
+        if waiting.task.is_bulk() {
+            self.bulk.push_back(waiting);
+        } else if waiting.task.is_short() {
             self.short.push_back(waiting);
         } else {
             self.long.push_back(waiting);
@@ -76,7 +88,8 @@ impl Lanes {
     /// The next task of a free thread.
     pub(super) fn next(&mut self, now: Instant) -> Option<Waiting> {
         let waited = self.waits_since.map(|since| now.saturating_duration_since(since));
-        if waited.is_some_and(|waited| self.short.is_empty() || waited >= PATIENCE) {
+        let has_short = !(self.short.is_empty() && self.bulk.is_empty());
+        if waited.is_some_and(|waited| !has_short || waited >= PATIENCE) {
             let task = self.long.pop_front()?;
             self.running_long += 1;
             self.waits_since = None;
@@ -112,7 +125,13 @@ impl Lanes {
     }
 
     fn next_short(&mut self) -> Option<Waiting> {
-        let task = self.short.pop_front()?;
+        let task = if self.short.is_empty() || self.overtaken >= OVERTAKING {
+            self.overtaken = 0;
+            self.bulk.pop_front()?
+        } else {
+            self.overtaken += usize::from(!self.bulk.is_empty());
+            self.short.pop_front()?
+        };
         self.running_short += 1;
         Some(task)
     }
@@ -159,7 +178,7 @@ mod tests {
     use std::sync::Arc;
 
     use cortado_core::{BoundPlan, RecordRef};
-    use cortado_protocol::job::{JobSpec, TableFiles};
+    use cortado_protocol::job::{BatchHeader, JobSpec, TableFiles};
     use cortado_protocol::{Edge, EntryKey, JobId, SlotSet};
 
     use super::*;
@@ -168,7 +187,7 @@ mod tests {
         Task::Read(Vec::new())
     }
 
-    fn long(bytes: u32) -> Task {
+    fn plan() -> Arc<BoundPlan> {
         let tables = ["transactions", "transaction_items", "users", "stores", "menu_items"];
         let spec = JobSpec {
             owner: String::new(),
@@ -180,10 +199,21 @@ mod tests {
                 .map(|name| TableFiles { name: name.to_owned(), files: Vec::new() })
                 .into(),
         };
-        let key = EntryKey { job: spec.job, edge: Edge::JOB, number: 0 };
+        Arc::new(BoundPlan::new(spec, cortado_protocol::Rules::NEWEST).unwrap())
+    }
+
+    fn batch(bytes: usize) -> Task {
+        let (table, number, file, offset, first_line, content, trace, stream) = Default::default();
+        let header =
+            BatchHeader { table, number, file, offset, first_line, content, trace, stream };
+        Task::Map { plan: plan(), header, payload: vec![0; bytes].into() }
+    }
+
+    fn long(bytes: u32) -> Task {
+        let key = EntryKey { job: JobId::v7(1, 1), edge: Edge::JOB, number: 0 };
         let record = (key, RecordRef { segment: 1, offset: 0, len: bytes }, SlotSet::first(1));
         Task::Stage {
-            plan: Arc::new(BoundPlan::new(spec, cortado_protocol::Rules::NEWEST).unwrap()),
+            plan: plan(),
             stage: 0,
             partitions: SlotSet::first(1),
             pieces: Vec::new(),
@@ -221,6 +251,16 @@ mod tests {
         lanes.done(true, now);
         lanes.done(false, now);
         assert_eq!(id(lanes.next(now)), Some(2));
+    }
+
+    #[test]
+    fn small_batches_overtake_large_ones_but_not_for_ever() {
+        let now = Instant::now();
+        let mut lanes = Lanes::new(1);
+        (1..=2).for_each(|id| lanes.push(id, batch(1 << 20), now));
+        (0..=OVERTAKING).for_each(|_| lanes.push(0, batch(200), now));
+        let order = Vec::from_iter(std::iter::from_fn(|| id(lanes.next(now))));
+        assert_eq!(order, [&[0; OVERTAKING][..], &[1, 0, 2]].concat());
     }
 
     /// A stream with more batches than the processors could map had no rows until they stopped.

@@ -29,12 +29,13 @@ use self::finish::summarise;
 pub(crate) use self::planning::{PlanKey, Text};
 pub use self::planning::{Planned, Planning};
 use crate::jobs::log::BoundPlan;
+use crate::memory::LARGE_BATCH;
 use crate::storage::excerpt;
 pub use crate::storage::excerpt::Excerpt;
 pub use crate::storage::reading::Records;
 use crate::storage::reading::{ScratchOf, Stop, for_each, read_whole};
 use crate::storage::record::Located;
-use crate::streams::shard_work::Products;
+use crate::streams::shard_work::{Products, ShardWork};
 use crate::streams::task::shard_reader::ViewScan;
 use crate::streams::task::shards::ShardTask;
 use crate::streams::task::slots::{self, FoldTask};
@@ -190,6 +191,21 @@ impl Task {
             | Self::Export(..)
             | Self::Excerpts(_)
             | Self::KeptRejects(_) => None,
+        }
+    }
+
+    /// Whether it is a short task that takes many milliseconds, and that no post or look-up waits for: a large batch, or a
+    /// step of a merge or a sweep.
+    #[must_use]
+    pub fn is_bulk(&self) -> bool {
+        match self {
+            Self::Map { payload, .. } | Self::MapEvents { payload, .. } => {
+                payload.len() >= LARGE_BATCH
+            }
+            Self::Shards(task) => {
+                matches!(task.request.work, ShardWork::Merge(..) | ShardWork::Sweep(..))
+            }
+            _ => false,
         }
     }
 
