@@ -30,7 +30,7 @@ const AHEAD: usize = 2;
 /// Requests under way at the same time.
 pub(crate) const AT_ONCE: usize = 8;
 /// Number of attempts if windows are retired during a second count.
-const TRIES: usize = 5;
+pub(crate) const TRIES: usize = 5;
 
 /// The plan of a stream, as it was submitted.
 ///

@@ -12,7 +12,8 @@ tests::share_cluster!(
     1,
     [
         each_view_is_an_output_whose_rows_keep_their_digits,
-        check_and_trace_say_which_rows_have_retired_events
+        check_and_trace_say_which_rows_have_retired_events,
+        a_check_right_after_a_replacement_compares_the_rows_of_the_new_view
     ]
 );
 
@@ -149,4 +150,18 @@ fn check_and_trace_say_which_rows_have_retired_events(cluster: Cluster) {
         trace,
         json!({ "key": "rests/a", "complete": false, "corrections": [], "event_ids": times[1..] })
     );
+}
+
+fn a_check_right_after_a_replacement_compares_the_rows_of_the_new_view(cluster: Cluster) {
+    let cluster = metered(cluster, "");
+    let insert = "INSERT INTO events SELECT n::text, timestamp '2024-05-01', n::text, n, 1
+                  FROM generate_series(1, 3000) AS g(n)";
+    cluster.cortado(&["sql", insert]).run().ok();
+    wait_for("all rows to be published", 60, || {
+        (cluster.rows("rests").len() >= 3_000).then_some(())
+    });
+    let replace = "CREATE OR REPLACE MATERIALIZED VIEW rests AS
+                   SELECT who, sum(7 % n) AS rest, max(n) AS most FROM events GROUP BY ALL";
+    cluster.cortado(&["sql", replace]).run().ok();
+    assert_eq!(checked(&cluster, &["events", "check"])["rests"], json!([3_000, 0]));
 }

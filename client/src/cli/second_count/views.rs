@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use cortado_engine::FinalError;
 use cortado_engine::view::View;
@@ -17,6 +18,10 @@ use serde_json::{Value, json};
 use crate::cli::output::{self, Output, grouped};
 use crate::history::{self, Stood};
 use crate::{Cluster, Error, stream, views};
+
+/// How long a comparison waits for a view that has replaced another one to publish its own rows, and how often it looks.
+const SUCCESSOR_TIME: Duration = Duration::from_secs(60);
+const LOOK_EVERY: Duration = Duration::from_millis(200);
 
 /// A stream with columns.
 #[derive(Clone, Copy)]
@@ -48,6 +53,13 @@ pub(super) struct Compared {
     verdicts: Vec<(String, Verdict)>,
     /// The rows of the second count, if they are wanted.
     pub(super) rows: Vec<String>,
+    /// The views with differences that have not ended their first publication. Their rows may be those of a predecessor.
+    early: Vec<String>,
+}
+
+/// See [`ViewStatus::published`]. A view that has published nothing has no such cut.
+fn settled(status: &ViewStatus) -> Cut {
+    frame::from_postcard(&status.published).unwrap_or_default()
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "an argument of map_err")]
@@ -62,18 +74,51 @@ fn extent(status: &StreamStatus, times: Option<Range<i64>>) -> Extent {
 }
 
 impl Source<'_> {
+    /// Reads views with their rows, and begins again if one is replaced or dropped meanwhile.
     async fn published(self, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<Published>, Error> {
-        let (Self { cluster, job, .. }, mut all) = (self, Vec::new());
-        for status in
-            views::list(cluster, job).await?.into_iter().filter(|view| is_wanted(&view.name))
-        {
-            let view = views::open(cluster, job, status.id).await?;
-            let rows = views::last_rows(cluster, job, &status.name).await?;
-            // A view that has published nothing has no such cut.
-            let settled = frame::from_postcard(&status.published).unwrap_or_default();
-            all.push(Published { status, view, rows, settled });
+        let Self { cluster, job, .. } = self;
+        let list = async || {
+            let mut listed = views::list(cluster, job).await?;
+            listed.retain(|view| is_wanted(&view.name));
+            Ok::<_, Error>(listed)
+        };
+        let read = async |listed: &[ViewStatus]| {
+            let mut all = Vec::new();
+            for status in listed {
+                let view = views::open(cluster, job, status.id).await?;
+                let rows = views::last_rows(cluster, job, &status.name).await?;
+                all.push(Published {
+                    status: status.clone(),
+                    view,
+                    rows,
+                    settled: settled(status),
+                });
+            }
+            Ok(all)
+        };
+        let mut before = list().await?;
+        for _ in 0..history::TRIES {
+            let (result, after) = (read(&before).await, list().await?);
+            if before.iter().all(|old| after.iter().any(|view| view.id == old.id)) {
+                return result;
+            }
+            before = after;
         }
-        Ok(all)
+        Err(Error::Incomplete("views are replaced faster than their rows can be read".to_owned()))
+    }
+
+    /// Waits until a view has ended its first publication.
+    async fn await_publication(self, name: &str, deadline: Instant) -> Result<(), Error> {
+        let is_early = |view: &ViewStatus| view.name == name && settled(view) == Cut::default();
+        while Instant::now() < deadline {
+            if !views::list(self.cluster, self.job).await?.iter().any(is_early) {
+                return Ok(());
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+        Err(Error::Incomplete(format!(
+            "view {name} has not published all rows of its present definition yet: try again later"
+        )))
     }
 
     /// Reads all events once, and shows `visit` the second count of each view. `take_id` gets the id of each event.
@@ -150,9 +195,18 @@ impl Source<'_> {
                     });
                 }
             }
-            Ok(Compared { totals, verdicts, rows })
+            let early = published.iter().zip(&verdicts).filter(|(view, (_, verdict))| {
+                view.settled == Cut::default() && !verdict.wrong.is_empty() && !extent.has_ended
+            });
+            let early = early.map(|(view, _)| view.status.name.clone()).collect();
+            Ok(Compared { totals, verdicts, rows, early })
         };
-        history::between_retirements(self.cluster, self.job, attempt).await
+        let deadline = Instant::now() + SUCCESSOR_TIME;
+        loop {
+            let compared = history::between_retirements(self.cluster, self.job, &attempt).await?;
+            let Some(name) = compared.early.first() else { return Ok(compared) };
+            self.await_publication(name, deadline).await?;
+        }
     }
 
     /// Prints the events that the last row of a key counts.
