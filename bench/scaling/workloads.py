@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
@@ -115,7 +116,9 @@ class Workloads:
         return self.meter(NODES, nodes - NODES)
 
     def posts(self, nodes: int) -> Run:
-        events = [event(n, OCTOBER, f"customer-{n % CUSTOMERS}", 7) for n in range(self.scaled(REQUESTS))]
+        # A post of an event that is older than the retention also asks whether it is too late.
+        now = datetime.now(UTC).replace(tzinfo=None)
+        events = [event(n, now, f"customer-{n % CUSTOMERS}", 7) for n in range(self.scaled(REQUESTS))]
         with self.hourly(nodes) as meter:
             run = into_view(meter, lambda: send_to_all(meter, POST.path, events))
             check("the totals", meter.totals("hourly"), [[7 * len(events), len(events)]])
