@@ -86,13 +86,18 @@ impl Core {
                 Event::Carry { origin: (from, ticket), job, order: tail }
             }
             ShardMessage::Carried(ticket) => Event::Carried { job, ticket, outcome: tail },
-            ShardMessage::Refer(id) if self.forwarding.take_over(facts, from, id) => {
-                Event::Referred { origin: (facts.config.node, id), job, referral: tail }
-            }
-            ShardMessage::Refer(_) => return,
+            ShardMessage::Refer(id) => return self.on_refer(from, job, id, tail),
             ShardMessage::Recall(id) => Event::Recalled((facts.config.node, id)),
         };
         self.tell_streams(event);
+    }
+
+    /// A coordinator leaves a read to this node, whose client may have gone meanwhile.
+    fn on_refer(&mut self, from: NodeId, job: JobId, id: u64, referral: &Bytes) {
+        if self.forwarding.take_over(&self.facts, from, id) {
+            let origin = (self.facts.config.node, id);
+            self.tell_streams(Event::Referred { origin, job, referral });
+        }
     }
 
     /// A coordinator, a producer or a consumer says something about the stages of a job.

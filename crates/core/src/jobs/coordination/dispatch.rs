@@ -201,7 +201,10 @@ impl Coordination {
         message: String,
     ) -> Next {
         if self.counts(job, attempt) {
-            tracing::error!(%job, %message, kind = ?ErrorKind::Ended, "slot work failed");
+            // Shards move whenever the members change, and the session begins again.
+            if message != shards_moved() {
+                tracing::error!(%job, %message, kind = ?ErrorKind::Ended, "slot work failed");
+            }
             return self.fail(facts, job, message);
         }
         Next::Nothing
