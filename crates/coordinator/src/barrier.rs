@@ -255,13 +255,14 @@ impl Queries {
             .filter_map(|query| if let Kind::Pin(end) = query.scope.kind { end } else { None })
     }
 
-    /// Whether some query waits for a fold, and for no batch beyond this cut.
-    pub(super) fn need_only(&self, cut: &Cut) -> bool {
+    /// Whether some query waits for a fold of batches between two cuts, and for no later batch.
+    pub(super) fn need_fold(&self, folded: &Cut, read: &Cut) -> bool {
         let of_views = self
             .all
             .iter()
             .filter(|query| matches!(query.scope.kind, Kind::Snapshot | Kind::Pin(_) | Kind::Keys));
-        of_views.filter_map(Query::needs).any(|held| cut.reaches(&held.ends))
+        let mut needs = of_views.filter_map(Query::needs);
+        needs.any(|held| read.reaches(&held.ends) && !folded.reaches(&held.ends))
     }
 
     /// Whether some look-up by key waits.
@@ -327,9 +328,10 @@ mod tests {
         let (facts, mut out, mut queries) = begin();
         answer(&facts, &mut out, &mut queries, &[("a", 3), ("b", 5)]);
         answer(&facts, &mut out, &mut queries, &[("a", 3), ("a", 3)]);
-        assert!(!queries.need_only(&cut(9)));
+        assert!(!queries.need_fold(&cut(0), &cut(9)));
         answer(&facts, &mut out, &mut queries, &[("c", 4)]);
-        assert!(queries.need_only(&cut(5)) && !queries.need_only(&cut(4)));
+        assert!(!queries.need_fold(&cut(5), &cut(9)));
+        assert!(queries.need_fold(&cut(0), &cut(5)) && !queries.need_fold(&cut(0), &cut(4)));
     }
 
     #[test]
@@ -362,8 +364,8 @@ mod tests {
         queries.keep(overdue, &cut(9));
 
         queries.add(&facts, (facts.config.node, 2), 8, Scope::default());
-        assert!(!queries.need_only(&cut(9)));
+        assert!(!queries.need_fold(&cut(0), &cut(9)));
         queries.add(&facts, (facts.config.node, 3), 7, Scope::default());
-        assert!(queries.need_only(&cut(5)) && !queries.need_only(&cut(4)));
+        assert!(queries.need_fold(&cut(0), &cut(5)) && !queries.need_fold(&cut(0), &cut(4)));
     }
 }

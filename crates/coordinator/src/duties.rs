@@ -50,6 +50,12 @@ impl Stream {
         self.committed.look(facts, out, reads, (job, &self.state));
         let may_write =
             !is_suspended && self.is_settled_here(facts, job) && !self.may_miss_retirement(facts);
+        // Other duties get at least every second step.
+        self.has_jumped_turn =
+            may_write && !self.has_jumped_turn && self.end_ready_fold(facts, out, job);
+        if self.has_jumped_turn {
+            return self.send_unsent(job);
+        }
         for _ in Duty::ALL {
             let (turn, duty) = (self.turn, Duty::ALL[self.turn]);
             self.turn = (turn + 1) % Duty::ALL.len();

@@ -39,6 +39,8 @@ struct Read {
     for_stream: bool,
     /// Whether a coordinator has [referred](referral) it to this node.
     is_referred: bool,
+    /// The slots in which all members lack some of its batches.
+    lost_slots: SlotSet,
 }
 
 /// The kinds of requests.
@@ -253,14 +255,15 @@ impl Reads {
         }
     }
 
-    /// A worker can't complete its slots, although it has asked all nodes. The next tick asks the next
-    /// owners. Asking at once would never end on a node that is alone, because it is its own worker.
+    /// A worker can't complete its slots. That `is_proof` of a loss only if all members have answered it. The next tick asks
+    /// the next owners. Asking at once would never end on a node that is alone, because it is its own worker.
     pub(super) fn on_incomplete(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
         attempt: u64,
         lacks: &[EdgeCoverage],
+        is_proof: bool,
     ) {
         for read in self.all.values_mut() {
             let Some(lacking) = read.slots.pass_on(attempt, lacks).filter(|_| !read.is_referred)
@@ -279,6 +282,9 @@ impl Reads {
                         tried.is_some_and(|tried| *tried >= usize::from(facts.config.replicas))
                     };
                     let gone: SlotSet = lacking.iter().filter(tried).collect();
+                    if is_proof && *next == *from + 1 {
+                        read.lost_slots = read.lost_slots.or(lacking);
+                    }
                     if gone.is_empty() || *next == *from + 1 {
                         *left_out = left_out.or(gone);
                         read.slots.leave_out(gone);
@@ -397,7 +403,8 @@ impl Reads {
 impl Read {
     /// A request of a client that begins now.
     fn new(facts: &Facts, job: JobId, edge: Edge, slots: SlotRound, wanted: RequestKind) -> Self {
-        Self { job, edge, slots, wanted, since: facts.now, for_stream: false, is_referred: false }
+        let (since, lost_slots) = (facts.now, SlotSet::EMPTY);
+        Self { job, edge, slots, wanted, since, for_stream: false, is_referred: false, lost_slots }
     }
 
     /// A check which of the batches on this node are complete in all slots.
@@ -450,10 +457,13 @@ impl Read {
                 // Without the summaries the number of events is unknown. This node had them when it was
                 // asked. If it does not have them any more, the next answer ends before these batches.
                 let is_unknown = left_out.contains(META_SLOT);
-                if is_unknown || lost > 0 && facts.away() > 0 {
-                    let message = match facts.away() {
-                        0 => "no node could read the summary of these batches just now: try again",
-                        _ => "events are only on nodes that do not answer: try again",
+                let is_proved = facts.away() == 0 && self.lost_slots.contains_all(left_out);
+                if is_unknown || lost > 0 && !is_proved {
+                    let message = match is_unknown && facts.away() == 0 {
+                        true => {
+                            "no node could read the summary of these batches just now: try again"
+                        }
+                        false => "events are only on nodes that do not answer: try again",
                     };
                     return refuse(out, origin, ErrorKind::Unavailable, message);
                 }

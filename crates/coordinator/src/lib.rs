@@ -17,8 +17,8 @@
 //! during this tenure, so two coordinators never write the same number. A round that can't continue starts over
 //! from the ledgers. Only a round that is already being written is written to the end, byte for byte.
 //!
-//! The rounds of a stream with columns have only dead letters. Its panes are folded into its `views`. Their merges and sweeps, and the
-//! packing of parts, run at other nodes beside these steps.
+//! The rounds of a stream with columns have only dead letters. Its panes are folded into its `views`. The first phases of these folds, merges,
+//! sweeps and the packing of parts run at other nodes beside these steps.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -290,8 +290,9 @@ impl Streams {
         out: &mut Outbox,
         (job, attempt): (JobId, u64),
         missing: &[EdgeCoverage],
+        is_proof: bool,
     ) {
-        self.reads.on_incomplete(facts, out, attempt, missing);
+        self.reads.on_incomplete(facts, out, attempt, missing, is_proof);
         self.pages.on_incomplete(facts, out, attempt, missing);
         self.take_checked(facts);
         let Some(stream) = self.all.get_mut(&job) else { return };
@@ -309,18 +310,17 @@ impl Streams {
             Step::Fold { slots, .. } if slots.asked.contains_key(&attempt) => {
                 slots.pass_on(attempt, missing);
                 tracing::debug!(%job, ?missing, "a worker can't complete its slots");
-                // No owner can complete the slot: perhaps a publisher that is gone has to be sealed
-                // first.
-                let turns = usize::from(facts.config.replicas);
-                if !slots.is_broken && slots.passed_on.values().any(|turn| *turn >= turns) {
+                if slots.has_tried_all_owners(facts) {
                     (stream.step, stream.stuck) = (Step::Idle, true);
                 }
             }
             _ => {
-                if stream.slot_rounds().any(|round| round.pass_on(attempt, missing).is_some()) {
-                    stream.pass_shards_on(missing);
+                if !stream.pass_next_fold_on(facts, attempt, missing) {
+                    if stream.slot_rounds().any(|round| round.pass_on(attempt, missing).is_some()) {
+                        stream.pass_shards_on(missing);
+                    }
+                    return;
                 }
-                return;
             }
         }
         stream.resume_at = facts.now + RETRY_AFTER;
@@ -343,7 +343,9 @@ impl Streams {
             && slots.give_up(attempt)
         {
             stream.start_over(facts.now, job, why);
-        } else if stream.slot_rounds().any(|round| round.give_up(attempt)) {
+        } else if !stream.fail_next_fold(facts.now, (job, attempt), why)
+            && stream.slot_rounds().any(|round| round.give_up(attempt))
+        {
             tracing::warn!(%job, why, "a merge, a sweep or a compaction has failed; trying again");
             stream.trouble = Some(why.to_owned());
         }

@@ -2,7 +2,7 @@
 //!
 //! So a query has little to wait for at its read barrier.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cortado_core::coordinator::{Facts, Outbox};
@@ -26,8 +26,8 @@ pub(super) struct Pace {
     folded: Cut,
     /// For each publisher with a limit, the end of its batches at which a fold should begin.
     marks: BTreeMap<Edge, u64>,
-    /// The number of publishers at the last look for new ones.
-    publishers: usize,
+    /// The publishers at the last look for new ones.
+    publishers: BTreeSet<Edge>,
     close_until: Duration,
 }
 
@@ -48,13 +48,17 @@ impl Pace {
     /// would send its whole window before the first fold.
     pub(super) fn greet(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, state: &State) {
         let log = facts.jobs[job].stream();
-        if std::mem::replace(&mut self.publishers, log.publishers.len()) == log.publishers.len() {
+        if self.publishers.iter().eq(log.publishers.keys()) {
             return;
         }
+        let known =
+            std::mem::replace(&mut self.publishers, log.publishers.keys().copied().collect());
         self.marks.retain(|edge, _| log.publishers.contains_key(edge));
         if facts.now < self.close_until {
             let open = state.publishers(log).filter(|publisher| !state.has_ended(publisher));
-            let is_new = |edge: &Edge| !edge.is_statement() && self.folded.of(*edge) == 0;
+            let is_new = |edge: &Edge| {
+                !edge.is_statement() && !known.contains(edge) && self.folded.of(*edge) == 0
+            };
             let new = Vec::from_iter(open.map(Publisher::edge).filter(is_new));
             let limits = new.into_iter().map(|edge| self.limit(facts.now, edge, 0)).collect();
             send(facts, out, job, limits);

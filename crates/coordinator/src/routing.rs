@@ -126,8 +126,8 @@ impl StreamCoordinator for Streams {
                     stream.ending.heard(from);
                 }
             }
-            Event::Incomplete { job, attempt, missing } => {
-                self.on_incomplete(facts, out, (job, attempt), missing)
+            Event::Incomplete { job, attempt, missing, is_proof } => {
+                self.on_incomplete(facts, out, (job, attempt), missing, is_proof)
             }
             Event::WorkFailed { job, attempt, why } => {
                 self.on_work_failed(facts, out, (job, attempt), why)

@@ -258,6 +258,12 @@ impl SlotRound {
         Some(slots)
     }
 
+    /// Whether no owner could complete some slot. Perhaps a publisher that is gone has to be sealed first.
+    pub(crate) fn has_tried_all_owners(&self, facts: &Facts) -> bool {
+        let owners = usize::from(facts.config.replicas);
+        !self.is_broken && self.passed_on.values().any(|tried| *tried >= owners)
+    }
+
     /// Takes these slots out of the round: they have no output.
     pub(crate) fn leave_out(&mut self, slots: SlotSet) {
         self.open = self.open.minus(slots);

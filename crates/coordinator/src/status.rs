@@ -14,6 +14,7 @@ use cortado_protocol::{Coverage, Edge, EntryKey, JobId, SlotSet, content_hash};
 use super::gate::Held;
 use super::reading;
 use super::stream::{Step, Stream};
+use crate::slot_round::SlotRound;
 
 /// Time without an advance after which a stream with work to do is stalled.
 const STALLED_AFTER: Duration = Duration::from_secs(10);
@@ -252,10 +253,10 @@ fn waits_for(
             "keeps what is older than its time of retention until {nodes} agree: start them, or cortado forget"
         ));
     }
+    let for_slots =
+        |round: &SlotRound| Wait::For(&format!("{} slots", round.open.len())).to_string();
     match &stream.step {
-        Step::Fold { slots, .. } => {
-            Some(Wait::For(&format!("{} slots", slots.open.len())).to_string())
-        }
+        Step::Fold { slots, .. } => Some(for_slots(slots)),
         Step::Write { .. } | Step::Record { .. } | Step::Store { .. } => {
             Some("writes what it publishes to the replicas".to_owned())
         }
@@ -264,7 +265,9 @@ fn waits_for(
         | Step::Gather(_)
         | Step::Ask(_)
         | Step::Publish
-        | Step::Close { .. } => None,
+        | Step::Close { .. } => {
+            stream.next_fold().filter(|next| !next.is_ready()).map(|next| for_slots(&next.round))
+        }
     }
 }
 

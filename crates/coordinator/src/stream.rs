@@ -48,6 +48,8 @@ pub(super) struct Stream {
     pub(super) step: Step,
     /// The place in [`Duty::ALL`] of the duty whose turn is next.
     pub(super) turn: usize,
+    /// Whether the last step was that of a fold which has gone before that duty.
+    pub(super) has_jumped_turn: bool,
     /// The edge that this node publishes on, and whether its next step has to take a new one.
     pub(super) edge: Edge,
     pub(super) must_leave_edge: bool,
@@ -219,6 +221,7 @@ impl Stream {
             comparison: Comparison::default(),
             step: Step::Idle,
             turn: 0,
+            has_jumped_turn: false,
             edge,
             must_leave_edge: false,
             compact_at: now,
@@ -263,13 +266,16 @@ impl Stream {
     pub(super) fn slot_rounds(&mut self) -> impl Iterator<Item = &mut SlotRound> {
         let of_step =
             if let Step::Fold { slots, .. } = &mut self.step { Some(&mut **slots) } else { None };
-        let errands = self.state.views.live.iter_mut().flat_map(|live| &mut live.errands);
+        let of_views = self.state.views.live.iter_mut().flat_map(|live| {
+            let of_fold = live.next_fold.iter_mut().map(|next| &mut next.round);
+            of_fold.chain(live.errands.iter_mut().map(|errand| &mut errand.round))
+        });
         let packing = self
             .state
             .compacting
             .as_mut()
             .and_then(|compacting| compacting.step.as_mut()?.round.as_mut());
-        of_step.into_iter().chain(errands.map(|errand| &mut errand.round)).chain(packing)
+        of_step.into_iter().chain(of_views).chain(packing)
     }
 
     /// The edge and the first number of the round that is not on enough disks yet.

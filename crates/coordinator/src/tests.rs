@@ -401,7 +401,7 @@ fn a_stream_ends_only_after_all_members_were_asked_for_other_publishers() {
     assert_eq!(needs, [(Edge::JOB, Coverage::range(0, JobEntry::NUMBERS))]);
     assert!(matches!(bench.drive(), Next::Nothing));
     // No member has answered in time.
-    bench.streams.on_incomplete(&bench.facts, &mut bench.out, (job, attempt), &[]);
+    bench.streams.on_incomplete(&bench.facts, &mut bench.out, (job, attempt), &[], true);
     bench.facts.now += RETRY_AFTER;
     have_no_more(&mut bench);
     bench.facts.now += RETRY_AFTER;
@@ -427,7 +427,7 @@ fn have_no_more(bench: &mut Bench) {
             Event::Gathered { from, job, attempt },
         );
     }
-    bench.streams.on_incomplete(&bench.facts, &mut bench.out, (job, attempt), &[]);
+    bench.streams.on_incomplete(&bench.facts, &mut bench.out, (job, attempt), &[], true);
 }
 
 /// A coordinator ends the stream. Returns the summary and the manifest that it writes.
@@ -531,7 +531,7 @@ fn events_are_read_from_the_owners_of_all_slots_and_from_the_next_ones_if_some_c
     let works = read_events(&mut bench, 5);
     assert_eq!(works.iter().map(|(.., slots)| slots.len()).sum::<usize>(), 3, "the meta slot, too");
     let (first, attempt, slots) = works[0];
-    bench.streams.on_incomplete(&bench.facts, &mut bench.out, (job, attempt), &[]);
+    bench.streams.on_incomplete(&bench.facts, &mut bench.out, (job, attempt), &[], true);
     assert!(asked(&mut bench.out).is_empty(), "the same node could be asked without end");
     let _ = bench.streams.handle(&bench.facts, &mut bench.out, Event::Tick);
     let others = asked(&mut bench.out);
@@ -604,7 +604,7 @@ fn a_batch_that_is_there_in_part_is_not_there_for_its_publisher() {
     assert_eq!(works.len(), 3);
     let lacks = EdgeCoverage { edge, slots: SlotSet::META, coverage: Coverage::range(0, 1) };
     let (lost, _) = works[0];
-    bench.streams.on_incomplete(&bench.facts, &mut bench.out, (job, lost), &[lacks]);
+    bench.streams.on_incomplete(&bench.facts, &mut bench.out, (job, lost), &[lacks], true);
     bench.answer = bench.out.next();
     assert_eq!(whole(&mut bench), []);
 
@@ -644,16 +644,17 @@ fn events_that_do_not_fit_an_answer_are_asked_for_in_smaller_parts() {
     assert_eq!(answered(&mut bench.out), Some((0, Vec::new())));
 }
 
-/// A slot of a batch that no owner has is left out; its summary says whether events are missing. While a
-/// member is away, that member may have them. Without the summary, the number of events is unknown.
+/// A slot of a batch that no owner has is left out; its summary says whether events are missing. A member that
+/// is away, or has not answered the workers, may have them. Without the summary, the number of events is unknown.
 #[test]
-fn events_that_no_owner_has_are_left_out_and_count_as_lost_only_if_no_member_is_away() {
+fn events_that_no_owner_has_are_left_out_and_count_as_lost_only_if_all_members_lack_them() {
     let of_events = Slot(0);
-    for (lacked, valid, away, expected) in [
-        (of_events, 1_u32, true, Some(0)),
-        (of_events, 2, true, None),
-        (of_events, 2, false, Some(1)),
-        (META_SLOT, 2, false, None),
+    for (lacked, valid, away, is_proof, expected) in [
+        (of_events, 1_u32, true, false, Some(0)),
+        (of_events, 2, true, false, None),
+        (of_events, 2, false, false, None),
+        (of_events, 2, false, true, Some(1)),
+        (META_SLOT, 2, false, true, None),
     ] {
         let mut bench = Bench::new();
         let job = bench.job;
@@ -685,7 +686,13 @@ fn events_that_no_owner_has_are_left_out_and_count_as_lost_only_if_no_member_is_
                 let (facts, out, work) = (&bench.facts, &mut bench.out, (job, attempt));
                 if slots.contains(lacked) {
                     refusals += 1;
-                    bench.streams.on_incomplete(facts, out, work, std::slice::from_ref(&lacks));
+                    bench.streams.on_incomplete(
+                        facts,
+                        out,
+                        work,
+                        std::slice::from_ref(&lacks),
+                        is_proof,
+                    );
                     continue;
                 }
                 for slot in slots.iter() {
@@ -733,7 +740,7 @@ fn an_incomplete_batch_costs_its_neighbours_no_events() {
             if let Out::Send(_, PeerMessage::Work { attempt, slots, .. }, _) = sent
                 && slots.contains(Slot(0))
             {
-                bench.streams.on_incomplete(facts, out, (job, attempt), &lacks);
+                bench.streams.on_incomplete(facts, out, (job, attempt), &lacks, true);
             }
         }
         let _ = bench.streams.handle(facts, out, Event::Tick);

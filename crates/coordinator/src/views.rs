@@ -1,7 +1,7 @@
 //! Maintains the views of a stream with columns. The coordinator plans all work on them, and the hosts of their shards do it.
 //!
-//! A fold is a step of the stream. Merges and sweeps are [errands](crate::state::errand), which run beside the folds. Only what they write
-//! to the coordinator's edge takes a turn.
+//! Folds are [pipelined](pipeline). Merges and sweeps are [errands](crate::state::errand), which run beside the folds. Only what they write
+//! to the coordinator's edge takes a step of the stream.
 
 use bytes::Bytes;
 use cortado_core::coordinator::{
@@ -15,7 +15,7 @@ use cortado_stream::{Attachment, EncodedRound, OutputBatch};
 use cortado_views::{Absorbed, Resharding};
 
 use super::reading;
-use super::state::views::{Doing, Live, ViewsError};
+use super::state::views::{Doing, Live, NextFold, ViewsError};
 use super::stream::{Step, Stream};
 use crate::slot_round::SlotRound;
 use crate::stream::Phase;
@@ -24,6 +24,7 @@ mod folding;
 mod membership;
 mod merging;
 mod moving;
+pub(crate) mod pipeline;
 mod saving;
 mod shuffling;
 mod sweeping;
@@ -34,11 +35,10 @@ const ERRANDS: usize = 4;
 /// The work that needs a step of the stream.
 #[derive(Clone, Copy)]
 enum Turn {
-    /// Fold new batches.
+    /// End a fold of new batches.
     Fold,
-    /// Fill a new view or repair panes, unless somebody waits for new batches.
-    FoldOrFill,
-    Fill,
+    /// Fill a new view, or repair panes.
+    Refold,
     /// Write the rows of a sweep.
     Publish,
     /// Reserve entries for the smallest merge.
@@ -47,10 +47,7 @@ enum Turn {
     CatchUp,
 }
 
-const TURNS: [Turn; 9] = {
-    use Turn::{CatchUp, Fill, Fold, FoldOrFill, Merge, Publish};
-    [Fold, Publish, Merge, CatchUp, FoldOrFill, Publish, CatchUp, Merge, Fill]
-};
+const TURNS: [Turn; 5] = [Turn::Fold, Turn::Publish, Turn::Merge, Turn::CatchUp, Turn::Refold];
 
 /// A stream whose views are taken out for a step.
 struct Maintenance<'m> {
@@ -90,7 +87,15 @@ impl Stream {
     /// Begins the next step of the views, if there is one; returns whether it does.
     pub(super) fn maintain(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> bool {
         self.plan.has_columns()
-            && self.with_views(facts, job, |views| views.begin(out)) == Some(true)
+            && self.with_views(facts, job, |views| views.begin(out, Maintenance::take_turns))
+                == Some(true)
+    }
+
+    /// The same out of turn, if a fold is ready.
+    pub(super) fn end_ready_fold(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> bool {
+        self.next_fold().is_some_and(NextFold::is_ready)
+            && self.with_views(facts, job, |views| views.begin(out, Maintenance::fold))
+                == Some(true)
     }
 
     /// No step of the views is in progress. One that has not taken effect is taken again.
@@ -158,6 +163,7 @@ impl Stream {
         {
             self.step = Step::Idle;
         }
+        self.drop_next_fold(|next| next.fold.views.iter().any(|view| log.views.is_gone(*view)));
     }
 
     /// The definitions of views that are missing here.
@@ -174,7 +180,12 @@ impl Stream {
 }
 
 impl Maintenance<'_> {
-    fn begin(&mut self, out: &mut Outbox) -> Result<bool, ViewsError> {
+    /// Begins a step that can't wait. Without one, it plans the work, and then lets `step` begin one.
+    fn begin(
+        &mut self,
+        out: &mut Outbox,
+        step: fn(&mut Self, &mut Outbox) -> Result<bool, ViewsError>,
+    ) -> Result<bool, ViewsError> {
         if self.change_views() {
             return Ok(true);
         }
@@ -195,7 +206,7 @@ impl Maintenance<'_> {
             return Ok(self.merge(out, |merge| merge.resharding.is_some()));
         }
         self.sweep_repaired();
-        self.plan_folds()?;
+        self.plan_folds(out)?;
         self.plan_heritages();
         self.plan_sweeps();
         if self.pauses_to_save() {
@@ -204,6 +215,10 @@ impl Maintenance<'_> {
         self.plan_merges(false);
         self.merge(out, |merge| !merge.is_logged);
         self.sweep(out);
+        step(self, out)
+    }
+
+    fn take_turns(&mut self, out: &mut Outbox) -> Result<bool, ViewsError> {
         for _ in TURNS {
             let turn = TURNS[self.live.turn];
             self.live.turn = (self.live.turn + 1) % TURNS.len();
@@ -211,7 +226,9 @@ impl Maintenance<'_> {
                 return Ok(true);
             }
         }
-        let is_at_rest = self.live.errands.is_empty() && self.live.backoff.is_over(self.facts.now);
+        let is_at_rest = self.live.errands.is_empty()
+            && self.live.next_fold.is_none()
+            && self.live.backoff.is_over(self.facts.now);
         if is_at_rest
             && self.has_room()
             && !self.stream.state.has_letters()
@@ -225,11 +242,8 @@ impl Maintenance<'_> {
     /// Begins a step if the turn has work; returns whether it does.
     fn take_turn(&mut self, turn: Turn, out: &mut Outbox) -> Result<bool, ViewsError> {
         Ok(match turn {
-            Turn::Fold => self.fold(out),
-            Turn::FoldOrFill => {
-                !self.is_fold_awaited(&self.stream.state.cut()) && self.fill(out) || self.fold(out)
-            }
-            Turn::Fill => self.fill(out),
+            Turn::Fold => self.fold(out)?,
+            Turn::Refold => self.refold(out),
             Turn::Publish => self.publish(out)?,
             Turn::Merge => self.compact(out),
             Turn::CatchUp => self.catch_up(out),

@@ -7,6 +7,7 @@
 //! Invariant: a row depends on the set of its events only, not on their chunks or on the order of the merges.
 //! Definitions, keys and states are stored, so their bytes must not change between releases.
 
+mod aggregated;
 mod attempt;
 mod bound;
 mod compiled;

@@ -12,6 +12,7 @@ mod pairs;
 mod sums;
 
 use std::cmp::Ordering;
+use std::ops::Range;
 
 use cortado_expr::{Aggregate, Outcome, State};
 use cortado_types::batch::{Column, Texts, VALUE, Values};
@@ -27,6 +28,7 @@ use self::numerics::NumericSums;
 use self::ordered::Ordered;
 use self::pairs::Pairs;
 use self::sums::Sums;
+use crate::chunk::{Builder, Chunk};
 use crate::error::FinalError;
 use crate::exact::ExactSums;
 use crate::nearest;
@@ -337,6 +339,7 @@ impl Accumulator {
     }
 
     /// Merges a state written by [`Accumulator::encode`].
+    #[inline]
     pub fn merge(&mut self, group: usize, reader: &mut Reader<'_>) -> Result<(), DeltaError> {
         let mut count = if self.sends_count() { reader.uint()? } else { 1 };
         if count == 0 {
@@ -441,7 +444,19 @@ impl Accumulator {
         }
     }
 
+    /// The results of some groups, as one column.
+    pub fn results(&self, groups: Range<usize>) -> Result<Chunk, DeltaError> {
+        let (mut all, mut buffer) = (Builder::of_types([self.output]), Vec::new());
+        for group in groups {
+            buffer.clear();
+            let result = self.has_result(group).then(|| self.result(group, &mut buffer));
+            all.push_checked(result.map(|fits| fits.ok_or(DeltaError::TooLarge)).transpose()?)?;
+        }
+        Ok(all.take())
+    }
+
     /// The result of a group with enough values; `None` if it does not fit its type.
+    #[inline]
     fn result<'r>(&'r self, group: usize, buffer: &'r mut Vec<u8>) -> Option<Cell<'r>> {
         let count = self.counts[group];
         let float = |value: Option<f64>| Some(Cell::Number(i128::from(float::pack(value?)?)));

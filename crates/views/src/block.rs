@@ -108,43 +108,64 @@ impl BlockReader {
         if reader.advance()? { Ok(reader) } else { Err(TreeError::Malformed) }
     }
 
+    #[inline]
     pub(crate) fn key(&self) -> &[u8] {
         &self.key
     }
 
+    #[inline]
     pub(crate) fn record(&self) -> Record<'_> {
         let ([_, pane, stamp], state) = (self.time, &self.bytes[self.state.clone()]);
         Record { key: &self.key, pane, stamp: stamp.cast_unsigned(), state }
     }
 
     /// Moves to the next record; returns whether there is one.
+    #[inline]
     pub(crate) fn advance(&mut self) -> Result<bool, TreeError> {
         let [keys, numbers, states] = &mut self.rest;
         if keys.start == keys.end {
             return Ok(false);
         }
-        let (shared, rest): (usize, &[u8]) = take(&self.bytes, keys)?;
-        let time = self.times.get(take::<usize>(&self.bytes, numbers)?);
+        let (shared, rest) = (take_len(&self.bytes, keys)?, take_bytes(&self.bytes, keys)?);
+        let time = self.times.get(take_len(&self.bytes, numbers)?);
         self.time = *time.filter(|_| shared <= self.key.len()).ok_or(TreeError::Malformed)?;
         self.state = take_bytes(&self.bytes, states)?;
         self.key.truncate(shared);
-        self.key.extend_from_slice(rest);
+        if !rest.is_empty() {
+            self.key.extend_from_slice(&self.bytes[rest]);
+        }
         self.key.extend_from_slice(&self.time[0].to_be_bytes());
         Ok(true)
     }
 }
 
 /// Takes a value from the start of a range.
-#[inline]
+#[inline(never)]
 fn take<'b, T: Deserialize<'b>>(bytes: &'b [u8], range: &mut Range<usize>) -> Result<T, TreeError> {
     let (value, rest) = postcard::take_from_bytes(&bytes[range.clone()])?;
     range.start = range.end - rest.len();
     Ok(value)
 }
 
-#[inline]
+/// The same for a number, which mostly has one or two bytes.
+#[inline(always)]
+fn take_len(bytes: &[u8], range: &mut Range<usize>) -> Result<usize, TreeError> {
+    let (value, len) = match bytes[range.clone()] {
+        [only @ ..0x80, ..] => (usize::from(only), 1),
+        [low, high @ ..0x80, ..] => (usize::from(low & 0x7f) | usize::from(high) << 7, 2),
+        _ => return take(bytes, range),
+    };
+    range.start += len;
+    Ok(value)
+}
+
+#[inline(always)]
 fn take_bytes(bytes: &[u8], range: &mut Range<usize>) -> Result<Range<usize>, TreeError> {
-    let len = take::<&[u8]>(bytes, range)?.len();
+    let len = take_len(bytes, range)?;
+    if len > range.len() {
+        return Err(TreeError::Malformed);
+    }
+    range.start += len;
     Ok(range.start - len..range.start)
 }
 

@@ -32,13 +32,19 @@ impl<'c> Cursor<'c> {
     }
 
     /// The current key; `None` at the end.
+    #[inline]
     pub(crate) fn key(&self) -> Option<&[u8]> {
         self.current.as_ref().map(BlockReader::key)
     }
 
     /// The current record. One of a void pane has no state, and counts as changed.
+    #[inline]
     pub(crate) fn record(&self) -> Option<Record<'_>> {
         let record = self.current.as_ref()?.record();
+        Some(if self.run.voids.is_empty() { record } else { self.unless_void(record) })
+    }
+
+    fn unless_void<'r>(&self, record: Record<'r>) -> Record<'r> {
         let has_key = |keys: &KeySet| {
             hash_of(self.reading.view.first_key(), record.key)
                 .is_some_and(|hash| keys.contains(&hash))
@@ -46,10 +52,11 @@ impl<'c> Cursor<'c> {
         let void = self.run.voids.iter().rfind(|void| {
             void.panes.contains(&record.pane) && void.keys.as_ref().is_none_or(has_key)
         });
-        Some(void.map_or(record, |void| Record { stamp: void.stamp, state: &[], ..record }))
+        void.map_or(record, |void| Record { stamp: void.stamp, state: &[], ..record })
     }
 
     /// Moves to the next record.
+    #[inline]
     pub(crate) fn advance(&mut self) -> Result<(), TreeError> {
         self.step_towards(&[])
     }
@@ -69,12 +76,18 @@ impl<'c> Cursor<'c> {
     }
 
     /// Moves to the next record of the block, or to the next block that may have `target` or a greater key.
+    #[inline]
     fn step_towards(&mut self, target: &[u8]) -> Result<(), TreeError> {
         if let Some(current) = &mut self.current
             && current.advance()?
         {
             return Ok(());
         }
+        self.open_towards(target)
+    }
+
+    #[inline(never)]
+    fn open_towards(&mut self, target: &[u8]) -> Result<(), TreeError> {
         if self.blocks.len() == 0 && self.next_segment < self.segments() {
             let segment = self.find_segment(target)?;
             (self.blocks, self.next_segment) =

@@ -21,6 +21,7 @@ impl<'v> Rows<'v> {
         Self { merger: view.merger(), bytes: Vec::new(), places: Vec::new() }
     }
 
+    #[inline]
     pub(crate) fn push(&mut self, group: &Group) -> Result<(), TreeError> {
         let start = self.bytes.len();
         self.bytes.extend_from_slice(&group.key);

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use cortado_engine::view::Merger;
+use cortado_engine::view::{Merger, View};
 use cortado_protocol::Slot;
 
 use crate::block::Record;
@@ -36,6 +36,7 @@ pub(crate) struct Part {
 
 impl Group {
     /// Begins another key.
+    #[inline]
     pub(crate) fn reset(&mut self, key: &[u8]) {
         key.clone_into(&mut self.key);
         self.parts.clear();
@@ -43,6 +44,7 @@ impl Group {
         self.states.clear();
     }
 
+    #[inline]
     pub(crate) fn add(&mut self, Record { pane, stamp, state, .. }: Record<'_>) {
         if pane == DIGESTS {
             self.digest = self.digest.take().max(Some((stamp, state.to_vec())));
@@ -74,11 +76,16 @@ impl Group {
     }
 
     /// Appends the merge of all its states.
+    #[inline]
     pub(crate) fn merge(
         &self,
         merger: &mut Merger<'_>,
         out: &mut Vec<u8>,
     ) -> Result<(), TreeError> {
+        if let [only] = &self.parts[..] {
+            out.extend_from_slice(&self.states[only.state.clone()]);
+            return Ok(());
+        }
         merge(&self.parts, &self.states, merger, out)
     }
 
@@ -128,11 +135,21 @@ fn merge(
     Ok(())
 }
 
+/// A key without its window.
+#[inline]
+fn values_of(key: &[u8]) -> &[u8] {
+    &key[..key.len().saturating_sub(size_of::<i64>())]
+}
+
 /// A merge of the cursors of several runs, which gives each key with all its records.
+///
+/// Most keys differ from the one before only in their windows, so the cursors at the next key's values are ordered by numbers.
 pub(crate) struct Scan<'s> {
     cursors: Vec<Cursor<'s>>,
-    /// The cursors that have not ended, by descending keys.
-    order: Vec<usize>,
+    /// The cursors at the values of the next key, by descending windows.
+    near: Vec<(i64, usize)>,
+    /// The other cursors that have not ended, by descending keys.
+    far: Vec<usize>,
 }
 
 impl<'s> Scan<'s> {
@@ -145,34 +162,49 @@ impl<'s> Scan<'s> {
     ) -> Result<Self, TreeError> {
         let cursors: Vec<_> =
             runs.into_iter().map(|run| Cursor::new(run, shard, reading)).collect();
-        let mut scan = Self { order: (0..cursors.len()).collect(), cursors };
+        let mut scan = Self { near: Vec::new(), far: (0..cursors.len()).collect(), cursors };
         scan.seek(from)?;
         Ok(scan)
     }
 
     /// Moves to the first key that is not below `target`.
     fn seek(&mut self, target: &[u8]) -> Result<(), TreeError> {
-        for cursor in std::mem::take(&mut self.order) {
+        let mut all = std::mem::take(&mut self.far);
+        all.extend(self.near.drain(..).map(|(_, cursor)| cursor));
+        for cursor in all {
             self.cursors[cursor].seek(target)?;
-            self.enqueue(cursor);
+            self.put_far(cursor);
         }
+        self.approach();
         Ok(())
     }
 
-    fn enqueue(&mut self, cursor: usize) {
+    fn put_far(&mut self, cursor: usize) {
         if let key @ Some(_) = self.cursors[cursor].key() {
-            let place = self.order.partition_point(|other| self.cursors[*other].key() > key);
-            self.order.insert(place, cursor);
+            let place = self.far.partition_point(|other| self.cursors[*other].key() > key);
+            self.far.insert(place, cursor);
         }
     }
 
+    /// No cursor is near, so those at the least values come near.
+    fn approach(&mut self) {
+        let key = |cursor: &usize| self.cursors[*cursor].key().unwrap_or_default();
+        let Some((least, others)) = self.far.split_last() else { return };
+        let least = values_of(key(least));
+        let alike = others.iter().rev().take_while(|other| values_of(key(other)) == least);
+        let first = others.len() - alike.count();
+        self.near.extend(self.far.drain(first..).map(|at| (View::window_of(key(&at)), at)));
+    }
+
     /// The next key.
+    #[inline]
     pub(crate) fn peek(&self) -> Option<&[u8]> {
-        self.cursors[*self.order.last()?].key()
+        self.cursors[self.near.last()?.1].key()
     }
 
     /// Moves to the next key that begins with one of some ascending prefixes, and returns it. Drops the prefixes that
     /// it has passed.
+    #[inline]
     pub(crate) fn skip_to(
         &mut self,
         prefixes: &mut &[Vec<u8>],
@@ -191,14 +223,26 @@ impl<'s> Scan<'s> {
     }
 
     /// Reads the records of the next key; returns whether there is one.
+    #[inline]
     pub(crate) fn next(&mut self, group: &mut Group) -> Result<bool, TreeError> {
         let Some(key) = self.peek() else { return Ok(false) };
         group.reset(key);
-        while let Some(cursor) =
-            self.order.pop_if(|cursor| self.cursors[*cursor].key() == Some(&group.key))
-        {
-            group.take_from(&mut self.cursors[cursor])?;
-            self.enqueue(cursor);
+        let window = View::window_of(key);
+        while let Some((_, at)) = self.near.pop_if(|(own, _)| *own == window) {
+            let cursor = &mut self.cursors[at];
+            cursor.record().into_iter().for_each(|record| group.add(record));
+            cursor.advance()?;
+            match cursor.key().filter(|key| values_of(key) == values_of(&group.key)) {
+                Some(key) => {
+                    let own = View::window_of(key);
+                    let earlier = self.near.iter().rev().take_while(|(other, _)| *other < own);
+                    self.near.insert(self.near.len() - earlier.count(), (own, at));
+                }
+                None => self.put_far(at),
+            }
+        }
+        if self.near.is_empty() {
+            self.approach();
         }
         Ok(true)
     }

@@ -10,7 +10,9 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
 use super::*;
+use crate::block::Record;
 use crate::manifest::Resharding;
+use crate::scan::Group;
 use crate::shard::{KeySet, hash_of};
 use crate::testing::Host;
 
@@ -378,6 +380,17 @@ fn pages_of_several_keys_read_only_their_segments() {
         "{:?}",
         bench.host.loads
     );
+}
+
+#[test]
+fn the_state_of_a_group_has_only_the_parts_that_are_left() {
+    let (view, mut group, mut state) = (Bench::new().view, Group::default(), Vec::new());
+    for (pane, state) in [(0, &[1, 2]), (HOUR, &[1, 4])] {
+        group.add(Record { key: &[0; 8], pane, stamp: 1, state });
+    }
+    group.parts.retain(|part| part.pane == HOUR);
+    group.merge(&mut view.merger(), &mut state).unwrap();
+    assert_eq!(state, [1, 4]);
 }
 
 #[test]

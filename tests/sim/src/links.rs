@@ -116,7 +116,7 @@ impl World {
         if let LinkFrame::Message { seq, message } = message {
             self.check_readable(to, &message, &tail);
             if let Some(traffic) = &self.traffic {
-                traffic.borrow_mut().note(from, to, &message, bytes.len());
+                traffic.borrow_mut().note(from, to, (&message, &tail), bytes.len());
             }
             self.input(to, Input::Message { conn, from: sender, seq, message, tail });
         }

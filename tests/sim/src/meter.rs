@@ -210,6 +210,13 @@ impl Client {
         })
         .await?;
         self.count_beside_repairs(&mut scanner).await?;
+        self.count("a look-up after 8 such batches without a pause", 1, async |me, _| {
+            for nth in batches + 2..2 * batches + 2 {
+                me.send(nth * each..(nth + 1) * each, 30).await?;
+            }
+            execute(&mut me.reader, &look_up(0)).await
+        })
+        .await?;
         Ok(self.costs)
     }
 

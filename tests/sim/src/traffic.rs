@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use cortado_core::coordinator::{Destination, ShardRequest, ShardWork};
+use cortado_protocol::frame;
 use cortado_protocol::peer::{PeerMessage, ShardMessage, Work};
+use cortado_views::FoldRequest;
 
 /// What a message is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -13,9 +16,13 @@ pub enum Kind {
     Round,
     /// A request for a fold.
     Fold,
+    /// A request for the blocks of a part.
+    Pack,
     /// Partial states.
     Partials,
-    /// A request to a host of shards.
+    /// A request to make runs of them.
+    Absorb,
+    /// Any other request to a host of shards.
     Shards,
     /// The answer of a worker or a host.
     Output,
@@ -52,8 +59,23 @@ pub struct Traffic {
 }
 
 impl Traffic {
-    pub(crate) fn note(&mut self, from: usize, to: usize, message: &PeerMessage, bytes: usize) {
+    pub(crate) fn note(
+        &mut self,
+        from: usize,
+        to: usize,
+        (message, tail): (&PeerMessage, &[u8]),
+        bytes: usize,
+    ) {
         use PeerMessage as M;
+        let packs = || {
+            matches!(frame::from_postcard(tail), Ok((FoldRequest { .. }, Destination::Parts(_))))
+        };
+        let absorbs = || {
+            matches!(
+                frame::from_postcard(tail),
+                Ok(ShardRequest { work: ShardWork::Absorb { .. }, .. })
+            )
+        };
         let kind = match message {
             M::Ping
             | M::DiskStatus(_)
@@ -71,6 +93,8 @@ impl Traffic {
             | M::AskHeld { .. }
             | M::Held { .. }
             | M::Shards(_, ShardMessage::Lend(_)) => Kind::Round,
+            M::Work { work: Work::Direct, .. } if packs() => Kind::Pack,
+            M::Work { work: Work::Shards, .. } if absorbs() => Kind::Absorb,
             M::Work { work: Work::Views | Work::Direct, .. } => Kind::Fold,
             M::Shards(_, ShardMessage::Partials { .. }) => Kind::Partials,
             M::Work { work: Work::Shards, .. } => Kind::Shards,

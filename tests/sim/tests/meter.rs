@@ -14,10 +14,10 @@ fn bytes(cost: &Cost, kind: Kind) -> usize {
 }
 
 fn assert_costs(nodes: usize) {
-    let costs: [Cost; 12] =
+    let costs: [Cost; 13] =
         meter_costs(1, nodes).expect("all requests succeed").try_into().expect("all kinds");
     let [bulk, audit, _, look_up, scan, post, other_customer, own_customer, insert, ..] = &costs;
-    let [.., beside_retries, scan_beside_retries, after_delete] = &costs;
+    let [.., beside_retries, scan_beside_retries, after_delete, backlog] = &costs;
 
     // Partial states and blocks bypass the coordinator. It gets its share as a host, and descriptions.
     let partials = bulk.traffic.of(Kind::Partials).filter(|sent| sent.to == bulk.coordinator);
@@ -26,6 +26,16 @@ fn assert_costs(nodes: usize) {
     );
     let (described, moved) = (bytes(bulk, Kind::Output), bytes(bulk, Kind::Partials));
     assert!(4 * described <= moved, "{described} of {moved}");
+
+    // Folds are pipelined: a node gets the request for a fold before it has answered the last request of the fold before.
+    let worker = backlog.traffic.of(Kind::Absorb).next().expect("there is a fold").to;
+    let of_worker = backlog.traffic.messages.iter().filter(|sent| match sent.kind {
+        Kind::Absorb | Kind::Fold => sent.to == worker,
+        kind => kind == Kind::Output && sent.from == worker,
+    });
+    let kinds = Vec::from_iter(of_worker.map(|sent| sent.kind));
+    let overlaps = kinds.windows(2).filter(|pair| *pair == [Kind::Absorb, Kind::Fold]).count();
+    assert!(overlaps >= 4, "{kinds:?}");
 
     // The events of an audit go from the workers to the client's node.
     assert!(
@@ -52,11 +62,11 @@ fn assert_costs(nodes: usize) {
     assert!(count(scan, Kind::Stage) >= nodes / 2 && scan.hops <= 20, "{}", scan.hops);
     assert_eq!(count(scan, Kind::Shards) + count(scan, Kind::Output), 0);
 
-    // An owner of its block sends a statement's batch. The coordinator is one for its share of them.
-    assert!(
-        insert.requests - count(insert, Kind::Carry)
-            <= (2 * insert.requests * REPLICAS).div_ceil(nodes)
-    );
+    // An owner of its block sends a statement's batch, so the coordinator fetches no block. The ids of one take 16,000 bytes.
+    let is_share = |kind| matches!(kind, Kind::Store | Kind::Partials);
+    let received = insert.traffic.messages.iter().filter(|sent| sent.to == insert.coordinator);
+    assert!(received.filter(|sent| !is_share(sent.kind)).all(|sent| sent.bytes < 16_000));
+    assert!(count(insert, Kind::Carry) > 0 || nodes == REPLICAS);
 
     // A repair takes many folds, and only the customer of the displaced event waits for them.
     assert!(

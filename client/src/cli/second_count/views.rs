@@ -213,7 +213,12 @@ impl Source<'_> {
     pub(super) async fn trace(self, key: &str, output: Output) -> Result<(), Error> {
         let name = key.split_once('/').map_or(key, |(name, _)| name);
         let attempt = async |status: &StreamStatus| {
-            let published = self.published(|view| view == name).await?;
+            let mut published = self.published(|view| view == name).await?;
+            let is_early = |view: &Published| view.settled == Cut::default() && view.rows.has(key);
+            if !status.ended && published.iter().any(is_early) {
+                self.await_publication(name, Instant::now() + SUCCESSOR_TIME).await?;
+                published = self.published(|view| view == name).await?;
+            }
             if !published.iter().any(|view| view.rows.has(key)) {
                 return Err(Error::NotFound(format!(
                     "no row has the key '{key}': `cortado events tail VIEW` prints the rows of a view with their keys"

@@ -9,17 +9,16 @@ use cortado_protocol::view::{BatchSet, ViewId};
 use cortado_protocol::{Edge, Slot};
 use cortado_stream::{Attachment, Compressed, Cut, OutputBatch};
 use cortado_views::{
-    Absorbed, Addition, Address, Hosts, KeysByView, Manifest, Merged, Progress, Report, Shuffle,
-    TreeError,
+    Absorbed, Addition, Address, FoldRequest, Hosts, KeysByView, Manifest, Merged, Progress,
+    Report, Shuffle, TreeError,
 };
 
 use super::errand::{Backoff, Errand};
 use super::sweep_pacer::SweepPacer;
+use crate::slot_round::SlotRound;
 
 /// Most cuts of published rows that are kept for one edge.
 const CUTS: usize = 64;
-/// A checkpoint needs a moment at which all views are exact. If it has waited for so many repairs, the next ones run alone.
-const OVERTAKEN: u32 = 3;
 
 /// The state of the views does not fit the log. The coordinator drops it, and goes on from the latest manifest.
 #[derive(Debug, thiserror::Error)]
@@ -77,12 +76,12 @@ pub(crate) struct Live {
     pub(crate) manifest: Manifest,
     /// The edge that this coordinator writes.
     pub(crate) edge: Option<Edge>,
-    /// The cut up to which new batches are folded before displaced events are repaired.
-    pub(crate) target: Cut,
-    /// The watermark of that cut.
-    pub(crate) closing_ms: Option<i64>,
+    pub(crate) target: Target,
     /// The step in progress.
     pub(crate) doing: Option<Doing>,
+    pub(crate) next_fold: Option<Box<NextFold>>,
+    /// Whether the last fold was one of a repair, or for a new view.
+    pub(crate) has_just_refolded: bool,
     pub(crate) errands: Vec<Errand>,
     pub(crate) backoff: Backoff,
     pub(crate) hosts: Hosts,
@@ -108,6 +107,31 @@ pub(crate) struct Live {
     pub(crate) is_awaited: bool,
     /// No fold behind this cut has deleted an event.
     pub(crate) deleting: Cut,
+}
+
+/// The cut up to which new batches are folded before displaced events are repaired, and its watermark.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Target {
+    pub(crate) cut: Cut,
+    pub(crate) closing_ms: Option<i64>,
+}
+
+/// A fold of new batches in its [first phase](crate::views::pipeline), which runs beside the steps of the stream.
+#[derive(Debug)]
+pub(crate) struct NextFold {
+    /// The cut that it follows, and the target that it leads to.
+    pub(crate) after: Cut,
+    pub(crate) target: Target,
+    pub(crate) request: FoldRequest,
+    pub(crate) fold: Box<Fold>,
+    pub(crate) round: SlotRound,
+}
+
+impl NextFold {
+    /// Whether all slots have sent their partial states.
+    pub(crate) fn is_ready(&self) -> bool {
+        self.round.open.is_empty()
+    }
 }
 
 /// How far the runs in memory are on their way to the log.
@@ -157,7 +181,7 @@ pub(crate) struct Fold {
     /// Whether its events may be stored in other slots than those that fold them.
     pub(crate) has_mixed_keys: bool,
     pub(crate) shuffle: Shuffle,
-    /// The stamp of its runs, and the name of each view's run.
+    /// The stamp of its runs, which it gets after its first phase, and the name of each view's run.
     pub(crate) stamp: u64,
     pub(crate) names: Vec<u64>,
     /// What its phases have found so far.
@@ -171,18 +195,13 @@ impl Live {
     /// The names that hosts may have something under, and that no run has yet.
     pub(crate) fn new_names(&self) -> Vec<u64> {
         let mut names = Vec::from_iter(self.errands.iter().filter_map(Errand::name));
+        names.extend(self.next_fold.iter().map(|next| next.fold.shuffle.fold));
         match &self.doing {
             Some(Doing::Fold(fold)) => names.extend(fold.names.iter().chain([&fold.shuffle.fold])),
             Some(Doing::Sweep { name, .. }) => names.push(*name),
             _ => {}
         }
         names
-    }
-
-    /// Whether a repair is in progress that lets new batches be folded.
-    pub(crate) fn may_overtake(&self) -> bool {
-        self.repairs <= OVERTAKEN
-            && self.manifest.refolds.front().is_some_and(|repair| repair.keys.is_some())
     }
 
     /// What rows would tell now.

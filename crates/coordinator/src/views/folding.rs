@@ -3,56 +3,70 @@
 //! Nothing is subtracted. If an event displaces or corrects a counted one, its pane is voided and folded
 //! again, which works for every aggregate.
 
-use std::collections::BTreeSet;
-use std::time::Duration;
-
 use cortado_core::PlantedBug;
 use cortado_core::coordinator::Outbox;
 use cortado_protocol::Coverage;
 use cortado_protocol::view::BatchSet;
-use cortado_stream::{Cut, batch_set};
+use cortado_stream::Cut;
 use cortado_views::{FoldRequest, Refold, Scope, Tree};
 
 use super::Maintenance;
-use crate::state::views::{Fold, Live, ViewsError};
-use crate::stream::Stream;
+use crate::state::views::{Fold, Live, Target, ViewsError};
+use crate::stream::{Phase, Stream};
 
-/// Pause between two folds that nobody waits for.
-const FOLD_EVERY: Duration = Duration::from_millis(250);
 /// How many times the bytes of their events new views are assumed to answer with.
 const FIRST_GROWTH: u64 = 16;
+/// A checkpoint needs a moment at which all views are exact. If it has waited for so many repairs, the next ones run alone.
+const OVERTAKEN: u32 = 3;
 
 impl Stream {
     /// Whether new batches are folded during a repair. They make the next repair longer, so only look-ups cause that.
     pub(crate) fn overtakes_repair(&self, live: &Live) -> bool {
-        live.may_overtake() && self.queries.has_look_ups()
+        live.repairs <= OVERTAKEN
+            && live.manifest.refolds.front().is_some_and(|repair| repair.keys.is_some())
+            && self.queries.has_look_ups()
     }
 }
 
 impl Maintenance<'_> {
-    /// Sets the next target if the last one is complete, and passes batches without events.
-    pub(super) fn plan_folds(&mut self) -> Result<(), ViewsError> {
-        let read = self.stream.state.cut();
-        let is_wanted = self.facts.now >= self.live.fold_at || self.is_fold_awaited(&read);
-        if is_wanted
-            && self.has_reached_target()
-            && (!self.live.manifest.is_repairing() || self.stream.overtakes_repair(self.live))
-        {
-            // Silent publishers close no window that is still running. This node's clock may be behind theirs.
-            let clock_ms =
-                self.stream.state.clock_ms(self.facts.now).max(Some(self.facts.wall_ms as i64));
-            let watermark =
-                self.stream.state.watermark(self.log, &self.stream.plan, self.facts.now);
-            (self.live.target, self.live.closing_ms) = (read, watermark.min(clock_ms));
+    /// Sets the next target if the last one is complete, passes batches without events, and begins the next fold.
+    pub(super) fn plan_folds(&mut self, out: &mut Outbox) -> Result<(), ViewsError> {
+        self.check_next_fold();
+        if self.has_reached_target() && self.may_pass_target() {
+            let planned = self.live.next_fold.as_ref().map(|next| next.target.clone());
+            if let Some(target) = planned.or_else(|| self.next_target(&self.live.manifest.cut)) {
+                self.live.target = target;
+            }
         }
-        if !self.has_reached_target()
-            && self.new_batches(&self.stream.state.index.unfolded_panes()).is_empty()
-        {
-            self.live.manifest.cut = self.live.target.clone();
+        let (folded, target) = (&self.live.manifest.cut, &self.live.target.cut);
+        if !self.has_reached_target() && self.new_batches(folded, target).is_empty() {
+            (self.live.manifest.cut, self.live.next_fold) = (target.clone(), None);
             self.stream.state.settle(&self.live.manifest, [])?;
         }
         self.complete_target();
+        self.begin_next_fold(out, self.live.manifest.cut.clone(), self.live.target.clone());
         Ok(())
+    }
+
+    fn may_pass_target(&self) -> bool {
+        !self.live.manifest.is_repairing() || self.stream.overtakes_repair(self.live)
+    }
+
+    /// The target of all batches that were read, if the folds behind a cut are due.
+    pub(super) fn next_target(&self, folded: &Cut) -> Option<Target> {
+        let (now, state) = (self.facts.now, &self.stream.state);
+        let cut = state.cut();
+        let is_due = now >= self.live.fold_at
+            || state.is_torn(folded)
+            || self.is_hurried()
+            || self.stream.pace.presses(&cut)
+            || self.stream.queries.need_fold(folded, &cut);
+        (is_due && self.may_pass_target()).then(|| {
+            // Silent publishers close no window that is still running. This node's clock may be behind theirs.
+            let clock_ms = state.clock_ms(now).max(Some(self.facts.wall_ms as i64));
+            let watermark = state.watermark(self.log, &self.stream.plan, now);
+            Target { cut, closing_ms: watermark.min(clock_ms) }
+        })
     }
 
     /// Whether something waits for the end of all repairs, and can't use their branches.
@@ -63,21 +77,16 @@ impl Maintenance<'_> {
             || self.live.manifest.trees.values().any(|tree| tree.succession().is_some())
     }
 
-    /// Whether a checkpoint, a publisher or a query waits for a fold of the batches that were read.
-    pub(super) fn is_fold_awaited(&self, read: &Cut) -> bool {
-        self.is_hurried() || self.stream.pace.presses(read) || self.stream.queries.need_only(read)
-    }
-
     /// At the target, closes the windows that were complete there, and begins the repair of displaced events.
     fn complete_target(&mut self) {
         if !self.has_reached_target() {
             return;
         }
         let is_awaited = self.is_exactness_awaited();
-        let (stream, Live { manifest, closing_ms, is_ending, repairs, .. }) =
+        let (stream, Live { manifest, target, is_ending, repairs, .. }) =
             (&self.stream, &mut *self.live);
         let closed_ms =
-            closing_ms.map_or(i64::MIN, |at| at.saturating_sub(stream.plan.lateness_ms()));
+            target.closing_ms.map_or(i64::MIN, |at| at.saturating_sub(stream.plan.lateness_ms()));
         manifest.progress.closed_ms =
             if *is_ending { i64::MAX } else { manifest.progress.closed_ms.max(closed_ms) };
         let begins_repair = manifest.has_displaced() && !manifest.is_repairing();
@@ -86,14 +95,16 @@ impl Maintenance<'_> {
         manifest.begin_repair(&stream.plan, &|panes| stream.state.batches_of(panes, &cut));
     }
 
-    fn has_reached_target(&self) -> bool {
-        self.live.manifest.cut.reaches(&self.live.target)
+    pub(super) fn has_reached_target(&self) -> bool {
+        self.live.manifest.cut.reaches(&self.live.target.cut)
     }
 
-    fn new_batches(&self, panes: &BTreeSet<i64>) -> BatchSet {
-        let mut batches = self.stream.state.index.tail_of(panes, &self.live.target);
+    /// The batches with events between two cuts.
+    pub(super) fn new_batches(&self, folded: &Cut, target: &Cut) -> BatchSet {
+        let index = &self.stream.state.index;
+        let mut batches = index.tail_of(&index.unfolded_panes(), target);
         batches.retain(|edge, numbers| {
-            *numbers = numbers.minus(&Coverage::range(0, self.live.manifest.cut.of(*edge)));
+            *numbers = numbers.minus(&Coverage::range(0, folded.of(*edge)));
             !numbers.is_empty()
         });
         batches
@@ -103,34 +114,11 @@ impl Maintenance<'_> {
         !self.live.manifest.trees.values().any(Tree::is_crowded)
     }
 
-    /// Folds the next new batches, or else goes on with a repair.
-    pub(super) fn fold(&mut self, out: &mut Outbox) -> bool {
-        if self.live.manifest.is_repairing() && self.has_reached_target() {
-            return self.fill(out);
-        }
-        if self.has_reached_target() || !self.has_room() {
-            return false;
-        }
-        let (panes, target) = (self.stream.state.index.unfolded_panes(), &self.live.target);
-        let new = self.new_batches(&panes);
-        let (batches, bytes) = self.stream.first_of(self.facts, self.job, &new, self.fold_bytes());
-        let left = batch_set::minus(&new, &batches);
-        let first_left = |edge| left.get(&edge)?.iter().next();
-        let cut = Cut::new(
-            target.generation(),
-            target.over(),
-            target.edges().map(|(edge, end)| (edge, first_left(edge).unwrap_or(end))),
-        );
-        let views = self.live.manifest.trees.keys().copied().collect();
-        let scope = Scope::New { from_ms: self.live.manifest.progress.final_ms };
-        let request = self.stream.fold_request(self.log, cut, batches, &panes, scope);
-        self.begin_fold(out, FoldRequest { views, ..request }, bytes);
-        true
-    }
-
-    /// Folds the next batches of the first [`Refold`].
-    pub(super) fn fill(&mut self, out: &mut Outbox) -> bool {
-        let refold = self.live.manifest.refolds.front().filter(|_| self.has_room());
+    /// Folds the next batches of the first [`Refold`]. Such folds alternate with those of new batches.
+    pub(super) fn refold(&mut self, out: &mut Outbox) -> bool {
+        let is_next_due = self.live.next_fold.is_some() && !self.has_reached_target();
+        let may_begin = self.has_room() && !(is_next_due && self.live.has_just_refolded);
+        let refold = self.live.manifest.refolds.front().filter(|_| may_begin);
         let Some(Refold { views, cut, panes, batches, keys, .. }) = refold.cloned() else {
             return false;
         };
@@ -139,11 +127,13 @@ impl Maintenance<'_> {
         let scope = keys
             .map_or_else(|| Scope::Panes(panes.clone()), |keys| Scope::Keys(panes.clone(), keys));
         let request = self.stream.fold_request(self.log, cut, batches, &panes, scope);
-        self.begin_fold(out, FoldRequest { views, ..request }, bytes);
+        let (fold, round) = self.first_phase(out, &FoldRequest { views, ..request }, bytes);
+        self.begin_phase(fold, Phase::States, round);
+        self.live.has_just_refolded = true;
         true
     }
 
-    fn fold_bytes(&self) -> u64 {
+    pub(super) fn fold_bytes(&self) -> u64 {
         self.facts.config.memory.view_fold() / self.live.growth.unwrap_or(FIRST_GROWTH).max(1)
     }
 
@@ -174,7 +164,6 @@ impl Maintenance<'_> {
             self.live.deleting = fold.cut.clone();
         }
         self.live.manifest.folded(fold.cut, absorbed);
-        self.live.fold_at = self.facts.now + FOLD_EVERY;
         self.complete_target();
         self.stream.state.settle(&self.live.manifest, changed)
     }

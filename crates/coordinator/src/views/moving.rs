@@ -59,6 +59,7 @@ impl Stream {
         if let Step::Fold { slots, then: Folded::Views(Phase::Segments) } = &mut self.step {
             slots.is_broken = true;
         }
+        self.drop_next_fold(|next| next.is_ready());
         if let Some(live) = &mut self.state.views.live {
             live.lose_hosts(is_gone);
             live.backoff = Default::default();

@@ -17,38 +17,39 @@ use crate::state::views::{Doing, Fold, ViewsError};
 use crate::stream::{Folded, Phase, Step};
 
 impl Maintenance<'_> {
-    /// Begins a fold of so many bytes of events.
-    pub(super) fn begin_fold(&mut self, out: &mut Outbox, request: FoldRequest, bytes: u64) {
-        let manifest = &mut self.live.manifest;
+    /// A fold of so many bytes of events, and the round of its first phase.
+    pub(super) fn first_phase(
+        &self,
+        out: &mut Outbox,
+        request: &FoldRequest,
+        bytes: u64,
+    ) -> (Box<Fold>, SlotRound) {
+        let manifest = &self.live.manifest;
         let shardings = request.views.iter().map(|view| manifest.trees[view].sharding).collect();
         let shuffle = Shuffle { fold: out.fresh_id(), hosts: self.live.hosts.clone(), shardings };
         let to = (manifest.shards > 0).then(|| Destination::Hosts(shuffle.clone()));
         let round =
-            SlotRound::views(self.stream.occupied(self.facts, self.job, &request), &request, to);
-        let has_mixed_keys = request.has_mixed_keys();
+            SlotRound::views(self.stream.occupied(self.facts, self.job, request), request, to);
         let FoldRequest { cut, batches, scope, views, .. } = request;
-        let refolded = (!matches!(scope, Scope::New { .. })).then_some(batches);
-        let (stamp, names) =
-            (manifest.next_stamp(), views.iter().map(|_| out.fresh_id()).collect());
-        let (reports, displaced_keys, additions, absorbed) = Default::default();
+        let (stamp, reports, displaced_keys, additions, absorbed) = Default::default();
         let fold = Fold {
-            cut,
-            views,
+            cut: cut.clone(),
+            views: views.clone(),
             bytes,
-            refolded,
-            has_mixed_keys,
+            refolded: (!matches!(scope, Scope::New { .. })).then(|| batches.clone()),
+            has_mixed_keys: request.has_mixed_keys(),
             shuffle,
             stamp,
-            names,
+            names: views.iter().map(|_| out.fresh_id()).collect(),
             reports,
             displaced_keys,
             additions,
             absorbed,
         };
-        self.begin_phase(Box::new(fold), Phase::States, round);
+        (Box::new(fold), round)
     }
 
-    fn begin_phase(&mut self, fold: Box<Fold>, phase: Phase, round: SlotRound) {
+    pub(super) fn begin_phase(&mut self, fold: Box<Fold>, phase: Phase, round: SlotRound) {
         self.live.doing = Some(Doing::Fold(fold));
         self.stream.step = Step::Fold { slots: Box::new(round), then: Folded::Views(phase) };
     }
@@ -63,6 +64,7 @@ impl Maintenance<'_> {
     ) -> Result<(), ViewsError> {
         let next = match phase {
             Phase::States => {
+                fold.stamp = self.live.manifest.next_stamp();
                 self.take_reports(out, &mut fold, answers)?;
                 self.find_keys(&fold).or_else(|| self.make_segments(&fold))
             }

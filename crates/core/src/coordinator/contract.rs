@@ -112,8 +112,8 @@ pub enum Event<'e> {
     // Work on slots.
     /// A worker sends a part of a slot's output, with its number and the number of all parts.
     Output { job: JobId, attempt: u64, slot: Slot, part: (u32, u32), bytes: &'e Bytes },
-    /// A worker can't complete its slots.
-    Incomplete { job: JobId, attempt: u64, missing: &'e [EdgeCoverage] },
+    /// A worker can't complete its slots. That `is_proof` of a loss if all members have answered it.
+    Incomplete { job: JobId, attempt: u64, missing: &'e [EdgeCoverage], is_proof: bool },
     /// Work fails on every worker.
     WorkFailed { job: JobId, attempt: u64, why: &'e str },
 

@@ -14,7 +14,7 @@ mod pulling;
 mod resident;
 mod stage_task;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -117,6 +117,8 @@ struct SlotWork {
     awaited: JobId,
     /// The nodes that are still to be asked for them.
     sources: VecDeque<NodeId>,
+    /// This node, and the sources that have sent all that they had.
+    exhausted: BTreeSet<NodeId>,
     /// The page of the missing batches for which the next source is asked.
     page: usize,
     asking: Option<Asking>,
@@ -130,6 +132,12 @@ struct SlotWork {
 impl SlotWork {
     fn plan(&self, facts: &Facts) -> Option<Arc<BoundPlan>> {
         self.lent.clone().or_else(|| facts.plan_of(self.job))
+    }
+
+    /// Begins again with the first source, for the entries of a job.
+    fn seek(&mut self, facts: &Facts, job: JobId) {
+        (self.awaited, self.sources, self.page) = (job, sources(facts, job, self.slots), 0);
+        self.exhausted = BTreeSet::from([facts.config.node]);
     }
 
     fn waits_for_disk(&self) -> bool {
@@ -295,6 +303,7 @@ impl SlotTasks {
             loans: None,
             awaited,
             sources,
+            exhausted: BTreeSet::from([facts.config.node]),
             page,
             asking,
             running,
@@ -344,7 +353,7 @@ impl SlotTasks {
         let retired = retired_of(facts, work);
         if !retired.is_empty() {
             let job = work.job;
-            return self.give_back(out, key, job, retired);
+            return self.give_back(facts, out, key, job, retired);
         }
         if let Kind::Shards(request) = &work.kind {
             let (job, lease) =
@@ -354,7 +363,7 @@ impl SlotTasks {
                 out.send(request.coordinator, PeerMessage::Shards(job, ShardMessage::Lost(name)));
             }
             if lost.is_some() || awaits && facts.now >= work.since + PARCEL_PATIENCE {
-                return self.give_back(out, key, job, Vec::new());
+                return self.give_back(facts, out, key, job, Vec::new());
             }
             if awaits {
                 return;
@@ -365,7 +374,7 @@ impl SlotTasks {
         if let Some(Lack::Gaps(job, _) | Lack::Pending(job)) = lack
             && job != work.awaited
         {
-            (work.awaited, work.sources, work.page) = (job, sources(facts, job, work.slots), 0);
+            work.seek(facts, job);
         }
         match lack {
             None => self.run(facts, out, key),
@@ -381,9 +390,10 @@ impl SlotTasks {
         }
     }
 
-    /// Gives up some work, and tells its coordinator which entries of this job are missing.
+    /// Gives up some work, and tells its coordinator which entries of this job are missing, and whether all members lack them.
     fn give_back(
         &mut self,
+        facts: &Facts,
         out: &mut Outbox,
         key: WorkKey,
         awaited: JobId,
@@ -392,11 +402,12 @@ impl SlotTasks {
         if self.all.get(&key).is_some_and(SlotWork::scans_views) {
             return self.fail(out, key, shards_moved());
         }
-        let Some(SlotWork { job, .. }) = self.all.remove(&key) else { return };
+        let Some(SlotWork { job, exhausted, .. }) = self.all.remove(&key) else { return };
         let (to, attempt) = key;
         if awaited == job {
-            let missing = peer::first_page(gaps);
-            return out.send(to, PeerMessage::Incomplete { job, attempt, missing });
+            let (missing, is_proof) = (peer::first_page(gaps), facts.are_all(&exhausted));
+            let incomplete = PeerMessage::Incomplete { job, attempt, missing };
+            return out.send_with(to, incomplete, frame::to_postcard(&is_proof));
         }
         let slots = gaps.iter().fold(SlotSet::EMPTY, |all, gap| all.or(gap.slots));
         let lacking =
@@ -422,7 +433,7 @@ impl SlotTasks {
             {
                 return self.fail(out, key, outrun(plan.table_of(job)));
             }
-            return self.give_back(out, key, job, gaps);
+            return self.give_back(facts, out, key, job, gaps);
         };
         work.asking = Some(Asking { source, round, since: now, missing });
         let mut pages = peer::pages(gaps);
@@ -463,7 +474,7 @@ impl SlotTasks {
                 .task(facts, job, slots, request)
             {
                 Some(task) => Task::Shards(task),
-                None => return self.give_back(out, key, job, Vec::new()),
+                None => return self.give_back(facts, out, key, job, Vec::new()),
             },
             Kind::Fold(fold) => match self.ids.task(facts, job, slots, &fold, needs) {
                 Some(task) => Task::Fold(task),
@@ -488,7 +499,7 @@ impl SlotTasks {
         }
         if let (TaskOutput::Unreadable(_), Some(work)) = (&output, self.all.get_mut(&key)) {
             (work.running, work.is_retry) = (false, true);
-            work.sources = sources(facts, work.job, work.slots);
+            work.seek(facts, work.job);
             self.advance(facts, out, key);
             return None;
         }
@@ -551,6 +562,7 @@ impl SlotTasks {
         if gaps > 0 && work.page < pages {
             work.sources.push_front(from);
         } else {
+            work.exhausted.insert(from);
             work.page = 0;
         }
         self.advance(facts, out, key);
@@ -595,7 +607,7 @@ impl SlotTasks {
         let waiting = self.all.iter().filter(|(_, work)| work.awaited == job && !work.running);
         let stuck: Vec<_> = waiting.map(|(key, work)| (*key, work.gaps_of(facts, job))).collect();
         for (key, gaps) in stuck.into_iter().filter(|(_, gaps)| !gaps.is_empty()) {
-            self.give_back(out, key, job, gaps);
+            self.give_back(facts, out, key, job, gaps);
         }
     }
 

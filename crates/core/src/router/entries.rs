@@ -270,7 +270,7 @@ impl Core {
         if self.crashes.entry_failed(key, error.kind) {
             self.state_files.save(StateFile::Crashes, None);
         }
-        self.slot_tasks.on_not_stored(&mut self.out, key);
+        self.slot_tasks.on_not_stored(&self.facts, &mut self.out, key);
         self.answers.entry_failed(&mut self.out, key, &error);
         self.tell_streams(Event::EntryFailed(key, &error));
         let next = self.coordination.entry_failed(&self.facts, key, &error);

@@ -71,7 +71,7 @@ impl Core {
             PeerMessage::Shards(job, message) => self.on_shards(from, job, message, &tail),
             PeerMessage::Stage(job, message) => self.on_stage(from, job, message, tail),
             PeerMessage::Incomplete { job, attempt, missing } => {
-                self.on_incomplete(job, attempt, &missing);
+                self.on_incomplete((job, attempt), &missing, &tail);
             }
             PeerMessage::WorkFailed { job, attempt, message } => {
                 self.on_work_failed(job, attempt, message);

@@ -148,11 +148,18 @@ impl Core {
     }
 
     /// An owner lacks batches that no other node has sent it.
-    pub(super) fn on_incomplete(&mut self, job: JobId, attempt: u64, missing: &[EdgeCoverage]) {
+    pub(super) fn on_incomplete(
+        &mut self,
+        (job, attempt): (JobId, u64),
+        missing: &[EdgeCoverage],
+        tail: &[u8],
+    ) {
         let next =
             self.coordination.on_incomplete(&self.facts, &mut self.out, job, attempt, missing);
         self.lead_coordination(next);
-        self.tell_streams(Event::Incomplete { job, attempt, missing });
+        // Nodes before protocol 25 do not say whom they have heard.
+        let is_proof = frame::from_postcard(tail).unwrap_or(true);
+        self.tell_streams(Event::Incomplete { job, attempt, missing, is_proof });
     }
 
     /// An owner could not do its work.

@@ -222,7 +222,7 @@ impl View {
     /// A merger without a state.
     #[must_use]
     pub fn merger(&self) -> Merger<'_> {
-        Merger::new(&self.plan)
+        Merger::new(&self.plan, 1)
     }
 
     /// How its keys begin.

@@ -65,9 +65,19 @@ pub(super) struct EarlierValue {
     pub(super) bytes: Vec<u8>,
 }
 
-impl Inherited {
+impl Shelf {
+    #[inline]
     pub(super) fn is_empty(&self) -> bool {
-        *self == Self::default()
+        let Self { states, values, has_no_events } = self;
+        states.is_empty() && values.is_empty() && !has_no_events
+    }
+}
+
+impl Inherited {
+    #[inline]
+    pub(super) fn is_empty(&self) -> bool {
+        let Self { unknown, row, shelf } = self;
+        unknown.is_empty() && row.is_none() && shelf.is_empty()
     }
 
     /// Appends it in the oldest format that holds it.
@@ -75,7 +85,7 @@ impl Inherited {
         if self.is_empty() {
             return;
         }
-        let stored = match self.shelf == Shelf::default() {
+        let stored = match self.shelf.is_empty() {
             true => Format::V24(InheritedV24 { unknown: self.unknown, row: self.row }),
             false => Format::V25(self),
         };

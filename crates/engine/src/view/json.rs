@@ -6,8 +6,8 @@ use cortado_types::Type;
 use cortado_types::wire::DeltaError;
 use serde_json::json;
 
+use super::aggregated::Group;
 use super::compiled::View;
-use super::rows::Group;
 
 /// Most digits that every program keeps of a number: those that a double holds.
 const SAFE_DIGITS: usize = 15;

@@ -1,7 +1,9 @@
 //! Merges the partial states of one row of a view.
 
+use std::ops::Range;
+
 use cortado_exec::accumulate::Accumulator;
-use cortado_types::ColumnType;
+use cortado_exec::chunk::Chunk;
 use cortado_types::wire::{DeltaError, Reader};
 
 use super::histogram::Histogram;
@@ -11,9 +13,11 @@ use super::planner::ViewPlan;
 /// Merges states in any order, for one row after the other.
 pub struct Merger<'v> {
     plan: &'v ViewPlan,
-    /// Of the plain aggregates, and of those that select. Each has one group.
+    /// Of the plain aggregates, and of those that select.
     states: Vec<Accumulator>,
     selecting: Vec<Accumulator>,
+    /// The group of the present row. Only [`Merger::end_row`] leaves the first one.
+    row: usize,
     histograms: Vec<Histogram>,
     pub(super) inherited: Inherited,
     /// Whether it has events that the shelf does not cover.
@@ -21,14 +25,16 @@ pub struct Merger<'v> {
 }
 
 impl<'v> Merger<'v> {
-    pub(super) fn new(plan: &'v ViewPlan) -> Self {
+    /// A merger that can keep so many rows.
+    pub(super) fn new(plan: &'v ViewPlan, rows: usize) -> Self {
         let mut states: Vec<_> = plan.grouping.aggregates.iter().map(Accumulator::new).collect();
-        states.iter_mut().for_each(|state| state.resize(1));
+        states.iter_mut().for_each(|state| state.resize(rows));
         let selecting = states.split_off(plan.plain_aggregates().len());
         Self {
             plan,
             states,
             selecting,
+            row: 0,
             histograms: vec![Histogram::default(); plan.histograms.len()],
             inherited: Inherited::default(),
             has_later_events: false,
@@ -39,24 +45,31 @@ impl<'v> Merger<'v> {
     ///
     /// # Errors
     /// If the bytes are no state of this view. The merger then holds a part of them.
+    #[inline]
     pub fn add(&mut self, state: &[u8]) -> Result<(), DeltaError> {
         let mut reader = Reader(state);
-        self.states.iter_mut().try_for_each(|state| state.merge(0, &mut reader))?;
+        self.states.iter_mut().try_for_each(|state| state.merge(self.row, &mut reader))?;
         for (histogram, (_, ty)) in self.histograms.iter_mut().zip(&self.plan.histograms) {
             histogram.merge(ty.is_bytes(), &mut reader)?;
         }
         if reader.is_empty() {
             self.has_later_events = true;
         } else {
-            let Inherited { unknown, row, shelf } = Inherited::decode(reader.0)?;
-            self.has_later_events |= shelf == Shelf::default();
-            self.inherited.unknown.extend(unknown);
-            self.inherited.row = row.or(self.inherited.row.take());
-            self.inherited.shelf = shelf;
+            self.inherit(reader.0)?;
         }
-        if self.has_later_events && self.inherited.shelf != Shelf::default() {
+        if self.has_later_events && !self.inherited.shelf.is_empty() {
             self.inherited.shelf = Shelf::default();
         }
+        Ok(())
+    }
+
+    #[cold]
+    fn inherit(&mut self, bytes: &[u8]) -> Result<(), DeltaError> {
+        let Inherited { unknown, row, shelf } = Inherited::decode(bytes)?;
+        self.has_later_events |= shelf.is_empty();
+        self.inherited.unknown.extend(unknown);
+        self.inherited.row = row.or(self.inherited.row.take());
+        self.inherited.shelf = shelf;
         Ok(())
     }
 
@@ -99,31 +112,43 @@ impl<'v> Merger<'v> {
             state.clear();
         }
         self.histograms.iter_mut().for_each(|histogram| std::mem::take(histogram).encode(out));
-        std::mem::take(&mut self.inherited).encode(out);
+        if !self.inherited.is_empty() {
+            std::mem::take(&mut self.inherited).encode(out);
+        }
         self.has_later_events = false;
     }
 
-    /// Appends the values of the aggregates, and forgets the state. Returns what it has inherited, without its shelf.
-    pub(super) fn finish(&mut self, out: &mut Vec<u8>) -> Inherited {
-        let aggregates = &self.plan.grouping.aggregates;
+    /// Keeps the state, and begins the next row. Returns what the row has inherited, if that is more than a shelf.
+    #[inline]
+    pub(super) fn end_row(&mut self) -> Option<Inherited> {
+        let (row, selecting) = (self.row, &self.plan.grouping.aggregates[self.states.len()..]);
         for (histogram, (node, _)) in self.histograms.iter_mut().zip(&self.plan.histograms) {
             let histogram = std::mem::take(histogram);
-            for (state, aggregate) in
-                self.selecting.iter_mut().zip(&aggregates[self.states.len()..])
-            {
+            for (state, aggregate) in self.selecting.iter_mut().zip(selecting) {
                 if let Some(selection) =
                     aggregate.selection.filter(|_| aggregate.arg == Some(*node))
                 {
-                    histogram.select(selection, |value| state.add(0, value, || value));
+                    histogram.select(selection, |value| state.add(row, value, || value));
                 }
             }
         }
-        for (state, aggregate) in self.states.iter_mut().chain(&mut self.selecting).zip(aggregates)
-        {
-            state.finish(0, ColumnType { nullable: true, ..aggregate.output }, out);
-            state.clear();
+        (self.row, self.has_later_events) = (row + 1, false);
+        if self.inherited.is_empty() {
+            return None;
         }
-        self.has_later_events = false;
-        Inherited { shelf: Shelf::default(), ..std::mem::take(&mut self.inherited) }
+        Some(Inherited { shelf: Shelf::default(), ..std::mem::take(&mut self.inherited) })
+            .filter(|inherited| !inherited.is_empty())
+    }
+
+    /// The values of one aggregate in some rows that have ended.
+    pub(super) fn results(
+        &self,
+        aggregate: usize,
+        rows: Range<usize>,
+    ) -> Result<Chunk, DeltaError> {
+        match aggregate.checked_sub(self.states.len()) {
+            Some(at) => self.selecting[at].results(rows),
+            None => self.states[aggregate].results(rows),
+        }
     }
 }

@@ -6,17 +6,14 @@ use cortado_exec::error::FinalError;
 use cortado_exec::operators::filter::passing;
 use cortado_exec::operators::project::project_some;
 use cortado_protocol::{frame, wide_hash};
-use cortado_types::wire::{Cell, DeltaError, Reader, too_large};
+use cortado_types::wire::{DeltaError, Reader};
 use cortado_types::{ColumnType, Diagnostic};
 
+use super::aggregated::{Group, Keys};
 use super::compiled::View;
-use super::inherited::Inherited;
-use super::key::{self, NO_WINDOW};
+use super::key;
 use super::page::{Encoded, Page};
 use super::planner::ViewPlan;
-
-/// The key and the state of a row.
-pub(super) type Group<'g> = (&'g [u8], &'g [u8]);
 
 /// Tells by its place whether a column is computed. The others may be null.
 pub type Wanted<'w> = &'w dyn Fn(usize) -> bool;
@@ -125,7 +122,7 @@ impl View {
             return Ok(shown);
         }
         let mut passes = Vec::new();
-        self.aggregated(groups, &mut |chunk, inherited| {
+        self.plan.aggregated(groups, &self.plan.having_reads, &mut |chunk, inherited| {
             let first = passes.len();
             let is_known = inherited.unknown.is_disjoint(&self.plan.having_reads);
             passes.resize(first + chunk.rows, !is_known);
@@ -153,7 +150,9 @@ impl View {
             columns.iter().map(|column| ColumnType { ty: column.ty, nullable: true }),
         );
         let mut inherited_rows = Builder::new(columns);
-        self.aggregated(groups, &mut |chunk, inherited| {
+        let read = column_reads.iter().enumerate().filter(|(at, _)| wanted(*at));
+        let read = read.flat_map(|(_, aggregates)| aggregates).copied().collect();
+        self.plan.aggregated(groups, &read, &mut |chunk, inherited| {
             if inherited.is_empty() {
                 inherited_rows.emit_rest(emit)?;
                 return project_some((&[], results), wanted, &chunk, emit);
@@ -177,42 +176,11 @@ impl View {
         inherited_rows.emit_rest(emit)
     }
 
-    /// Visits the keys and aggregates of the groups that have a state, in their order. A group that has inherited
-    /// something comes alone.
-    fn aggregated(
-        &self,
-        groups: &[Group<'_>],
-        visit: &mut dyn FnMut(Chunk, &Inherited) -> Result<(), FinalError>,
-    ) -> Result<(), FinalError> {
-        let (grouping, nothing) = (&self.plan.grouping, Inherited::default());
-        let types = grouping.row(&Vec::from_iter(0..grouping.aggregates.len()));
-        let mut rows = Builder::of_types(types.iter().map(|column| column.ty));
-        let (mut merger, mut row) = (self.merger(), Vec::new());
-        for (key, state) in groups.iter().filter(|(_, state)| !state.is_empty()) {
-            self.begin_row(key, &mut row)?;
-            merger.add(state)?;
-            let inherited = merger.finish(&mut row);
-            if inherited != nothing {
-                rows.emit_rest(&mut |chunk| visit(chunk, &nothing))?;
-            }
-            rows.push_encoded(&types, &mut Reader(&row)).map_err(|error| match error {
-                DeltaError::TooLarge => FinalError::Rows(too_large()),
-                other => other.into(),
-            })?;
-            if inherited != nothing || rows.is_full() {
-                visit(rows.take(), &inherited)?;
-            }
-        }
-        rows.emit_rest(&mut |chunk| visit(chunk, &nothing))
-    }
-
     /// The values of a key, as a chunk with one row.
     pub(super) fn key_values(&self, key: &[u8]) -> Result<Chunk, DeltaError> {
-        let (types, mut row) = (&self.plan.grouping.keys, Vec::new());
-        let mut values = Builder::of_types(types.iter().map(|column| column.ty));
-        self.begin_row(key, &mut row)?;
-        values.push_encoded(types, &mut Reader(&row))?;
-        Ok(values.take())
+        let mut keys = Keys::new(&self.plan);
+        keys.push(key)?;
+        Ok(keys.take())
     }
 
     /// A hash of the values of a key, which [`View::hash_of_key_texts`] gives for their texts.
@@ -233,15 +201,5 @@ impl View {
     /// The same for the key columns of a row, as a result has them.
     pub fn hash_of_key_texts<'t>(texts: impl Iterator<Item = Option<&'t [u8]>>) -> u128 {
         wide_hash(&cortado_protocol::frame::to_postcard(&Vec::from_iter(texts)))
-    }
-
-    /// Replaces `row` by the values of a key, in the encoding of deltas.
-    fn begin_row(&self, key: &[u8], row: &mut Vec<u8>) -> Result<(), DeltaError> {
-        let (values, window) = key::split(key)?;
-        values.clone_into(row);
-        if self.plan.window.is_some() {
-            key::put_value(row, (window != NO_WINDOW).then_some(Cell::Number(window.into())));
-        }
-        Ok(())
     }
 }

@@ -113,6 +113,13 @@ impl Builder {
         Ok(())
     }
 
+    /// Appends a row of one column, if the value fits its type.
+    #[inline]
+    pub fn push_checked(&mut self, cell: Option<Cell<'_>>) -> Result<(), DeltaError> {
+        self.rows += 1;
+        self.complete_row(0, cell)
+    }
+
     /// Gives the last row its value in a column that it has left out.
     #[inline]
     pub(crate) fn complete_row(

@@ -1,54 +1,30 @@
-//! Chooses the owner that works on each slot, so that no node has more slots than it must.
+//! Chooses the owner that works on each slot, so that the nodes have even loads.
 //!
-//! It is a bipartite matching with augmenting paths, under a load that grows until all slots have a worker. Most slots get their
-//! first owner, so a change of the members moves few of them.
+//! Each slot begins at its first owner. Then the busiest nodes pass slots to other owners, for as long as that evens two loads.
+//! Most slots stay at their first owner, so a change of the members moves few of them.
+
+use std::cmp::Reverse;
+
+/// Work on a slot costs about as much as storing so many slots. The ring gives some nodes more to store, so these get less work.
+const WORK: usize = 8;
 
 /// For each slot, the place of its worker among its `each` owners. Owners are numbers below `nodes`.
 pub(super) fn choose(owners: &[u16], each: usize, nodes: usize) -> Vec<u8> {
-    let lists = Vec::from_iter(owners.chunks(each.max(1)));
-    let mut matching = Matching {
-        lists: &lists,
-        most: lists.len().div_ceil(nodes.max(1)),
-        slots_of: vec![Vec::new(); nodes],
-    };
-    for slot in 0..lists.len() {
-        while !matching.place(slot, &mut vec![false; nodes]) {
-            matching.most += 1;
-        }
-    }
-    let has = |node: &u16, slot| matching.slots_of[usize::from(*node)].contains(&slot);
-    let rank = |(slot, list): (usize, &&[u16])| {
-        list.iter().position(|node| has(node, slot)).unwrap_or(0) as u8
-    };
-    lists.iter().enumerate().map(rank).collect()
-}
-
-struct Matching<'m> {
-    lists: &'m [&'m [u16]],
-    most: usize,
-    slots_of: Vec<Vec<usize>>,
-}
-
-impl Matching<'_> {
-    /// Gives a slot to an owner with room, or to one that passes another slot on.
-    fn place(&mut self, slot: usize, visited: &mut [bool]) -> bool {
-        let owners = self.lists[slot].iter().map(|node| usize::from(*node));
-        if let Some(node) = owners.clone().find(|node| self.slots_of[*node].len() < self.most) {
-            self.slots_of[node].push(slot);
-            return true;
-        }
-        for node in owners {
-            if std::mem::replace(&mut visited[node], true) {
-                continue;
-            }
-            if let Some(at) =
-                (0..self.most).rfind(|at| self.place(self.slots_of[node][*at], visited))
-            {
-                self.slots_of[node][at] = slot;
-                return true;
-            }
-        }
-        false
+    let node_at = |slot: usize, place: u8| usize::from(owners[slot * each + usize::from(place)]);
+    let (mut places, mut loads) = (vec![0; owners.len() / each.max(1)], vec![0; nodes]);
+    owners.iter().for_each(|node| loads[usize::from(*node)] += 1);
+    (0..places.len()).for_each(|slot| loads[node_at(slot, 0)] += WORK);
+    loop {
+        let all = (0..places.len()).flat_map(|slot| (0..each as u8).map(move |to| (slot, to)));
+        let ends = |&(slot, to): &(usize, u8)| [places[slot], to].map(|at| node_at(slot, at));
+        let rank = |pass: &_| {
+            let [from, to] = ends(pass).map(|node| loads[node]);
+            (to + WORK < from).then_some((Reverse(from), to, *pass))
+        };
+        let Some((.., pass)) = all.filter_map(|pass| rank(&pass)).min() else { return places };
+        let [from, to] = ends(&pass);
+        (loads[from], loads[to]) = (loads[from] - WORK, loads[to] + WORK);
+        places[pass.0] = pass.1;
     }
 }
 
@@ -77,6 +53,11 @@ mod tests {
                 assert_eq!(loads.into_values().max(), Some(share), "{nodes} nodes");
             }
         }
+    }
+
+    #[test]
+    fn of_two_owners_the_one_that_stores_less_gets_the_odd_slot() {
+        assert_eq!(super::choose(&[0, 1, 0, 1, 0, 1, 2, 0], 2, 3), [1, 1, 0, 0]);
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use cortado_engine::sql::SqlState;
 use cortado_engine::stages::Merged;
 use cortado_protocol::client::ErrorKind;
 use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage};
@@ -201,8 +202,8 @@ impl Coordination {
         message: String,
     ) -> Next {
         if self.counts(job, attempt) {
-            // Shards move whenever the members change, and the session begins again.
-            if message != shards_moved() {
+            // After such a failure, as when shards have moved, the session begins again.
+            if SqlState::of_message(&message) != Some(SqlState::SERIALIZATION) {
                 tracing::error!(%job, %message, kind = ?ErrorKind::Ended, "slot work failed");
             }
             return self.fail(facts, job, message);

@@ -44,10 +44,10 @@ impl SlotTasks {
     }
 
     /// An entry could not be stored.
-    pub(crate) fn on_not_stored(&mut self, out: &mut Outbox, entry: EntryKey) {
+    pub(crate) fn on_not_stored(&mut self, facts: &Facts, out: &mut Outbox, entry: EntryKey) {
         self.storing(entry)
             .into_iter()
-            .for_each(|key| self.give_back(out, key, entry.job, Vec::new()));
+            .for_each(|key| self.give_back(facts, out, key, entry.job, Vec::new()));
     }
 
     /// The work that waits for an entry.

@@ -10,7 +10,7 @@ use crate::jobs::log::up_to;
 use crate::outbox::Out;
 use crate::storage::record::RecordRef;
 use crate::streams::task::slots::FoldTask;
-use crate::testing::{facts_of, node, reach, restore, sent, spec_of};
+use crate::testing::{enrol, facts_of, node, reach, restore, sent, spec_of};
 
 const JOB: JobId = JobId(1);
 
@@ -102,6 +102,26 @@ fn batches_that_no_source_sends_are_reported_to_the_coordinator() {
     bench.tasks.after_change(&bench.facts, &mut bench.out);
     assert_eq!(bench.missing(), Coverage::range(1, 2));
     assert!(!bench.tasks.is_busy());
+}
+
+#[test]
+fn a_gap_is_proof_of_a_loss_only_if_all_members_have_answered() {
+    for has_answered in [false, true] {
+        let mut bench = Bench::asked_with(&[0]);
+        enrol(&mut bench.facts);
+        bench.answer_of("b", &[]);
+        if has_answered {
+            bench.answer_of("c", &[]);
+        } else {
+            bench.fetch_from("c");
+            bench.facts.now += SOURCE_PATIENCE;
+            bench.tasks.tick(&bench.facts, &mut bench.out);
+        }
+        let Some(Out::Send(_, PeerMessage::Incomplete { .. }, tail)) = bench.out.next() else {
+            panic!("the work is not given back")
+        };
+        assert_eq!(frame::from_postcard::<bool>(&tail).unwrap(), has_answered);
+    }
 }
 
 #[test]

@@ -1,0 +1,132 @@
+//! Pipelines the folds of new batches.
+//!
+//! In the first phase of a fold, slots send partial states to the hosts. That is most of its work, and changes no view. So it runs
+//! beside the steps of the stream, also beside the later phases of the fold before it. Only the later phases take a step, and a
+//! fold that is ready goes before all other work.
+//!
+//! Those steps may change what the fold has assumed. So it counts only if the same request would be made when its turn comes.
+
+use std::time::Duration;
+
+use cortado_core::coordinator::{Facts, Outbox};
+use cortado_protocol::JobId;
+use cortado_protocol::peer::EdgeCoverage;
+use cortado_protocol::view::BatchSet;
+use cortado_stream::{Cut, batch_set};
+use cortado_views::{FoldRequest, Scope};
+
+use super::Maintenance;
+use crate::RETRY_AFTER;
+use crate::state::views::{NextFold, Target, ViewsError};
+use crate::stream::{Phase, Stream};
+
+/// The time from one fold to the next, unless somebody waits for that.
+const FOLD_EVERY: Duration = Duration::from_millis(250);
+
+impl Stream {
+    /// The next fold, while its first phase runs or is ready.
+    pub(crate) fn next_fold(&self) -> Option<&NextFold> {
+        self.state.views.live.as_ref()?.next_fold.as_deref()
+    }
+
+    /// Gives the next fold up if it passes a test; returns whether it does.
+    pub(crate) fn drop_next_fold(&mut self, test: impl FnOnce(&mut NextFold) -> bool) -> bool {
+        let live = self.state.views.live.as_mut();
+        live.and_then(|live| live.next_fold.take_if(|next| test(next))).is_some()
+    }
+
+    /// A worker can't complete its slots. Returns whether they are those of the next fold.
+    pub(crate) fn pass_next_fold_on(
+        &mut self,
+        facts: &Facts,
+        attempt: u64,
+        missing: &[EdgeCoverage],
+    ) -> bool {
+        let mut is_own = false;
+        self.stuck |= self.drop_next_fold(|next| {
+            is_own = next.round.pass_on(attempt, missing).is_some();
+            is_own && next.round.has_tried_all_owners(facts)
+        });
+        is_own
+    }
+
+    /// Work fails on every worker. Returns whether it is that of the next fold, which then begins again after a pause.
+    pub(crate) fn fail_next_fold(
+        &mut self,
+        now: Duration,
+        (job, attempt): (JobId, u64),
+        why: &str,
+    ) -> bool {
+        let is_own = self.drop_next_fold(|next| next.round.give_up(attempt));
+        if is_own {
+            tracing::warn!(%job, why, "a fold has failed; trying again");
+            (self.trouble, self.resume_at) = (Some(why.to_owned()), now + RETRY_AFTER);
+        }
+        is_own
+    }
+}
+
+impl Maintenance<'_> {
+    /// Gives the next fold up if the views have changed, or the fold before it has failed.
+    pub(super) fn check_next_fold(&mut self) {
+        let (manifest, hosts) = (&self.live.manifest, &self.live.hosts);
+        self.live.next_fold.take_if(|next| {
+            let views = next.fold.views.iter().zip(&next.fold.shuffle.shardings);
+            next.after != manifest.cut
+                || next.fold.shuffle.hosts != *hosts
+                || !views.eq(manifest.trees.iter().map(|(view, tree)| (view, &tree.sharding)))
+        });
+    }
+
+    /// Begins the first phase of the fold that follows a cut, if a target has new batches.
+    pub(super) fn begin_next_fold(&mut self, out: &mut Outbox, after: Cut, target: Target) {
+        if self.live.next_fold.is_some() || !self.has_room() || after.reaches(&target.cut) {
+            return;
+        }
+        let new = self.new_batches(&after, &target.cut);
+        if new.is_empty() {
+            return;
+        }
+        let (batches, bytes) = self.stream.first_of(self.facts, self.job, &new, self.fold_bytes());
+        let left = batch_set::minus(&new, &batches);
+        let first_left = |edge| left.get(&edge)?.iter().next();
+        let cut = Cut::new(
+            target.cut.generation(),
+            target.cut.over(),
+            target.cut.edges().map(|(edge, end)| (edge, first_left(edge).unwrap_or(end))),
+        );
+        let request = self.request_for_new(cut, batches);
+        let (fold, round) = self.first_phase(out, &request, bytes);
+        self.live.next_fold = Some(Box::new(NextFold { after, target, request, fold, round }));
+        self.live.fold_at = self.facts.now + FOLD_EVERY;
+    }
+
+    fn request_for_new(&self, cut: Cut, batches: BatchSet) -> FoldRequest {
+        let (manifest, panes) = (&self.live.manifest, self.stream.state.index.unfolded_panes());
+        let scope = Scope::New { from_ms: manifest.progress.final_ms };
+        let request = self.stream.fold_request(self.log, cut, batches, &panes, scope);
+        FoldRequest { views: manifest.trees.keys().copied().collect(), ..request }
+    }
+
+    /// Begins the later phases of the next fold, and the first phase of the fold after it. Returns whether it does.
+    pub(super) fn fold(&mut self, out: &mut Outbox) -> Result<bool, ViewsError> {
+        let may_fold = !self.has_reached_target() && self.has_room();
+        let Some(next) = self.live.next_fold.take_if(|next| may_fold && next.is_ready()) else {
+            return Ok(false);
+        };
+        let NextFold { after, target, request, fold, round } = *next;
+        let cut = fold.cut.clone();
+        if request != self.request_for_new(cut.clone(), self.new_batches(&after, &cut)) {
+            self.begin_next_fold(out, after, target);
+            return Ok(false);
+        }
+        self.after_phase(out, fold, Phase::States, Vec::from_iter(round.done))?;
+        self.live.has_just_refolded = false;
+        let following =
+            if cut.reaches(&target.cut) { self.next_target(&cut) } else { Some(target) };
+        if let Some(target) = following {
+            self.begin_next_fold(out, cut, target);
+        }
+        Ok(true)
+    }
+}
