@@ -11,6 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_protocol::Edge;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
+use cortado_protocol::limits::NUMBERS;
 use cortado_protocol::stream::{Publisher, PublisherStatus, Seal, StreamRequest, StreamStatus};
 use tokio::time::Instant;
 use tokio::time::{sleep, timeout};
@@ -351,8 +352,7 @@ async fn end_within(
     let ending = async {
         let mut is_sent = false;
         loop {
-            if !is_sent {
-                let number = next_number(port, publisher.edge()).await?;
+            if !is_sent && let Some(number) = next_number(port, publisher.edge()).await? {
                 let mut stamp = Stamp::last(number, publisher.schema_set);
                 if publisher.backfill {
                     // The next generation may have events of any time, so the hold on retirement goes on.
@@ -383,8 +383,8 @@ async fn end_within(
     })
 }
 
-/// The number behind the last batch of an edge that is on any disk.
-async fn next_number(port: &impl Port, edge: Edge) -> Result<u64, ClientError> {
+/// The number behind the last batch of an edge that is on any disk; `None` if the stream has ended and dropped the edge.
+async fn next_number(port: &impl Port, edge: Edge) -> Result<Option<u64>, ClientError> {
     let (mut next, mut from) = (0, 0);
     loop {
         let request = StreamRequest::Coverage { edge, from, whole: false };
@@ -395,7 +395,7 @@ async fn next_number(port: &impl Port, edge: Edge) -> Result<u64, ClientError> {
         next = next.max(behind.unwrap_or_default()).max(page.floor);
         match page.next {
             Some(following) if following > from => from = following,
-            _ => return Ok(next),
+            _ => return Ok((next < NUMBERS).then_some(next)),
         }
     }
 }

@@ -6,10 +6,11 @@ use std::sync::Mutex;
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientResponse, TableCoverage};
 use cortado_protocol::job::BatchHeader;
+use cortado_protocol::limits::NUMBERS;
 use cortado_protocol::stream::{PublisherStatus, Retirement, Seal, StreamResponse};
 
 use super::*;
-use crate::publisher::generation::{BatchSize, open_repeatable};
+use crate::publisher::generation::{BatchSize, follow, open_repeatable};
 
 const PLAN: &str = "name = 's'\n[stream]\nid = 'i'\ntime = { field = 't', format = 'unix_ms' }\n\
                     retention = '1h'\n[[windows]]\noutput = 'w'\nevery = '1s'\ngroup_by = ['g']";
@@ -62,13 +63,10 @@ impl Port for &Mutex<Stream> {
                 ClientResponse::Stream(StreamResponse::Schemas { set: 0, files: Vec::new() })
             }
             StreamRequest::Coverage { edge, .. } => {
-                let listed = status
-                    .publishers
-                    .iter()
-                    .find(|listed| listed.publisher.edge() == edge)
-                    .unwrap();
+                let listed =
+                    status.publishers.iter().find(|listed| listed.publisher.edge() == edge);
                 ClientResponse::Coverage(TableCoverage {
-                    floor: listed.prefix,
+                    floor: listed.map_or(NUMBERS, |listed| listed.prefix),
                     ..Default::default()
                 })
             }
@@ -139,6 +137,16 @@ fn event_at(at_ms: i64) -> Events {
     let mut events = Events::default();
     events.push(Line::new(&plan(), Rules::NEWEST, format!(r#"{{"i":1,"t":{at_ms}}}"#).as_bytes()));
     events
+}
+
+#[tokio::test]
+async fn a_generation_that_was_dropped_while_it_stood_still_needs_no_end() {
+    let status = StreamStatus { generation: 1, ..StreamStatus::default() };
+    let stream = Mutex::new(Stream { status, ..Stream::default() });
+    let dropped = Publisher { name: "p".into(), ..Publisher::default() };
+    let next = follow(&&stream, &dropped, 5).await.unwrap().unwrap();
+    assert_eq!((next.generation, next.skipped()), (1, 5));
+    assert_eq!(stream.lock().unwrap().durable, []);
 }
 
 #[tokio::test]
