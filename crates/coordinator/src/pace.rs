@@ -37,6 +37,11 @@ impl Pace {
         self.close_until = now + CLOSE_FOR;
     }
 
+    /// Whether a query has come lately.
+    pub(super) fn is_queried(&self, now: Duration) -> bool {
+        now < self.close_until
+    }
+
     /// Whether a publisher will soon wait for the views.
     pub(super) fn presses(&self, read: &Cut) -> bool {
         self.marks
@@ -54,7 +59,7 @@ impl Pace {
         let known =
             std::mem::replace(&mut self.publishers, log.publishers.keys().copied().collect());
         self.marks.retain(|edge, _| log.publishers.contains_key(edge));
-        if facts.now < self.close_until {
+        if self.is_queried(facts.now) {
             let open = state.publishers(log).filter(|publisher| !state.has_ended(publisher));
             let is_new = |edge: &Edge| {
                 !edge.is_statement() && !known.contains(edge) && self.folded.of(*edge) == 0
@@ -88,7 +93,7 @@ impl Pace {
 
     /// The first batch that waits, of a publisher that is folded up to `end`.
     fn limit(&mut self, now: Duration, edge: Edge, end: u64) -> (Edge, u64) {
-        let ahead = if now < self.close_until { AHEAD_OF_QUERIES } else { AHEAD };
+        let ahead = if self.is_queried(now) { AHEAD_OF_QUERIES } else { AHEAD };
         self.marks.insert(edge, end + ahead / 2);
         (edge, end + ahead)
     }
@@ -132,6 +137,11 @@ mod tests {
             assert_eq!(limits(&mut out), expected);
         }
         assert!(pace.presses(&Cut::from_iter([(edge, 1)])));
+        // It has taken the place of another one, so their number is the same.
+        let mut earlier = Pace { publishers: [Edge::publisher("q", 0)].into(), ..Pace::default() };
+        earlier.queried(facts.now);
+        earlier.greet(&facts, &mut out, JOB, &State::default());
+        assert_eq!(limits(&mut out), [(edge, AHEAD_OF_QUERIES)]);
         for (end, expected) in [(1, vec![(edge, u64::MAX)]), (2, Vec::new())] {
             pace.go_on(&facts, &mut out, JOB, &Cut::from_iter([(edge, end)]));
             assert_eq!(limits(&mut out), expected);

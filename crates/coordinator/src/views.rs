@@ -91,9 +91,10 @@ impl Stream {
                 == Some(true)
     }
 
-    /// The same out of turn, if a fold is ready.
+    /// The same out of turn, if a fold is ready. After a repair the views may be exact, and the next duties need that moment.
     pub(super) fn end_ready_fold(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> bool {
         self.next_fold().is_some_and(NextFold::is_ready)
+            && self.state.views.live.as_ref().is_some_and(|live| !live.has_just_refolded)
             && self.with_views(facts, job, |views| views.begin(out, Maintenance::fold))
                 == Some(true)
     }

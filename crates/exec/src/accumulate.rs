@@ -13,6 +13,7 @@ mod sums;
 
 use std::cmp::Ordering;
 use std::ops::Range;
+use std::rc::Rc;
 
 use cortado_expr::{Aggregate, Outcome, State};
 use cortado_types::batch::{Column, Texts, VALUE, Values};
@@ -28,7 +29,7 @@ use self::numerics::NumericSums;
 use self::ordered::Ordered;
 use self::pairs::Pairs;
 use self::sums::Sums;
-use crate::chunk::{Builder, Chunk};
+use crate::chunk::{Builder, Chunk, Vector};
 use crate::error::FinalError;
 use crate::exact::ExactSums;
 use crate::nearest;
@@ -446,6 +447,12 @@ impl Accumulator {
 
     /// The results of some groups, as one column.
     pub fn results(&self, groups: Range<usize>) -> Result<Chunk, DeltaError> {
+        if let Some(numbers) = self.whole_results(groups.clone()) {
+            return Ok(Chunk {
+                rows: groups.len(),
+                vectors: vec![Rc::new(Vector::numbers(numbers))],
+            });
+        }
         let (mut all, mut buffer) = (Builder::of_types([self.output]), Vec::new());
         for group in groups {
             buffer.clear();
@@ -453,6 +460,22 @@ impl Accumulator {
             all.push_checked(result.map(|fits| fits.ok_or(DeltaError::TooLarge)).transpose()?)?;
         }
         Ok(all.take())
+    }
+
+    /// The same if they are counts or sums of 64 bits, and none is null.
+    fn whole_results(&self, groups: Range<usize>) -> Option<Vec<i64>> {
+        let mut all = Vec::with_capacity(groups.len());
+        for group in groups {
+            let number = match (self.output, self.outcome, &self.states, self.counts[group]) {
+                (Type::Int, Outcome::Count, _, count) => count.into(),
+                (Type::Int, Outcome::State, States::Sums(sums), 1..) => {
+                    Some(sums.get(group)).filter(|(carry, _)| *carry == 0)?.1
+                }
+                _ => return None,
+            };
+            all.push(i64::try_from(number).ok()?);
+        }
+        Some(all)
     }
 
     /// The result of a group with enough values; `None` if it does not fit its type.

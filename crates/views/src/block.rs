@@ -16,6 +16,9 @@ use crate::error::TreeError;
 
 type Time = [i64; 3];
 
+/// The bytes of the window with which a key ends.
+pub(crate) const WINDOW: usize = size_of::<i64>();
+
 /// A [`Partial`](super::Partial) in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Record<'r> {
@@ -84,11 +87,20 @@ impl BlockWriter {
 pub(crate) struct BlockReader {
     bytes: Vec<u8>,
     times: Vec<Time>,
-    /// Where the keys, the numbers of the times, and the states of the following records are.
-    rest: [Range<usize>; 3],
     key: Vec<u8>,
-    time: Time,
+    at: Place,
+}
+
+/// Where the parts of a record are.
+#[derive(Default)]
+struct Place {
+    /// The bytes that its key shares with the one before, and the others without the window.
+    shared: usize,
+    own: Range<usize>,
+    time: usize,
     state: Range<usize>,
+    /// The keys, the numbers of the times, and the states of the following records.
+    rest: [Range<usize>; 3],
 }
 
 impl BlockReader {
@@ -102,9 +114,8 @@ impl BlockReader {
             *time = last;
         }
         let mut column = || take_bytes(&bytes, &mut all);
-        let rest = [column()?, column()?, column()?];
-        let (key, time, state) = Default::default();
-        let mut reader = Self { bytes, times, rest, key, time, state };
+        let at = Place { rest: [column()?, column()?, column()?], ..Place::default() };
+        let mut reader = Self { bytes, times, key: Vec::new(), at };
         if reader.advance()? { Ok(reader) } else { Err(TreeError::Malformed) }
     }
 
@@ -115,27 +126,61 @@ impl BlockReader {
 
     #[inline]
     pub(crate) fn record(&self) -> Record<'_> {
-        let ([_, pane, stamp], state) = (self.time, &self.bytes[self.state.clone()]);
-        Record { key: &self.key, pane, stamp: stamp.cast_unsigned(), state }
+        let ([_, pane, stamp], state) = (self.times[self.at.time], self.at.state.clone());
+        Record { key: &self.key, pane, stamp: stamp.cast_unsigned(), state: &self.bytes[state] }
     }
 
     /// Moves to the next record; returns whether there is one.
     #[inline]
     pub(crate) fn advance(&mut self) -> Result<bool, TreeError> {
-        let [keys, numbers, states] = &mut self.rest;
-        if keys.start == keys.end {
-            return Ok(false);
+        Ok(self.peek()?.map(|next| self.enter(next)).is_some())
+    }
+
+    /// Offers records to `take`, and passes those that it takes. It stops before a key that may have a further record, and behind
+    /// the last window of a key's values. Returns whether it has left these values.
+    #[inline]
+    pub(crate) fn offer_singles(
+        &mut self,
+        mut take: impl FnMut(&Record<'_>) -> bool,
+    ) -> Result<bool, TreeError> {
+        while let Some(next) = self.peek()? {
+            let has_same_values = next.own.is_empty() && next.shared + WINDOW == self.key.len();
+            let has_same_window = self.times[next.time][0] == self.times[self.at.time][0];
+            if has_same_values && has_same_window || !take(&self.record()) {
+                break;
+            }
+            self.enter(next);
+            if !has_same_values {
+                return Ok(true);
+            }
         }
-        let (shared, rest) = (take_len(&self.bytes, keys)?, take_bytes(&self.bytes, keys)?);
-        let time = self.times.get(take_len(&self.bytes, numbers)?);
-        self.time = *time.filter(|_| shared <= self.key.len()).ok_or(TreeError::Malformed)?;
-        self.state = take_bytes(&self.bytes, states)?;
-        self.key.truncate(shared);
-        if !rest.is_empty() {
-            self.key.extend_from_slice(&self.bytes[rest]);
+        Ok(false)
+    }
+
+    #[inline(always)]
+    fn peek(&self) -> Result<Option<Place>, TreeError> {
+        let [mut keys, mut numbers, mut states] = self.at.rest.clone();
+        if keys.is_empty() {
+            return Ok(None);
         }
-        self.key.extend_from_slice(&self.time[0].to_be_bytes());
-        Ok(true)
+        let (shared, own) =
+            (take_len(&self.bytes, &mut keys)?, take_bytes(&self.bytes, &mut keys)?);
+        let (time, state) =
+            (take_len(&self.bytes, &mut numbers)?, take_bytes(&self.bytes, &mut states)?);
+        if time >= self.times.len() || shared > self.key.len() {
+            return Err(TreeError::Malformed);
+        }
+        Ok(Some(Place { shared, own, time, state, rest: [keys, numbers, states] }))
+    }
+
+    #[inline(always)]
+    fn enter(&mut self, next: Place) {
+        self.key.truncate(next.shared);
+        if !next.own.is_empty() {
+            self.key.extend_from_slice(&self.bytes[next.own.clone()]);
+        }
+        self.key.extend_from_slice(&self.times[next.time][0].to_be_bytes());
+        self.at = next;
     }
 }
 
@@ -197,6 +242,29 @@ mod tests {
                 assert_eq!(reader.record(), *record);
                 assert_eq!(reader.advance(), Ok(*record != RECORDS[3]));
             }
+        }
+    }
+
+    #[test]
+    fn only_records_that_are_alone_in_their_keys_are_offered() {
+        let [_, first, second, last] = RECORDS;
+        let twin = Record { pane: 0, ..second };
+        for (records, offered, has_left) in [
+            (&[first, second, last][..], &[first.state, second.state][..], true),
+            (&[first, second, twin, last], &[first.state], false),
+            // The next block may begin with the same key.
+            (&[first, second], &[first.state], false),
+        ] {
+            let mut reader =
+                BlockReader::open(&write(&mut BlockWriter::default(), records)).unwrap();
+            let mut states = Vec::new();
+            let take = |record: &Record<'_>| {
+                states.push(record.state.to_vec());
+                true
+            };
+            assert_eq!(reader.offer_singles(take), Ok(has_left));
+            assert_eq!(states, offered);
+            assert_eq!(reader.record(), records[offered.len()]);
         }
     }
 

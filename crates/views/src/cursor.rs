@@ -61,6 +61,16 @@ impl<'c> Cursor<'c> {
         self.step_towards(&[])
     }
 
+    /// See [`BlockReader::offer_singles`]. A run with voids offers nothing.
+    #[inline]
+    pub(crate) fn offer_singles(
+        &mut self,
+        take: impl FnMut(&Record<'_>) -> bool,
+    ) -> Result<bool, TreeError> {
+        let current = self.current.as_mut().filter(|_| self.run.voids.is_empty());
+        current.map_or(Ok(false), |current| current.offer_singles(take))
+    }
+
     /// Moves to the first record whose key is not below `target`.
     pub(crate) fn seek(&mut self, target: &[u8]) -> Result<(), TreeError> {
         if self.blocks.as_slice().first().is_some_and(|next| *next.first < *target) {

@@ -4,9 +4,10 @@ use cortado_engine::view::{Merger, View};
 use cortado_protocol::Slot;
 use cortado_protocol::view::KeyRange;
 
+use crate::block::Record;
 use crate::error::TreeError;
 use crate::run::{Reading, Run};
-use crate::scan::{Group, Scan};
+use crate::scan::{Group, RECORD_BYTES, Scan};
 
 /// Collects keys with their merged states, until the engine makes rows of them.
 pub(crate) struct Rows<'v> {
@@ -28,6 +29,14 @@ impl<'v> Rows<'v> {
         group.merge(&mut self.merger, &mut self.bytes)?;
         self.places.push([start, start + group.key.len(), self.bytes.len()]);
         Ok(())
+    }
+
+    #[inline]
+    fn push_single(&mut self, record: &Record<'_>) {
+        let start = self.bytes.len();
+        self.bytes.extend_from_slice(record.key);
+        self.bytes.extend_from_slice(record.state);
+        self.places.push([start, start + record.key.len(), self.bytes.len()]);
     }
 
     pub(crate) fn clear(&mut self) {
@@ -86,14 +95,23 @@ impl<'s> RangeScan<'s> {
         let Self { scan, range, passed, group } = self;
         let (mut prefixes, windows) =
             (&range.prefixes[*passed..], range.windows.0..=range.windows.1);
-        while *read < 8 * bytes
-            && rows.bytes() <= bytes
-            && scan.skip_to(&mut prefixes)?.is_some()
-            && scan.next(group)?
-        {
-            *read += group.bytes();
-            if group.has_state() && windows.contains(&View::window_of(&group.key)) {
-                rows.push(group)?;
+        let has_room = |rows: &Rows<'_>, read: usize| read < 8 * bytes && rows.bytes() <= bytes;
+        while has_room(rows, *read) && scan.skip_to(&mut prefixes)?.is_some() {
+            let has_taken = scan.offer_singles(|record| {
+                if !has_room(rows, *read) {
+                    return false;
+                }
+                *read += record.key.len() + RECORD_BYTES + record.state.len();
+                if !record.state.is_empty() && windows.contains(&View::window_of(record.key)) {
+                    rows.push_single(record);
+                }
+                true
+            })?;
+            if !has_taken && scan.next(group)? {
+                *read += group.bytes();
+                if group.has_state() && windows.contains(&View::window_of(&group.key)) {
+                    rows.push(group)?;
+                }
             }
         }
         *passed = range.prefixes.len() - prefixes.len();

@@ -5,7 +5,7 @@ use std::ops::Range;
 use cortado_engine::view::{Merger, View};
 use cortado_protocol::Slot;
 
-use crate::block::Record;
+use crate::block::{Record, WINDOW};
 use crate::cursor::Cursor;
 use crate::digests::DIGESTS;
 use crate::error::TreeError;
@@ -14,7 +14,7 @@ use crate::run::{Reading, Run};
 /// Bytes of states beyond which a record takes no more, so that it fits an entry. Only distinct values get there.
 const STATE_BYTES: usize = 4 << 20;
 /// About the bytes of a record beside its key and its state.
-const RECORD_BYTES: usize = 12;
+pub(crate) const RECORD_BYTES: usize = 12;
 
 /// The records of one key.
 #[derive(Default)]
@@ -82,10 +82,6 @@ impl Group {
         merger: &mut Merger<'_>,
         out: &mut Vec<u8>,
     ) -> Result<(), TreeError> {
-        if let [only] = &self.parts[..] {
-            out.extend_from_slice(&self.states[only.state.clone()]);
-            return Ok(());
-        }
         merge(&self.parts, &self.states, merger, out)
     }
 
@@ -138,7 +134,7 @@ fn merge(
 /// A key without its window.
 #[inline]
 fn values_of(key: &[u8]) -> &[u8] {
-    &key[..key.len().saturating_sub(size_of::<i64>())]
+    &key[..key.len().saturating_sub(WINDOW)]
 }
 
 /// A merge of the cursors of several runs, which gives each key with all its records.
@@ -232,18 +228,44 @@ impl<'s> Scan<'s> {
             let cursor = &mut self.cursors[at];
             cursor.record().into_iter().for_each(|record| group.add(record));
             cursor.advance()?;
-            match cursor.key().filter(|key| values_of(key) == values_of(&group.key)) {
-                Some(key) => {
-                    let own = View::window_of(key);
-                    let earlier = self.near.iter().rev().take_while(|(other, _)| *other < own);
-                    self.near.insert(self.near.len() - earlier.count(), (own, at));
-                }
-                None => self.put_far(at),
-            }
+            let is_near = cursor.key().is_some_and(|key| values_of(key) == values_of(&group.key));
+            self.put(at, is_near);
         }
         if self.near.is_empty() {
             self.approach();
         }
         Ok(true)
+    }
+
+    /// Offers some of the next keys to `take` if each has only one record, which most have. That spares them a [`Group`]. All have
+    /// the same values. Returns whether any was taken.
+    #[inline]
+    pub(crate) fn offer_singles(
+        &mut self,
+        mut take: impl FnMut(&Record<'_>) -> bool,
+    ) -> Result<bool, TreeError> {
+        let Some((_, at)) = self.near.pop() else { return Ok(false) };
+        let (others, mut has_taken) = (self.near.last().map(|(window, _)| *window), false);
+        let has_left = self.cursors[at].offer_singles(|record| {
+            let is_alone = others.is_none_or(|others| View::window_of(record.key) < others);
+            let is_taken = is_alone && record.pane != DIGESTS && take(record);
+            has_taken |= is_taken;
+            is_taken
+        })?;
+        self.put(at, !has_left);
+        if self.near.is_empty() {
+            self.approach();
+        }
+        Ok(has_taken)
+    }
+
+    #[inline]
+    fn put(&mut self, cursor: usize, is_near: bool) {
+        let Some(key) = self.cursors[cursor].key().filter(|_| is_near) else {
+            return self.put_far(cursor);
+        };
+        let own = View::window_of(key);
+        let earlier = self.near.iter().rev().take_while(|(other, _)| *other < own);
+        self.near.insert(self.near.len() - earlier.count(), (own, cursor));
     }
 }

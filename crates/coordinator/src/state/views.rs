@@ -80,7 +80,7 @@ pub(crate) struct Live {
     /// The step in progress.
     pub(crate) doing: Option<Doing>,
     pub(crate) next_fold: Option<Box<NextFold>>,
-    /// Whether the last fold was one of a repair, or for a new view.
+    /// Whether the last fold that has ended or failed was one of a repair, or for a new view.
     pub(crate) has_just_refolded: bool,
     pub(crate) errands: Vec<Errand>,
     pub(crate) backoff: Backoff,
@@ -122,6 +122,8 @@ pub(crate) struct NextFold {
     /// The cut that it follows, and the target that it leads to.
     pub(crate) after: Cut,
     pub(crate) target: Target,
+    /// See [`Manifest::shards`].
+    pub(crate) shards: u8,
     pub(crate) request: FoldRequest,
     pub(crate) fold: Box<Fold>,
     pub(crate) round: SlotRound,

@@ -31,8 +31,10 @@ impl Stream {
 
     /// Gives the next fold up if it passes a test; returns whether it does.
     pub(crate) fn drop_next_fold(&mut self, test: impl FnOnce(&mut NextFold) -> bool) -> bool {
-        let live = self.state.views.live.as_mut();
-        live.and_then(|live| live.next_fold.take_if(|next| test(next))).is_some()
+        let Some(live) = &mut self.state.views.live else { return false };
+        let is_dropped = live.next_fold.take_if(|next| test(next)).is_some();
+        live.has_just_refolded &= !is_dropped;
+        is_dropped
     }
 
     /// A worker can't complete its slots. Returns whether they are those of the next fold.
@@ -72,7 +74,7 @@ impl Maintenance<'_> {
         let (manifest, hosts) = (&self.live.manifest, &self.live.hosts);
         self.live.next_fold.take_if(|next| {
             let views = next.fold.views.iter().zip(&next.fold.shuffle.shardings);
-            next.after != manifest.cut
+            (&next.after, next.shards) != (&manifest.cut, manifest.shards)
                 || next.fold.shuffle.hosts != *hosts
                 || !views.eq(manifest.trees.iter().map(|(view, tree)| (view, &tree.sharding)))
         });
@@ -97,7 +99,9 @@ impl Maintenance<'_> {
         );
         let request = self.request_for_new(cut, batches);
         let (fold, round) = self.first_phase(out, &request, bytes);
-        self.live.next_fold = Some(Box::new(NextFold { after, target, request, fold, round }));
+        let shards = self.live.manifest.shards;
+        self.live.next_fold =
+            Some(Box::new(NextFold { after, target, shards, request, fold, round }));
         self.live.fold_at = self.facts.now + FOLD_EVERY;
     }
 
@@ -114,7 +118,7 @@ impl Maintenance<'_> {
         let Some(next) = self.live.next_fold.take_if(|next| may_fold && next.is_ready()) else {
             return Ok(false);
         };
-        let NextFold { after, target, request, fold, round } = *next;
+        let NextFold { after, target, request, fold, round, .. } = *next;
         let cut = fold.cut.clone();
         if request != self.request_for_new(cut.clone(), self.new_batches(&after, &cut)) {
             self.begin_next_fold(out, after, target);

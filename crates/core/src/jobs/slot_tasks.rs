@@ -117,7 +117,7 @@ struct SlotWork {
     awaited: JobId,
     /// The nodes that are still to be asked for them.
     sources: VecDeque<NodeId>,
-    /// This node, and the sources that have sent all that they had.
+    /// This node, and the sources that have sent all that they had and left a gap.
     exhausted: BTreeSet<NodeId>,
     /// The page of the missing batches for which the next source is asked.
     page: usize,
@@ -562,7 +562,7 @@ impl SlotTasks {
         if gaps > 0 && work.page < pages {
             work.sources.push_front(from);
         } else {
-            work.exhausted.insert(from);
+            work.exhausted.extend((gaps > 0).then_some(from));
             work.page = 0;
         }
         self.advance(facts, out, key);

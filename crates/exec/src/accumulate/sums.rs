@@ -23,6 +23,7 @@ impl Sums {
     }
 
     /// A sum as `carry * 2^128 + rest`.
+    #[inline]
     pub(super) fn get(&self, group: usize) -> (i64, i128) {
         (self.carries.get(group).copied().unwrap_or(0), self.numbers[group])
     }
@@ -53,6 +54,7 @@ impl Sums {
         put_sum(out, carry, rest);
     }
 
+    #[inline]
     pub(super) fn merge(
         &mut self,
         group: usize,

@@ -80,7 +80,11 @@ async fn vacuum_streams(run: &mut Run<'_>, name: Option<&str>) -> Result<bool, E
             .iter()
             .filter(|listed| !listed.is_stream && listed.plan == PLAN && !listed.job.writes_table())
             .count();
-        let results = if kept > 0 { format!("{kept} jobs and the") } else { "the".to_owned() };
+        let results = match kept {
+            0 => "the".to_owned(),
+            1 => "1 job and the".to_owned(),
+            _ => format!("{kept} jobs and the"),
+        };
         run.cx.note(&format!(
             "{results} kept results of earlier queries have what those have read, until they expire or `cortado delete JOB` removes them"));
     }
