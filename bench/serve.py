@@ -16,6 +16,7 @@ from launch import parser_of, unwind_on_sigterm
 from meter.nodes import Meter, start_meter
 from meter.usage import OCTOBER, Usage, check, event
 from queries import PLANS, TABLES, dataset
+from scaling.processor import await_quiet
 from serving.postgres import port_of, start_postgres
 from serving.transactions import Transactions
 from serving.wrk import Load, Request, send
@@ -145,11 +146,15 @@ class Bench:
             "TPC-H": lambda number: self.meter.run("sql", "-f", str(queries[number % len(queries)])),
             "a bulk publish": publish,
         }
+        requests = {"a total": TOTAL, "a row": ROW, "a post": POST}
+        # The merges of a bulk publish outlast it, so all idle figures come first.
+        await_quiet(self.meter.cluster)
+        idles = {what: send(self.meter, request, 1, self.runs * self.seconds) for what, request in requests.items()}
         print_table("request", "beside", "p50, ms", "p99, ms", "idle p99, ms", "ratio")
         for other, work in others.items():
-            for what, request in {"a total": TOTAL, "a row": ROW, "a post": POST}.items():
+            for what, request in requests.items():
                 self.meter.catch_up()
-                idle, busy = send(self.meter, request, 1, self.seconds), self.during(work, request)
+                idle, busy = idles[what], self.during(work, request)
                 figures = f"{busy.p50_ms:.1f} | {busy.p99_ms:.1f} | {idle.p99_ms:.1f} | {busy.p99_ms / idle.p99_ms:.1f}"
                 print(f"| {what} | {other} | {figures} |", flush=True)
 
