@@ -466,16 +466,19 @@ impl Accumulator {
     fn whole_results(&self, groups: Range<usize>) -> Option<Vec<i64>> {
         let mut all = Vec::with_capacity(groups.len());
         for group in groups {
-            let number = match (self.output, self.outcome, &self.states, self.counts[group]) {
-                (Type::Int, Outcome::Count, _, count) => count.into(),
-                (Type::Int, Outcome::State, States::Sums(sums), 1..) => {
+            let number = match (self.outcome, &self.states, self.counts[group]) {
+                (Outcome::Count, _, count) => count.into(),
+                (Outcome::State, States::Sums(sums), 1..) => {
                     Some(sums.get(group)).filter(|(carry, _)| *carry == 0)?.1
                 }
                 _ => return None,
             };
             all.push(i64::try_from(number).ok()?);
         }
-        Some(all)
+        // The values of a type have no gap.
+        let ends = [all.iter().min(), all.iter().max()].map(Option::<&i64>::copied);
+        let fits = |end: i64| self.output == Type::Int || self.output.has(end.into());
+        ends.into_iter().flatten().all(fits).then_some(all)
     }
 
     /// The result of a group with enough values; `None` if it does not fit its type.

@@ -639,6 +639,11 @@ fn a_publisher_does_not_follow_itself_by_the_status_of_a_cut_off_member() {
 }
 
 #[test]
+fn a_coordinator_adds_a_view_whose_entry_a_restore_still_sends() {
+    run(13_100_551, Scenario::of_seed(13_100_551));
+}
+
+#[test]
 fn a_result_replaces_the_failure_of_protocol_22() {
     run(7_762_585, Scenario::drawn(7_762_585));
 }

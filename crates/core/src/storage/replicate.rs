@@ -44,7 +44,8 @@ struct Outstanding {
     entry: Entry,
     copies: BTreeMap<NodeId, (LogId, SlotSet)>,
     sent: BTreeMap<NodeId, SlotSet>,
-    asker: Asker,
+    /// A restore may send an entry that the coordinator writes again meanwhile.
+    askers: Vec<Asker>,
     since: Duration,
     sent_at: Duration,
     /// What the last node that refused the entry lacks.
@@ -162,21 +163,22 @@ impl Replicator {
         }
         let name = (key, if entry.head.is_share() { entry.head.slots } else { SlotSet::EMPTY });
         if let Some(outstanding) = self.outstanding.get_mut(&name) {
-            if content_of(&outstanding.entry.head) != content_of(&entry.head) {
-                failed(out, key, asker, conflict(key));
-            } else if let (Asker::Batch { tickets, .. }, Asker::Batch { tickets: more, .. })
-            | (Asker::Block(tickets), Asker::Block(more)) =
-                (&mut outstanding.asker, asker)
-            {
-                tickets.extend(more);
+            // A coordinator knows its entries by their keys alone, and hears of each once.
+            let is_coordinator = |asker: &Asker| matches!(asker, Asker::Coordinator);
+            if is_coordinator(&asker) && outstanding.askers.iter().any(is_coordinator) {
+                return None;
             }
+            if content_of(&outstanding.entry.head) != content_of(&entry.head) {
+                return failed(out, key, asker, conflict(key));
+            }
+            outstanding.askers.push(asker);
             return None;
         }
         let outstanding = Outstanding {
             entry,
             copies: BTreeMap::new(),
             sent: BTreeMap::new(),
-            asker,
+            askers: vec![asker],
             since: facts.now,
             sent_at: facts.now,
             lack: None,
@@ -227,16 +229,19 @@ impl Replicator {
             return None;
         }
         let done = self.outstanding.remove(&name).expect("looked up just now");
-        let copies = done.fewest_copies();
-        if let Asker::Batch { tickets, rejected } = &done.asker {
-            let (replicas, rejected) = (facts.config.replicas, *rejected);
-            let outcome = BatchOutcome::Durable { copies, replicas, rejected };
-            out.settle_batches(key, tickets, &outcome);
+        let (copies, replicas, mut is_of_coordinator) =
+            (done.fewest_copies(), facts.config.replicas, false);
+        for asker in done.askers {
+            match asker {
+                Asker::Batch { tickets, rejected } => {
+                    let outcome = BatchOutcome::Durable { copies, replicas, rejected };
+                    out.settle_batches(key, &tickets, &outcome);
+                }
+                Asker::Block(tickets) => reply(out, &tickets, &ClientResponse::Accepted),
+                Asker::Coordinator => is_of_coordinator = true,
+            }
         }
-        if let Asker::Block(tickets) = &done.asker {
-            reply(out, tickets, &ClientResponse::Accepted);
-        }
-        Some((done.entry, matches!(done.asker, Asker::Coordinator)))
+        Some((done.entry, is_of_coordinator))
     }
 
     /// A node did not store an entry.
@@ -276,7 +281,9 @@ impl Replicator {
         error: ClientError,
     ) -> Option<Failed> {
         let outstanding = self.outstanding.remove(&self.find(key, SlotSet::EMPTY)?)?;
-        failed(out, key, outstanding.asker, error)
+        let told =
+            outstanding.askers.into_iter().map(|asker| failed(out, key, asker, error.clone()));
+        told.fold(None, Option::or)
     }
 
     /// Sends entries again that were not answered. Returns those whose time is over; [`Self::give_up`]
@@ -464,6 +471,26 @@ mod tests {
         let durable = BatchOutcome::Durable { copies: 2, replicas: 3, rejected: 0 };
         assert_eq!(bench.said(), (vec![], vec![durable]));
         assert!(!bench.replicator.is_busy());
+    }
+
+    #[test]
+    fn a_coordinator_that_joins_the_entry_of_a_client_learns_the_outcome() {
+        for is_stored in [true, false] {
+            let mut bench = Bench::new();
+            let Bench { facts, out, replicator, key } = &mut bench;
+            let entry = replicator.outstanding.values().next().unwrap().entry.clone();
+            assert!(replicator.replicate(facts, out, entry, Asker::Coordinator).is_none());
+            if is_stored {
+                let told = ["b", "c"].map(|name| {
+                    let holder = (node(name), LogId(1));
+                    Some(replicator.stored(facts, out, holder, (*key, SlotSet::first(1)))?.1)
+                });
+                assert_eq!(told, [None, Some(true)]);
+            } else {
+                assert_eq!(replicator.give_up(facts, out, *key).map(|(key, _)| key), Some(*key));
+            }
+            assert_eq!(bench.said().1.len(), 1, "so does the client");
+        }
     }
 
     #[test]
