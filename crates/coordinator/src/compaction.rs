@@ -34,8 +34,7 @@ const FAILURES: u8 = 5;
 /// The steps of one turn, in a longer compaction that holds up a retirement.
 const BURST: u64 = 4;
 
-/// The slots that a worker packs at a time. Its folds wait for that, because both use its index of ids. So it packs only one
-/// while the views are queried.
+/// The slots that a worker packs at a time. Its folds wait for that, because both use its index of ids.
 const SLICE: usize = 4;
 
 /// Where this node has the meta slots of some entries; `None` while it lacks one.
@@ -181,8 +180,7 @@ impl Stream {
         let Compacting { step, passed_on, .. } = self.state.compacting.as_deref_mut()?;
         let step = step.as_mut()?;
         let to = facts.has_protocol_25().then_some(Destination::Parts(step.names));
-        let slice = if self.pace.is_queried(facts.now) { 1 } else { SLICE };
-        let round = step.round.insert(SlotRound::views(self.slots, &request, to).exclusive(slice));
+        let round = step.round.insert(SlotRound::views(self.slots, &request, to).exclusive(SLICE));
         round.passed_on.clone_from(passed_on);
         None
     }

@@ -37,11 +37,6 @@ impl Pace {
         self.close_until = now + CLOSE_FOR;
     }
 
-    /// Whether a query has come lately.
-    pub(super) fn is_queried(&self, now: Duration) -> bool {
-        now < self.close_until
-    }
-
     /// Whether a publisher will soon wait for the views.
     pub(super) fn presses(&self, read: &Cut) -> bool {
         self.marks
@@ -59,7 +54,7 @@ impl Pace {
         let known =
             std::mem::replace(&mut self.publishers, log.publishers.keys().copied().collect());
         self.marks.retain(|edge, _| log.publishers.contains_key(edge));
-        if self.is_queried(facts.now) {
+        if facts.now < self.close_until {
             let open = state.publishers(log).filter(|publisher| !state.has_ended(publisher));
             let is_new = |edge: &Edge| {
                 !edge.is_statement() && !known.contains(edge) && self.folded.of(*edge) == 0
@@ -93,7 +88,7 @@ impl Pace {
 
     /// The first batch that waits, of a publisher that is folded up to `end`.
     fn limit(&mut self, now: Duration, edge: Edge, end: u64) -> (Edge, u64) {
-        let ahead = if self.is_queried(now) { AHEAD_OF_QUERIES } else { AHEAD };
+        let ahead = if now < self.close_until { AHEAD_OF_QUERIES } else { AHEAD };
         self.marks.insert(edge, end + ahead / 2);
         (edge, end + ahead)
     }

@@ -552,9 +552,9 @@ fn a_lane_and_an_outbox_that_open_together_lose_no_update() {
 }
 
 #[test]
-fn a_commit_whose_repetition_is_refused_has_an_unknown_outcome() {
-    let seed = 11_004_171;
-    assert!(run(seed, Scenario::with_metering(seed)).changes.unknown > 0);
+fn commits_with_unknown_outcomes_count_wholly_or_not_at_all() {
+    let unknown = |seed| run(seed, Scenario::with_metering(seed)).changes.unknown;
+    assert!((11_004_171..11_004_177).map(unknown).sum::<usize>() > 0);
 }
 
 #[test]

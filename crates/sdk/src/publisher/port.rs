@@ -98,3 +98,19 @@ pub(crate) fn status_in(answer: ClientResponse) -> Result<StreamStatus, ClientEr
 pub(crate) fn unexpected() -> ClientError {
     ClientError::unavailable("the node answered something else")
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_batch_whose_repetition_is_refused_has_an_unknown_outcome() {
+        for (refusal, may_have_stored, kind) in [
+            (ClientError::bad_input("the clock"), false, ErrorKind::BadInput),
+            (ClientError::bad_input("the clock"), true, ErrorKind::Unavailable),
+            (ClientError::ended("the stream"), true, ErrorKind::Ended),
+        ] {
+            assert_eq!(refused_batch(refusal, may_have_stored).kind, kind);
+        }
+    }
+}
