@@ -33,12 +33,14 @@ mod recount;
 mod renaming;
 mod rows;
 mod rules;
+mod state_columns;
 mod text_rows;
 mod window;
 
 pub use cortado_exec::chunk::{EventChunk, EventRows, VisitEvents};
 pub use cortado_types::{Field as EventColumn, Value, ValueReader};
 
+pub use self::aggregated::Wanted;
 pub use self::compiled::View;
 pub use self::copies::Freshness;
 pub use self::draft::Draft;
@@ -51,6 +53,7 @@ pub use self::lineage::Lineage;
 pub use self::merger::Merger;
 pub use self::page::{pack_chunks, pack_pages};
 pub use self::recount::Events;
-pub use self::rows::{Having, Wanted};
+pub use self::rows::Having;
+pub use self::state_columns::StateColumns;
 pub use self::text_rows::TextRows;
 pub use counter::Counter;

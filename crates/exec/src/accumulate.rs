@@ -9,10 +9,10 @@ mod numeric_moments;
 mod numerics;
 mod ordered;
 mod pairs;
+mod short;
 mod sums;
 
 use std::cmp::Ordering;
-use std::ops::Range;
 use std::rc::Rc;
 
 use cortado_expr::{Aggregate, Outcome, State};
@@ -28,6 +28,7 @@ use self::numeric_moments::NumericMoments;
 use self::numerics::NumericSums;
 use self::ordered::Ordered;
 use self::pairs::Pairs;
+pub use self::short::ShortStates;
 use self::sums::Sums;
 use crate::chunk::{Builder, Chunk, Vector};
 use crate::error::FinalError;
@@ -255,6 +256,11 @@ impl Accumulator {
         }
     }
 
+    /// The same for the states of several accumulators, one after the other.
+    pub(crate) fn least_numbers_of(all: &[Self]) -> Option<Vec<u64>> {
+        Some(all.iter().map(Self::least_numbers).collect::<Option<Vec<_>>>()?.concat())
+    }
+
     /// Merges a state of [`Accumulator::least_numbers`] into each of the groups. One begins at every
     /// `width`-th number. The first `known` groups have had a state before. Returns how many numbers a state has.
     pub(crate) fn merge_numbers(
@@ -446,15 +452,13 @@ impl Accumulator {
     }
 
     /// The results of some groups, as one column.
-    pub fn results(&self, groups: Range<usize>) -> Result<Chunk, DeltaError> {
-        if let Some(numbers) = self.whole_results(groups.clone()) {
-            return Ok(Chunk {
-                rows: groups.len(),
-                vectors: vec![Rc::new(Vector::numbers(numbers))],
-            });
+    pub fn results(&self, groups: &[u32]) -> Result<Chunk, DeltaError> {
+        if let Some(numbers) = self.whole_results(groups) {
+            let vector = Vector::checked_numbers(self.output, numbers)?;
+            return Ok(Chunk { rows: groups.len(), vectors: vec![Rc::new(vector)] });
         }
         let (mut all, mut buffer) = (Builder::of_types([self.output]), Vec::new());
-        for group in groups {
+        for group in groups.iter().map(|group| *group as usize) {
             buffer.clear();
             let result = self.has_result(group).then(|| self.result(group, &mut buffer));
             all.push_checked(result.map(|fits| fits.ok_or(DeltaError::TooLarge)).transpose()?)?;
@@ -463,22 +467,23 @@ impl Accumulator {
     }
 
     /// The same if they are counts or sums of 64 bits, and none is null.
-    fn whole_results(&self, groups: Range<usize>) -> Option<Vec<i64>> {
-        let mut all = Vec::with_capacity(groups.len());
-        for group in groups {
-            let number = match (self.outcome, &self.states, self.counts[group]) {
-                (Outcome::Count, _, count) => count.into(),
-                (Outcome::State, States::Sums(sums), 1..) => {
-                    Some(sums.get(group)).filter(|(carry, _)| *carry == 0)?.1
-                }
-                _ => return None,
-            };
-            all.push(i64::try_from(number).ok()?);
-        }
-        // The values of a type have no gap.
-        let ends = [all.iter().min(), all.iter().max()].map(Option::<&i64>::copied);
-        let fits = |end: i64| self.output == Type::Int || self.output.has(end.into());
-        ends.into_iter().flatten().all(fits).then_some(all)
+    fn whole_results(&self, groups: &[u32]) -> Option<Vec<i64>> {
+        let (groups, mut are_whole) = (groups.iter().map(|group| *group as usize), true);
+        let mut narrow = |number: i128, is_value: bool| {
+            are_whole &= is_value & i64::try_from(number).is_ok();
+            number as i64
+        };
+        let all = match (self.outcome, &self.states) {
+            (Outcome::Count, _) => {
+                groups.map(|group| narrow(self.counts[group].into(), true)).collect()
+            }
+            (Outcome::State, States::Sums(sums)) => {
+                let sums = groups.map(|group| (sums.get(group), self.counts[group]));
+                sums.map(|((carry, sum), count)| narrow(sum, carry == 0 && count > 0)).collect()
+            }
+            _ => return None,
+        };
+        are_whole.then_some(all)
     }
 
     /// The result of a group with enough values; `None` if it does not fit its type.

@@ -11,7 +11,7 @@ mod spooled;
 mod vector;
 mod width;
 
-pub use self::builder::Builder;
+pub use self::builder::{Builder, CHUNK_BYTES};
 pub(crate) use self::encoded::Encoded;
 pub(crate) use self::encoding::Coding;
 pub use self::events::{EventChunk, EventRows, VisitEvents};

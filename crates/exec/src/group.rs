@@ -12,6 +12,8 @@ const PLACES: i64 = 8;
 const NO_TEXT: u64 = 0xff << 56;
 /// So many rows tell whether a search for runs pays.
 const SAMPLE: usize = 128;
+/// Runs of so many rows are found sooner than the groups of short keys.
+const LONG_RUN: usize = 8;
 /// Marks a place without a group.
 const NONE: u32 = u32::MAX;
 
@@ -29,6 +31,14 @@ pub fn group_rows(rows: &[u32], keys: &[&Column], texts: Texts<'_>) -> Groups {
     if let Some(groups) = numbers.as_ref().and_then(|numbers| by_place(rows, numbers)) {
         return groups;
     }
+    let by_runs = |rows_per_run| {
+        let runs = runs(rows, keys, rows_per_run)?;
+        let Groups { of_row, first_row } = group_rows(&runs.first_row, keys, texts);
+        Some(Groups { of_row: gather(&of_row, &runs.of_row), first_row })
+    };
+    if let Some(groups) = by_runs(LONG_RUN) {
+        return groups;
+    }
     let widths: Option<Vec<_>> = keys.iter().map(|key| words_of(key, rows)).collect();
     let widths = widths.unwrap_or_default();
     match widths.iter().sum::<usize>() {
@@ -36,9 +46,8 @@ pub fn group_rows(rows: &[u32], keys: &[&Column], texts: Texts<'_>) -> Groups {
         2 => return by_words::<2>(rows, keys, &widths, texts),
         _ => {}
     }
-    if let Some(runs) = runs(rows, keys) {
-        let Groups { of_row, first_row } = group_rows(&runs.first_row, keys, texts);
-        return Groups { of_row: gather(&of_row, &runs.of_row), first_row };
+    if let Some(groups) = by_runs(2) {
+        return groups;
     }
     let hashes = hash_rows(rows, keys, texts);
     match numbers {
@@ -51,9 +60,9 @@ pub fn group_rows(rows: &[u32], keys: &[&Column], texts: Texts<'_>) -> Groups {
     }
 }
 
-/// The runs of rows that have the same numbers and the same places of texts, as behind a join; `None` unless these halve
-/// the rows.
-fn runs(rows: &[u32], keys: &[&Column]) -> Option<Groups> {
+/// The runs of rows that have the same numbers and the same places of texts, as behind a join or in a view; `None` unless
+/// they have so many rows on average.
+fn runs(rows: &[u32], keys: &[&Column], rows_per_run: usize) -> Option<Groups> {
     fn mark<T: PartialEq>(values: &[T], rows: &[u32], begins: &mut [u32]) {
         for ((begins, before), row) in begins[1..].iter_mut().zip(rows).zip(&rows[1..]) {
             *begins |= u32::from(values[*before as usize] != values[*row as usize]);
@@ -72,7 +81,7 @@ fn runs(rows: &[u32], keys: &[&Column]) -> Option<Groups> {
                 mark(&key.states, rows, &mut begins);
             }
         }
-        (begins.iter().sum::<u32>() as usize <= rows.len() / 2).then_some(begins)
+        (begins.iter().sum::<u32>() as usize <= rows.len() / rows_per_run).then_some(begins)
     };
     beginnings(&rows[..rows.len().min(SAMPLE)])?;
     let (mut of_row, mut first_row) = (beginnings(rows)?, Vec::new());
@@ -314,7 +323,7 @@ mod tests {
             bytes in proptest::collection::vec(prop_oneof![9 => Just(0u8), 1 => 1..17u8], 40),
             rows in proptest::collection::vec(any::<[(u8, u8); 2]>(), 1..200),
             longest in proptest::collection::vec(0..18u32, 1..3),
-            repeats in 1..5_usize,
+            repeats in 1..12_usize,
         ) {
             let rows = Vec::from_iter(rows.into_iter().flat_map(|row| std::iter::repeat_n(row, repeats)));
             let column = |(at, longest): (usize, &u32)| {

@@ -8,9 +8,10 @@
 
 use std::ops::Range;
 
+use cortado_engine::view::View;
 use cortado_stream::Compressed;
 use hashbrown::HashMap;
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Serialize, Serializer};
 
 use crate::error::TreeError;
 
@@ -26,6 +27,14 @@ pub(crate) struct Record<'r> {
     pub(crate) pane: i64,
     /// The number of the last fold that changed it.
     pub(crate) stamp: u64,
+    pub(crate) state: &'r [u8],
+}
+
+/// A key that has only one state.
+pub(crate) struct Single<'r> {
+    /// A key with the same values, and perhaps another window.
+    pub(crate) key: &'r [u8],
+    pub(crate) window: i64,
     pub(crate) state: &'r [u8],
 }
 
@@ -92,7 +101,7 @@ pub(crate) struct BlockReader {
 }
 
 /// Where the parts of a record are.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Place {
     /// The bytes that its key shares with the one before, and the others without the window.
     shared: usize,
@@ -103,17 +112,20 @@ struct Place {
     rest: [Range<usize>; 3],
 }
 
+impl Place {
+    #[inline(always)]
+    fn is_last(&self) -> bool {
+        self.rest[0].is_empty()
+    }
+}
+
 impl BlockReader {
     /// The first record of a block.
     pub(crate) fn open(block: &Compressed) -> Result<Self, TreeError> {
         let bytes = block.bytes()?;
         let mut all = 0..bytes.len();
-        let (mut times, mut last): (Vec<Time>, _) = (take(&bytes, &mut all)?, Time::default());
-        for time in &mut times {
-            last = std::array::from_fn(|at| time[at].wrapping_add(last[at]));
-            *time = last;
-        }
-        let mut column = || take_bytes(&bytes, &mut all);
+        let times = take_times(&bytes, &mut all).ok_or(TreeError::Malformed)?;
+        let mut column = || take_bytes(&bytes, &mut all).ok_or(TreeError::Malformed);
         let at = Place { rest: [column()?, column()?, column()?], ..Place::default() };
         let mut reader = Self { bytes, times, key: Vec::new(), at };
         if reader.advance()? { Ok(reader) } else { Err(TreeError::Malformed) }
@@ -133,7 +145,11 @@ impl BlockReader {
     /// Moves to the next record; returns whether there is one.
     #[inline]
     pub(crate) fn advance(&mut self) -> Result<bool, TreeError> {
-        Ok(self.peek()?.map(|next| self.enter(next)).is_some())
+        let has_next = !self.at.is_last();
+        if has_next {
+            self.enter(self.after(&self.at).ok_or(TreeError::Malformed)?);
+        }
+        Ok(has_next)
     }
 
     /// Offers records to `take`, and passes those that it takes. It stops before a key that may have a further record, and behind
@@ -141,36 +157,33 @@ impl BlockReader {
     #[inline]
     pub(crate) fn offer_singles(
         &mut self,
-        mut take: impl FnMut(&Record<'_>) -> bool,
+        mut take: impl FnMut(Single<'_>) -> bool,
     ) -> Result<bool, TreeError> {
-        while let Some(next) = self.peek()? {
+        let (mut at, mut has_left) = (self.at.clone(), false);
+        while !has_left && !at.is_last() {
+            let next = self.after(&at).ok_or(TreeError::Malformed)?;
+            let ([stored, ..], state) = (self.times[at.time], &self.bytes[at.state.clone()]);
             let has_same_values = next.own.is_empty() && next.shared + WINDOW == self.key.len();
-            let has_same_window = self.times[next.time][0] == self.times[self.at.time][0];
-            if has_same_values && has_same_window || !take(&self.record()) {
+            let window = View::window_of(&stored.to_be_bytes());
+            if has_same_values && self.times[next.time][0] == stored
+                || !take(Single { key: &self.key, window, state })
+            {
                 break;
             }
-            self.enter(next);
-            if !has_same_values {
-                return Ok(true);
-            }
+            (at, has_left) = (next, !has_same_values);
         }
-        Ok(false)
+        self.enter(at);
+        Ok(has_left)
     }
 
+    /// The record behind one with the present values; `None` if it is malformed.
     #[inline(always)]
-    fn peek(&self) -> Result<Option<Place>, TreeError> {
-        let [mut keys, mut numbers, mut states] = self.at.rest.clone();
-        if keys.is_empty() {
-            return Ok(None);
-        }
-        let (shared, own) =
-            (take_len(&self.bytes, &mut keys)?, take_bytes(&self.bytes, &mut keys)?);
-        let (time, state) =
-            (take_len(&self.bytes, &mut numbers)?, take_bytes(&self.bytes, &mut states)?);
-        if time >= self.times.len() || shared > self.key.len() {
-            return Err(TreeError::Malformed);
-        }
-        Ok(Some(Place { shared, own, time, state, rest: [keys, numbers, states] }))
+    fn after(&self, at: &Place) -> Option<Place> {
+        let ([mut keys, mut numbers, mut states], bytes) = (at.rest.clone(), &self.bytes[..]);
+        let (shared, own) = (take_len(bytes, &mut keys)?, take_bytes(bytes, &mut keys)?);
+        let (time, state) = (take_len(bytes, &mut numbers)?, take_bytes(bytes, &mut states)?);
+        let next = Place { shared, own, time, state, rest: [keys, numbers, states] };
+        (time < self.times.len() && shared <= self.key.len()).then_some(next)
     }
 
     #[inline(always)]
@@ -184,34 +197,44 @@ impl BlockReader {
     }
 }
 
-/// Takes a value from the start of a range.
-#[inline(never)]
-fn take<'b, T: Deserialize<'b>>(bytes: &'b [u8], range: &mut Range<usize>) -> Result<T, TreeError> {
-    let (value, rest) = postcard::take_from_bytes(&bytes[range.clone()])?;
-    range.start = range.end - rest.len();
-    Ok(value)
-}
-
-/// The same for a number, which mostly has one or two bytes.
+/// Takes a varint from the start of a range. Postcard's reader needs several times as long.
 #[inline(always)]
-fn take_len(bytes: &[u8], range: &mut Range<usize>) -> Result<usize, TreeError> {
-    let (value, len) = match bytes[range.clone()] {
-        [only @ ..0x80, ..] => (usize::from(only), 1),
-        [low, high @ ..0x80, ..] => (usize::from(low & 0x7f) | usize::from(high) << 7, 2),
-        _ => return take(bytes, range),
-    };
-    range.start += len;
-    Ok(value)
-}
-
-#[inline(always)]
-fn take_bytes(bytes: &[u8], range: &mut Range<usize>) -> Result<Range<usize>, TreeError> {
-    let len = take_len(bytes, range)?;
-    if len > range.len() {
-        return Err(TreeError::Malformed);
+fn take_number(bytes: &[u8], range: &mut Range<usize>) -> Option<u64> {
+    let mut value = 0;
+    for nth in 0..10 {
+        let byte = *bytes.get(range.next()?)?;
+        value |= u64::from(byte & 0x7f) << (7 * nth);
+        if byte < 0x80 {
+            return Some(value);
+        }
     }
+    None
+}
+
+#[inline(always)]
+fn take_len(bytes: &[u8], range: &mut Range<usize>) -> Option<usize> {
+    take_number(bytes, range)?.try_into().ok()
+}
+
+#[inline(always)]
+fn take_bytes(bytes: &[u8], range: &mut Range<usize>) -> Option<Range<usize>> {
+    let len = take_len(bytes, range).filter(|len| *len <= range.len())?;
     range.start += len;
-    Ok(range.start - len..range.start)
+    Some(range.start - len..range.start)
+}
+
+fn take_times(bytes: &[u8], range: &mut Range<usize>) -> Option<Vec<Time>> {
+    let mut last = Time::default();
+    let count = take_len(bytes, range).filter(|count| *count <= range.len() / last.len())?;
+    let mut times = Vec::with_capacity(count);
+    for _ in 0..count {
+        for part in &mut last {
+            let zigzag = take_number(bytes, range)?;
+            *part = part.wrapping_add((zigzag >> 1).cast_signed() ^ -(zigzag & 1).cast_signed());
+        }
+        times.push(last);
+    }
+    Some(times)
 }
 
 #[cfg(test)]
@@ -258,7 +281,7 @@ mod tests {
             let mut reader =
                 BlockReader::open(&write(&mut BlockWriter::default(), records)).unwrap();
             let mut states = Vec::new();
-            let take = |record: &Record<'_>| {
+            let take = |record: Single<'_>| {
                 states.push(record.state.to_vec());
                 true
             };

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use cortado_protocol::Slot;
 
-use crate::block::{BlockReader, Record};
+use crate::block::{BlockReader, Record, Single};
 use crate::error::TreeError;
 use crate::run::{Address, Reading, Run};
 use crate::segment::{Block, blocks_of};
@@ -61,13 +61,14 @@ impl<'c> Cursor<'c> {
         self.step_towards(&[])
     }
 
-    /// See [`BlockReader::offer_singles`]. A run with voids offers nothing.
+    /// See [`BlockReader::offer_singles`]. A run with voids or digests offers nothing.
     #[inline]
     pub(crate) fn offer_singles(
         &mut self,
-        take: impl FnMut(&Record<'_>) -> bool,
+        take: impl FnMut(Single<'_>) -> bool,
     ) -> Result<bool, TreeError> {
-        let current = self.current.as_mut().filter(|_| self.run.voids.is_empty());
+        let is_plain = self.run.voids.is_empty() && !self.run.has_digests();
+        let current = self.current.as_mut().filter(|_| is_plain);
         current.map_or(Ok(false), |current| current.offer_singles(take))
     }
 

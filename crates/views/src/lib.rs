@@ -24,6 +24,7 @@ mod heritage;
 mod manifest;
 mod manifest_format;
 mod page;
+mod range_scan;
 pub mod recount;
 mod revisions;
 mod rows;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use cortado_engine::view::{Having, Wanted};
+use cortado_engine::view::{Having, StateColumns, Wanted};
 use cortado_protocol::limits::BATCH_BYTES;
 use cortado_protocol::view::{KeyRange, Snapshot, UnknownColumns, ViewId};
 use cortado_protocol::{META_SLOT, Slot, SlotSet, frame};
@@ -11,9 +11,10 @@ use cortado_stream::{Compressed, Cut};
 use serde::{Deserialize, Serialize};
 
 use crate::error::TreeError;
-use crate::rows::{RangeScan, Rows};
+use crate::range_scan::{PageRows, RangeScan};
 use crate::run::{self, Reading, Run};
 use crate::run_format;
+use crate::scan::RECORD_BYTES;
 use crate::shard::{KeySet, Sharding, hash_of};
 
 /// A snapshot with the views that can be read in it.
@@ -230,22 +231,22 @@ impl Readable {
         range: &KeyRange,
         shards: SlotSet,
         reading: Reading<'_>,
-        mut visit: impl FnMut(&[(&[u8], &[u8])]) -> bool,
+        visit: &mut dyn FnMut(StateColumns<'_>) -> bool,
     ) -> Result<(), TreeError> {
-        let mut rows = Rows::new(reading.view);
+        let empty = || reading.view.state_columns(reading.step_bytes / RECORD_BYTES);
+        let mut columns = empty();
         let mut owes_visit = self.sharding.of(&[]).is_some_and(|only| shards.contains(only));
         for shard in shards.iter() {
             let mut shard = self.open(range, shard, &[], reading)?;
-            while shard.fill(&mut rows, &mut 0, reading.step_bytes)?.is_some() {
-                if rows.len() > 0 && !visit(&rows.all()) {
+            while shard.fill(&mut columns)?.is_some() {
+                if !visit(columns) {
                     return Ok(());
                 }
-                owes_visit &= rows.len() == 0;
-                rows.clear();
+                (columns, owes_visit) = (empty(), false);
             }
         }
-        if rows.len() > 0 || owes_visit {
-            visit(&rows.all());
+        if !columns.is_empty() || owes_visit {
+            visit(columns);
         }
         Ok(())
     }
@@ -264,21 +265,21 @@ impl Readable {
         reading: Reading<'_>,
     ) -> Result<Page, TreeError> {
         let (view, here) = (reading.view, run::shards_of(&self.runs).or(SlotSet::one(start.shard)));
-        let (mut rows, mut read) = (Rows::new(view), 0);
         // Each page opens all runs, so a long read takes larger ones.
         let bytes = if start.is_first { reading.step_bytes } else { 6 * reading.step_bytes };
+        let mut page = PageRows::new(view, bytes);
         let (mut next, mut begun) =
             (Some(Bookmark { is_first: false, ..start.clone() }), Vec::new());
         while let Some(at) = next.take_if(|at| here.contains(at.shard)) {
             let mut shard = self.open(range, at.shard, &at.from, reading)?;
-            begun.push((rows.len(), at.clone()));
-            if let Some(key) = shard.fill(&mut rows, &mut read, bytes)? {
+            begun.push((page.rows.len(), at.clone()));
+            if let Some(key) = shard.fill(&mut page)? {
                 next = Some(Bookmark { from: key.to_vec(), ..at });
                 break;
             }
             next = Bookmark::start_of(at.later, here);
         }
-        let mut rows = rows.all();
+        let mut rows = page.rows.all();
         // Expressions may make rows far longer than their states.
         loop {
             match view.page_with(&rows, having, wanted) {

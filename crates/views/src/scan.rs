@@ -5,7 +5,7 @@ use std::ops::Range;
 use cortado_engine::view::{Merger, View};
 use cortado_protocol::Slot;
 
-use crate::block::{Record, WINDOW};
+use crate::block::{Record, Single, WINDOW};
 use crate::cursor::Cursor;
 use crate::digests::DIGESTS;
 use crate::error::TreeError;
@@ -133,7 +133,7 @@ fn merge(
 
 /// A key without its window.
 #[inline]
-fn values_of(key: &[u8]) -> &[u8] {
+pub(crate) fn values_of(key: &[u8]) -> &[u8] {
     &key[..key.len().saturating_sub(WINDOW)]
 }
 
@@ -242,13 +242,13 @@ impl<'s> Scan<'s> {
     #[inline]
     pub(crate) fn offer_singles(
         &mut self,
-        mut take: impl FnMut(&Record<'_>) -> bool,
+        mut take: impl FnMut(Single<'_>) -> bool,
     ) -> Result<bool, TreeError> {
         let Some((_, at)) = self.near.pop() else { return Ok(false) };
         let (others, mut has_taken) = (self.near.last().map(|(window, _)| *window), false);
         let has_left = self.cursors[at].offer_singles(|record| {
-            let is_alone = others.is_none_or(|others| View::window_of(record.key) < others);
-            let is_taken = is_alone && record.pane != DIGESTS && take(record);
+            let is_alone = others.is_none_or(|others| record.window < others);
+            let is_taken = is_alone && take(record);
             has_taken |= is_taken;
             is_taken
         })?;

@@ -1,125 +1,139 @@
-//! Turns the keys and states of a view into columns of its keys and aggregates, a chunk at a time.
-//!
-//! The windows of a key follow each other, so their rows share the key's values. Aggregates that nobody reads are not finished.
+//! Finishes a chunk of keys and states as rows of a view. Aggregates that nobody reads are not finished.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use cortado_exec::chunk::{Builder, CHUNK_ROWS, Chunk, Vector};
+use cortado_exec::chunk::{Builder, Chunk, Emit, Vector};
 use cortado_exec::error::FinalError;
-use cortado_types::wire::{Cell, DeltaError, Reader, too_large};
+use cortado_exec::operators::filter::passing;
+use cortado_exec::operators::project::project_some;
+use cortado_expr::Op;
+use cortado_types::ColumnType;
+use cortado_types::wire::{DeltaError, Reader, too_large};
 
 use super::inherited::Inherited;
-use super::key::{self, NO_WINDOW};
 use super::merger::Merger;
 use super::planner::ViewPlan;
 
-/// The bytes of keys and states after which a chunk ends.
-const CHUNK_BYTES: usize = 1 << 20;
+/// Tells by its place whether a column is computed. The others may be null.
+pub type Wanted<'w> = &'w dyn Fn(usize) -> bool;
 
-/// The key and the state of a row.
-pub(super) type Group<'g> = (&'g [u8], &'g [u8]);
+/// Takes the numbers of some rows, their keys and aggregates, and what they have inherited.
+type Visit<'v> = &'v mut dyn FnMut(&[u32], Chunk, &Inherited) -> Result<(), FinalError>;
 
-/// Takes rows, and what they have inherited.
-type Visit<'v> = &'v mut dyn FnMut(Chunk, &Inherited) -> Result<(), FinalError>;
-
-/// Collects keys into columns.
-pub(super) struct Keys<'k> {
-    plan: &'k ViewPlan,
-    /// A row for each key without its window, the bytes of the last one, and that row of each key.
-    values: Builder,
-    last: Option<&'k [u8]>,
-    places: Vec<u32>,
-    windows: Option<Builder>,
+/// The keys of some rows, and the states of their aggregates.
+pub(super) struct Aggregated<'v> {
+    pub(super) plan: &'v ViewPlan,
+    pub(super) keys: Chunk,
+    pub(super) merger: Merger<'v>,
+    /// The rows that have inherited something, in ascending order.
+    pub(super) inherited: Vec<(u32, Inherited)>,
 }
 
-impl<'k> Keys<'k> {
-    pub(super) fn new(plan: &'k ViewPlan) -> Self {
-        let (plain, window) = plan.grouping.keys.split_at(plan.plain_keys());
-        Self {
-            plan,
-            values: Builder::of_types(plain.iter().map(|column| column.ty)),
-            last: None,
-            places: Vec::new(),
-            windows: window.first().map(|column| Builder::of_types([column.ty])),
+impl Aggregated<'_> {
+    pub(super) fn all_rows(&self) -> Vec<u32> {
+        (0..self.keys.rows as u32).collect()
+    }
+
+    /// The rows that `HAVING` does not hide. It hides no row for which it is unknown.
+    pub(super) fn shown_rows(&self) -> Result<Vec<u32>, FinalError> {
+        let (ViewPlan { having, having_reads, .. }, mut shown) = (self.plan, Vec::new());
+        if having.roots.is_empty() {
+            return Ok(self.all_rows());
         }
+        self.visit(&self.all_rows(), having_reads, &mut |rows, chunk, inherited| {
+            if inherited.unknown.is_disjoint(having_reads) {
+                shown.extend(passing(having, &chunk)?.into_iter().map(|at| rows[at as usize]));
+            } else {
+                shown.extend(rows);
+            }
+            Ok(())
+        })?;
+        Ok(shown)
     }
 
-    #[inline]
-    pub(super) fn push(&mut self, key: &'k [u8]) -> Result<(), DeltaError> {
-        let (values, window) = key::split(key)?;
-        if self.last.replace(values) != Some(values) {
-            self.values.push_encoded(&self.plan.grouping.keys, &mut Reader(values))?;
-        }
-        self.places.push(self.values.rows() as u32 - 1);
-        let window = (window != NO_WINDOW).then_some(Cell::Number(window.into()));
-        self.windows.as_mut().map_or(Ok(()), |windows| windows.push_checked(window))
-    }
-
-    /// Moves its rows out.
-    pub(super) fn take(&mut self) -> Chunk {
-        let mut chunk = self.values.take().select(&self.places);
-        chunk.vectors.extend(self.windows.iter_mut().flat_map(|windows| windows.take().vectors));
-        self.places.clear();
-        self.last = None;
-        chunk
-    }
-}
-
-impl ViewPlan {
-    /// Visits the keys and aggregates of the groups that have a state, in their order. A group that has inherited
-    /// something comes alone. Aggregates are null unless they are `read`.
-    pub(super) fn aggregated(
+    /// Emits some ascending rows with the view's columns. The `wanted` ones `read` these aggregates.
+    pub(super) fn emit(
         &self,
-        groups: &[Group<'_>],
+        rows: &[u32],
+        wanted: Wanted<'_>,
+        read: &BTreeSet<usize>,
+        emit: Emit<'_>,
+    ) -> Result<(), FinalError> {
+        let ViewPlan { results, columns, column_reads, .. } = self.plan;
+        let types = Vec::from_iter(
+            columns.iter().map(|column| ColumnType { ty: column.ty, nullable: true }),
+        );
+        let mut inherited_rows = Builder::new(columns);
+        self.visit(rows, read, &mut |_, chunk, inherited| {
+            if inherited.is_empty() {
+                inherited_rows.emit_rest(emit)?;
+                return match self.picked(&chunk, wanted) {
+                    Some(picked) => emit(picked),
+                    None => project_some((&[], results), wanted, &chunk, emit),
+                };
+            }
+            if let Some(values) = &inherited.row {
+                inherited_rows.push_encoded(&types, &mut Reader(values))?;
+            } else {
+                let is_known = |at| wanted(at) && column_reads[at].is_disjoint(&inherited.unknown);
+                project_some((&[], results), &is_known, &chunk, &mut |row| {
+                    inherited_rows.append(&row);
+                    Ok(())
+                })?;
+            }
+            inherited_rows.emit_full(emit)
+        })?;
+        inherited_rows.emit_rest(emit)
+    }
+
+    /// The view's columns of all rows, if each wanted one is just a key or an aggregate. Fewer rows would keep the texts of all.
+    fn picked(&self, chunk: &Chunk, wanted: Wanted<'_>) -> Option<Chunk> {
+        let (ViewPlan { results, columns, .. }, rows) = (self.plan, self.keys.rows);
+        let vector = |at: usize| match results.program.nodes[results.roots[at]].op {
+            _ if chunk.rows < rows => None,
+            _ if !wanted(at) => Some(Rc::new(Vector::nulls(columns[at].ty, rows))),
+            Op::Column(place) => Some(Rc::clone(&chunk.vectors[place])),
+            _ => None,
+        };
+        Some(Chunk { rows, vectors: (0..columns.len()).map(vector).collect::<Option<_>>()? })
+    }
+
+    /// Visits some ascending rows. A row that has inherited something comes alone.
+    fn visit(
+        &self,
+        mut rows: &[u32],
         read: &BTreeSet<usize>,
         visit: Visit<'_>,
     ) -> Result<(), FinalError> {
-        let mut rest = groups.iter().filter(|(_, state)| !state.is_empty()).peekable();
-        let (most, mut keys) = (groups.len().min(CHUNK_ROWS), Keys::new(self));
-        let mut emit = |keys: &mut Keys<'_>, merger: &Merger<'_>, end, inherited: &Inherited| {
-            match keys.take() {
-                keys if keys.rows == 0 => Ok(()),
-                keys => visit(self.beside(keys, merger, end, read)?, inherited),
-            }
+        let mut visit = |rows: &[u32], inherited: &Inherited| match rows {
+            [] => Ok(()),
+            _ => visit(rows, self.chunk(rows, read)?, inherited),
         };
-        while rest.peek().is_some() {
-            let (mut merger, mut rows, mut bytes) = (Merger::new(self, most), 0, 0);
-            while let Some((key, state)) = rest.next_if(|_| rows < most && bytes < CHUNK_BYTES) {
-                merger.add(state)?;
-                if let Some(inherited) = merger.end_row() {
-                    emit(&mut keys, &merger, rows, &Inherited::default())?;
-                    keys.push(key)?;
-                    emit(&mut keys, &merger, rows + 1, &inherited)?;
-                } else {
-                    keys.push(key)?;
-                }
-                (rows, bytes) = (rows + 1, bytes + key.len() + state.len());
+        for (row, inherited) in &self.inherited {
+            if let Ok(at) = rows.binary_search(row) {
+                visit(&rows[..at], &Inherited::default())?;
+                visit(&[*row], inherited)?;
+                rows = &rows[at + 1..];
             }
-            emit(&mut keys, &merger, rows, &Inherited::default())?;
         }
-        Ok(())
+        visit(rows, &Inherited::default())
     }
 
-    /// Some keys, and the aggregates of as many rows before the row `end`.
-    fn beside(
-        &self,
-        mut keys: Chunk,
-        merger: &Merger<'_>,
-        end: usize,
-        read: &BTreeSet<usize>,
-    ) -> Result<Chunk, FinalError> {
-        for (at, aggregate) in self.grouping.aggregates.iter().enumerate() {
+    /// The keys and aggregates of some ascending rows. Aggregates are null unless they are `read`.
+    fn chunk(&self, rows: &[u32], read: &BTreeSet<usize>) -> Result<Chunk, FinalError> {
+        let mut chunk = self.keys.clone().select(rows);
+        for (at, aggregate) in self.plan.grouping.aggregates.iter().enumerate() {
             if !read.contains(&at) {
-                keys.vectors.push(Rc::new(Vector::nulls(aggregate.output.ty, keys.rows)));
+                chunk.vectors.push(Rc::new(Vector::nulls(aggregate.output.ty, rows.len())));
                 continue;
             }
-            let results = merger.results(at, end - keys.rows..end).map_err(|error| match error {
+            let results = self.merger.results(at, rows).map_err(|error| match error {
                 DeltaError::TooLarge => FinalError::Rows(too_large()),
                 other => other.into(),
             });
-            keys.vectors.extend(results?.vectors);
+            chunk.vectors.extend(results?.vectors);
         }
-        Ok(keys)
+        Ok(chunk)
     }
 }

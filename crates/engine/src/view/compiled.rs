@@ -243,6 +243,12 @@ impl View {
         key::split(key).map_or(NO_WINDOW, |(_, window)| window)
     }
 
+    /// Ends the values of a key with such a window.
+    #[inline]
+    pub fn put_window(key: &mut Vec<u8>, window: i64) {
+        key::put_window(key, Some(Cell::Number(window.into())));
+    }
+
     /// The least window that an event at or after this time can get; `i64::MIN` without a window. It is monotone.
     #[must_use]
     pub fn first_open(&self, unix_ms: i64) -> i64 {

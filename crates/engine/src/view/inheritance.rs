@@ -20,6 +20,7 @@ use super::lineage::Lineage;
 use super::meaning::Meanings;
 use super::merger::Merger;
 use super::recast::{self, StateTypes};
+use super::rows::Having;
 use super::{Heir, View, key};
 use crate::FinalError;
 
@@ -241,7 +242,7 @@ impl View {
         state: &[u8],
         meanings: &Meanings,
     ) -> Result<Vec<EarlierValue>, FinalError> {
-        let row = match self.chunks(&[(key, state)], &|_| true) {
+        let row = match self.chunks(&[(key, state)], Having::Ignored, &|_| true) {
             Err(FinalError::Rows(_)) => None,
             chunks => chunks?.into_iter().find(|chunk| chunk.rows > 0),
         };

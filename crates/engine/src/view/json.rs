@@ -6,8 +6,9 @@ use cortado_types::Type;
 use cortado_types::wire::DeltaError;
 use serde_json::json;
 
-use super::aggregated::Group;
 use super::compiled::View;
+use super::rows::Having;
+use super::state_columns::Group;
 
 /// Most digits that every program keeps of a number: those that a double holds.
 const SAFE_DIGITS: usize = 15;
@@ -108,7 +109,7 @@ impl Writer<'_> {
         let finished = self
             .view
             .shown(groups)
-            .and_then(|shown| Ok((self.view.chunks(&shown, &|_| true)?, shown)));
+            .and_then(|shown| Ok((self.view.chunks(&shown, Having::Ignored, &|_| true)?, shown)));
         let (chunks, groups) = match (finished, groups) {
             (Err(FinalError::Rows(why)), [(key, _)]) => {
                 return self.only_keys(key, &format!(",\"error\":{}", json!(why.to_string())));
@@ -136,7 +137,7 @@ impl Writer<'_> {
 
     fn only_keys(&mut self, key: &[u8], last: &str) -> Result<(), FinalError> {
         let mut values: Vec<_> =
-            self.view.plan.keys.iter().zip(self.view.key_values(key)?.vectors).collect();
+            self.view.plan.keys.iter().zip(self.view.plan.key_values(key)?.vectors).collect();
         values.sort_by_key(|(column, _)| **column);
         values.iter().try_for_each(|(column, vector)| self.member(**column, vector, 0))?;
         self.line.push_str(last);

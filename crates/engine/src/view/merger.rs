@@ -1,8 +1,6 @@
 //! Merges the partial states of one row of a view.
 
-use std::ops::Range;
-
-use cortado_exec::accumulate::Accumulator;
+use cortado_exec::accumulate::{Accumulator, ShortStates};
 use cortado_exec::chunk::Chunk;
 use cortado_types::wire::{DeltaError, Reader};
 
@@ -16,8 +14,6 @@ pub struct Merger<'v> {
     /// Of the plain aggregates, and of those that select.
     states: Vec<Accumulator>,
     selecting: Vec<Accumulator>,
-    /// The group of the present row. Only [`Merger::end_row`] leaves the first one.
-    row: usize,
     histograms: Vec<Histogram>,
     pub(super) inherited: Inherited,
     /// Whether it has events that the shelf does not cover.
@@ -34,7 +30,6 @@ impl<'v> Merger<'v> {
             plan,
             states,
             selecting,
-            row: 0,
             histograms: vec![Histogram::default(); plan.histograms.len()],
             inherited: Inherited::default(),
             has_later_events: false,
@@ -47,8 +42,13 @@ impl<'v> Merger<'v> {
     /// If the bytes are no state of this view. The merger then holds a part of them.
     #[inline]
     pub fn add(&mut self, state: &[u8]) -> Result<(), DeltaError> {
+        self.add_to(0, state)
+    }
+
+    #[inline]
+    fn add_to(&mut self, row: usize, state: &[u8]) -> Result<(), DeltaError> {
         let mut reader = Reader(state);
-        self.states.iter_mut().try_for_each(|state| state.merge(self.row, &mut reader))?;
+        self.states.iter_mut().try_for_each(|state| state.merge(row, &mut reader))?;
         for (histogram, (_, ty)) in self.histograms.iter_mut().zip(&self.plan.histograms) {
             histogram.merge(ty.is_bytes(), &mut reader)?;
         }
@@ -112,16 +112,32 @@ impl<'v> Merger<'v> {
             state.clear();
         }
         self.histograms.iter_mut().for_each(|histogram| std::mem::take(histogram).encode(out));
-        if !self.inherited.is_empty() {
-            std::mem::take(&mut self.inherited).encode(out);
-        }
+        std::mem::take(&mut self.inherited).encode(out);
         self.has_later_events = false;
     }
 
-    /// Keeps the state, and begins the next row. Returns what the row has inherited, if that is more than a shelf.
-    #[inline]
-    pub(super) fn end_row(&mut self) -> Option<Inherited> {
-        let (row, selecting) = (self.row, &self.plan.grouping.aggregates[self.states.len()..]);
+    /// Room for the states of so many rows, if the view's states are mostly short numbers.
+    pub(super) fn short_states(&self, rows: usize) -> Option<ShortStates> {
+        self.histograms.is_empty().then(|| ShortStates::new(&self.states, rows))?
+    }
+
+    /// Gives some rows the states of the aggregates that are read.
+    pub(super) fn add_short(
+        &mut self,
+        short: ShortStates,
+        is_read: impl Fn(usize) -> bool,
+    ) -> Result<(), DeltaError> {
+        short.merge_into(&mut self.states, is_read)
+    }
+
+    /// Gives a row its whole state. Returns what the row has inherited, if that is more than a shelf.
+    pub(super) fn set_row(
+        &mut self,
+        row: usize,
+        state: &[u8],
+    ) -> Result<Option<Inherited>, DeltaError> {
+        self.add_to(row, state)?;
+        let selecting = &self.plan.grouping.aggregates[self.states.len()..];
         for (histogram, (node, _)) in self.histograms.iter_mut().zip(&self.plan.histograms) {
             let histogram = std::mem::take(histogram);
             for (state, aggregate) in self.selecting.iter_mut().zip(selecting) {
@@ -132,20 +148,17 @@ impl<'v> Merger<'v> {
                 }
             }
         }
-        (self.row, self.has_later_events) = (row + 1, false);
+        self.has_later_events = false;
         if self.inherited.is_empty() {
-            return None;
+            return Ok(None);
         }
-        Some(Inherited { shelf: Shelf::default(), ..std::mem::take(&mut self.inherited) })
-            .filter(|inherited| !inherited.is_empty())
+        let inherited =
+            Inherited { shelf: Shelf::default(), ..std::mem::take(&mut self.inherited) };
+        Ok((!inherited.is_empty()).then_some(inherited))
     }
 
-    /// The values of one aggregate in some rows that have ended.
-    pub(super) fn results(
-        &self,
-        aggregate: usize,
-        rows: Range<usize>,
-    ) -> Result<Chunk, DeltaError> {
+    /// The values of one aggregate in some rows.
+    pub(super) fn results(&self, aggregate: usize, rows: &[u32]) -> Result<Chunk, DeltaError> {
         match aggregate.checked_sub(self.states.len()) {
             Some(at) => self.selecting[at].results(rows),
             None => self.states[aggregate].results(rows),

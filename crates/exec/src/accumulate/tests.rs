@@ -73,7 +73,7 @@ proptest! {
                     let mut row = Builder::of_types([aggregate.output.ty]);
                     let pushed = row.push_encoded(&[aggregate.output], &mut Reader(&whole));
                     if aggregate.output.nullable || merged.has_result(0) {
-                        let (column, row) = (merged.results(0..1), pushed.map(|()| row.take()));
+                        let (column, row) = (merged.results(&[0]), pushed.map(|()| row.take()));
                         let [found, expected] =
                             [&column, &row].map(|one| one.as_ref().map(|one| one.vectors[0].cell(0)));
                         prop_assert_eq!(found, expected, "{:?}", aggregate);

@@ -3,6 +3,7 @@
 use std::rc::Rc;
 
 use cortado_types::batch::{Column, NULL, VALUE, Values};
+use cortado_types::packed::extremes;
 use cortado_types::wire::{Cell, DeltaError, Reader};
 use cortado_types::{ColumnType, Field, Type, Value};
 
@@ -10,7 +11,7 @@ use super::{CHUNK_ROWS, Chunk, Emit, Vector};
 use crate::error::FinalError;
 
 /// Bytes after which [`Builder::emit_full`] ends a chunk.
-const CHUNK_BYTES: usize = 1 << 20;
+pub const CHUNK_BYTES: usize = 1 << 20;
 
 /// A chunk that grows row by row.
 pub struct Builder {
@@ -188,6 +189,17 @@ pub(super) fn checked(ty: Type, number: i128) -> Result<i128, DeltaError> {
         Ok(number)
     } else {
         Err(DeltaError::Malformed("value beyond its type"))
+    }
+}
+
+impl Vector {
+    /// Numbers without nulls, if all fit a type.
+    pub fn checked_numbers(ty: Type, values: Vec<i64>) -> Result<Self, DeltaError> {
+        // The values of a type have no gap.
+        for end in extremes(&values).into_iter().flat_map(<[_; 2]>::from) {
+            checked(ty, end.into())?;
+        }
+        Ok(Self::numbers(values))
     }
 }
 

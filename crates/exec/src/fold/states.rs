@@ -31,8 +31,7 @@ pub(super) struct Pending {
 impl States {
     pub(super) fn new(aggregates: &[Aggregate]) -> Self {
         let all: Vec<_> = aggregates.iter().map(Accumulator::new).collect();
-        let least: Option<Vec<_>> = all.iter().map(Accumulator::least_numbers).collect();
-        Self { all, least: least.map(|least| least.concat()) }
+        Self { least: Accumulator::least_numbers_of(&all), all }
     }
 
     pub(super) fn plant_float_sums(&mut self) {

@@ -105,8 +105,8 @@ impl ViewScan {
         self.reader.read(self.id, records, |reading| {
             let (view, mut visited) = (reading.view, Ok(()));
             let is_wanted = |at: usize| columns.contains(&view.columns()[at]);
-            self.view.scan(&self.range, self.shards, reading, |groups| {
-                visited = view.visit_rows(groups, &is_wanted, visit);
+            self.view.scan(&self.range, self.shards, reading, &mut |states| {
+                visited = view.visit_rows(states, &is_wanted, visit);
                 visited.is_ok()
             })?;
             Ok(visited)
