@@ -466,6 +466,13 @@ impl TableCoverage {
     pub fn coverage(&self) -> Coverage {
         self.batches.iter().map(|(number, _)| *number).collect()
     }
+
+    /// Whether the stream has dropped the publisher's generation. Its floor then says nothing about its batches.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_dropped(&self) -> bool {
+        self.floor >= crate::limits::NUMBERS
+    }
 }
 
 /// A rejected row, and the reason.

@@ -11,7 +11,6 @@ use std::time::Duration;
 use cortado_dataset::Known;
 use cortado_protocol::JobId;
 use cortado_protocol::client::ClientRequest;
-use cortado_protocol::limits::NUMBERS;
 use cortado_protocol::stream::{Publisher, Seal, StreamRequest};
 use futures_util::StreamExt;
 use tokio::sync::watch;
@@ -152,9 +151,7 @@ impl<'a> Repeatable<'a> {
     async fn known(&self, whole: bool) -> Result<(Known, u64), Error> {
         let (job, edge) = (self.port.job(), self.publisher.edge());
         let page = |from| ClientRequest::Stream(job, StreamRequest::Coverage { edge, from, whole });
-        let (known, floor) = requests::known_batches(&*self.cluster, page).await?;
-        // The floor of a dropped generation says nothing about its batches. It refuses the first, and the next generation sends them.
-        Ok((known, if floor < NUMBERS { floor } else { 0 }))
+        requests::known_batches(&*self.cluster, page).await
     }
 }
 

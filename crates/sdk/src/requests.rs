@@ -189,10 +189,12 @@ pub async fn known_batches(
         let (ClientResponse::Coverage(coverage), _) = cluster.ask(page(from)).await? else {
             return Err(Error::unexpected());
         };
+        // A dropped generation refuses its first batch, and the next generation sends them all.
+        let floor = if coverage.is_dropped() { 0 } else { coverage.floor };
         known.extend(coverage.batches);
         match coverage.next {
             Some(next) if next > from && next < NUMBERS => from = next,
-            _ => return Ok((known, coverage.floor)),
+            _ => return Ok((known, floor)),
         }
     }
 }
@@ -226,4 +228,39 @@ pub async fn delete(cluster: &dyn Requests, job: JobId, has_ended: bool) -> Resu
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use cortado_protocol::client::TableCoverage;
+    use cortado_protocol::rights::Role;
+
+    use super::*;
+
+    /// A cluster that has retired a publisher's batches below a floor.
+    struct Retired(u64, Caller);
+
+    impl Requests for Retired {
+        fn ask(&self, _: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)> {
+            let coverage = TableCoverage { floor: self.0, ..TableCoverage::default() };
+            Box::pin(async { Ok((ClientResponse::Coverage(coverage), Bytes::new())) })
+        }
+
+        fn caller(&self) -> &Caller {
+            &self.1
+        }
+
+        fn patience(&self) -> Duration {
+            Duration::ZERO
+        }
+    }
+
+    #[tokio::test]
+    async fn no_batch_of_a_dropped_generation_counts_as_arrived() {
+        for (floor, arrived) in [(7, 7), (NUMBERS, 0)] {
+            let cluster = Retired(floor, Caller::new("p", Role::Client));
+            let known = known_batches(&cluster, |_| ClientRequest::Cluster).await.unwrap();
+            assert_eq!(known, (Known::new(), arrived));
+        }
+    }
 }

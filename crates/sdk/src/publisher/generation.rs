@@ -11,7 +11,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_protocol::Edge;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
-use cortado_protocol::limits::NUMBERS;
 use cortado_protocol::stream::{Publisher, PublisherStatus, Seal, StreamRequest, StreamStatus};
 use tokio::time::Instant;
 use tokio::time::{sleep, timeout};
@@ -395,7 +394,7 @@ async fn next_number(port: &impl Port, edge: Edge) -> Result<Option<u64>, Client
         next = next.max(behind.unwrap_or_default()).max(page.floor);
         match page.next {
             Some(following) if following > from => from = following,
-            _ => return Ok((next < NUMBERS).then_some(next)),
+            _ => return Ok((!page.is_dropped()).then_some(next)),
         }
     }
 }
