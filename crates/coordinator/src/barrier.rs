@@ -220,7 +220,7 @@ impl Queries {
         self.all.iter_mut().for_each(|query| query.is_in_round = false);
     }
 
-    /// A member answers.
+    /// A member answers. Returns whether that ends the round of some queries.
     pub(super) fn heard(
         &mut self,
         facts: &Facts,
@@ -228,10 +228,10 @@ impl Queries {
         round: u64,
         held: &Held,
         mark: Option<HandoffMark>,
-    ) {
+    ) -> bool {
         self.marks.extend(mark.map(|mark| (from, mark)));
-        if round != self.round.id {
-            return;
+        if round != self.round.id || !self.all.iter().any(|query| query.is_in_round) {
+            return false;
         }
         self.round.answered.insert(from);
         if mark.is_some() && self.round.members.get(&from) == Some(&mark) {
@@ -246,6 +246,7 @@ impl Queries {
             query.held.retired_ms = query.held.retired_ms.max(held.retired_ms);
             (query.rounds, query.is_in_round) = (query.rounds + rounds, !is_enough);
         }
+        is_enough
     }
 
     /// The places of the outbox at which transactions want their cuts.

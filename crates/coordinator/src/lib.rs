@@ -307,20 +307,19 @@ impl Streams {
                 stream.step = Step::Idle;
                 stream.ending.conclude(facts);
             }
-            Step::Fold { slots, .. } if slots.asked.contains_key(&attempt) => {
-                slots.pass_on(attempt, missing);
-                tracing::debug!(%job, ?missing, "a worker can't complete its slots");
-                if slots.has_tried_all_owners(facts) {
-                    (stream.step, stream.stuck) = (Step::Idle, true);
-                }
-            }
             _ => {
-                if !stream.pass_next_fold_on(facts, attempt, missing) {
+                let is_stuck = stream.review_fold(attempt, |round| {
+                    tracing::debug!(%job, ?missing, "a worker can't complete its slots");
+                    round.pass_on(attempt, missing);
+                    round.has_tried_all_owners(facts)
+                });
+                let Some(is_stuck) = is_stuck else {
                     if stream.slot_rounds().any(|round| round.pass_on(attempt, missing).is_some()) {
                         stream.pass_shards_on(missing);
                     }
                     return;
-                }
+                };
+                stream.stuck |= is_stuck;
             }
         }
         stream.resume_at = facts.now + RETRY_AFTER;
@@ -339,13 +338,9 @@ impl Streams {
         self.take_checked(facts);
         let Some(stream) = self.all.get_mut(&job) else { return };
         let _within = stream.span.clone().entered();
-        if let Step::Fold { slots, .. } = &mut stream.step
-            && slots.give_up(attempt)
-        {
-            stream.start_over(facts.now, job, why);
-        } else if !stream.fail_next_fold(facts.now, (job, attempt), why)
-            && stream.slot_rounds().any(|round| round.give_up(attempt))
-        {
+        if stream.review_fold(attempt, |_| true).is_some() {
+            stream.pause_after_failure(facts.now, job, why);
+        } else if stream.slot_rounds().any(|round| round.give_up(attempt)) {
             tracing::warn!(%job, why, "a merge, a sweep or a compaction has failed; trying again");
             stream.trouble = Some(why.to_owned());
         }

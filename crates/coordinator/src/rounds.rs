@@ -145,8 +145,13 @@ impl Stream {
 
     /// Starts the round over, after a pause.
     pub(super) fn start_over(&mut self, now: Duration, job: JobId, why: &str) {
-        tracing::warn!(%job, why, "a round could not be published; trying again");
         self.step = Step::Idle;
+        self.pause_after_failure(now, job, why);
+    }
+
+    /// Notes why some work has failed. The next step begins after a pause.
+    pub(super) fn pause_after_failure(&mut self, now: Duration, job: JobId, why: &str) {
+        tracing::warn!(%job, why, "a round could not be published; trying again");
         self.trouble = Some(why.to_owned());
         self.resume_at = now + RETRY_AFTER;
     }

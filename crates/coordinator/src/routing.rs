@@ -42,10 +42,11 @@ impl StreamCoordinator for Streams {
                 return self.on_output(facts, out, (job, attempt, slot), part, bytes);
             }
             Event::Held { from, job, round, held, mark } => {
-                if let Some(stream) = self.all.get_mut(&job) {
-                    stream.queries.heard(facts, from, round, &held, mark);
+                if let Some(stream) = self.all.get_mut(&job)
+                    && stream.queries.heard(facts, from, round, &held, mark)
+                {
+                    return self.drive(facts, out, job);
                 }
-                return self.drive(facts, out, job);
             }
             Event::Compared { from, job, round, holdings } => {
                 if let Some(stream) = self.all.get_mut(&job) {

@@ -39,12 +39,13 @@ impl Maintenance<'_> {
             }
         }
         let (folded, target) = (&self.live.manifest.cut, &self.live.target.cut);
-        if !self.has_reached_target() && self.new_batches(folded, target).is_empty() {
+        let new = self.new_batches(folded, target);
+        if !self.has_reached_target() && new.is_empty() {
             (self.live.manifest.cut, self.live.next_fold) = (target.clone(), None);
             self.stream.state.settle(&self.live.manifest, [])?;
         }
         self.complete_target();
-        self.begin_next_fold(out, self.live.manifest.cut.clone(), self.live.target.clone());
+        self.begin_next_fold(out, self.live.manifest.cut.clone(), self.live.target.clone(), &new);
         Ok(())
     }
 
@@ -101,6 +102,9 @@ impl Maintenance<'_> {
 
     /// The batches with events between two cuts.
     pub(super) fn new_batches(&self, folded: &Cut, target: &Cut) -> BatchSet {
+        if folded.reaches(target) {
+            return BatchSet::new();
+        }
         let index = &self.stream.state.index;
         let mut batches = index.tail_of(&index.unfolded_panes(), target);
         batches.retain(|edge, numbers| {

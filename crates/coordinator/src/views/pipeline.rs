@@ -8,17 +8,15 @@
 
 use std::time::Duration;
 
-use cortado_core::coordinator::{Facts, Outbox};
-use cortado_protocol::JobId;
-use cortado_protocol::peer::EdgeCoverage;
+use cortado_core::coordinator::Outbox;
 use cortado_protocol::view::BatchSet;
 use cortado_stream::{Cut, batch_set};
 use cortado_views::{FoldRequest, Scope};
 
 use super::Maintenance;
-use crate::RETRY_AFTER;
+use crate::slot_round::SlotRound;
 use crate::state::views::{NextFold, Target, ViewsError};
-use crate::stream::{Phase, Stream};
+use crate::stream::{Phase, Step, Stream};
 
 /// The time from one fold to the next, unless somebody waits for that.
 const FOLD_EVERY: Duration = Duration::from_millis(250);
@@ -37,34 +35,24 @@ impl Stream {
         is_dropped
     }
 
-    /// A worker can't complete its slots. Returns whether they are those of the next fold.
-    pub(crate) fn pass_next_fold_on(
+    /// If a request is that of a fold, in the current step or beside it, `fails` gets its round and says whether the fold is given up.
+    /// Returns that answer.
+    pub(crate) fn review_fold(
         &mut self,
-        facts: &Facts,
         attempt: u64,
-        missing: &[EdgeCoverage],
-    ) -> bool {
-        let mut is_own = false;
-        self.stuck |= self.drop_next_fold(|next| {
-            is_own = next.round.pass_on(attempt, missing).is_some();
-            is_own && next.round.has_tried_all_owners(facts)
-        });
-        is_own
-    }
-
-    /// Work fails on every worker. Returns whether it is that of the next fold, which then begins again after a pause.
-    pub(crate) fn fail_next_fold(
-        &mut self,
-        now: Duration,
-        (job, attempt): (JobId, u64),
-        why: &str,
-    ) -> bool {
-        let is_own = self.drop_next_fold(|next| next.round.give_up(attempt));
-        if is_own {
-            tracing::warn!(%job, why, "a fold has failed; trying again");
-            (self.trouble, self.resume_at) = (Some(why.to_owned()), now + RETRY_AFTER);
+        fails: impl FnOnce(&mut SlotRound) -> bool,
+    ) -> Option<bool> {
+        if let Step::Fold { slots, .. } = &mut self.step
+            && slots.asked.contains_key(&attempt)
+        {
+            let has_failed = fails(slots);
+            if has_failed {
+                self.step = Step::Idle;
+            }
+            return Some(has_failed);
         }
-        is_own
+        let is_own = self.next_fold()?.round.asked.contains_key(&attempt);
+        is_own.then(|| self.drop_next_fold(|next| fails(&mut next.round)))
     }
 }
 
@@ -80,17 +68,19 @@ impl Maintenance<'_> {
         });
     }
 
-    /// Begins the first phase of the fold that follows a cut, if a target has new batches.
-    pub(super) fn begin_next_fold(&mut self, out: &mut Outbox, after: Cut, target: Target) {
-        if self.live.next_fold.is_some() || !self.has_room() || after.reaches(&target.cut) {
+    /// Begins the first phase of the fold that follows a cut, if a target has `new` batches behind that.
+    pub(super) fn begin_next_fold(
+        &mut self,
+        out: &mut Outbox,
+        after: Cut,
+        target: Target,
+        new: &BatchSet,
+    ) {
+        if self.live.next_fold.is_some() || !self.has_room() || new.is_empty() {
             return;
         }
-        let new = self.new_batches(&after, &target.cut);
-        if new.is_empty() {
-            return;
-        }
-        let (batches, bytes) = self.stream.first_of(self.facts, self.job, &new, self.fold_bytes());
-        let left = batch_set::minus(&new, &batches);
+        let (batches, bytes) = self.stream.first_of(self.facts, self.job, new, self.fold_bytes());
+        let left = batch_set::minus(new, &batches);
         let first_left = |edge| left.get(&edge)?.iter().next();
         let cut = Cut::new(
             target.cut.generation(),
@@ -121,7 +111,8 @@ impl Maintenance<'_> {
         let NextFold { after, target, request, fold, round, .. } = *next;
         let cut = fold.cut.clone();
         if request != self.request_for_new(cut.clone(), self.new_batches(&after, &cut)) {
-            self.begin_next_fold(out, after, target);
+            let new = self.new_batches(&after, &target.cut);
+            self.begin_next_fold(out, after, target, &new);
             return Ok(false);
         }
         self.after_phase(out, fold, Phase::States, Vec::from_iter(round.done))?;
@@ -129,7 +120,8 @@ impl Maintenance<'_> {
         let following =
             if cut.reaches(&target.cut) { self.next_target(&cut) } else { Some(target) };
         if let Some(target) = following {
-            self.begin_next_fold(out, cut, target);
+            let new = self.new_batches(&cut, &target.cut);
+            self.begin_next_fold(out, cut, target, &new);
         }
         Ok(true)
     }
