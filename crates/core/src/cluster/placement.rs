@@ -174,9 +174,7 @@ impl Placement {
 
     /// The owners of a slot in the order in which they are asked to work on it. The first ones of all slots have even loads.
     pub fn workers(&self, slot: Slot) -> impl Iterator<Item = NodeId> + Clone {
-        let choose = || {
-            workers::choose(&self.owners[..self.slots * self.each], self.each, self.by_owner.len())
-        };
+        let choose = || workers::choose(&self.owners, self.each, self.by_owner.len());
         let first = self.workers.get_or_init(choose).get(usize::from(slot.0)).copied().unwrap_or(0);
         self.owners(slot).cycle().skip(first.into()).take(self.each)
     }

@@ -8,12 +8,15 @@ use std::cmp::Reverse;
 /// Work on a slot costs about as much as storing so many slots. The ring gives some nodes more to store, so these get less work.
 const WORK: usize = 8;
 
-/// For each slot, the place of its worker among its `each` owners. Owners are numbers below `nodes`.
+/// For each slot, the place of its worker among its `each` owners. Owners are numbers below `nodes`, and those of the meta slot
+/// come last. The first of these coordinates, which is as much work as a slot.
 pub(super) fn choose(owners: &[u16], each: usize, nodes: usize) -> Vec<u8> {
     let node_at = |slot: usize, place: u8| usize::from(owners[slot * each + usize::from(place)]);
     let (mut places, mut loads) = (vec![0; owners.len() / each.max(1)], vec![0; nodes]);
     owners.iter().for_each(|node| loads[usize::from(*node)] += 1);
     (0..places.len()).for_each(|slot| loads[node_at(slot, 0)] += WORK);
+    // The coordinator can't pass its work on.
+    places.pop();
     loop {
         let all = (0..places.len()).flat_map(|slot| (0..each as u8).map(move |to| (slot, to)));
         let ends = |&(slot, to): &(usize, u8)| [places[slot], to].map(|at| node_at(slot, at));
@@ -57,7 +60,13 @@ mod tests {
 
     #[test]
     fn of_two_owners_the_one_that_stores_less_gets_the_odd_slot() {
-        assert_eq!(super::choose(&[0, 1, 0, 1, 0, 1, 2, 0], 2, 3), [1, 1, 0, 0]);
+        assert_eq!(super::choose(&[0, 1, 0, 1, 0, 1, 2, 0, 3, 2], 2, 4), [1, 1, 0, 0]);
+    }
+
+    #[test]
+    fn the_coordinator_works_on_one_slot_less() {
+        assert_eq!(super::choose(&[0, 1, 0, 1, 0, 1, 0, 1], 2, 2), [1, 1, 0]);
+        assert_eq!(super::choose(&[0, 1, 0, 1, 0, 1, 1, 0], 2, 2), [1, 0, 0]);
     }
 
     #[test]
