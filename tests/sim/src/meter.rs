@@ -19,7 +19,7 @@ use cortado_stream::StreamPlan;
 
 use crate::actor::Actor;
 use crate::hosted::{Hosted, Machine, SessionPort, elapsed};
-use crate::node::{node_id, node_index};
+use crate::node::node_id;
 use crate::round_trips::{LIMIT, ROUND_TRIP, far_apart};
 use crate::traffic::Traffic;
 use crate::world::World;
@@ -49,6 +49,8 @@ pub struct Cost {
     pub hops: u32,
     /// What they have caused, also after their answers.
     pub traffic: Traffic,
+    /// The same for each of them, if they had pauses between them.
+    pub each: Vec<Traffic>,
     /// The node that coordinates the stream.
     pub coordinator: usize,
 }
@@ -66,7 +68,7 @@ struct Client {
     costs: Vec<Cost>,
 }
 
-/// Publishes into a meter on so many nodes, and reads it. The client's node is not the coordinator.
+/// Publishes into a meter on so many nodes, and reads it. The client's node is not the coordinator, and stores summaries only if all nodes do.
 ///
 /// # Errors
 /// If a request fails.
@@ -120,9 +122,11 @@ fn session_at(machine: &Machine, node: usize, role: Role) -> Session {
     SessionPort::new(port).into_session().served()
 }
 
-fn coordinator_of(job: JobId, nodes: usize) -> usize {
-    let members = Vec::from_iter((0..nodes).map(node_id));
-    ring::first_owner(ring::job_key(job), &members).and_then(node_index).expect("there are nodes")
+/// The ends of the list from which the meta slot takes its owners.
+fn first_and_last_owner(job: JobId, nodes: usize) -> [usize; 2] {
+    let (members, mut ranked) = (Vec::from_iter((0..nodes).map(node_id)), Vec::new());
+    ring::first_owners(ring::job_key(job), &members, nodes, &mut ranked);
+    [ranked[0].1, ranked[nodes - 1].1]
 }
 
 fn hops_since(began: Duration) -> u32 {
@@ -144,8 +148,7 @@ impl Client {
         let job = streams::find(&at(0), "usage").await?.expect("it was just created").job;
         let plan = StreamPlan::parse(&requests::spec(&at(0), job).await?.plan_toml)
             .expect("a node took the plan");
-        let coordinator = coordinator_of(job, nodes);
-        let node = (coordinator + 1) % nodes;
+        let [coordinator, node] = first_and_last_owner(job, nodes);
         let options = LiveOptions {
             name: "posts".to_owned(),
             naming: Naming::Exact,
@@ -276,7 +279,7 @@ impl Client {
 
     fn note(&mut self, name: &'static str, requests: usize, hops: u32) {
         let (traffic, coordinator) = (self.traffic.take(), self.coordinator);
-        self.costs.push(Cost { name, requests, hops, traffic, coordinator });
+        self.costs.push(Cost { name, requests, hops, traffic, each: Vec::new(), coordinator });
     }
 
     /// Sends the events with some numbers, at a minute of one of two hours.
@@ -310,16 +313,19 @@ impl Client {
     ) -> Result<(), Error> {
         tokio::time::sleep(20 * PAUSE).await;
         self.traffic.take();
-        let mut hops = Vec::new();
+        let (mut hops, mut each, mut traffic) = (Vec::new(), Vec::new(), Traffic::default());
         for nth in 0..requests {
             self.publisher.look().await?;
             let began = elapsed();
             request(self, nth).await?;
             hops.push(hops_since(began));
             tokio::time::sleep(PAUSE).await;
+            each.push(self.traffic.take());
         }
         hops.sort_unstable();
-        self.note(name, requests, hops[requests / 2]);
+        each.iter().for_each(|own| traffic.append(own));
+        let (hops, coordinator) = (hops[requests / 2], self.coordinator);
+        self.costs.push(Cost { name, requests, hops, traffic, each, coordinator });
         Ok(())
     }
 }

@@ -30,7 +30,7 @@ pub enum Kind {
     Stage,
     /// A request to send a committed batch.
     Carry,
-    /// The promises and the news of a checkpoint. All members take part, and thousands of posts share one.
+    /// The promises for a checkpoint. All members take part, and thousands of posts share one.
     Checkpoint,
     /// Anything else that clients cause.
     Other,
@@ -83,6 +83,7 @@ impl Traffic {
             | M::Admit { .. }
             | M::Admitted { .. }
             | M::HaveEnded { .. }
+            | M::Retired { .. }
             | M::Offer { .. }
             | M::Have { .. }
             | M::Compare { .. }
@@ -101,10 +102,16 @@ impl Traffic {
             M::Output { .. } | M::Outputs { .. } => Kind::Output,
             M::Work { work: Work::Stage(_), .. } => Kind::Stage,
             M::Shards(_, ShardMessage::Carry(_)) => Kind::Carry,
-            M::Retire { .. } | M::Retiring { .. } | M::Retired { .. } => Kind::Checkpoint,
+            M::Retire { .. } | M::Retiring { .. } => Kind::Checkpoint,
             _ => Kind::Other,
         };
         self.messages.push(Sent { kind, from, to, bytes });
+    }
+
+    /// Adds what has followed.
+    pub(crate) fn append(&mut self, later: &Self) {
+        self.messages.extend(&later.messages);
+        later.syncs.iter().for_each(|(node, syncs)| *self.syncs.entry(*node).or_default() += syncs);
     }
 
     /// The messages of a kind.

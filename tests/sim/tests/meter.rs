@@ -1,12 +1,30 @@
 //! What the requests to one meter cost. A machine with few cores hides the busiest node, so the simulator counts.
 
-use sim::traffic::Kind;
+use sim::traffic::{Kind, Traffic};
 use sim::{Cost, batches_beside_a_vacuum, meter_costs};
 
 const REPLICAS: usize = 3;
 
 fn count(cost: &Cost, kind: Kind) -> usize {
     cost.traffic.of(kind).count()
+}
+
+/// The requests to the workers of slots.
+fn slot_requests(cost: &Cost) -> usize {
+    count(cost, Kind::Fold) + count(cost, Kind::Pack)
+}
+
+/// The requests to the hosts of shards.
+fn host_requests(cost: &Cost) -> usize {
+    count(cost, Kind::Shards) + count(cost, Kind::Absorb)
+}
+
+/// The syncs and the messages of one post, on its way to the disks and into the view.
+fn way_of_post(traffic: &Traffic) -> [usize; 5] {
+    let [stores, folds, partials, absorbs] =
+        [Kind::Store, Kind::Fold, Kind::Partials, Kind::Absorb]
+            .map(|kind| traffic.of(kind).count());
+    [traffic.syncs.values().sum(), stores, folds, partials, absorbs]
 }
 
 fn bytes(cost: &Cost, kind: Kind) -> usize {
@@ -48,19 +66,26 @@ fn assert_costs(nodes: usize) {
     assert!(post.traffic.syncs.values().sum::<usize>() <= 2 * REPLICAS * post.requests);
     assert!(count(post, Kind::Store) <= (4 * REPLICAS + 1) * post.requests);
     // At any size it also has a report (1), a fold (9), and its shares of merges and of what its publisher asks each second.
-    let others =
-        post.traffic.messages.len() - count(post, Kind::Store) - count(post, Kind::Checkpoint);
+    let others = post.traffic.messages.len() - count(post, Kind::Store);
     assert!(others <= 18 * post.requests, "{others}");
-    assert!(count(post, Kind::Fold).max(count(post, Kind::Partials)) <= post.requests);
+    assert!(slot_requests(post).max(count(post, Kind::Partials)) <= post.requests);
+    // Its way is the same among 12 and 48 nodes. It only gets shorter where one node has two of its roles.
+    let ways = Vec::from_iter(post.each.iter().map(way_of_post));
+    let whole = [2 * REPLICAS, 4 * REPLICAS + 1, 1, 1, 1];
+    assert!(
+        ways.iter().all(|way| way.iter().zip(whole).all(|(own, most)| *own <= most)),
+        "{ways:?}"
+    );
+    assert_eq!(ways.contains(&whole), nodes > REPLICAS, "{ways:?}");
 
     // Beside its round, a look-up is one request from the client's node to a host, and the answer.
-    assert!((1..=look_up.requests).contains(&count(look_up, Kind::Shards)));
-    assert_eq!(count(look_up, Kind::Output), count(look_up, Kind::Shards));
+    assert!((1..=look_up.requests).contains(&host_requests(look_up)));
+    assert_eq!(count(look_up, Kind::Output), host_requests(look_up));
     assert!(look_up.traffic.of(Kind::Output).all(|sent| sent.to != look_up.coordinator));
 
     // A scan is a stage at the hosts, which work side by side and send no pages.
     assert!(count(scan, Kind::Stage) >= nodes / 2 && scan.hops <= 20, "{}", scan.hops);
-    assert_eq!(count(scan, Kind::Shards) + count(scan, Kind::Output), 0);
+    assert_eq!(host_requests(scan) + count(scan, Kind::Output), 0);
 
     // An owner of its block sends a statement's batch, so the coordinator fetches no block. The ids of one take 16,000 bytes.
     let is_share = |kind| matches!(kind, Kind::Store | Kind::Partials);
