@@ -39,6 +39,10 @@ impl Coverage {
         if start >= end {
             return;
         }
+        // Numbers mostly come in order.
+        if self.0.last().is_none_or(|&(_, last)| last < start) {
+            return self.0.push((start, end));
+        }
         let first = self.0.partition_point(|&(_, e)| e < start);
         let last = self.0.partition_point(|&(s, _)| s <= end);
         let merged =

@@ -68,7 +68,7 @@ const PATIENCE_DOUBLINGS: u32 = 2;
 struct Confirmed {
     round: u64,
     held: Vec<EdgeCoverage>,
-    /// While members are away: the slots of which it had everything that was offered.
+    /// The slots of which it had everything that was offered.
     whole: SlotSet,
     /// Number of offers in a row that were not answered in time.
     late: u32,
@@ -82,8 +82,9 @@ struct OpenOffer {
     pages: usize,
     since: Duration,
     held: Vec<EdgeCoverage>,
-    /// What was offered, while members are away.
     offered: Vec<EdgeCoverage>,
+    /// Whether another offer has become due meanwhile.
+    is_overtaken: bool,
 }
 
 /// A page of an owner's answer to an offer.
@@ -318,8 +319,13 @@ impl Handoff {
                 continue;
             }
             // The answer to an open offer shows whether there is more to offer.
-            let is_open = |peer: &NodeId| self.open.contains_key(&(job, *peer));
-            let asked: Vec<_> = peers.iter().copied().filter(|peer| !is_open(peer)).collect();
+            let mut asked = Vec::new();
+            for peer in peers {
+                match self.open.get_mut(&(job, *peer)) {
+                    Some(open) => open.is_overtaken = true,
+                    None => asked.push(*peer),
+                }
+            }
             if asked.is_empty() {
                 continue;
             }
@@ -410,8 +416,7 @@ impl Handoff {
         let (round, since) = (out.fresh_id(), facts.now);
         let intervals: usize = held.iter().map(|part| part.coverage.intervals().len()).sum();
         self.offers += 1 + (intervals / INTERVALS_PER_OFFER) as u32;
-        let offered = if facts.awaits_members() { held.clone() } else { Vec::new() };
-        let pages = peer::pages(held);
+        let (offered, pages) = (held.clone(), peer::pages(held));
         let open = OpenOffer { round, pages: pages.len(), since, offered, ..OpenOffer::default() };
         self.open.insert((job, peer), open);
         // Otherwise the peer would ask for retired batches.
@@ -470,22 +475,26 @@ impl Handoff {
         if facts.peers.log_of(from) != Some(log) {
             return None;
         }
-        let key = (job, from);
+        let (key, mut is_finished) = ((job, from), false);
         if let Some(open) = self.open.get_mut(&key).filter(|open| open.round == round) {
             add_page(&mut open.held, held);
             open.pages -= usize::from(done);
             if open.pages > 0 {
                 return None;
             }
-            let OpenOffer { held, offered, .. } = self.open.remove(&key)?;
+            let OpenOffer { held, offered, is_overtaken, .. } = self.open.remove(&key)?;
             let whole = whole_slots(&held, &offered);
+            // Later entries are left to their writers and to the next sweep. Otherwise offers would last as long as posts come.
+            is_finished = !is_overtaken
+                && !facts.awaits_members()
+                && offered.iter().all(|part| whole.contains_all(part.slots));
             self.confirmed.insert(key, Confirmed { round, held, whole, late: 0 });
         } else {
             // An answer to an earlier offer is out of date.
             let confirmed = self.confirmed.get_mut(&key).filter(|known| known.round == round)?;
             add_page(&mut confirmed.held, held);
         }
-        if let Some(mine) = facts.ledger.job(job) {
+        if let Some(mine) = facts.ledger.job(job).filter(|_| !is_finished) {
             let mine = mine.coverage(self.wanted_by(facts, job, from), true);
             if !self.has_confirmed(job, from, &mine) {
                 // The next offer confirms what is being sent now.

@@ -130,6 +130,21 @@ fn owners_are_offered_what_they_own_and_copies_of_others_go_when_all_have_theirs
 }
 
 #[test]
+fn entries_that_come_during_an_offer_cause_another_one_only_if_that_is_due() {
+    let mut bench = Bench::new();
+    let offers = bench.offers();
+    let held = bench.facts.ledger.job_mut(JOB);
+    let later =
+        Entry::new(EntryKey { number: 1, ..key() }, Source::default(), held.all_slots(), &[]);
+    let record = RecordRef { segment: 1, offset: 9, len: 1 };
+    held.edge_mut(key().edge).insert(&later.head, Location::Durable(record));
+    bench.handoff.offer_to(&bench.facts, node("c"));
+    assert!(bench.offers().is_empty(), "its offer is open");
+    bench.confirm(&offers, 1);
+    assert_eq!(Vec::from_iter(bench.offers().into_iter().map(|(to, ..)| to)), [node("c")]);
+}
+
+#[test]
 fn a_confirmation_for_another_log_is_ignored() {
     let mut bench = Bench::new();
     let offers = bench.offers();
