@@ -17,6 +17,7 @@ tests::share_cluster!(
         a_joined_table_and_its_columns_get_other_names,
         a_wider_condition_gives_no_short_sum,
         a_summed_column_becomes_fractional,
+        a_delete_from_a_view_chooses_its_rows_once_and_counts_them,
         a_failing_expression_breaks_only_its_column_and_its_row_can_be_deleted
     ]
 );
@@ -239,4 +240,22 @@ fn a_failing_expression_breaks_only_its_column_and_its_row_can_be_deleted(cluste
     assert_eq!(meter.csv("SELECT n FROM monthly ORDER BY month"), ["10", "1100", "5"]);
     meter.csv("DELETE FROM monthly WHERE n = 10");
     assert_eq!(meter.csv("SELECT n, round(rate) FROM monthly ORDER BY month"), ["1100,0", "5,-20"]);
+}
+
+fn a_delete_from_a_view_chooses_its_rows_once_and_counts_them(cluster: Cluster) {
+    let meter = with_history(cluster, &[MONTHLY]);
+    let oldest = "SET timezone = 'Asia/Tokyo'; DELETE FROM monthly WHERE month = (SELECT min(month) FROM monthly)";
+    for (deleted, warns, rest) in
+        [("deleted 1 row", false, "1100"), ("deleted 0 rows", true, "1000")]
+    {
+        let done = meter.sql(oldest).run().ok();
+        let said = format!("{}{}", done.stdout, done.stderr);
+        assert!(said.contains(deleted), "{said}");
+        assert_eq!(
+            said.contains("1 of these rows have lost only their retired events"),
+            warns,
+            "{said}"
+        );
+        assert_eq!(meter.csv("SELECT n FROM monthly ORDER BY month"), [rest, "5"]);
+    }
 }

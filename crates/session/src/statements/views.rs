@@ -2,6 +2,7 @@
 
 pub(super) mod alter;
 mod definition;
+pub(super) mod forget;
 pub(super) mod retype;
 pub(super) mod successors;
 

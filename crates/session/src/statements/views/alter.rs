@@ -1,12 +1,11 @@
-//! `ALTER`, `REFRESH` and `CREATE OR REPLACE` of a materialized view, and `DELETE` from one.
+//! `ALTER`, `REFRESH` and `CREATE OR REPLACE` of a materialized view.
 //!
 //! Only options change in place. For anything else a successor is filled beside the view, inherits what that one keeps
 //! of retired events, and then takes its place.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use cortado_engine::sql::{Change, NewView, Query, SqlState, ViewChange, quoted};
+use cortado_engine::sql::{NewView, Query, SqlState, ViewChange};
 use cortado_engine::view::View;
 use cortado_protocol::view::{ViewOptions, ViewRequest};
 use cortado_sdk::Error;
@@ -14,14 +13,9 @@ use cortado_sdk::Error;
 use super::definition::{define_view, draft_view};
 use super::successors::{ChangedView, Successor, changed_view, install_successor};
 use crate::names::{claim_name, undefined};
-use crate::sources::KEYS_OF;
 use crate::statements::dependents::{NewColumns, check_readers, check_renaming};
-use crate::tables::clauses_of;
 use crate::views::{options, requests};
 use crate::{Answer, Kind, Run, StatementContext};
-
-/// Most keys that one successor forgets.
-const FORGOTTEN: usize = 20_000;
 
 pub(crate) async fn alter_view(
     run: &mut Run<'_>,
@@ -88,45 +82,4 @@ pub(super) async fn replace_view(
     check_readers(run, old.named.name_id(), NewColumns::OfView(&view)).await?;
     install_successor(run, &old, Successor { options, definition, forgotten: Vec::new() }).await?;
     Ok(Answer::AlteredView(old.named.name()))
-}
-
-/// Deletes what a view keeps of retired events for the keys of some rows.
-pub(crate) async fn forget_rows(
-    run: &mut Run<'_>,
-    old: ChangedView,
-    change: &Change,
-) -> Result<Answer, Error> {
-    let (Change { name, alias, assignments, .. }, view) = (change, &old.open.view);
-    if !assignments.is_empty() {
-        let message = format!(
-            "'{name}' is a view; UPDATE the events of the stream '{}'",
-            old.named.stream.name
-        );
-        return Err(Error::coded(SqlState::WRONG_KIND, message));
-    }
-    let places = BTreeSet::from_iter(view.key_columns().into_iter().chain(view.window_column()));
-    let columns = places
-        .iter()
-        .map(|at| format!("{}.{}, ", quoted(alias), quoted(&view.columns()[*at].name)));
-    let (columns, from) =
-        (String::from_iter(columns), clauses_of(change, &format!("{KEYS_OF}{name}")));
-    let query = Query::generated(format!("SELECT DISTINCT {columns}1 AS \"#\" {from}"));
-    let mut keys = Vec::new();
-    run.rows_aside(query.clone()).await?.visit(usize::MAX, |row| {
-        keys.push(View::hash_of_key_texts(row.fields().take(places.len())))
-    })?;
-    for some in keys.chunks(FORGOTTEN) {
-        let old = changed_view(run, name).await?.ok_or_else(Error::stale)?;
-        let successor = Successor { forgotten: some.to_vec(), ..Successor::default() };
-        install_successor(run, &old, successor).await?;
-    }
-    let left = if keys.is_empty() { 0 } else { run.aside().rows_aside(query).await?.count };
-    if left > 0 {
-        let warning = format!(
-            "{left} of these rows have lost only their retired events; DELETE FROM {} removes the others",
-            old.named.stream.name
-        );
-        run.cx.warn(&warning);
-    }
-    Ok(Answer::Deleted { table: old.named.name(), rows: (keys.len() as u64).saturating_sub(left) })
 }
