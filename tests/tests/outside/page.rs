@@ -394,5 +394,10 @@ fn views_are_charted_with_their_largest_keys_and_a_search() {
 
     choose("view", "totals");
     shows("#sums-largest span, #matrix td", "false|45.50|true|-20.25");
+
+    let _ = browser.run("document.getElementById('tab-cluster').click()");
+    shows("#work td.n", "64|64|64");
+    cluster.local("add").run().ok();
+    shows("#work td.n:last-child", "32|32");
     check_console(&browser);
 }

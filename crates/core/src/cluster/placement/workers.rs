@@ -12,21 +12,28 @@ const WORK: usize = 8;
 /// come last. The first of these coordinates, which is as much work as a slot.
 pub(super) fn choose(owners: &[u16], each: usize, nodes: usize) -> Vec<u8> {
     let node_at = |slot: usize, place: u8| usize::from(owners[slot * each + usize::from(place)]);
-    let (mut places, mut loads) = (vec![0; owners.len() / each.max(1)], vec![0; nodes]);
-    owners.iter().for_each(|node| loads[usize::from(*node)] += 1);
-    (0..places.len()).for_each(|slot| loads[node_at(slot, 0)] += WORK);
-    // The coordinator can't pass its work on.
-    places.pop();
+    let mut places = vec![0; (owners.len() / each.max(1)).saturating_sub(1)];
+    let (mut fixed, mut slots) = (vec![0; nodes], vec![0_usize; nodes]);
+    owners.iter().for_each(|node| fixed[usize::from(*node)] += 1);
+    if let Some(coordinator) = owners.get(places.len() * each) {
+        fixed[usize::from(*coordinator)] += WORK;
+    }
+    (0..places.len()).for_each(|slot| slots[node_at(slot, 0)] += 1);
+    // A slot beyond an equal share weighs more than any other load.
+    let share = places.len().div_ceil(nodes.max(1));
+    let load =
+        |node: usize, slots: usize| (slots.saturating_sub(share), fixed[node] + WORK * slots);
     loop {
         let all = (0..places.len()).flat_map(|slot| (0..each as u8).map(move |to| (slot, to)));
         let ends = |&(slot, to): &(usize, u8)| [places[slot], to].map(|at| node_at(slot, at));
         let rank = |pass: &_| {
-            let [from, to] = ends(pass).map(|node| loads[node]);
-            (to + WORK < from).then_some((Reverse(from), to, *pass))
+            let [from, to] = ends(pass);
+            let (before, after) = (load(from, slots[from]), load(to, slots[to] + 1));
+            (after < before).then_some((Reverse(before), after, *pass))
         };
         let Some((.., pass)) = all.filter_map(|pass| rank(&pass)).min() else { return places };
         let [from, to] = ends(&pass);
-        (loads[from], loads[to]) = (loads[from] - WORK, loads[to] + WORK);
+        (slots[from], slots[to]) = (slots[from] - 1, slots[to] + 1);
         places[pass.0] = pass.1;
     }
 }
@@ -47,8 +54,10 @@ mod tests {
 
     #[test]
     fn no_node_works_on_more_than_its_share() {
-        for (nodes, share) in [(1, 64), (3, 22), (12, 6), (48, 2)] {
-            for job in 0..20 {
+        for (nodes, share, jobs) in
+            [(1, 64, 1), (3, 22, 20), (6, 11, 1_000), (12, 6, 20), (48, 2, 20)]
+        {
+            for job in 0..jobs {
                 let mut loads = BTreeMap::<_, usize>::new();
                 workers(job, nodes)
                     .into_iter()
