@@ -128,13 +128,12 @@ impl World {
 
     /// A copy that an owner lacks, in a sentence.
     fn missing_copies(&self) -> Option<String> {
-        // While the catalog waits for its recovery, a member stays out, or on its way out. The others own its slots.
+        // While the catalog waits for its recovery, a member stays out, on its way out, or without its zone. The others own its slots.
         let live: Vec<_> = self
             .nodes
             .iter()
             .filter(|node| {
-                node.process.is_some()
-                    && self.map.topologies().all(|topology| !topology.out.contains(&node.id))
+                node.process.is_some() && self.map.counts(node.id, self.config.min_copies.into())
             })
             .map(|node| node.id)
             .collect();
@@ -228,6 +227,7 @@ impl World {
             took: self.now,
             seen: self.seen,
             lost_disks: self.lost_disks,
+            coordinators: self.most_coordinators,
             acknowledged: self.acknowledged.len(),
             frames: self.frames,
             upgraded: self.upgraded,

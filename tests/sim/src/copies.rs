@@ -22,6 +22,8 @@ pub(crate) struct Copies {
     pub(crate) promised: BTreeSet<EntryKey>,
     /// Copies of an entry that were lost: on which disk, for which slots, and whether with the disk.
     pub(crate) lost: BTreeMap<EntryKey, BTreeMap<usize, Lost>>,
+    /// The batches that have a [twin](crate::twins), each with its own slots. The twin may have others.
+    pub(crate) twinned: BTreeMap<EntryKey, SlotSet>,
     /// When a first copy of each batch was on a disk.
     pub(crate) since: BTreeMap<EntryKey, Duration>,
     /// Jobs that are done, whose batches are needed no more: the disks from which they were dropped.
@@ -172,7 +174,8 @@ impl Copies {
             .collect();
         let lost = self.lost.get(&key).into_iter().flat_map(|lost| lost.values());
         let lost = lost.fold(SlotSet::EMPTY, |all, copy| all.or(copy.slots));
-        let all = all_slots(nodes.values()).or(lost);
+        let all =
+            self.twinned.get(&key).copied().unwrap_or_else(|| all_slots(nodes.values()).or(lost));
         let held = |slot| {
             nodes.iter().filter(|(node, set)| set.contains(slot) && counts(**node, slot)).count()
         };

@@ -376,6 +376,7 @@ impl World {
 
     /// Ends all cuts but that of an outage.
     pub(crate) fn heal(&mut self) {
+        self.most_coordinators = self.most_coordinators.max(self.coordinators());
         let outside = self.cut_off.clone();
         self.net.cut.clear();
         self.cut(|from, to| outside.contains(&from) != outside.contains(&to));

@@ -34,6 +34,7 @@ mod opening;
 mod outage;
 mod outcome;
 mod parts;
+mod phases;
 mod requests;
 mod restoring;
 mod round_trips;

@@ -115,6 +115,7 @@ impl World {
             .expect("nodes send whole frames");
         if let LinkFrame::Message { seq, message } = message {
             self.check_readable(to, &message, &tail);
+            self.strike_phase(from, to, &message, &tail);
             if let Some(traffic) = &self.traffic {
                 traffic.borrow_mut().note(from, to, (&message, &tail), bytes.len());
             }

@@ -19,6 +19,8 @@ pub struct Outcome {
     pub seen: BTreeMap<Fault, u32>,
     /// Disks that the steps of a loss have replaced.
     pub lost_disks: usize,
+    /// The most nodes that have coordinated a stream at the end of a cut.
+    pub coordinators: usize,
     /// Batches acknowledged.
     pub acknowledged: usize,
     /// Jobs that failed for bad scratch space.

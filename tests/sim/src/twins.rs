@@ -5,6 +5,7 @@
 use cortado_protocol::EntryKey;
 use cortado_protocol::entry::Entry;
 
+use crate::copies::all_slots;
 use crate::event::Event;
 use crate::world::World;
 
@@ -24,7 +25,7 @@ impl World {
         }
         let is_missed = |key: &&EntryKey| {
             key.edge.is_publisher()
-                && !self.twins.contains(key)
+                && !self.copies.twinned.contains_key(key)
                 && self.copies.held.get(key).is_some_and(|nodes| !nodes.contains_key(&node))
         };
         let twin = |key: &EntryKey| {
@@ -32,13 +33,17 @@ impl World {
             let numbers = [key.number + 1, key.number.wrapping_sub(1)].into_iter();
             let neighbours = numbers.map(|number| EntryKey { number, ..*key });
             let mut twin = neighbours
-                .filter(|neighbour| !self.twins.contains(neighbour))
+                .filter(|neighbour| !self.copies.twinned.contains_key(neighbour))
                 .find_map(|neighbour| self.read_entry(neighbour))?;
             twin.head.key = *key;
             (twin.head.source != real.head.source).then_some(twin)
         };
         let twins = Vec::from_iter(self.copies.promised.iter().filter(is_missed).filter_map(twin));
-        self.twins.extend(twins.iter().map(|twin| twin.head.key));
+        for key in twins.iter().map(|twin| twin.head.key) {
+            let slots =
+                all_slots(self.copies.held[&key].values().flat_map(|records| records.values()));
+            self.copies.twinned.insert(key, slots);
+        }
         let unix_ms = self.unix_ms(node);
         self.nodes[node].append_while_down(&twins, unix_ms);
     }

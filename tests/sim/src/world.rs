@@ -52,9 +52,8 @@ pub struct World {
     pub(crate) aim: Option<usize>,
     /// The copy of a disk that a loss puts back.
     pub(crate) old_copy: Option<DiskCopy>,
-    /// The nodes that get twins at their next start, and the batches that have one.
+    /// The nodes that get twins at their next start.
     pub(crate) twins_due: BTreeSet<usize>,
-    pub(crate) twins: BTreeSet<EntryKey>,
     pub(crate) slow_fetches_until: Duration,
     /// Disks that the steps of a loss have replaced.
     pub(crate) lost_disks: usize,
@@ -94,6 +93,8 @@ pub struct World {
     pub(crate) trace: DefaultHasher,
     pub(crate) seen: BTreeMap<Fault, u32>,
     pub(crate) frames: u64,
+    /// See [`Outcome::coordinators`].
+    pub(crate) most_coordinators: usize,
     /// What the nodes have sent, if somebody counts that.
     pub(crate) traffic: Option<Rc<RefCell<Traffic>>>,
     pub(crate) upgraded: Upgraded,
@@ -224,7 +225,6 @@ impl World {
             aim: None,
             old_copy: None,
             twins_due: BTreeSet::new(),
-            twins: BTreeSet::new(),
             slow_fetches_until: Duration::ZERO,
             lost_disks: 0,
             replaced: None,
@@ -232,6 +232,7 @@ impl World {
             trace: DefaultHasher::new(),
             seen: BTreeMap::new(),
             frames: 0,
+            most_coordinators: 0,
             traffic: None,
             upgraded: Upgraded::default(),
         }

@@ -100,6 +100,32 @@ fn views_are_the_models_under_mixed_faults() {
 }
 
 #[test]
+fn views_outlast_a_lost_host_and_a_second_coordinator_in_each_phase() {
+    let ms = Duration::from_millis;
+    for stage in Strike::PHASES {
+        for fault in [Fault::Crash, Fault::CutOff] {
+            let is_struck = |seed: &u64| {
+                let scenario = Scenario {
+                    publishers: 3,
+                    views: Some(Views {
+                        round_part: 4 << 10,
+                        head_start: ms(1_000),
+                        pace: ms(500),
+                    }),
+                    retention: Retention::Time,
+                    changes: true,
+                    strikes: vec![Strike { stage, after: 0, fault }],
+                    ..Scenario::calm(4, 0)
+                };
+                let Outcome { seen, coordinators, .. } = run(*seed, scenario);
+                seen.get(&fault) == Some(&1) && (fault == Fault::Crash || coordinators == 2)
+            };
+            assert_eq!((0..40).filter(is_struck).take(2).count(), 2, "{fault:?} while {stage}");
+        }
+    }
+}
+
+#[test]
 fn views_get_their_shards_through_a_fault_at_any_step() {
     let (ms, mut struck) = (Duration::from_millis, 0);
     for seed in 0..24 {

@@ -80,7 +80,7 @@ impl Fault {
 /// A fault that comes during a task of a stage, or right after it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Strike {
-    /// One of [`Strike::STAGES`], `window`, a task of views, or `open`: a client at the node opens the lane of corrections.
+    /// One of [`Strike::STAGES`] or [`Strike::PHASES`], `window`, a task of views, or `open`: a client at the node opens the lane of corrections.
     pub stage: &'static str,
     /// So many such tasks begin first.
     pub after: u32,
@@ -91,6 +91,17 @@ pub struct Strike {
 impl Strike {
     /// The names of the tasks from the scan to the receipt.
     pub const STAGES: [&str; 6] = ["scan", "fold", "top", "join", "merge", "finish"];
+    /// The work for which the coordinator of a meter asks other nodes.
+    pub const PHASES: [&str; 8] = [
+        "folding",
+        "absorbing",
+        "refolding",
+        "merging",
+        "sweeping",
+        "packing",
+        "replacing",
+        "retiring",
+    ];
     /// The faults that take a node, its data or its links away.
     pub const FAULTS: [Fault; 9] = [
         Fault::Crash,

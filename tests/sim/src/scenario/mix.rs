@@ -40,7 +40,11 @@ impl Scenario {
     #[must_use]
     pub fn of_seed(seed: u64) -> Self {
         let drawn = Self::drawn(seed);
-        let drawn = if seed % 7 == 3 { drawn.with_resharding(seed) } else { drawn };
+        let drawn = match seed % 7 {
+            3 => drawn.with_resharding(seed),
+            5 | 6 => drawn.with_phases_struck(seed),
+            _ => drawn,
+        };
         let drawn = if seed % 17 == 12 {
             Self::with_outage(seed)
         } else {

@@ -55,6 +55,19 @@ impl Scenario {
         self
     }
 
+    /// The same if it has views, but some phases of their work lose a host or get a second coordinator.
+    #[must_use]
+    pub fn with_phases_struck(mut self, seed: u64) -> Self {
+        let rng = &mut StdRng::seed_from_u64(seed ^ 0xfa_5e5);
+        if self.views.is_some() && self.steps.is_empty() {
+            self.strikes.extend([Fault::Crash, Fault::CutOff].map(|fault| {
+                let stage = Strike::PHASES[rng.random_range(0..Strike::PHASES.len())];
+                Strike { stage, after: rng.random_range(0..3_u32).pow(3), fault }
+            }));
+        }
+        self
+    }
+
     /// The same with twins, if it has a stream on three nodes that lose no copies.
     pub(super) fn with_twins(self, seed: u64) -> Self {
         let mut faults = self
