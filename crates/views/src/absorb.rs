@@ -19,8 +19,8 @@ pub struct Absorbed {
     pub counts: BTreeMap<i64, Counts>,
     /// The panes in which a counted event was displaced.
     pub displaced: BTreeSet<i64>,
-    /// The keys of these events, if they are known.
-    pub displaced_keys: Option<KeysByView>,
+    /// The keys of these events.
+    pub displaced_keys: KeysByView,
     pub(crate) views: BTreeMap<ViewId, Added>,
     conflicts: Vec<Conflict>,
     /// What SQL statements have done.

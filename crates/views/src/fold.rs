@@ -57,7 +57,7 @@ pub fn fold_views(
     }
 }
 
-/// The keys of the partial states of an answer.
+/// The keys of the partial states of an answer, for the views in which no event has failed.
 fn keys_of(
     folded: &Folded,
     views: &[&View],
@@ -65,6 +65,9 @@ fn keys_of(
 ) -> Result<KeysByView, TreeError> {
     let mut all = KeysByView::new();
     for ((id, view), of_view) in request.views.iter().zip(views).zip(&folded.views) {
+        if !of_view.failed.is_empty() {
+            continue;
+        }
         let keys = all.entry(*id).or_default();
         Partial::for_each(&of_view.partials, |partial, _| {
             keys.insert(hash_of(view.first_key(), partial.key).ok_or(TreeError::Malformed)?);
@@ -245,6 +248,12 @@ impl Sink for Views<'_> {
 }
 
 impl Views<'_> {
+    /// Whether the answer for a view counts the failures of the events with an effect.
+    fn counts_failures(&self, view: usize, effect: Effect) -> bool {
+        matches!(self.scope, Scope::Displaced(_))
+            || effect == Effect::Adds && self.keys.get(view).is_none_or(Option::is_none)
+    }
+
     /// Decodes those events of a delta that have one effect.
     fn decode(
         &mut self,
@@ -263,8 +272,10 @@ impl Views<'_> {
                 return Ok(());
             }
             let pane = self.plan.window_start(fact.at_ms);
-            for (folder, of_view) in self.folders.iter().zip(&mut state.folded.views) {
-                if let (Err(error), Effect::Adds) = (folder, effect) {
+            for (at, of_view) in state.folded.views.iter_mut().enumerate() {
+                if let Err(error) = &self.folders[at]
+                    && self.counts_failures(at, effect)
+                {
                     *of_view.failed.entry(pane).or_default() += 1;
                     of_view.error.get_or_insert_with(|| error.to_string());
                 }
@@ -280,8 +291,9 @@ impl Views<'_> {
             return Ok(());
         }
         let ((chunk, misfits), adds) = (self.decoder.take_with_misfits(), effect == Effect::Adds);
-        for (at, folder) in self.folders.iter_mut().enumerate() {
-            let Ok(folder) = folder else { continue };
+        for at in 0..self.folders.len() {
+            let counts_failures = self.counts_failures(at, effect);
+            let Ok(folder) = &mut self.folders[at] else { continue };
             let (partials, of_view) = (&mut state.partials[at], &mut state.folded.views[at]);
             let (keys, first_key) =
                 (self.keys.get(at).copied().flatten(), self.views[at].first_key());
@@ -294,7 +306,7 @@ impl Views<'_> {
             })?;
             partials.merge_if_grown(self.views[at])?;
             let (failed, error) = folder.take_failed();
-            if adds {
+            if counts_failures {
                 failed
                     .into_iter()
                     .for_each(|(pane, events)| *of_view.failed.entry(pane).or_default() += events);

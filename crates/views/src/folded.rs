@@ -64,7 +64,7 @@ pub enum Scope {
     Find(Vec<Probe>, Position),
     /// All of them, and those that do not count are counted. It needs protocol 25.
     Repeats,
-    /// Like [`Scope::Panes`], but only the states of these keys. It needs protocol 25.
+    /// Like [`Scope::Panes`], but the views that are listed have only the states of these keys, and no failures. It needs protocol 25.
     Keys(BTreeSet<i64>, KeysByView),
     /// The events at these places. The answer is only their [`KeysByView`]. It needs protocol 25.
     Displaced(BTreeSet<Place>),

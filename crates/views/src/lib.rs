@@ -53,7 +53,7 @@ pub use manifest::{DISPLACED, Manifest, Refold, Resharding};
 pub use page::{Bookmark, Page, Pinned, Readable};
 pub use revisions::{Label, next_view_id, row_key};
 pub use run::{Addition, Address, NewSegments, Reading, Run, Stripe};
-pub use shard::{Hosts, KeySet, KeysByView, Remaining, Sharding};
+pub use shard::{Hosts, KeySet, KeysByView, Remaining, Sharding, join_keys};
 pub use shuffle::{Parcel, Report, Shuffle, merge_partials};
 pub use sweep::{Progress, Sweep, Swept};
 pub use tree::{Stage, Tree};

@@ -52,9 +52,9 @@ pub struct Manifest {
     pub trees: BTreeMap<ViewId, Tree>,
     /// Panes that have to be folded again, and have no [`Refold`] yet.
     displaced: BTreeSet<i64>,
-    /// The keys of their displaced events, if these are known.
+    /// The keys of their displaced events.
     #[serde(skip)]
-    displaced_keys: Option<KeysByView>,
+    displaced_keys: KeysByView,
     /// A repair comes first.
     pub refolds: VecDeque<Refold>,
     /// The start of the oldest pane that was retired.
@@ -265,7 +265,10 @@ impl Manifest {
         for (pane, change) in &absorbed.counts {
             *self.panes.entry(*pane).or_default() += *change;
         }
-        self.displace(std::mem::take(&mut absorbed.displaced), absorbed.displaced_keys.take());
+        self.displace(
+            std::mem::take(&mut absorbed.displaced),
+            std::mem::take(&mut absorbed.displaced_keys),
+        );
         self.statements.add(&absorbed.statements);
         self.add_runs(absorbed);
     }

@@ -13,8 +13,14 @@ use serde::{Deserialize, Serialize};
 /// The hashes of some first keys.
 pub type KeySet = BTreeSet<u32>;
 
-/// Such hashes for each view.
+/// Such hashes for some views. For any other view, all keys are meant.
 pub type KeysByView = BTreeMap<ViewId, KeySet>;
+
+/// The keys that either one means.
+#[must_use]
+pub fn join_keys(mut one: KeysByView, other: KeysByView) -> KeysByView {
+    other.into_iter().filter_map(|(view, keys)| Some((view, &one.remove(&view)? | &keys))).collect()
+}
 
 /// The hash of the first key with which a key or a prefix begins.
 pub(crate) fn hash_of(first_key: FirstKey, key: &[u8]) -> Option<u32> {

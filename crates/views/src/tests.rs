@@ -156,7 +156,7 @@ impl Bench {
         let event @ Event { hour, who, n } = self.events.swap_remove(at);
         let keys = KeySet::from([self.hash_of(who)]);
         absorbed.displaced.insert(hour * HOUR);
-        absorbed.displaced_keys = (n % 4 > 0).then(|| [(VIEW, keys)].into());
+        absorbed.displaced_keys = (n % 4 > 0).then(|| [(VIEW, keys)].into()).unwrap_or_default();
         self.manifest.folded(Cut::default(), absorbed);
         Some(event)
     }
@@ -411,7 +411,7 @@ fn a_missing_segment_gives_no_smaller_answer() {
 fn a_stored_repair_hides_only_the_keys_of_displaced_events() {
     let mut bench = Bench::with_shards();
     bench.fold((0..50).map(|who| Event { hour: 0, who, n: 1 }).collect());
-    let displaced_keys = Some([(VIEW, [bench.hash_of(7)].into())].into());
+    let displaced_keys = [(VIEW, [bench.hash_of(7)].into())].into();
     let mut absorbed = Absorbed::default();
     (absorbed.displaced, absorbed.displaced_keys) = ([0].into(), displaced_keys);
     bench.manifest.folded(Cut::default(), absorbed);

@@ -175,14 +175,14 @@ impl Tree {
         self.error = error.or(self.error.take());
     }
 
-    /// Some panes are folded again.
+    /// Some panes are folded again. Only a fold of all their keys counts their failures again.
     pub(crate) fn void(&mut self, void: &Void) {
         self.runs
             .iter_mut()
             .filter(|run| run.bounds.has_pane_in(&void.panes))
             .for_each(|run| run.void(void));
         self.compactions.iter_mut().for_each(|compaction| compaction.output.void(void));
-        self.failed.retain(|pane, _| !void.panes.contains(pane));
+        self.failed.retain(|pane, _| void.keys.is_some() || !void.panes.contains(pane));
         self.error.take_if(|_| self.failed.values().all(|events| *events == 0));
     }
 
@@ -214,7 +214,12 @@ impl Tree {
         let mut tiers: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for run in self.idle_runs() {
             let tier = (run.bytes / SMALL_BYTES).max(1).ilog(FAN_IN as u64);
-            tiers.entry((tier, run.is_resident(), run.has_digests())).or_default().push(run);
+            // A merge asks the host of each shard, so the runs of single posts first join each other.
+            let is_spread = tier > 0 || run::shards_of([run]).len() >= FAN_IN / 2;
+            tiers
+                .entry((tier, is_spread, run.is_resident(), run.has_digests()))
+                .or_default()
+                .push(run);
         }
         Some(tiers.into_values().find(|runs| runs.len() >= FAN_IN)?.into_iter().cloned().collect())
     }

@@ -29,6 +29,10 @@ const SETUP: &str = "
     CREATE STREAM usage (id text PRIMARY KEY, time timestamptz, subject text, tokens bigint) WITH (time = 'time');
     CREATE MATERIALIZED VIEW hourly WITH (refresh = '1h') AS
       SELECT subject, date_trunc('hour', time) AS hour, sum(tokens) AS tokens FROM usage GROUP BY ALL;";
+/// It fails for the events of one customer.
+const FAILING: &str = "
+    CREATE MATERIALIZED VIEW failing WITH (refresh = '1h') AS
+      SELECT subject, sum(1 % (subject <> 'c100')::int) AS n FROM usage GROUP BY ALL";
 const SCAN: &str = "SELECT max(subject), sum(tokens) FROM hourly";
 const CUSTOMERS: usize = 2_000;
 /// The batches of the bulk publish, and the events of each.
@@ -184,8 +188,12 @@ impl Client {
             Ok(me.port.ask(request).await?)
         })
         .await?;
-        self.count("a vacuum", 1, async |me, _| execute(&mut me.session, "VACUUM usage").await)
-            .await?;
+        self.count("a vacuum after a batch", 1, async |me, _| {
+            me.send(3 * batches * each..(3 * batches + 1) * each, 30).await?;
+            me.traffic.take();
+            execute(&mut me.session, "VACUUM usage").await
+        })
+        .await?;
         self.count("a look-up", POSTS, async |me, nth| {
             execute(&mut me.reader, &look_up(nth)).await
         })
@@ -220,7 +228,25 @@ impl Client {
             execute(&mut me.reader, &look_up(0)).await
         })
         .await?;
+        self.count_beside_failures().await?;
         Ok(self.costs)
+    }
+
+    /// Looks other customers up after earlier retries, in panes with events that fail in a second view.
+    async fn count_beside_failures(&mut self) -> Result<(), Error> {
+        let of_failing = "SELECT n FROM failing WHERE subject = 'c0'";
+        execute(&mut self.session, &format!("{FAILING}; {of_failing}; VACUUM usage")).await?;
+        for (name, event, query) in [
+            ("an earlier retry, and a look-up in a view with failed events", 99, of_failing),
+            ("an earlier retry of a failed event, and a look-up in another view", 100, &look_up(0)),
+        ] {
+            self.count(name, 1, async |me, _| {
+                me.send(event..event + 1, 20).await?;
+                execute(&mut me.reader, query).await
+            })
+            .await?;
+        }
+        Ok(())
     }
 
     /// Reads while each repair is followed by the next one, and after a large correction.

@@ -32,10 +32,12 @@ fn bytes(cost: &Cost, kind: Kind) -> usize {
 }
 
 fn assert_costs(nodes: usize) {
-    let costs: [Cost; 13] =
+    let costs: [Cost; 15] =
         meter_costs(1, nodes).expect("all requests succeed").try_into().expect("all kinds");
-    let [bulk, audit, _, look_up, scan, post, other_customer, own_customer, insert, ..] = &costs;
-    let [.., beside_retries, scan_beside_retries, after_delete, backlog] = &costs;
+    let [bulk, audit, vacuum, look_up, scan, post, other_customer, own_customer, insert, ..] =
+        &costs;
+    let [.., beside_retries, scan_beside_retries, after_delete, backlog, _, _] = &costs;
+    let [.., beside_failures, of_failure] = &costs;
 
     // Partial states and blocks bypass the coordinator. It gets its share as a host, and descriptions.
     let partials = bulk.traffic.of(Kind::Partials).filter(|sent| sent.to == bulk.coordinator);
@@ -44,6 +46,8 @@ fn assert_costs(nodes: usize) {
     );
     let (described, moved) = (bytes(bulk, Kind::Output), bytes(bulk, Kind::Partials));
     assert!(4 * described <= moved, "{described} of {moved}");
+    let (described, stored) = (bytes(vacuum, Kind::Output), bytes(vacuum, Kind::Store));
+    assert!(count(vacuum, Kind::Pack) > 0 && 4 * described <= stored, "{described} of {stored}");
 
     // Folds are pipelined: a node gets the request for a fold before it has answered the last request of the fold before.
     let worker = backlog.traffic.of(Kind::Absorb).next().expect("there is a fold").to;
@@ -67,7 +71,7 @@ fn assert_costs(nodes: usize) {
     assert!(count(post, Kind::Store) <= (4 * REPLICAS + 1) * post.requests);
     // At any size it also has a report (1), a fold (9), and its shares of merges and of what its publisher asks each second.
     let others = post.traffic.messages.len() - count(post, Kind::Store);
-    assert!(others <= 18 * post.requests, "{others}");
+    assert!(others <= 16 * post.requests, "{others}");
     assert!(slot_requests(post).max(count(post, Kind::Partials)) <= post.requests);
     // Its way is the same among 12 and 48 nodes. It only gets shorter where one node has two of its roles.
     let ways = Vec::from_iter(post.each.iter().map(way_of_post));
@@ -102,6 +106,12 @@ fn assert_costs(nodes: usize) {
     );
     // So it is however many repairs follow each other, and however many events they have. A scan waits for two at most.
     assert!(beside_retries.hops < own_customer.hops, "{}", beside_retries.hops);
+    assert!(
+        beside_failures.hops <= 16 && of_failure.hops <= 16,
+        "{}, {}",
+        beside_failures.hops,
+        of_failure.hops
+    );
     assert!(after_delete.hops <= 24, "{}", after_delete.hops);
     assert!(scan_beside_retries.hops <= 6 * own_customer.hops, "{}", scan_beside_retries.hops);
 }

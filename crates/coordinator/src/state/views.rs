@@ -188,7 +188,7 @@ pub(crate) struct Fold {
     pub(crate) names: Vec<u64>,
     /// What its phases have found so far.
     pub(crate) reports: Vec<(Slot, Report)>,
-    pub(crate) displaced_keys: Option<KeysByView>,
+    pub(crate) displaced_keys: KeysByView,
     pub(crate) additions: Vec<Vec<Addition>>,
     pub(crate) absorbed: Absorbed,
 }

@@ -74,6 +74,7 @@ impl Maintenance<'_> {
     fn is_exactness_awaited(&self) -> bool {
         self.live.is_awaited
             || self.is_hurried()
+            || self.live.manifest.is_filling()
             || self.live.manifest.has_outgrown_branch()
             || self.live.manifest.trees.values().any(|tree| tree.succession().is_some())
     }

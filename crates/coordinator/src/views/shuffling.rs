@@ -9,7 +9,7 @@ use cortado_core::coordinator::{
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Slot, SlotSet, frame};
 use cortado_stream::OutputBatch;
-use cortado_views::{DISPLACED, FoldRequest, KeysByView, Scope, Shuffle};
+use cortado_views::{DISPLACED, FoldRequest, KeysByView, Scope, Shuffle, join_keys};
 
 use super::Maintenance;
 use crate::slot_round::SlotRound;
@@ -69,13 +69,9 @@ impl Maintenance<'_> {
                 self.find_keys(&fold).or_else(|| self.make_segments(&fold))
             }
             Phase::Keys => {
-                let all = fold.displaced_keys.insert(KeysByView::new());
-                for (_, answer) in answers {
-                    let found: KeysByView = frame::from_postcard(&answer)?;
-                    found
-                        .into_iter()
-                        .for_each(|(view, keys)| all.entry(view).or_default().extend(keys));
-                }
+                let found = answers.iter().map(|(_, answer)| frame::from_postcard(answer));
+                let found: Vec<KeysByView> = found.collect::<Result<_, _>>()?;
+                fold.displaced_keys = found.into_iter().reduce(join_keys).unwrap_or_default();
                 self.make_segments(&fold)
             }
             Phase::Segments => {

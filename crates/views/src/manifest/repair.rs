@@ -1,7 +1,8 @@
 //! Repairs: the panes of displaced events are voided and folded again, so no aggregate has to subtract.
 //!
 //! If the first keys of these events are known, only their states are voided. They are *tainted* until the repair ends, and all
-//! other keys can be read meanwhile.
+//! other keys can be read meanwhile. Each view decides that for itself. A view in which a displaced event has failed repairs
+//! all keys, because it counts failures by pane.
 //!
 //! New batches are folded during such a repair. These may displace further events, so that the views are never exact.
 //! Therefore the repair also goes into a *branch*: a copy of the manifest that stays at the repair's cut. Scans and sweeps read that.
@@ -16,24 +17,19 @@ use cortado_stream::{StreamPlan, start_of};
 use super::{BatchesOf, Manifest, Refold, TAINTED};
 use crate::page::Readable;
 use crate::run::Void;
-use crate::shard::{KeySet, KeysByView};
-use crate::tree::{CROWDED, Tree};
+use crate::shard::{KeySet, KeysByView, join_keys};
+use crate::tree::CROWDED;
 
 impl Manifest {
-    /// Notes the panes of displaced events, with their keys if these are known.
-    pub(super) fn displace(&mut self, panes: BTreeSet<i64>, keys: Option<KeysByView>) {
+    /// Notes the panes and the keys of displaced events.
+    pub(super) fn displace(&mut self, panes: BTreeSet<i64>, keys: KeysByView) {
         if panes.is_empty() {
             return;
         }
-        let known = match self.displaced_keys.take() {
-            _ if self.displaced.is_empty() => keys,
-            Some(mut before) => keys.and_then(|keys| {
-                let join = |(view, more): (_, KeySet)| Some((view, &before.remove(&view)? | &more));
-                keys.into_iter().map(join).collect()
-            }),
-            None => None,
-        };
-        self.displaced_keys = known.filter(|all| all.values().all(|keys| keys.len() <= TAINTED));
+        let before = std::mem::take(&mut self.displaced_keys);
+        self.displaced_keys =
+            if self.displaced.is_empty() { keys } else { join_keys(before, keys) };
+        self.displaced_keys.retain(|_, keys| keys.len() <= TAINTED);
         self.displaced.extend(panes);
     }
 
@@ -45,13 +41,15 @@ impl Manifest {
         let displaced = std::mem::take(&mut self.displaced);
         let mut spans = Vec::from_iter(displaced.into_iter().map(|pane| self.span_of(plan, pane)));
         spans.dedup();
-        let keys = self.displaced_keys.take().filter(|keys| self.can_repair_only(keys, &spans));
+        let mut keys = std::mem::take(&mut self.displaced_keys);
+        // Fills know only whole panes.
+        keys.retain(|view, _| self.shards > 0 && self.is_exact(*view));
         let mut panes = BTreeSet::new();
         for span in spans {
             let stamp = self.next_stamp();
             panes.extend(self.panes.range(span.clone()).map(|(start, _)| *start));
             for (view, tree) in &mut self.trees {
-                let keys = keys.as_ref().map(|all| all[view].clone());
+                let keys = keys.get(view).cloned();
                 if keys.as_ref().is_none_or(|keys| !keys.is_empty()) {
                     tree.void(&Void { panes: span.clone(), stamp, keys });
                 }
@@ -60,7 +58,8 @@ impl Manifest {
         self.refolds.iter_mut().for_each(|fill| fill.panes.retain(|pane| !panes.contains(pane)));
         let (views, cut, batches) =
             (self.trees.keys().copied().collect(), self.cut.clone(), batches_of(&panes));
-        let is_of_keys = keys.is_some();
+        let is_of_keys = !keys.is_empty();
+        let keys = is_of_keys.then_some(keys);
         self.refolds.push_front(Refold { views, cut, panes, batches, is_repair: true, keys });
         self.end_refolds();
         self.drop_branch();
@@ -110,15 +109,6 @@ impl Manifest {
         }
     }
 
-    /// Whether a repair may be limited to some keys. Fills, and the counts of failed events, know only whole panes.
-    fn can_repair_only(&self, keys: &KeysByView, spans: &[Range<i64>]) -> bool {
-        let fits = |(view, tree): (_, &Tree)| {
-            keys.contains_key(view)
-                && spans.iter().all(|span| tree.failed.range(span.clone()).next().is_none())
-        };
-        self.shards > 0 && !self.is_filling() && self.trees.iter().all(fits)
-    }
-
     /// The times whose states may be merged with those of a pane.
     fn span_of(&self, plan: &StreamPlan, pane: i64) -> Range<i64> {
         let length =
@@ -131,9 +121,9 @@ impl Manifest {
     pub fn tainted(&self, view: ViewId) -> Option<KeySet> {
         self.trees.get(&view).filter(|tree| !tree.is_inheriting())?;
         let refolds = self.refolds.iter().filter(|refold| refold.views.contains(&view));
-        let waiting = (!self.displaced.is_empty()).then_some(&self.displaced_keys);
-        let mut all = refolds.map(|refold| &refold.keys).chain(waiting);
-        all.try_fold(KeySet::new(), |all, keys| Some(&all | keys.as_ref()?.get(&view)?))
+        let waiting = (!self.displaced.is_empty()).then_some(Some(&self.displaced_keys));
+        let mut all = refolds.map(|refold| refold.keys.as_ref()).chain(waiting);
+        all.try_fold(KeySet::new(), |all, keys| Some(&all | keys?.get(&view)?))
     }
 
     /// A view as it is now, unless none of its keys can be read.
