@@ -156,11 +156,19 @@ impl Ledger {
         self.job(job).map(|held| held.missing(&wanted)).unwrap_or(wanted)
     }
 
+    /// The same for parts that a peer holds. These are missing even if they seem to be vacant: the peer has another batch
+    /// under the number, and would offer it for ever.
+    pub(crate) fn not_held(&self, job: JobId, offered: &[EdgeCoverage]) -> Vec<EdgeCoverage> {
+        let nothing = EdgeIndex::default();
+        let index = |edge| self.edge(job, edge).unwrap_or(&nothing);
+        offered.iter().flat_map(|offer| index(offer.edge).not_held(offer)).collect()
+    }
+
     /// Forgets what peers have said of the vacant slots of some batches. They may have had a copy that lost.
     pub(crate) fn doubt_vacant(&mut self, job: JobId, batches: impl Iterator<Item = (Edge, u64)>) {
         for (edge, number) in batches {
             if let Some(index) = self.job_mut(job).edge_of(edge) {
-                index.note_vacant(number, SlotSet::EMPTY);
+                index.doubt_vacant(number);
             }
         }
     }

@@ -254,7 +254,7 @@ impl Incoming {
 
 /// What this node owns of an offer and does not hold.
 fn missing_of(facts: &Facts, job: JobId, offered: &[EdgeCoverage]) -> Vec<EdgeCoverage> {
-    facts.ledger.missing(job, owned(facts, job, offered))
+    facts.ledger.not_held(job, &owned(facts, job, offered))
 }
 
 /// What this node owns of a page of an offer.

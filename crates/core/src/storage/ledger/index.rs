@@ -96,8 +96,12 @@ impl EdgeIndex {
         let mut fresh = head.slots;
         for (held, slots) in self.of_number(head.key.number) {
             let both = slots.and(head.slots);
+            // Only copies of the meta slot lead to a verdict. So one passes, unless its vacant slots could hide lines.
+            let passes =
+                head.slots == SlotSet::META && (head.vacant.is_empty() || held.source.bytes == 0);
             // A sparse batch and its rival may have no slot in common here.
             let is_rival = held.source != head.source
+                && !passes
                 && (!head.vacant.is_empty()
                     || self
                         .stream
@@ -189,8 +193,8 @@ impl EdgeIndex {
             self.chunks.insert(at, (number / chunk::NUMBERS, Chunk::default()));
             at
         });
+        self.take_vacant(head);
         self.chunks[at].1.insert(head, place);
-        self.set_vacant(number, head.vacant);
         match place {
             Location::Pending(_) => self.pending += 1,
             Location::Durable(_) => self.note_meta(head.key.number),
@@ -240,7 +244,7 @@ impl EdgeIndex {
             self.pending -= 1;
         }
         self.note_meta(number);
-        self.note_vacant(number, SlotSet::EMPTY);
+        self.doubt_vacant(number);
         removed
     }
 
@@ -339,25 +343,25 @@ impl EdgeIndex {
         end == 0 || self.meta.is_complete(end)
     }
 
-    /// The part of `offered` that is not held; pending records count as held.
-    pub(crate) fn missing(&self, offered: &[EdgeCoverage]) -> Vec<EdgeCoverage> {
+    /// The part of `wanted` that is neither held nor vacant; pending records count as held.
+    pub(crate) fn missing(&self, wanted: &[EdgeCoverage]) -> Vec<EdgeCoverage> {
         let mut all = Vec::new();
-        for offer in offered {
-            let offer = &self.sift_sparse(offer, &mut all);
-            let held = self.held_of(offer, false);
-            let mut rest = offer.slots;
-            for part in held {
-                rest = rest.minus(part.slots);
-                let coverage = offer.coverage.minus(&part.coverage);
-                if !coverage.is_empty() {
-                    all.push(EdgeCoverage { edge: offer.edge, slots: part.slots, coverage });
-                }
-            }
-            if !rest.is_empty() && !offer.coverage.is_empty() {
-                let coverage = offer.coverage.clone();
-                all.push(EdgeCoverage { edge: offer.edge, slots: rest, coverage });
-            }
+        for part in wanted {
+            let dense = self.sift_sparse(part, &mut all);
+            all.extend(self.not_held(&dense));
         }
+        all
+    }
+
+    /// The part of an offer that is neither held nor pending.
+    pub(crate) fn not_held(&self, offer: &EdgeCoverage) -> Vec<EdgeCoverage> {
+        let (mut all, mut rest) = (Vec::new(), offer.slots);
+        for part in self.held_of(offer, false) {
+            rest = rest.minus(part.slots);
+            all.push(EdgeCoverage { coverage: offer.coverage.minus(&part.coverage), ..part });
+        }
+        all.push(EdgeCoverage { slots: rest, ..offer.clone() });
+        all.retain(|part| !part.slots.is_empty() && !part.coverage.is_empty());
         all
     }
 

@@ -182,3 +182,41 @@ fn a_vacant_slot_is_neither_missing_nor_held() {
         [SlotSet(0b100), SlotSet::EMPTY]
     );
 }
+
+/// Batch 1 with empty deltas in some slots, made of so many bytes.
+fn batch_of(bytes: u32, slots: SlotSet, vacant: SlotSet) -> Entry {
+    let key = EntryKey { job: JobId(1), edge: EDGE, number: 1 };
+    let mut entry = Entry::new(key, Source { bytes, ..Source::default() }, slots, &[]);
+    entry.head.vacant = vacant;
+    entry
+}
+
+#[test]
+fn an_offered_end_is_fetched_beside_a_heartbeat_whose_slots_stay_vacant() {
+    let part =
+        |slots| EdgeCoverage { edge: EDGE, slots: SlotSet(slots), coverage: Coverage::range(1, 2) };
+    let end = batch_of(0, SlotSet(0b01), SlotSet::EMPTY);
+    let mut index = EdgeIndex::default();
+    take(&mut index, &batch_of(0, SlotSet::META, SlotSet(0b11)), Location::Durable(record(1)));
+    assert_eq!(index.not_held(&part(0b01)), [part(0b01)]);
+    take(&mut index, &end, Location::Durable(record(2)));
+    assert_eq!((index.not_held(&part(0b01)), index.missing(&[part(0b11)])), (vec![], vec![]));
+
+    // A node with the end alone hears of the heartbeat from a peer.
+    let mut index = EdgeIndex::default();
+    take(&mut index, &end, Location::Durable(record(1)));
+    assert_eq!(index.missing(&[part(0b11)]), [part(0b10)]);
+    index.note_vacant(1, SlotSet(0b11));
+    assert_eq!(index.missing(&[part(0b11)]), []);
+}
+
+#[test]
+fn of_the_rival_of_a_sparse_batch_only_the_meta_slot_passes() {
+    let mut index = EdgeIndex::default();
+    take(&mut index, &batch_of(9, SlotSet(0b01), SlotSet(0b10)), Location::Durable(record(1)));
+    let compare = |slots| index.compare(&batch_of(0, slots, SlotSet::EMPTY).head);
+    assert_eq!(compare(SlotSet(0b10).or(SlotSet::META)), Comparison::Conflict(Slot(1)));
+    assert_eq!(compare(SlotSet::META), Comparison::New(SlotSet::META));
+    let hiding = batch_of(0, SlotSet::META, SlotSet(0b11));
+    assert_eq!(index.compare(&hiding.head), Comparison::Conflict(META_SLOT));
+}

@@ -2,14 +2,18 @@
 //!
 //! A node knows them from any record of a batch, or from a peer that it has asked for the batch. A vacant slot is not missing, and
 //! it is not held either: nobody offers, fetches or confirms it.
+//!
+//! The next run of a publisher may end a generation under the number of a sparse batch. That end has no lines, and an empty delta in
+//! every slot. So its records contradict no vacant slot.
 
+use cortado_protocol::entry::EntryHead;
 use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::{Coverage, SlotSet};
 
 use super::{EdgeIndex, by_coverage};
 
 impl EdgeIndex {
-    pub(super) fn set_vacant(&mut self, number: u64, slots: SlotSet) {
+    fn set_vacant(&mut self, number: u64, slots: SlotSet) {
         if !slots.is_empty() && number >= self.floor() {
             self.stream.get_or_insert_default().vacant.insert(number, slots.minus(SlotSet::META));
         } else if let Some(stream) = &mut self.stream {
@@ -17,10 +21,24 @@ impl EdgeIndex {
         }
     }
 
-    /// Takes a peer's word, unless this node has a record of the batch.
+    /// Takes the word of a record.
+    pub(super) fn take_vacant(&mut self, head: &EntryHead) {
+        if head.source.bytes > 0 || !head.vacant.is_empty() {
+            self.set_vacant(head.key.number, head.vacant);
+        }
+    }
+
+    /// Takes a peer's word, unless this node has a record of a batch with lines under the number.
     pub(crate) fn note_vacant(&mut self, number: u64, slots: SlotSet) {
-        if self.slots(number, false).is_empty() {
+        if self.of_number(number).all(|(held, _)| held.source.bytes == 0) {
             self.set_vacant(number, slots);
+        }
+    }
+
+    /// Forgets the vacant slots of a number of which this node has no record.
+    pub(crate) fn doubt_vacant(&mut self, number: u64) {
+        if self.slots(number, false).is_empty() {
+            self.set_vacant(number, SlotSet::EMPTY);
         }
     }
 
