@@ -55,7 +55,9 @@ pub async fn open_repeatable(
     loop {
         let status = informed_status(port, None).await?;
         let (publisher, before) = choose(&status, name, backfill, may_be_bulk)?;
-        if record(port, &publisher, &status).await? {
+        if record(port, &publisher, &status).await?
+            && !is_followed(port, &publisher, &status).await?
+        {
             // The process before may have died between the two steps of `follow`.
             for left in unended(&status, name) {
                 if left.publisher.generation < publisher.generation {
@@ -250,6 +252,20 @@ async fn record(
         Err(_) if is_outdated(port, publisher, chosen_by).await? => Ok(false),
         Err(refused) => Err(refused),
     }
+}
+
+/// Whether a generation that goes on has a successor. It may have been chosen by the status of a node that was cut off.
+async fn is_followed(
+    port: &impl Port,
+    publisher: &Publisher,
+    chosen_by: &StreamStatus,
+) -> Result<bool, ClientError> {
+    if chosen_by.publishers.iter().all(|listed| listed.publisher != *publisher) {
+        return Ok(false);
+    }
+    let status = status(port).await?;
+    let newest = of_name(&status, &publisher.name).pop();
+    Ok(newest.is_some_and(|newest| newest.publisher.generation > publisher.generation))
 }
 
 /// Whether windows were retired since a status, which has raised the lowest generation above the chosen one.
