@@ -50,9 +50,12 @@ impl Remote {
         )))
     }
 
-    /// A statement begins again if the catalog does not take its id any more.
+    /// A statement begins again if another one was faster, or the catalog does not take its id any more.
     pub(super) async fn submit_write(&mut self, job: &Job, id: JobId) -> Result<JobSpec, Error> {
-        match self.submit_load(job, id).await {
+        match self.submit(job, id).await {
+            Err(Error::Conflict(why)) => {
+                Err(Error::Conflict(SqlState::SERIALIZATION.with(why.message)))
+            }
             Err(Error::NotFound(_)) => Err(Error::stale()),
             submitted => submitted,
         }
@@ -72,16 +75,6 @@ impl Remote {
         }
     }
 
-    /// If another statement was faster, the statement begins again.
-    async fn submit_load(&mut self, job: &Job, id: JobId) -> Result<JobSpec, Error> {
-        match self.submit(job, id).await {
-            Err(Error::Conflict(why)) => {
-                Err(Error::Conflict(SqlState::SERIALIZATION.with(why.message)))
-            }
-            submitted => submitted,
-        }
-    }
-
     pub(super) async fn submit_head(&mut self, job: &Job) -> Result<JobSpec, Error> {
         let (name, listed) = (job.prepared.plan.name(), self.catalog.list().await?);
         let has_name =
@@ -96,7 +89,7 @@ impl Remote {
                 _ => drop(self.catalog.ask(CatalogRequest::Abort(begun.id)).await?),
             }
         }
-        self.submit_load(job, new_load_id(listed.version, true)).await
+        self.submit_write(job, new_load_id(listed.version, true)).await
     }
 
     /// The state of a load that has taken a name. Its client may be about to submit it.
@@ -114,6 +107,7 @@ impl Remote {
     async fn continue_head(&mut self, job: &Job, begun: &Object) -> Result<JobSpec, Error> {
         match self.submit(job, begun.id).await {
             Err(Error::BadInput(_) | Error::Conflict(_)) => Err(Error::being_created(begun)),
+            Err(Error::NotFound(_)) => Err(Error::stale()),
             submitted => submitted,
         }
     }
