@@ -61,6 +61,11 @@ fn kept_with(key: &EntryKey) -> EntryKey {
 }
 
 impl Copies {
+    /// The slots of an entry, of which records have been `seen`.
+    pub(crate) fn own_slots(&self, key: EntryKey, seen: SlotSet) -> SlotSet {
+        self.twinned.get(&key).copied().unwrap_or(seen)
+    }
+
     pub(crate) fn add(&mut self, node: usize, (record, key, slots): Copy) {
         self.held.entry(key).or_default().entry(node).or_default().insert(record, slots);
     }
@@ -174,8 +179,7 @@ impl Copies {
             .collect();
         let lost = self.lost.get(&key).into_iter().flat_map(|lost| lost.values());
         let lost = lost.fold(SlotSet::EMPTY, |all, copy| all.or(copy.slots));
-        let all =
-            self.twinned.get(&key).copied().unwrap_or_else(|| all_slots(nodes.values()).or(lost));
+        let all = self.own_slots(key, all_slots(nodes.values()).or(lost));
         let held = |slot| {
             nodes.iter().filter(|(node, set)| set.contains(slot) && counts(**node, slot)).count()
         };

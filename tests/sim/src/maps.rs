@@ -44,7 +44,9 @@ impl World {
         let held = self.copies.held.get(&key).into_iter().flatten();
         let held: Vec<(usize, SlotSet)> =
             held.map(|(node, records)| (*node, all_slots(records.values()))).collect();
-        for slot in all_slots(held.iter().map(|(_, slots)| slots)).iter() {
+        for slot in
+            self.copies.own_slots(key, all_slots(held.iter().map(|(_, slots)| slots))).iter()
+        {
             let holders = held.iter().filter(|(node, slots)| {
                 slots.contains(slot) && !topology.out.contains(&self.nodes[*node].id)
             });

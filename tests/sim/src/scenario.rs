@@ -181,6 +181,12 @@ pub struct Scenario {
 }
 
 impl Scenario {
+    /// What is wrong with a node's scratch space. Writers repeat a transaction until it commits, so for them the fault ends.
+    pub(crate) fn bad_scratch_of(&self, node: usize, now: Duration) -> Option<BadScratch> {
+        let is_mended = self.writers > 0 && now >= Duration::from_secs(90);
+        self.bad_scratch.filter(|(at, _)| *at == node && !is_mended).map(|(_, bad)| bad)
+    }
+
     /// A run in which nothing goes wrong.
     #[must_use]
     pub fn calm(nodes: usize, clients: usize) -> Self {

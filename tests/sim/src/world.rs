@@ -589,8 +589,8 @@ impl World {
                 self.strike(node, task.name());
                 let earliest = self.held_until(&task);
                 let Some(process) = &self.nodes[node].process else { return };
-                let scratch = self.scenario.bad_scratch.filter(|(at, _)| *at == node);
-                let records = SimRecords(process.reader.clone(), scratch.map(|(_, bad)| bad));
+                let scratch = self.scenario.bad_scratch_of(node, self.now);
+                let records = SimRecords(process.reader.clone(), scratch);
                 // Planning has threads of its own.
                 let takes_worker = !matches!(*task, cortado_core::task::Task::Plan(_));
                 let output = Box::new(execute(*task, &records));

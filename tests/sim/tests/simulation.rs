@@ -187,6 +187,22 @@ fn a_session_remembers_an_upgrade_that_a_cut_off_member_has_missed() {
 }
 
 #[test]
+fn a_stream_settles_after_an_end_under_the_number_of_a_sparse_batch() {
+    run(15_004_539, Scenario::of_seed(15_004_539));
+    run(15_005_245, Scenario::of_seed(15_005_245));
+}
+
+#[test]
+fn a_publisher_continues_its_newest_generation_although_a_cut_off_node_has_missed_it() {
+    run(15_008_814, Scenario::of_seed(15_008_814));
+}
+
+#[test]
+fn a_create_begins_again_if_another_one_gives_its_load_up() {
+    run(15_013_913, Scenario::of_seed(15_013_913));
+}
+
+#[test]
 fn the_runs_of_large_views_cause_no_endless_compactions() {
     run(418, Scenario::with_views(418));
 }
