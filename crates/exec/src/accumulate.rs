@@ -9,7 +9,6 @@ mod numeric_moments;
 mod numerics;
 mod ordered;
 mod pairs;
-mod short;
 mod sums;
 
 use std::cmp::Ordering;
@@ -28,7 +27,6 @@ use self::numeric_moments::NumericMoments;
 use self::numerics::NumericSums;
 use self::ordered::Ordered;
 use self::pairs::Pairs;
-pub use self::short::ShortStates;
 use self::sums::Sums;
 use crate::chunk::{Builder, Chunk, Vector};
 use crate::error::FinalError;

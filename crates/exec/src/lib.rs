@@ -19,6 +19,7 @@ pub mod operators;
 pub mod partial;
 pub mod report;
 pub mod sections;
+pub mod short_states;
 mod sort_key;
 pub mod spill;
 pub mod stored;

@@ -156,7 +156,7 @@ impl Bench {
         let event @ Event { hour, who, n } = self.events.swap_remove(at);
         let keys = KeySet::from([self.hash_of(who)]);
         absorbed.displaced.insert(hour * HOUR);
-        absorbed.displaced_keys = (n % 4 > 0).then(|| [(VIEW, keys)].into()).unwrap_or_default();
+        absorbed.displaced_keys = (n % 4 > 0).then_some((VIEW, keys)).into_iter().collect();
         self.manifest.folded(Cut::default(), absorbed);
         Some(event)
     }

@@ -398,6 +398,10 @@ fn views_are_charted_with_their_largest_keys_and_a_search() {
     let _ = browser.run("document.getElementById('tab-cluster').click()");
     shows("#work td.n", "64|64|64");
     cluster.local("add").run().ok();
-    shows("#work td.n:last-child", "32|32");
+    // With one copy, a node folds and hosts the slots that the stream's id gives it.
+    let numbers =
+        "[...document.querySelectorAll('#work td.n')].map((of) => Number(of.textContent))";
+    let is_shared = "(all, own = all[0], rest = 64 - own) => own * rest > 0 && `${all}` === `${[own, own, own, rest, rest, rest]}`";
+    browser.wait_until("the added node's share", 40, &format!("({is_shared})({numbers})"));
     check_console(&browser);
 }

@@ -1,7 +1,8 @@
 //! Merges the partial states of one row of a view.
 
-use cortado_exec::accumulate::{Accumulator, ShortStates};
+use cortado_exec::accumulate::Accumulator;
 use cortado_exec::chunk::Chunk;
+use cortado_exec::short_states::ShortStates;
 use cortado_types::wire::{DeltaError, Reader};
 
 use super::histogram::Histogram;

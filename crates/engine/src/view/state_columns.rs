@@ -5,9 +5,9 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use cortado_exec::accumulate::ShortStates;
 use cortado_exec::chunk::{Builder, CHUNK_BYTES, CHUNK_ROWS, Chunk, Vector};
 use cortado_exec::error::FinalError;
+use cortado_exec::short_states::ShortStates;
 use cortado_types::wire::{Cell, DeltaError, Reader};
 
 use super::aggregated::Aggregated;

@@ -2,7 +2,7 @@
 
 use cortado_types::wire::DeltaError;
 
-use super::Accumulator;
+use crate::accumulate::Accumulator;
 
 /// The states of some aggregates that wait for their accumulators.
 pub struct ShortStates {
