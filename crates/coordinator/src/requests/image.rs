@@ -14,7 +14,7 @@ use cortado_stream::Cut;
 use super::answer::not_ended;
 use super::views::run;
 use crate::reading;
-use crate::stream::Stream;
+use crate::stream::{Step, Stream};
 
 /// About how many bytes of events become one byte of an entry.
 const COMPRESSION: u32 = 3;
@@ -71,6 +71,7 @@ impl Listing<'_> {
         let (Self { facts, job, floors }, cut) = (*self, stream.state.cut());
         let log = facts.jobs[job].stream();
         let is_closed = stream.is_settled_here(facts, job)
+            && self.has_outputs(stream)
             && stream.state.gone_before() == floors.map(|floors| floors.before_ms)
             && !stream.state.is_torn(&cut)
             && !stream.ending.is_marked
@@ -78,6 +79,14 @@ impl Listing<'_> {
             && cut.edges().all(|(edge, end)| end == 0 || log.publishers.contains_key(&edge))
             && stream.missing_of_views(facts, job).iter().all(|(edge, _)| *edge != Edge::JOB);
         is_closed.then(|| (cut, stream.state.outputs.clone()))
+    }
+
+    /// A new coordinator reads the checkpoint first, and then the outputs from their floors on. Whether that is done.
+    fn has_outputs(&self, Stream { state, step, .. }: &Stream) -> bool {
+        let is_reading = matches!(step, Step::Idle | Step::Read)
+            && reading::published(self.facts, self.job, state).is_some();
+        let checkpoint = self.floors.map(|floors| floors.checkpoint);
+        !is_reading && checkpoint.is_none_or(|(edge, number)| number < state.read_of(edge))
     }
 
     /// What this node has of a stream that has ended. The client compares it with the stream's end.
