@@ -211,7 +211,9 @@ impl Comparison {
         if self.round.is_some() {
             return;
         }
-        let is_urgent = self.is_wanted || self.disputes.values().any(|dispute| dispute.holds_up);
+        let is_urgent = self.is_wanted
+            || !self.late.is_empty() && self.lacks_witnesses(facts)
+            || self.disputes.values().any(|dispute| dispute.holds_up);
         let is_due = facts.now >= self.ended_at + if is_urgent { AGAIN_AFTER } else { EVERY };
         if !self.suspects.is_empty() {
             let asked = self.take_suspects();

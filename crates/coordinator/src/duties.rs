@@ -48,8 +48,11 @@ impl Stream {
             return Next::Nothing;
         }
         self.committed.look(facts, out, reads, (job, &self.state));
-        let may_write =
-            !is_suspended && self.is_settled_here(facts, job) && !self.may_miss_retirement(facts);
+        // Without witnesses, an output could count a copy that loses. It would stay on this disk, and spread later.
+        let may_write = !is_suspended
+            && self.is_settled_here(facts, job)
+            && !self.may_miss_retirement(facts)
+            && !self.comparison.lacks_witnesses(facts);
         // Other duties get at least every second step.
         self.has_jumped_turn =
             may_write && !self.has_jumped_turn && self.end_ready_fold(facts, out, job);

@@ -212,6 +212,11 @@ fn waits_for(
                 .to_owned(),
         );
     }
+    if stream.comparison.lacks_witnesses(facts) {
+        return Some(
+            Wait::For("members that compare their copies: see `cortado nodes`").to_string(),
+        );
+    }
     // A publisher that is not silent still sends what is missing.
     let has_gap = |source: &&PublisherStatus| {
         source.beyond_gap > 0 && source.idle && !source.publisher.edge().is_statement()

@@ -203,6 +203,16 @@ fn a_create_begins_again_if_another_one_gives_its_load_up() {
 }
 
 #[test]
+fn a_backup_has_its_checkpoint_although_the_coordinator_has_just_begun() {
+    assert!(run(15_008_820, Scenario::of_seed(15_008_820)).changes.restores > 0);
+}
+
+#[test]
+fn a_node_that_is_alone_with_another_copy_publishes_nothing() {
+    assert!(run(15_013_244, Scenario::of_seed(15_013_244)).seen[&Fault::Twins] > 0);
+}
+
+#[test]
 fn the_runs_of_large_views_cause_no_endless_compactions() {
     run(418, Scenario::with_views(418));
 }
