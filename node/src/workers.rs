@@ -17,7 +17,7 @@ use cortado_session::lock;
 use tokio::sync::mpsc::UnboundedSender;
 
 pub use self::lanes::long_tasks;
-use self::lanes::{Lanes, Waiting};
+use self::lanes::{Lanes, Waiting, is_quick};
 use crate::storage::crash_marker::AtWork;
 use crate::storage::scratch::ScratchSpace;
 use crate::system::priority::step_back;
@@ -31,9 +31,12 @@ const PLANNERS: usize = 3;
 /// The stack of each thread. Schemas are compiled by recursion. Only the pages that are used take memory.
 const STACK_BYTES: usize = 16 << 20;
 
-/// A fixed number of threads that run tasks in the order of `lanes.rs`. Planning can't pause, so it has its own.
+/// Fixed pools of threads, each of which runs its tasks in the order of `lanes.rs`. Planning can't pause, so it has its own.
 pub struct Workers {
+    /// Long tasks, and short ones that are bulk.
     queue: Arc<Queue>,
+    /// The other short tasks. A bulk task keeps its thread for many milliseconds, and a post or a look-up must not wait for that.
+    quick: Arc<Queue>,
     plannings: Arc<Queue>,
     /// The plannings that events wait for. They have one thread.
     stream_plannings: Arc<Queue>,
@@ -43,8 +46,6 @@ pub struct Workers {
 struct Queue {
     lanes: Mutex<Lanes>,
     news: Condvar,
-    /// Held by the thread that maps a batch which takes much memory.
-    alone: Mutex<()>,
 }
 
 /// Reads records for tasks. A task reports a record that can't be read.
@@ -52,6 +53,8 @@ struct LogRecords {
     log: LogReader,
     scratch: Arc<ScratchSpace>,
     queue: Arc<Queue>,
+    /// Held by the thread that maps a batch which takes much memory.
+    alone: Arc<Mutex<()>>,
     done: UnboundedSender<Done>,
     meters: Arc<Meters>,
     at_work: AtWork,
@@ -106,7 +109,7 @@ impl Records for LogRecords {
     }
 
     fn alone(&self, work: &mut dyn FnMut()) {
-        let _turn = lock(&self.queue.alone);
+        let _turn = lock(&self.alone);
         work();
     }
 
@@ -159,11 +162,7 @@ impl LogRecords {
 
 impl Queue {
     fn new(threads: usize) -> Arc<Self> {
-        Arc::new(Self {
-            lanes: Mutex::new(Lanes::new(threads)),
-            news: Condvar::new(),
-            alone: Mutex::default(),
-        })
+        Arc::new(Self { lanes: Mutex::new(Lanes::new(threads)), news: Condvar::new() })
     }
 
     fn push(&self, id: u64, task: Task) {
@@ -203,7 +202,7 @@ impl Queue {
 }
 
 impl Workers {
-    /// Starts `count` threads, at least one, and those that plan.
+    /// Starts two pools of `count` threads, at least one, and the threads that plan.
     ///
     /// # Errors
     /// If the system refuses a thread.
@@ -215,17 +214,21 @@ impl Workers {
         at_work: &AtWork,
     ) -> io::Result<Self> {
         let count = count.max(1);
-        let [queue, plannings, stream_plannings] = [count, PLANNERS, 1].map(Queue::new);
-        let mut workers = Self { queue, plannings, stream_plannings, threads: Vec::new() };
+        let [queue, quick, plannings, stream_plannings] =
+            [count, count, PLANNERS, 1].map(Queue::new);
+        let mut workers = Self { queue, quick, plannings, stream_plannings, threads: Vec::new() };
         let threads = (0..count)
             .map(|number| (format!("worker-{number}"), &workers.queue))
+            .chain((0..count).map(|number| (format!("quick-{number}"), &workers.quick)))
             .chain((0..PLANNERS).map(|number| (format!("planner-{number}"), &workers.plannings)))
             .chain([("stream-planner".to_owned(), &workers.stream_plannings)]);
+        let alone = Arc::default();
         for (name, queue) in threads {
             let records = LogRecords {
                 log: log.clone(),
                 scratch: Arc::clone(scratch),
                 queue: Arc::clone(queue),
+                alone: Arc::clone(&alone),
                 done: done.clone(),
                 meters: Arc::clone(meters),
                 at_work: at_work.clone(),
@@ -246,6 +249,7 @@ impl Workers {
         let queue = match &task {
             Task::Plan(planning) if planning.holds_events() => &self.stream_plannings,
             Task::Plan(_) => &self.plannings,
+            _ if is_quick(&task) => &self.quick,
             _ => &self.queue,
         };
         queue.push(id, task);
@@ -254,7 +258,7 @@ impl Workers {
 
 impl Drop for Workers {
     fn drop(&mut self) {
-        [&self.queue, &self.plannings, &self.stream_plannings]
+        [&self.queue, &self.quick, &self.plannings, &self.stream_plannings]
             .iter()
             .for_each(|queue| queue.close());
         for thread in self.threads.drain(..) {

@@ -13,8 +13,10 @@ const PATIENCE: Duration = Duration::from_millis(10);
 /// have in memory is then little more than what the larger one has.
 const SMALLER: u64 = 8;
 
-/// So many other short tasks go before one that is [bulk](Task::is_bulk). Together they take less time than that one.
-const OVERTAKING: usize = 32;
+/// Whether a task belongs to the pool that takes no [bulk](Task::is_bulk) or long task.
+pub(super) fn is_quick(task: &Task) -> bool {
+    task.is_short() && !task.is_bulk()
+}
 
 /// The number of long tasks that may run at once on so many threads.
 #[must_use]
@@ -39,14 +41,9 @@ pub(super) struct Waiting {
 /// Batches can arrive without a pause for hours. Long tasks get half of the time then, so that results do
 /// not fall behind, and clients wait instead: one that has waited for [`PATIENCE`] is next.
 ///
-/// Short tasks that are bulk have a queue of their own, so that a post or a look-up waits for no publisher's window.
-///
 /// The core bounds the lanes: the short one by the batches in flight, the long one by jobs and slots.
 pub(super) struct Lanes {
     short: VecDeque<Waiting>,
-    bulk: VecDeque<Waiting>,
-    /// The short tasks that have gone before the first one of `bulk`.
-    overtaken: usize,
     long: VecDeque<Waiting>,
     running_short: usize,
     running_long: usize,
@@ -62,8 +59,6 @@ impl Lanes {
     pub(super) fn new(threads: usize) -> Self {
         Self {
             short: VecDeque::new(),
-            bulk: VecDeque::new(),
-            overtaken: 0,
             long: VecDeque::new(),
             running_short: 0,
             running_long: 0,
@@ -75,9 +70,7 @@ impl Lanes {
 
     pub(super) fn push(&mut self, id: u64, task: Task, now: Instant) {
         let waiting = Waiting { id, reads: bytes_read(&task), task };
-        if waiting.task.is_bulk() {
-            self.bulk.push_back(waiting);
-        } else if waiting.task.is_short() {
+        if waiting.task.is_short() {
             self.short.push_back(waiting);
         } else {
             self.long.push_back(waiting);
@@ -88,8 +81,7 @@ impl Lanes {
     /// The next task of a free thread.
     pub(super) fn next(&mut self, now: Instant) -> Option<Waiting> {
         let waited = self.waits_since.map(|since| now.saturating_duration_since(since));
-        let has_short = !(self.short.is_empty() && self.bulk.is_empty());
-        if waited.is_some_and(|waited| !has_short || waited >= PATIENCE) {
+        if waited.is_some_and(|waited| self.short.is_empty() || waited >= PATIENCE) {
             let task = self.long.pop_front()?;
             self.running_long += 1;
             self.waits_since = None;
@@ -125,13 +117,7 @@ impl Lanes {
     }
 
     fn next_short(&mut self) -> Option<Waiting> {
-        let task = if self.short.is_empty() || self.overtaken >= OVERTAKING {
-            self.overtaken = 0;
-            self.bulk.pop_front()?
-        } else {
-            self.overtaken += usize::from(!self.bulk.is_empty());
-            self.short.pop_front()?
-        };
+        let task = self.short.pop_front()?;
         self.running_short += 1;
         Some(task)
     }
@@ -254,13 +240,9 @@ mod tests {
     }
 
     #[test]
-    fn small_batches_overtake_large_ones_but_not_for_ever() {
-        let now = Instant::now();
-        let mut lanes = Lanes::new(1);
-        (1..=2).for_each(|id| lanes.push(id, batch(1 << 20), now));
-        (0..=OVERTAKING).for_each(|_| lanes.push(0, batch(200), now));
-        let order = Vec::from_iter(std::iter::from_fn(|| id(lanes.next(now))));
-        assert_eq!(order, [&[0; OVERTAKING][..], &[1, 0, 2]].concat());
+    fn small_batches_share_no_thread_with_large_ones_or_with_long_tasks() {
+        let tasks = [batch(200), short(), batch(1 << 20), long(100)];
+        assert_eq!(tasks.each_ref().map(is_quick), [true, true, false, false]);
     }
 
     /// A stream with more batches than the processors could map had no rows until they stopped.
