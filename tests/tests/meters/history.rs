@@ -18,6 +18,7 @@ tests::share_cluster!(
         a_wider_condition_gives_no_short_sum,
         a_summed_column_becomes_fractional,
         a_delete_from_a_view_chooses_its_rows_once_and_counts_them,
+        a_delete_from_a_view_warns_of_a_row_that_stays_below_its_condition,
         a_failing_expression_breaks_only_its_column_and_its_row_can_be_deleted
     ]
 );
@@ -258,4 +259,12 @@ fn a_delete_from_a_view_chooses_its_rows_once_and_counts_them(cluster: Cluster) 
         );
         assert_eq!(meter.csv("SELECT n FROM monthly ORDER BY month"), [rest, "5"]);
     }
+}
+
+fn a_delete_from_a_view_warns_of_a_row_that_stays_below_its_condition(cluster: Cluster) {
+    let meter = with_history(cluster, &[MONTHLY]);
+    let done = meter.sql("DELETE FROM monthly WHERE n > 1000").run().ok();
+    let said = format!("{}{}", done.stdout, done.stderr);
+    assert!(said.contains("deleted 0 rows") && said.contains("1 of these rows have"), "{said}");
+    assert_eq!(meter.csv("SELECT n FROM monthly ORDER BY month"), ["10", "1000", "5"]);
 }

@@ -30,7 +30,7 @@ pub(crate) async fn forget_rows(
         let message = format!("'{name}' is a view; UPDATE the events of the stream '{stream}'");
         return Err(Error::coded(SqlState::WRONG_KIND, message));
     }
-    let keys = selected_keys(run, &old.open.view, change).await?;
+    let keys = selected_keys(run, &old.open.view, change, |_| true).await?;
     for (nth, some) in keys.chunks(FORGOTTEN).enumerate() {
         forget_keys(run, &old, name, some).await.map_err(|error| match error {
             _ if error.is_stale() => unknown_outcome("other statements keep changing the view"),
@@ -44,11 +44,12 @@ pub(crate) async fn forget_rows(
     Ok(Answer::Deleted { table: old.named.name(), rows: keys.len().saturating_sub(left) as u64 })
 }
 
-/// The hashes of the keys that a statement selects now, in order.
+/// The wanted hashes of the keys that a statement selects now, in order.
 async fn selected_keys(
     run: &mut Run<'_>,
     view: &View,
     change: &Change,
+    is_wanted: impl Fn(&u128) -> bool,
 ) -> Result<Vec<u128>, Error> {
     let Change { name, alias, .. } = change;
     let places = BTreeSet::from_iter(view.key_columns().into_iter().chain(view.window_column()));
@@ -60,7 +61,9 @@ async fn selected_keys(
     let query = Query::generated(format!("SELECT DISTINCT {columns}1 AS \"#\" {from}"));
     let mut keys = Vec::new();
     run.rows_aside(query).await?.visit(usize::MAX, |row| {
-        keys.push(View::hash_of_key_texts(row.fields().take(places.len())))
+        keys.extend(
+            Some(View::hash_of_key_texts(row.fields().take(places.len()))).filter(&is_wanted),
+        )
     })?;
     keys.sort_unstable();
     Ok(keys)
@@ -112,17 +115,20 @@ async fn replace_without(
         .await
 }
 
-/// Counts the forgotten keys that the statement still selects, and warns of them. It has taken effect, so it must not fail.
+/// Counts the forgotten keys that still have rows, and warns of them. It has taken effect, so it must not fail.
 async fn count_left(run: &mut Run<'_>, old: &ChangedView, change: &Change, keys: &[u128]) -> usize {
+    // Their rows have other values now, which the condition might not select.
+    let all = Change { others: None, condition: None, ..change.clone() };
+    let is_forgotten = |key: &u128| keys.binary_search(key).is_ok();
     let mut attempts = Attempts::new(false);
     let now = loop {
         begin_step(run);
-        let outcome = selected_keys(&mut run.aside(), &old.open.view, change).await;
+        let outcome = selected_keys(&mut run.aside(), &old.open.view, &all, is_forgotten).await;
         if !attempts.again(run.txn, outcome.as_ref().err()).await.unwrap_or(false) {
             break outcome;
         }
     };
-    let left = now.iter().flatten().filter(|key| keys.binary_search(key).is_ok()).count();
+    let left = now.as_ref().map_or(0, Vec::len);
     let which = match now {
         Ok(_) if left == 0 => return 0,
         Ok(_) => format!("{left} of these rows have"),
