@@ -232,7 +232,7 @@ Examples:
     },
     /// Show the members and their states
     Nodes,
-    /// Show the owners of the slots, and moves in progress
+    /// Show the owners of the slots, each node's share of each stream, and moves in progress
     Ring,
     /// Show events of the cluster: members that came and went, elections, revivals
     ///

@@ -61,7 +61,8 @@ pub(super) async fn ring(cluster: &Cluster, output: Output) -> Result<(), Error>
     };
     let listing = async { requests::jobs(cluster).await.map(|listing| listing.jobs) };
     let ring = Ring::from(&view).with_streams(workers(cluster, listing).await);
-    output.show(&ring, |ring| ring_text(&view, &work_text(ring)))
+    let members = cluster.view().await?;
+    output.show(&ring, |ring| ring_text(&view, &work_text(ring), &members))
 }
 
 pub(super) async fn drain(cluster: &Cluster, node: NodeId, output: Output) -> Result<(), Error> {
@@ -174,7 +175,7 @@ fn reasons(view: &ClusterView) -> String {
     view.members.iter().filter_map(reason).collect()
 }
 
-/// A table of what each node does for each stream, and a blank line.
+/// A table of what each node does for each stream, its legend, and a blank line.
 fn work_text(ring: &Ring) -> String {
     let Some(streams) = &ring.streams else {
         return "the streams could not be listed in time\n\n".to_owned();
@@ -193,10 +194,12 @@ fn work_text(ring: &Ring) -> String {
     if rows.is_empty() {
         return String::new();
     }
-    table(&["STREAM", "NODE", "STORES", "FOLDS", "HOSTS"], &[2, 3, 4], rows) + "\n\n"
+    table(&["STREAM", "NODE", "STORES", "FOLDS", "HOSTS"], &[2, 3, 4], rows)
+        + "\nSTORES: slots of events on the node's disk. FOLDS: slots whose events it adds up.\n\
+           HOSTS: shards of the views that it serves.\n\n"
 }
 
-fn ring_text(view: &RingView, work: &str) -> String {
+fn ring_text(view: &RingView, work: &str, members: &ClusterView) -> String {
     let rows = view
         .slots
         .iter()
@@ -213,5 +216,11 @@ fn ring_text(view: &RingView, work: &str) -> String {
             .collect();
         table(&["JOB", "TO", "ENTRIES"], &[2], rows)
     };
-    format!("{slots}\n\n{work}{moves}\nview {}", view.version)
+    let ClusterView { answered_by, members, .. } = members;
+    let alive = members.iter().filter(|member| member.state == MemberState::Alive).count();
+    format!(
+        "{slots}\n\n{work}{moves}\nmembership {}: {answered_by} sees {alive} of {} members alive",
+        view.version,
+        members.len()
+    )
 }

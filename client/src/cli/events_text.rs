@@ -109,7 +109,7 @@ fn lines(stream: &Stream) -> Vec<String> {
     }
     if stream.retired_publishers > 0 {
         let publishers = grouped(stream.retired_publishers);
-        lines.push(format!("retired: {publishers} publishers that have ended"));
+        lines.push(format!("ended publishers that are retired: {publishers}"));
     }
     if stream.kept_bytes > 0 {
         lines.push(format!("kept: {} bytes of events", grouped(stream.kept_bytes)));

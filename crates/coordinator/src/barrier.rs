@@ -249,6 +249,12 @@ impl Queries {
         is_enough
     }
 
+    /// The members that have not answered the last round.
+    pub(super) fn silent(&self) -> Vec<NodeId> {
+        let members = self.round.members.keys().copied();
+        members.filter(|node| !self.round.answered.contains(node)).collect()
+    }
+
     /// The places of the outbox at which transactions want their cuts.
     pub(super) fn stops(&self) -> impl Iterator<Item = Position> {
         self.all
@@ -330,6 +336,7 @@ mod tests {
         answer(&facts, &mut out, &mut queries, &[("a", 3), ("b", 5)]);
         answer(&facts, &mut out, &mut queries, &[("a", 3), ("a", 3)]);
         assert!(!queries.need_fold(&cut(0), &cut(9)));
+        assert_eq!(NodeId::join(&queries.silent(), " "), "b c");
         answer(&facts, &mut out, &mut queries, &[("c", 4)]);
         assert!(!queries.need_fold(&cut(5), &cut(9)));
         assert!(queries.need_fold(&cut(0), &cut(5)) && !queries.need_fold(&cut(0), &cut(4)));

@@ -5,9 +5,9 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use cortado_core::coordinator::{Facts, Origin, Outbox, StreamLog};
-use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::view::{Snapshot, ViewId, ViewStatus};
+use cortado_protocol::{JobId, NodeId};
 use cortado_stream::{Cut, StreamPlan};
 use cortado_views::{Manifest, Pinned};
 
@@ -37,7 +37,8 @@ fn obstacle(
 ) -> Option<&'static str> {
     let Some(held) = query.needs() else {
         return Some(
-            "too few nodes answer, and the others may have acknowledged events: start them, or cortado forget",
+            "too few nodes answer, and the others may have acknowledged events: start them or restore their network; \
+             cortado forget is for a node that is lost for good",
         );
     };
     if matches!(query.scope.kind, Kind::Coverage(..)) {
@@ -117,7 +118,11 @@ impl Stream {
                 log,
                 &query,
             ));
-            let message = format!("there is no exact answer yet: {}", why.unwrap_or_default());
+            let mut message = format!("there is no exact answer yet: {}", why.unwrap_or_default());
+            let silent = self.queries.silent();
+            if query.needs().is_none() && !silent.is_empty() {
+                message += &format!(" (no answer from {})", NodeId::join(&silent, ", "));
+            }
             let refusal = ClientResponse::error(ErrorKind::Unavailable, message);
             out.answer(query.origin, refusal, Bytes::new());
             self.queries.keep(query, &read);

@@ -218,7 +218,8 @@ pub struct StreamName {
 }
 
 fn time(ms: Option<i64>) -> Option<String> {
-    ms.filter(|ms| *ms != i64::MAX).map(time_text)
+    // A statement without events has the least watermark that is one.
+    ms.filter(|ms| (i64::MIN + 2..i64::MAX).contains(ms)).map(time_text)
 }
 
 impl Stream {

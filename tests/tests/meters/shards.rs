@@ -40,6 +40,8 @@ fn added_nodes_take_their_shares_and_scan_their_shards() {
     await_shares(&meter, 3);
     meter.cluster.local("add").args(&["--count", "3"]).run().ok();
     await_shares(&meter, 6);
+    let shown = meter.cluster.cortado(&["ring"]).run().ok().stdout;
+    assert!(shown.contains("HOSTS: shards") && shown.contains("6 of 6 members alive"), "{shown}");
     assert_eq!(meter.send("GET", "ring", "").json()["streams"][0]["stream"], "usage");
 
     // Only stages on the nodes have times.
