@@ -4,52 +4,78 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cortado_core::coordinator::{Facts, Outbox};
-use cortado_protocol::peer::{PeerMessage, ShardMessage};
+use cortado_protocol::peer::{EdgeCoverage, PeerMessage, ShardMessage};
 use cortado_protocol::{Coverage, JobId, META_SLOT, NodeId, Slot, SlotSet};
 use cortado_views::Hosts;
 
 /// A host hears at least this often that its memory is still needed.
 const RENEW_EVERY: Duration = Duration::from_secs(10);
 
+/// For each shard, how many owners could not get its segments.
+#[derive(Default)]
+pub(super) struct Turns(BTreeMap<Slot, usize>);
+
+impl Turns {
+    /// The hosts that the shards should have. Any worker must reach them.
+    pub(super) fn hosts(&self, facts: &Facts, job: JobId) -> Hosts {
+        let (placement, me) = (facts.placement(job), facts.config.node);
+        let host = |shard| {
+            let turn = self.0.get(&shard).copied().unwrap_or(0);
+            let owners =
+                placement.workers(shard).cycle().skip(turn).take(facts.config.replicas.into());
+            (shard, owners.min_by_key(|owner| !facts.is_reached_by_all(*owner)).unwrap_or(me))
+        };
+        let shards = (0..facts.jobs.get(job).map_or(0, |log| log.slots(&facts.config))).map(Slot);
+        shards.map(host).chain([(META_SLOT, me)]).collect()
+    }
+
+    /// Some shards go to their next owners.
+    pub(super) fn pass_on(&mut self, shards: SlotSet) {
+        shards.iter().for_each(|shard| *self.0.entry(shard).or_default() += 1);
+    }
+
+    /// Whether one of these shards has just been at the last of its owners.
+    pub(super) fn have_tried_all_owners(&self, facts: &Facts, shards: SlotSet) -> bool {
+        let mut turns = shards.iter().filter_map(|shard| self.0.get(&shard));
+        turns.any(|turn| turn.is_multiple_of(facts.config.replicas.into()))
+    }
+}
+
+/// The shards of which a host lacks segments, if it lacks these entries.
+pub(super) fn shards_of(missing: &[EdgeCoverage]) -> SlotSet {
+    let segments = missing.iter().filter(|part| part.edge.is_output());
+    segments.fold(SlotSet::EMPTY, |all, part| all.or(part.slots))
+}
+
 /// What the coordinator of one stream knows of the hosts.
 #[derive(Default)]
 pub(super) struct HostBook {
     /// The hosts that the shards should have, until the members change.
     wanted: Option<Hosts>,
-    /// How many owners could not get the segments of a shard.
-    passed_on: BTreeMap<Slot, usize>,
+    turns: Turns,
     /// The names under which each node may keep something, and when it has last heard of them.
     names: BTreeMap<NodeId, (Coverage, Duration)>,
 }
 
 impl HostBook {
-    /// The hosts that the shards should have. Any worker must reach them.
+    /// The hosts that the shards should have.
     pub(super) fn wanted(&mut self, facts: &Facts, job: JobId) -> &Hosts {
-        self.wanted.get_or_insert_with(|| {
-            let (placement, me) = (facts.placement(job), facts.config.node);
-            let host = |shard| {
-                let turn = self.passed_on.get(&shard).copied().unwrap_or(0);
-                let owners =
-                    placement.workers(shard).cycle().skip(turn).take(facts.config.replicas.into());
-                (shard, owners.min_by_key(|owner| !facts.is_reached_by_all(*owner)).unwrap_or(me))
-            };
-            let shards =
-                (0..facts.jobs.get(job).map_or(0, |log| log.slots(&facts.config))).map(Slot);
-            shards.map(host).chain([(META_SLOT, me)]).collect()
-        })
+        self.wanted.get_or_insert_with(|| self.turns.hosts(facts, job))
+    }
+
+    pub(super) fn turns(&self) -> &Turns {
+        &self.turns
     }
 
     /// The members have changed.
     pub(super) fn choose_again(&mut self) {
-        (self.wanted, self.passed_on) = (None, BTreeMap::new());
+        (self.wanted, self.turns) = (None, Turns::default());
     }
 
     /// Some shards go to their next owners.
     pub(super) fn pass_on(&mut self, shards: SlotSet) {
-        for shard in shards.iter() {
-            *self.passed_on.entry(shard).or_default() += 1;
-            self.wanted = None;
-        }
+        self.turns.pass_on(shards);
+        self.wanted.take_if(|_| !shards.is_empty());
     }
 
     /// A host is about to keep something under a name.

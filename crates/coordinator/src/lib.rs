@@ -106,6 +106,8 @@ pub struct Streams {
     pins: pins::Pins,
     /// Clients that wait for the hosts of shards.
     pages: pages::Pages,
+    /// The ended streams with shards that a host could not read.
+    ended_turns: BTreeMap<JobId, hosts::Turns>,
     /// The committed batches that this node sends, for any coordinator.
     couriers: couriers::Couriers,
     /// When their memory is counted next.
@@ -293,7 +295,9 @@ impl Streams {
         is_proof: bool,
     ) {
         self.reads.on_incomplete(facts, out, attempt, missing, is_proof);
-        self.pages.on_incomplete(facts, out, attempt, missing);
+        if let Some(read) = self.pages.on_incomplete(facts, out, attempt, missing) {
+            self.read_elsewhere(facts, out, &read, hosts::shards_of(missing));
+        }
         self.take_checked(facts);
         let Some(stream) = self.all.get_mut(&job) else { return };
         let _within = stream.span.clone().entered();
@@ -315,7 +319,7 @@ impl Streams {
                 });
                 let Some(is_stuck) = is_stuck else {
                     if stream.slot_rounds().any(|round| round.pass_on(attempt, missing).is_some()) {
-                        stream.pass_shards_on(missing);
+                        stream.pass_shards_on(hosts::shards_of(missing));
                     }
                     return;
                 };

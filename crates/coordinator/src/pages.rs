@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_core::coordinator::{Facts, Origin, Outbox, ShardRequest, ShardWork};
+use cortado_core::coordinator::{Facts, Origin, Outbox, ShardRequest};
 use cortado_protocol::client::{ClientResponse, ErrorKind};
 use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::stream::StreamResponse;
@@ -16,12 +16,14 @@ use crate::slot_round::SlotRound;
 /// By then the client's node has asked again.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-struct Read {
+/// One client's request to one host.
+pub(super) struct Read {
     origin: Origin,
-    job: JobId,
+    pub(super) job: JobId,
+    pub(super) host: NodeId,
+    /// Its snapshot, unless it reads a baseline.
+    pub(super) snapshot: Option<u64>,
     round: SlotRound,
-    /// Whether it is of a snapshot, and not of a baseline.
-    is_page: bool,
     since: Duration,
 }
 
@@ -36,11 +38,11 @@ impl Pages {
         facts: &Facts,
         out: &mut Outbox,
         (origin, job): (Origin, JobId),
+        snapshot: Option<u64>,
         request: (NodeId, SlotSet, ShardRequest),
     ) {
-        let is_page = matches!(request.2.work, ShardWork::Page(..));
-        let mut read =
-            Read { origin, job, round: SlotRound::at_hosts([request]), is_page, since: facts.now };
+        let (host, round) = (request.0, SlotRound::at_hosts([request]));
+        let mut read = Read { origin, job, host, snapshot, round, since: facts.now };
         read.round.ask(facts, out, job);
         match read.round.asked.keys().next() {
             Some(&attempt) => _ = self.0.insert(attempt, read),
@@ -65,21 +67,25 @@ impl Pages {
         true
     }
 
-    /// A host lacks these entries, or else segments in memory.
+    /// A host lacks these entries, or else segments in memory. Returns the read without an answer if another owner may have them.
     pub(super) fn on_incomplete(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
         attempt: u64,
         missing: &[EdgeCoverage],
-    ) {
-        let Some(read) = self.0.remove(&attempt) else { return };
+    ) -> Option<Read> {
+        let read = self.0.remove(&attempt)?;
         let is_gone = |part: &EdgeCoverage| {
             let first = facts.retention.floors(read.job).zip(part.coverage.iter().next());
             part.edge == Edge::JOB
                 || first.is_some_and(|(floors, first)| floors.is_gone(part.edge, first))
         };
-        read.fail(out, missing.is_empty() || missing.iter().any(is_gone));
+        if missing.is_empty() || missing.iter().any(is_gone) {
+            read.fail(out, true);
+            return None;
+        }
+        Some(read)
     }
 
     /// The rows can't be computed.
@@ -105,8 +111,8 @@ impl Pages {
 
 impl Read {
     /// Tells the client to ask again, or to take a new snapshot if the rows of this one are gone.
-    fn fail(&self, out: &mut Outbox, is_gone: bool) {
-        let response = match is_gone && self.is_page {
+    pub(super) fn fail(&self, out: &mut Outbox, is_gone: bool) {
+        let response = match is_gone && self.snapshot.is_some() {
             true => ClientResponse::Stream(StreamResponse::View(ViewResponse::Expired)),
             false => ClientResponse::error(
                 ErrorKind::Unavailable,

@@ -116,6 +116,11 @@ impl Pins {
         frame::from_postcard(pin).into_iter().for_each(|pin| self.keep(now, id, pin));
     }
 
+    /// Drops a snapshot of another node, so that its pages are asked of the coordinator.
+    pub(super) fn give_back(&mut self, job: JobId, snapshot: u64) {
+        self.0.remove(&(job, snapshot));
+    }
+
     /// Whether a caller may read the page of a request here, without the coordinator.
     pub(super) fn has_borrowed(
         &self,

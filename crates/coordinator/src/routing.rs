@@ -88,6 +88,7 @@ impl StreamCoordinator for Streams {
                 self.all.remove(&job);
                 self.reads.forget(out, job);
                 self.pins.forget(job);
+                self.ended_turns.remove(&job);
             }
             Event::Lent { job, snapshot, pin } => self.pins.borrow(facts.now, (job, snapshot), pin),
             Event::Renewed { job, snapshot } => self.pins.renew(facts.now, job, snapshot),

@@ -1,11 +1,14 @@
 //! Counts what the requests to one meter cost, in a cluster of any size.
 
-use std::cell::{Cell, RefCell};
+pub(crate) mod progress;
+
+use std::cell::RefCell;
 use std::ops::Range;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cortado_log::MemStorage;
 use cortado_membership::ring;
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::stream::{Place, StreamRequest};
@@ -68,6 +71,8 @@ struct Client {
     port: PublisherPort<'static>,
     plan: StreamPlan,
     coordinator: usize,
+    /// The disk of each node.
+    disks: Vec<Arc<MemStorage>>,
     traffic: Rc<RefCell<Traffic>>,
     costs: Vec<Cost>,
 }
@@ -79,16 +84,6 @@ struct Client {
 pub fn meter_costs(seed: u64, nodes: usize) -> Result<Vec<Cost>, String> {
     with_client(seed, nodes, async |client, machine| {
         client.run(session_at(machine, 0, Role::Reader)).await
-    })
-}
-
-/// Publishes batches that each displace an event, until a `VACUUM` has ended. Returns their number, which is `limit` at most.
-///
-/// # Errors
-/// If a request fails.
-pub fn batches_beside_a_vacuum(seed: u64, limit: usize) -> Result<usize, String> {
-    with_client(seed, 3, async move |client, machine| {
-        client.beside_a_vacuum(session_at(machine, 0, Role::Admin), limit).await
     })
 }
 
@@ -104,8 +99,9 @@ fn with_client<T: Default + 'static>(
     let (traffic, outcome) =
         (Rc::clone(world.traffic.get_or_insert_default()), Rc::<RefCell<T>>::default());
     let found = Rc::clone(&outcome);
+    let disks = Vec::from_iter(world.nodes.iter().map(|node| Arc::clone(&node.storage)));
     let program = async move |machine: Machine| {
-        let run = async { work(Client::open(&machine, nodes, traffic).await?, &machine).await };
+        let run = async { work(Client::open(&machine, disks, traffic).await?, &machine).await };
         run.await.map(|outcome| _ = found.replace(outcome)).map_err(|error| error.to_string())
     };
     world.clients.push(Actor::Hosted(Box::new(Hosted::new(program))));
@@ -144,7 +140,7 @@ fn look_up(customer: usize) -> String {
 impl Client {
     async fn open(
         machine: &Machine,
-        nodes: usize,
+        disks: Vec<Arc<MemStorage>>,
         traffic: Rc<RefCell<Traffic>>,
     ) -> Result<Self, Error> {
         let at = |node| Inside::new(machine.connect(Some(node)), Caller::new("admin", Role::Admin));
@@ -152,7 +148,7 @@ impl Client {
         let job = streams::find(&at(0), "usage").await?.expect("it was just created").job;
         let plan = StreamPlan::parse(&requests::spec(&at(0), job).await?.plan_toml)
             .expect("a node took the plan");
-        let [coordinator, node] = first_and_last_owner(job, nodes);
+        let [coordinator, node] = first_and_last_owner(job, disks.len());
         let options = LiveOptions {
             name: "posts".to_owned(),
             naming: Naming::Exact,
@@ -168,6 +164,7 @@ impl Client {
             port: port(),
             plan,
             coordinator,
+            disks,
             traffic,
             costs: Vec::new(),
         })
@@ -281,26 +278,6 @@ impl Client {
             hops_since(began),
         );
         Ok(())
-    }
-
-    async fn beside_a_vacuum(mut self, mut admin: Session, limit: usize) -> Result<usize, Error> {
-        const EACH: usize = 500;
-        self.send(0..EACH, 30).await?;
-        let has_ended = Cell::new(false);
-        let vacuum = async {
-            tokio::time::sleep(20 * ROUND_TRIP).await;
-            execute(&mut admin, "VACUUM usage").await.map(|()| has_ended.set(true))
-        };
-        let publish = async {
-            let mut sent = 1;
-            while sent < limit && !has_ended.get() {
-                let new = (sent * EACH..(sent + 1) * EACH).map(|number| (number, 30));
-                self.send_each(new.chain([(sent * EACH - 1, 20)])).await?;
-                sent += 1;
-            }
-            Ok(sent)
-        };
-        Ok(tokio::try_join!(vacuum, publish)?.1)
     }
 
     fn note(&mut self, name: &'static str, requests: usize, hops: u32) {

@@ -1,7 +1,7 @@
 //! What the requests to one meter cost. A machine with few cores hides the busiest node, so the simulator counts.
 
 use sim::traffic::{Kind, Traffic};
-use sim::{Cost, batches_beside_a_vacuum, meter_costs};
+use sim::{Cost, batches_beside, meter_costs, read_beside_a_full_disk};
 
 const REPLICAS: usize = 3;
 
@@ -133,6 +133,23 @@ fn on_48_nodes() {
 
 #[test]
 fn repairs_without_a_pause_hold_up_no_checkpoint_for_long() {
-    let batches = batches_beside_a_vacuum(1, 300).expect("all requests succeed");
+    let batches = batches_beside(1, &[], "VACUUM usage", 300).expect("all requests succeed");
     assert!(batches < 150, "{batches}");
+}
+
+#[test]
+fn repairs_without_a_pause_let_a_new_view_be_filled() {
+    /// Events of an hour that no repair folds again. A new view takes several steps for them.
+    const EARLIER: &str = "INSERT INTO usage
+        SELECT md5(n::text), '2023-11-14T10:00:00Z', 'c' || n % 100, n FROM generate_series(1, 40000) AS g(n)";
+    let statements =
+        "CREATE MATERIALIZED VIEW calls AS SELECT subject, count(*) AS n FROM usage GROUP BY ALL;
+        SELECT n FROM calls WHERE subject = 'c1'";
+    let batches = batches_beside(1, &[EARLIER], statements, 300).expect("all requests succeed");
+    assert!(batches < 150, "{batches}");
+}
+
+#[test]
+fn the_shards_of_a_host_with_a_full_disk_are_read_at_other_owners() {
+    assert_eq!([false, true].map(|stop| read_beside_a_full_disk(1, stop)), [Ok(()), Ok(())]);
 }

@@ -67,6 +67,7 @@ impl Streams {
                     facts,
                     out,
                     (origin, job),
+                    None,
                     (host, SlotSet::one(shard), ShardRequest { coordinator, work }),
                 );
             }

@@ -7,12 +7,12 @@ use cortado_core::coordinator::{
 };
 use cortado_engine::Budget;
 use cortado_engine::sql::SqlState;
-use cortado_protocol::JobId;
 use cortado_protocol::catalog::NameId;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::stream::{SchemaFile, StreamResponse, Vacuum};
 use cortado_protocol::view::{VIEWS, ViewId, ViewRequest, ViewResponse, ViewSpec};
+use cortado_protocol::{JobId, SlotSet};
 use cortado_stream::{Columns, SchemaSet, StreamPlan, Webhook};
 use cortado_views::{Hosts, Manifest, Pinned};
 
@@ -21,7 +21,8 @@ use super::changes;
 use super::checks::{check_definition, check_inputs};
 use crate::barrier::{Kind, Scope};
 use crate::errors::{is_to_end, just_begun};
-use crate::hosts::HostBook;
+use crate::hosts::Turns;
+use crate::pages::Read;
 use crate::stream::Stream;
 use crate::{Streams, reading, snapshots};
 
@@ -198,18 +199,56 @@ impl Streams {
                 columns,
             };
             let work = ShardWork::Page(page.view, Box::new(wanted));
-            Some((host, shards, ShardRequest { coordinator: pin.coordinator, work }))
+            let request = ShardRequest { coordinator: pin.coordinator, work };
+            Some((page.snapshot, (host, shards, request)))
         });
-        let Some(request) = request else { return now(response(ViewResponse::Expired)) };
-        self.pages.ask(facts, out, (origin, job), request);
+        let Some((snapshot, request)) = request else {
+            return now(response(ViewResponse::Expired));
+        };
+        self.pages.ask(facts, out, (origin, job), Some(snapshot), request);
         Answer::Later
+    }
+
+    /// The host of a read can't get the logged segments of some shards, for example because its disk is full. The coordinator
+    /// passes these shards on, and the client begins again.
+    pub(crate) fn read_elsewhere(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        read: &Read,
+        shards: SlotSet,
+    ) {
+        let &Read { job, host, snapshot, .. } = read;
+        if !facts.is_coordinator(job) {
+            snapshot.into_iter().for_each(|snapshot| self.pins.give_back(job, snapshot));
+            return read.fail(out, false);
+        }
+        let shards = shards.minus(SlotSet::META);
+        let at_host = |hosts: Hosts| {
+            hosts.sharing(shards).find(|(node, _)| *node == host).map(|(_, share)| share)
+        };
+        // Several reads may fail at one host.
+        let unmoved = at_host(self.hosts_of(facts, job)).unwrap_or_default();
+        let turns = match self.all.get_mut(&job) {
+            Some(stream) => {
+                stream.pass_shards_on(unmoved);
+                stream.hosts.turns()
+            }
+            None => {
+                let turns = self.ended_turns.entry(job).or_default();
+                turns.pass_on(unmoved);
+                turns
+            }
+        };
+        let has_moved = at_host(turns.hosts(facts, job)).unwrap_or_default() != shards;
+        read.fail(out, has_moved && !turns.have_tried_all_owners(facts, shards));
     }
 
     /// The hosts for runs that are in the log.
     pub(super) fn hosts_of(&mut self, facts: &Facts, job: JobId) -> Hosts {
         match self.all.get_mut(&job) {
             Some(stream) => stream.hosts.wanted(facts, job).clone(),
-            None => HostBook::default().wanted(facts, job).clone(),
+            None => self.ended_turns.get(&job).unwrap_or(&Turns::default()).hosts(facts, job),
         }
     }
 

@@ -82,6 +82,8 @@ pub(crate) struct Live {
     pub(crate) next_fold: Option<Box<NextFold>>,
     /// Whether the last fold that has ended or failed was one of a repair, or for a new view.
     pub(crate) has_just_refolded: bool,
+    /// Whether a step of a repair has begun since the last step for a new view.
+    pub(crate) has_passed_fill: bool,
     pub(crate) errands: Vec<Errand>,
     pub(crate) backoff: Backoff,
     pub(crate) hosts: Hosts,

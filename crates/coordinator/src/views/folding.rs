@@ -119,12 +119,19 @@ impl Maintenance<'_> {
         !self.live.manifest.trees.values().any(Tree::is_crowded)
     }
 
+    /// Whether a new view gets a step before the next fold. Each fold may cause a repair, which would pass that view again.
+    pub(super) fn is_fill_due(&self) -> bool {
+        self.live.has_passed_fill
+            && self.live.manifest.refolds.front().is_some_and(|refold| !refold.is_repair)
+    }
+
     /// Folds the next batches of the first [`Refold`]. Such folds alternate with those of new batches.
     pub(super) fn refold(&mut self, out: &mut Outbox) -> bool {
-        let is_next_due = self.live.next_fold.is_some() && !self.has_reached_target();
+        let is_next_due =
+            self.live.next_fold.is_some() && !self.has_reached_target() && !self.is_fill_due();
         let may_begin = self.has_room() && !(is_next_due && self.live.has_just_refolded);
         let refold = self.live.manifest.refolds.front().filter(|_| may_begin);
-        let Some(Refold { views, cut, panes, batches, keys, .. }) = refold.cloned() else {
+        let Some(Refold { views, cut, panes, batches, is_repair, keys }) = refold.cloned() else {
             return false;
         };
         let (batches, bytes) =
@@ -134,7 +141,7 @@ impl Maintenance<'_> {
         let request = self.stream.fold_request(self.log, cut, batches, &panes, scope);
         let (fold, round) = self.first_phase(out, &FoldRequest { views, ..request }, bytes);
         self.begin_phase(fold, Phase::States, round);
-        self.live.has_just_refolded = true;
+        (self.live.has_just_refolded, self.live.has_passed_fill) = (true, is_repair);
         true
     }
 

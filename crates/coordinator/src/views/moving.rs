@@ -4,7 +4,6 @@
 //! manifest, as they do under a new coordinator.
 
 use cortado_core::coordinator::{Facts, Outbox};
-use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::view::Worker;
 use cortado_protocol::{Coverage, JobId, NodeId, Slot, SlotSet};
 use cortado_views::{Run, Tree};
@@ -66,10 +65,8 @@ impl Stream {
         }
     }
 
-    /// A host can't get these entries, so their shards move. Runs in memory can't be flushed if their merge needs such entries.
-    pub(crate) fn pass_shards_on(&mut self, missing: &[EdgeCoverage]) {
-        let segments = missing.iter().filter(|part| part.edge.is_output());
-        let shards = segments.fold(SlotSet::EMPTY, |all, part| all.or(part.slots));
+    /// A host can't get the segments of these shards, so they move. Runs in memory can't be flushed if their merge needs such segments.
+    pub(crate) fn pass_shards_on(&mut self, shards: SlotSet) {
         self.hosts.pass_on(shards);
         if let Some(live) = &mut self.state.views.live {
             let merges = live.manifest.trees.values().flat_map(|tree| &tree.compactions);

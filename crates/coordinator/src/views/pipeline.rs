@@ -104,7 +104,7 @@ impl Maintenance<'_> {
 
     /// Begins the later phases of the next fold, and the first phase of the fold after it. Returns whether it does.
     pub(super) fn fold(&mut self, out: &mut Outbox) -> Result<bool, ViewsError> {
-        let may_fold = !self.has_reached_target() && self.has_room();
+        let may_fold = !self.has_reached_target() && self.has_room() && !self.is_fill_due();
         let Some(next) = self.live.next_fold.take_if(|next| may_fold && next.is_ready()) else {
             return Ok(false);
         };
