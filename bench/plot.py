@@ -13,7 +13,7 @@ def gains(nodes: Sequence[int], lines: dict[str, list[float]], file: Path) -> No
     picture = figure.Figure(figsize=(6.4, 3.8), layout="constrained")
     axes = picture.subplots()
     axes.plot(nodes, [count / nodes[0] for count in nodes], ":", color="gray", label="the limit")
-    for (name, values), marker in zip(lines.items(), cycle("os^vDx")):
+    for (name, values), marker in zip(lines.items(), cycle("os^vDx+")):
         axes.plot(nodes, values, marker=marker, label=name)
     axes.set(xticks=nodes, xlabel="nodes", ylabel="gain in the busiest node's processor time")
     axes.set_ylim(bottom=0)

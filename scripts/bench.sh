@@ -15,7 +15,7 @@
 #   scripts/bench.sh --backup [--scale 0.1] [--runs 3]    backups and snapshots; see results/backup.md
 #   BENCH_DIR=/elsewhere scripts/bench.sh          BENCH_BIN=DIR: programs built before
 #   BENCH_MEASURES='jobs start' scripts/bench.sh --storage    only these methods of bench/storage.py
-#   BENCH_MEASURES='meter grown posts lookups coffee tpch' BENCH_NODES='3 12' BENCH_SIZE=0.1 scripts/bench.sh --scale --runs 2
+#   BENCH_MEASURES='meter grown posts few_clients lookups coffee tpch' BENCH_NODES='3 12' BENCH_SIZE=0.1 scripts/bench.sh --scale --runs 2
 #                    the gain from more nodes, for a tenth of the work and two placements; stderr has each node's time
 #   BENCH_MEASURES=against BENCH_AGAINST=DIR scripts/bench.sh --events    by turns with the programs in DIR
 #

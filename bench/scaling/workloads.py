@@ -26,6 +26,7 @@ TITLES = {
     "meter": "one meter",
     "grown": "one meter, made on three nodes",
     "posts": "single posts",
+    "few_clients": "single posts of few clients",
     "lookups": "look-ups",
     "coffee": "the coffee job",
     "tpch": "TPC-H",
@@ -33,8 +34,8 @@ TITLES = {
 EVENTS = 1_000_000
 CUSTOMERS = 20_000
 REQUESTS = 48_000
-# Connections to all nodes together.
-CLIENTS = 48
+# Connections to each node. At the same latency, a cluster that answers more requests a second has more of them under way.
+CLIENTS = 16
 
 
 @dataclass(frozen=True)
@@ -45,10 +46,9 @@ class Run:
     coordinator: str | None = None
 
 
-def send_to_all(meter: Meter, path: str, bodies: list[str]) -> list[Any]:
+def send_to_all(meter: Meter, path: str, bodies: list[str], clients_each: int = CLIENTS) -> list[Any]:
     """Deals requests out to the nodes. Unlike wrk, it sends no more of them to a node that answers sooner."""
-    addresses = list(meter.addresses().values())
-    clients = addresses * max(1, CLIENTS // len(addresses))
+    clients = list(meter.addresses().values()) * clients_each
     responses: list[Any] = [None] * len(bodies)
 
     def send(client: int) -> None:
@@ -115,14 +115,18 @@ class Workloads:
     def grown(self, nodes: int) -> Run:
         return self.meter(NODES, nodes - NODES)
 
-    def posts(self, nodes: int) -> Run:
+    def posts(self, nodes: int, clients_each: int = CLIENTS) -> Run:
         # A post of an event that is older than the retention also asks whether it is too late.
         now = datetime.now(UTC).replace(tzinfo=None)
         events = [event(n, now, f"customer-{n % CUSTOMERS}", 7) for n in range(self.scaled(REQUESTS))]
         with self.hourly(nodes) as meter:
-            run = into_view(meter, lambda: send_to_all(meter, POST.path, events))
+            run = into_view(meter, lambda: send_to_all(meter, POST.path, events, clients_each))
             check("the totals", meter.totals("hourly"), [[7 * len(events), len(events)]])
         return run
+
+    def few_clients(self, nodes: int) -> Run:
+        """All nodes together have the connections of three, so that fewer posts share a batch."""
+        return self.posts(nodes, max(1, CLIENTS * NODES // nodes))
 
     def lookups(self, nodes: int) -> Run:
         asked = [n % CUSTOMERS for n in range(self.scaled(REQUESTS))]
