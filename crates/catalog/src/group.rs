@@ -165,7 +165,7 @@ impl Group {
             (Message::Snapshot(snapshot), None) => self.install(*snapshot),
             (Message::PreVote(last), None) => {
                 let agrees = self.leader(view.now).is_none_or(|leader| leader == node)
-                    && last >= self.log.last();
+                    && self.log.may_elect(last);
                 out.extend(agrees.then_some((node, Message::WouldVote)));
             }
             (Message::WouldVote, None) => self.on_support(view.now, voter_id),

@@ -119,6 +119,23 @@ impl Log {
         self.raft.log().entries().contains(position.into())
     }
 
+    /// Whether a candidate whose log ends here is recent enough for this node's vote.
+    ///
+    /// A node can't campaign once its log has the configuration that removes it. But those that have only the joint one need its
+    /// vote. It gives that vote although its log is longer: the joint configuration is committed, so whatever has been committed
+    /// since is on a majority of the new voters, and the candidate needs such a majority, too.
+    pub(crate) fn may_elect(&self, last: Position) -> bool {
+        let me = self.raft.id();
+        let is_leaving = |(position, config): (LogPosition, &ClusterConfig)| {
+            position == last.into()
+                && config.is_joint_consensus()
+                && !config.new_voters.contains(&me)
+        };
+        let at_last = self.raft.log().get_position_and_config(LogIndex::new(last.index));
+        last >= self.last()
+            || !self.config().votes(self.voter_id()) && at_last.is_some_and(is_leaving)
+    }
+
     /// The entries behind a position; none if the log lacks it.
     pub(crate) fn after(&self, position: Position) -> Vec<Entry> {
         self.raft
@@ -222,6 +239,7 @@ impl Log {
         let from = from.id();
         match message {
             Raft::RequestVote { term, last } => {
+                let last = if self.may_elect(last) { last.max(self.last()) } else { last };
                 let (term, last_position) = (Term::new(term), last.into());
                 self.handle(&RequestVoteCall { from, term, last_position })
             }
@@ -350,5 +368,37 @@ impl From<LogPosition> for Position {
 impl From<Position> for LogPosition {
     fn from(Position { term, index }: Position) -> Self {
         Self::new(Term::new(term), LogIndex::new(index))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn config(voters: &[u64], next: &[u64]) -> Configuration {
+        let [voters, next] = [voters, next].map(|ids| ids.iter().copied().map(VoterId).collect());
+        Configuration { voters, next, ..Configuration::default() }
+    }
+
+    /// Whether a voter grants its vote to a log that ends at an index. Its own has so many of the two steps that remove voter 4.
+    fn votes(voter: u64, steps: usize, index: u64) -> bool {
+        let changes = [config(&[1, 2, 3, 4], &[1, 2, 3]), config(&[1, 2, 3], &[])];
+        let mut entries = Vec::from_iter(changes.map(Entry::Configuration));
+        entries.splice(steps.., [Entry::Term(2)]);
+        let (position, config) = (Position { term: 1, index: 1 }, config(&[1, 2, 3, 4], &[]));
+        let snapshot = Snapshot { position, config, state: State::default() };
+        let mut log =
+            Log::open(VoterId(voter), StoredLog { term: 2, vote: None, snapshot, entries });
+        let request = Raft::RequestVote { term: 3, last: Position { term: 1, index } };
+        assert!(log.receive(VoterId(1), request).is_ok());
+        log.hard_state().1 == Some(VoterId(1))
+    }
+
+    #[test]
+    fn a_removed_voter_elects_a_shorter_log_only_if_that_has_the_committed_joint_configuration() {
+        assert!(votes(4, 2, 2));
+        assert!(!votes(4, 2, 1), "the candidate lacks the joint configuration");
+        assert!(!votes(4, 1, 2), "this voter can still campaign");
+        assert!(!votes(3, 2, 2), "this voter stays");
     }
 }
