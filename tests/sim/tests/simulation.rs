@@ -213,6 +213,16 @@ fn a_node_that_is_alone_with_another_copy_publishes_nothing() {
 }
 
 #[test]
+fn the_catalog_gets_a_leader_although_only_a_removed_voter_knows_of_its_removal() {
+    run(17_002_188, Scenario::of_seed(17_002_188));
+}
+
+#[test]
+fn of_two_sessions_that_open_one_outbox_only_one_is_confirmed() {
+    run(17_012_855, Scenario::of_seed(17_012_855));
+}
+
+#[test]
 fn the_runs_of_large_views_cause_no_endless_compactions() {
     run(418, Scenario::with_views(418));
 }

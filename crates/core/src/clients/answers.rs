@@ -13,7 +13,7 @@ use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{JobEntry, JobState};
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::StreamRequest;
-use cortado_protocol::{EntryKey, JobId};
+use cortado_protocol::{EntryKey, JobId, content_hash, frame};
 
 use crate::facts::Facts;
 use crate::jobs::log::dropped;
@@ -53,6 +53,8 @@ struct Clients {
     waiting: Vec<(Origin, Duration)>,
     /// They wait for an entry of the job log to be durable.
     entries: BTreeMap<u64, Vec<Origin>>,
+    /// The hashes of those of these entries that clients have asked for.
+    contents: BTreeMap<u64, u64>,
     /// They wait for the job to be deleted.
     deletions: Vec<Origin>,
     /// Every reachable member was asked for the job's log since this node became the coordinator.
@@ -135,9 +137,21 @@ impl Answers {
         self.clients.get(&job).is_some_and(waits)
     }
 
-    /// Asks the router to write an entry to the job log, and lets the client wait for it.
-    pub(crate) fn record(&mut self, origin: Origin, job: JobId, entry: JobEntry) -> Next {
+    /// Asks the router to write an entry to the job log, and lets the client wait for it. Clients wait for a number, so one
+    /// with another content than the entry that is being written has to ask again.
+    pub(crate) fn record(
+        &mut self,
+        out: &mut Outbox,
+        origin: Origin,
+        job: JobId,
+        entry: JobEntry,
+    ) -> Next {
         let clients = self.clients.entry(job).or_default();
+        let content = content_hash(&frame::to_postcard(&entry));
+        if *clients.contents.entry(entry.number()).or_insert(content) != content {
+            let message = "a rival request is being stored: try again";
+            return respond(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));
+        }
         clients.fresh |= entry.number() == JobEntry::SPEC;
         clients.wait_for_entry(entry.number(), [origin]);
         Next::Record { job, entry: Box::new(entry) }
@@ -321,7 +335,11 @@ impl Clients {
     fn take_waiting(&mut self, number: u64) -> Vec<Origin> {
         let numbers =
             [number].into_iter().chain(JobEntry::is_outcome(number).then_some(JobEntry::MANIFEST));
-        numbers.filter_map(|number| self.entries.remove(&number)).flatten().collect()
+        let take = |number| {
+            self.contents.remove(&number);
+            self.entries.remove(&number)
+        };
+        numbers.filter_map(take).flatten().collect()
     }
 }
 

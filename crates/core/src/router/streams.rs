@@ -45,7 +45,7 @@ impl Core {
                 self.lead_answers(answers::Next::Catalog(*change, origin, asked.into()))
             }
             Answer::Record(entry) => {
-                let next = self.answers.record(origin, job, *entry);
+                let next = self.answers.record(&mut self.out, origin, job, *entry);
                 self.lead_answers(next);
             }
         }

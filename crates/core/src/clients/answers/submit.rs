@@ -74,7 +74,7 @@ impl Answers {
             Some(heritage) => JobEntry::Restored(rules, spec, heritage),
             None => JobEntry::spec(rules, spec),
         };
-        Ok(self.record(origin, job, entry))
+        Ok(self.record(out, origin, job, entry))
     }
 }
 

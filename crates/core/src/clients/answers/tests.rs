@@ -313,6 +313,19 @@ fn the_end_of_a_table_may_be_declared_twice_but_not_changed() {
 }
 
 #[test]
+fn a_request_gets_no_confirmation_of_a_rival_that_is_being_stored() {
+    let mut bench = Bench::fresh();
+    let job = bench.job;
+    let end = |batches| ClientRequest::EndTable { job, table: 0, batches };
+    let Next::Record { entry, .. } = bench.ask(1, end(3)) else { panic!("it is new") };
+    assert!(matches!(bench.ask(2, end(4)), Next::Nothing));
+    assert_eq!(bench.errors(), [(2, ErrorKind::Unavailable)]);
+    assert!(matches!(bench.ask(3, end(3)), Next::Record { .. }));
+    bench.durable(*entry);
+    assert_eq!(bench.with_status(), [1, 3]);
+}
+
+#[test]
 fn a_part_of_the_result_that_is_not_here_is_fetched_before_it_is_read() {
     let mut bench = Bench::fresh();
     let job = bench.job;
