@@ -34,7 +34,7 @@ TITLES = {
 EVENTS = 1_000_000
 CUSTOMERS = 20_000
 REQUESTS = 48_000
-# Connections to each node. At the same latency, a cluster that answers more requests a second has more of them under way.
+# Connections to each node. At the same latency, more requests a second mean more requests under way.
 CLIENTS = 16
 
 
