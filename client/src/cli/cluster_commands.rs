@@ -61,8 +61,10 @@ pub(super) async fn ring(cluster: &Cluster, output: Output) -> Result<(), Error>
     };
     let listing = async { requests::jobs(cluster).await.map(|listing| listing.jobs) };
     let ring = Ring::from(&view).with_streams(workers(cluster, listing).await);
-    let members = cluster.view().await?;
-    output.show(&ring, |ring| ring_text(&view, &work_text(ring), &members))
+    if output.json {
+        return output.pretty(&ring);
+    }
+    output.line(&ring_text(&view, &work_text(&ring), &cluster.view().await?))
 }
 
 pub(super) async fn drain(cluster: &Cluster, node: NodeId, output: Output) -> Result<(), Error> {

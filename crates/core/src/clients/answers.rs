@@ -13,7 +13,7 @@ use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{JobEntry, JobState};
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::StreamRequest;
-use cortado_protocol::{EntryKey, JobId, content_hash, frame};
+use cortado_protocol::{EntryKey, JobId};
 
 use crate::facts::Facts;
 use crate::jobs::log::dropped;
@@ -53,8 +53,6 @@ struct Clients {
     waiting: Vec<(Origin, Duration)>,
     /// They wait for an entry of the job log to be durable.
     entries: BTreeMap<u64, Vec<Origin>>,
-    /// The hashes of those of these entries that clients have asked for.
-    contents: BTreeMap<u64, u64>,
     /// They wait for the job to be deleted.
     deletions: Vec<Origin>,
     /// Every reachable member was asked for the job's log since this node became the coordinator.
@@ -89,10 +87,11 @@ impl JobRequest {
 #[must_use]
 pub(crate) enum Next {
     Nothing,
-    /// Write this entry to the job's log; a client waits for it.
+    /// Write this entry to the job's log, and let the client wait for it.
     Record {
         job: JobId,
         entry: Box<JobEntry>,
+        client: Option<Origin>,
     },
     /// Begin to coordinate the job, if this node does not do so yet: a client waits for it.
     Coordinate(JobId),
@@ -122,6 +121,13 @@ pub(crate) enum Next {
     },
 }
 
+impl Next {
+    /// Writes an entry for which a client waits.
+    pub(crate) fn record(client: Origin, job: JobId, entry: JobEntry) -> Self {
+        Self::Record { job, entry: Box::new(entry), client: Some(client) }
+    }
+}
+
 impl Answers {
     pub(crate) fn is_busy(&self) -> bool {
         !self.searches.is_empty()
@@ -137,24 +143,11 @@ impl Answers {
         self.clients.get(&job).is_some_and(waits)
     }
 
-    /// Asks the router to write an entry to the job log, and lets the client wait for it. Clients wait for a number, so one
-    /// with another content than the entry that is being written has to ask again.
-    pub(crate) fn record(
-        &mut self,
-        out: &mut Outbox,
-        origin: Origin,
-        job: JobId,
-        entry: JobEntry,
-    ) -> Next {
+    /// Lets a client wait until the entry of the job log with this number is durable.
+    pub(crate) fn wait_for_entry(&mut self, origin: Origin, job: JobId, number: u64) {
         let clients = self.clients.entry(job).or_default();
-        let content = content_hash(&frame::to_postcard(&entry));
-        if *clients.contents.entry(entry.number()).or_insert(content) != content {
-            let message = "a rival request is being stored: try again";
-            return respond(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));
-        }
-        clients.fresh |= entry.number() == JobEntry::SPEC;
-        clients.wait_for_entry(entry.number(), [origin]);
-        Next::Record { job, entry: Box::new(entry) }
+        clients.fresh |= number == JobEntry::SPEC;
+        clients.wait_for_entry(number, [origin]);
     }
 
     /// Lets a client wait for the deletion of a job that no table has.
@@ -335,11 +328,7 @@ impl Clients {
     fn take_waiting(&mut self, number: u64) -> Vec<Origin> {
         let numbers =
             [number].into_iter().chain(JobEntry::is_outcome(number).then_some(JobEntry::MANIFEST));
-        let take = |number| {
-            self.contents.remove(&number);
-            self.entries.remove(&number)
-        };
-        numbers.filter_map(take).flatten().collect()
+        numbers.filter_map(|number| self.entries.remove(&number)).flatten().collect()
     }
 }
 

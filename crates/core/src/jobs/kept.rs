@@ -20,7 +20,7 @@ use crate::facts::Facts;
 const RESULTS: usize = 8_000;
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// The clock of a client counts while it differs less from this node's. So a request that is sent again makes the same entry.
+/// The clock of a client counts while it differs less from this node's.
 const SKEW_SECONDS: u32 = 600;
 
 /// Checks a result that a client sends.
@@ -40,22 +40,22 @@ if files.iter().map(|file| file.bytes).fold(0, u64::saturating_add) == kept.byte
     }
     caller.may_with(Right::Change, &kept.spec.owner)?;
     facts.replicas_suffice()?;
-    Ok(outcome_entry(kept, facts.wall_ms))
+    Ok(outcome_entry(kept, source(&kept.spec, kept.made, facts.wall_ms)))
 }
 
-/// The entry that holds an outcome, by a node whose clock shows `wall_ms`.
-fn outcome_entry(kept: &KeptResult, wall_ms: u64) -> Entry {
-    let source = source(&kept.spec, kept.made, wall_ms);
+fn outcome_entry(kept: &KeptResult, source: Source) -> Entry {
     Entry::new(kept.key(), source, SlotSet::META, &[(META_SLOT, frame::to_postcard(kept))])
 }
 
-/// The outcome of a transient query that this node coordinates.
+/// The outcome of a transient query that this node coordinates. It ages from its end, but its bytes have only the time in
+/// its id, so that they are the same at another coordinator.
 pub(crate) fn of_query(facts: &Facts, job: JobId, manifest: Option<Manifest>) -> Option<Entry> {
     let log = facts.jobs.get(job)?;
     let (ended_ms, plan) = (log.concluded_ms?, log.plan.as_ref()?);
-    let (spec, rules, made) = (plan.spec.clone(), plan.plan.rules(), (ended_ms / 1_000) as u32);
-    let kept = KeptResult { spec, rules, made, manifest, bytes: Bytes::new() };
-    Some(outcome_entry(&kept, ended_ms))
+    let (spec, rules) = (plan.spec.clone(), plan.plan.rules());
+    let made = seconds(job.began_ms().unwrap_or(log.submitted_ms));
+    let source = source(&spec, seconds(ended_ms), ended_ms);
+    Some(outcome_entry(&KeptResult { spec, rules, made, manifest, bytes: Bytes::new() }, source))
 }
 
 /// A chunk of such a query.
@@ -66,12 +66,16 @@ pub(crate) fn chunk(facts: &Facts, key: EntryKey, bytes: Bytes) -> Option<Entry>
 
 /// A repeated submission may reach another coordinator. Both take the time in the query's id, so that their chunks are equal.
 fn chunk_entry(spec: &JobSpec, key: EntryKey, submitted_ms: u64, bytes: Bytes) -> Entry {
-    let began = key.job.began_ms().unwrap_or(submitted_ms) / 1_000;
-    Entry::new(key, source(spec, began as u32, submitted_ms), SlotSet::META, &[(META_SLOT, bytes)])
+    let began = seconds(key.job.began_ms().unwrap_or(submitted_ms));
+    Entry::new(key, source(spec, began, submitted_ms), SlotSet::META, &[(META_SLOT, bytes)])
+}
+
+fn seconds(unix_ms: u64) -> u32 {
+    (unix_ms / 1_000) as u32
 }
 
 fn source(spec: &JobSpec, made: u32, wall_ms: u64) -> Source {
-    let now = (wall_ms / 1_000) as u32;
+    let now = seconds(wall_ms);
     let made =
         if made.abs_diff(now) < SKEW_SECONDS { made } else { now.next_multiple_of(SKEW_SECONDS) };
     Source { content: client_key(&spec.owner), bytes: 0, rows: made }
@@ -79,7 +83,7 @@ fn source(spec: &JobSpec, made: u32, wall_ms: u64) -> Source {
 
 #[derive(Default)]
 pub(crate) struct KeptResults {
-    /// By the key of their owner, each with [`KeptResult::made`].
+    /// By the key of their owner, each with the time from which it ages.
     owners: BTreeMap<u64, BTreeSet<(u32, JobId)>>,
     /// The queries of which only chunks may be here, with their beginnings. Only the time to live ends these.
     unfinished: BTreeMap<JobId, u32>,

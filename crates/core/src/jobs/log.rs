@@ -594,7 +594,9 @@ impl JobLog {
         !self.has_manifest() && self.ended().is_some()
     }
 
-    pub(crate) fn is_stream(&self) -> bool {
+    /// Whether the job is a stream, also one that has ended.
+    #[must_use]
+    pub fn is_stream(&self) -> bool {
         self.brief.as_ref().is_some_and(|brief| brief.is_stream)
     }
 

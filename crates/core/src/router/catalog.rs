@@ -10,7 +10,7 @@ use cortado_protocol::rights::Caller;
 use cortado_protocol::{Edge, EntryKey, JobId, NodeId};
 
 use super::Core;
-use crate::clients::answers::{self, answer};
+use crate::clients::answers::answer;
 use crate::config::PlantedBug;
 use crate::effect::StateFile;
 use crate::jobs::purpose::{Asked, Origin};
@@ -133,7 +133,7 @@ impl Core {
             Duty::Change(_) if self.waiters.keeps_up(job) => {}
             Duty::Change(change) => self.ask_catalog(Some(change), Waiter::Upkeep(job)),
             Duty::Record(entry) if is_replicating(entry.number()) => {}
-            Duty::Record(entry) => self.lead_answers(answers::Next::Record { job, entry }),
+            Duty::Record(entry) => self.record(job, &entry, None),
             Duty::Delete => self.expiry.delete(&self.facts, &mut self.out, job),
         }
     }

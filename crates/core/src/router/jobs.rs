@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use cortado_protocol::backup::EntryRequest;
-use cortado_protocol::client::ClientRequest;
-use cortado_protocol::client::ClientResponse;
+use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse};
+use cortado_protocol::job::JobEntry;
 use cortado_protocol::part::BlockRequest;
 use cortado_protocol::{JobId, NodeId, SlotSet};
 
@@ -121,11 +121,7 @@ impl Core {
     pub(super) fn lead_answers(&mut self, next: answers::Next) {
         match next {
             answers::Next::Nothing => {}
-            answers::Next::Record { job, entry } => {
-                self.fix_protocol();
-                self.coordination.open(self.facts.now, job);
-                self.replicate(job_log_entry(job, &entry), Asker::Coordinator);
-            }
+            answers::Next::Record { job, entry, client } => self.record(job, &entry, client),
             answers::Next::Coordinate(job) => {
                 self.coordination.open(self.facts.now, job);
             }
@@ -151,6 +147,22 @@ impl Core {
             }
             answers::Next::CaughtUp { job, requests } => self.on_caught_up(job, requests),
         }
+    }
+
+    /// Writes an entry to a job's log. A client waits for its number, so it has to ask again if another entry with that
+    /// number is being written.
+    pub(super) fn record(&mut self, job: JobId, says: &JobEntry, client: Option<Origin>) {
+        let entry = job_log_entry(job, says);
+        if let Some(client) = client {
+            if self.replicator.has_rival(&entry.head) {
+                let error = ClientError::unavailable("a rival request is being stored: try again");
+                return answer(&mut self.out, client, ClientResponse::Error(error));
+            }
+            self.answers.wait_for_entry(client, job, says.number());
+        }
+        self.fix_protocol();
+        self.coordination.open(self.facts.now, job);
+        self.replicate(entry, Asker::Coordinator);
     }
 
     /// This node has what the members know of a job: the requests that waited for that are handled.

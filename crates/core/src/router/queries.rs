@@ -102,7 +102,7 @@ impl Core {
                 self.slot_tasks.forget(job);
                 self.facts.jobs.forget(job);
             } else if log.ended().is_none() && queries::is_abandoned(facts, log) {
-                self.lead_answers(answers::Next::Record { job, entry: Box::new(JobEntry::Cancel) });
+                self.record(job, &JobEntry::Cancel, None);
             }
         }
     }

@@ -44,10 +44,7 @@ impl Core {
             Answer::Catalog(change) => {
                 self.lead_answers(answers::Next::Catalog(*change, origin, asked.into()))
             }
-            Answer::Record(entry) => {
-                let next = self.answers.record(&mut self.out, origin, job, *entry);
-                self.lead_answers(next);
-            }
+            Answer::Record(entry) => self.record(job, &entry, Some(origin)),
         }
     }
 

@@ -289,6 +289,22 @@ fn coordinator_of_a_job() -> (Bench, JobId) {
 }
 
 #[test]
+fn a_request_gets_no_confirmation_of_a_rival_that_is_being_stored() {
+    let (mut bench, job) = coordinator_of_a_job();
+    bench.replies.clear();
+    bench.sent.clear();
+    for (ticket, batches) in [(1, 3), (2, 4), (3, 3)] {
+        bench.input(request_of(ticket, ClientRequest::EndTable { job, table: 0, batches }));
+    }
+    bench.sync();
+    let entries = bench.stores("b");
+    bench.hear("b", 1, PeerMessage::Stored { log: LogId(1), entries });
+    let is_confirmed = |(_, reply): &&(u64, _)| matches!(reply, ClientResponse::Status(_));
+    let confirmed = bench.replies.iter().filter(is_confirmed).map(|(ticket, _)| *ticket);
+    assert_eq!(Vec::from_iter(confirmed), [1, 3]);
+}
+
+#[test]
 fn a_job_with_the_nil_id_is_refused() {
     let mut bench = Bench::alone(1);
     let spec = JobSpec { job: JobId(0), ..spec(&mut bench.core) };

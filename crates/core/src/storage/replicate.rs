@@ -20,6 +20,7 @@ use crate::config::PlantedBug;
 use crate::facts::Facts;
 use crate::jobs::log::{DONE, SEALED, dropped};
 use crate::outbox::Outbox;
+use crate::storage::ledger::index::contents::without_age;
 
 /// Time after which replication of an entry fails with `Unavailable`.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(8);
@@ -56,9 +57,13 @@ struct Outstanding {
 /// The key of an entry, with its slots if it is a [share](EntryHead::is_share).
 type Name = (EntryKey, SlotSet);
 
-/// A head without the lengths of its deltas, which depend on whether these carry values.
+fn name_of(head: &EntryHead) -> Name {
+    (head.key, if head.is_share() { head.slots } else { SlotSet::EMPTY })
+}
+
+/// A head without the lengths of its deltas, which depend on whether these carry values, and without its age.
 fn content_of(head: &EntryHead) -> EntryHead {
-    let mut head = head.clone();
+    let mut head = EntryHead { source: without_age(head.key, head.source), ..head.clone() };
     head.parts.iter_mut().for_each(|part| part.len = 0);
     head
 }
@@ -135,6 +140,12 @@ impl Replicator {
         self.find(key, SlotSet::EMPTY).is_some()
     }
 
+    /// Whether another content is on its way under the number of an entry.
+    pub(crate) fn has_rival(&self, head: &EntryHead) -> bool {
+        let outstanding = self.outstanding.get(&name_of(head));
+        outstanding.is_some_and(|other| content_of(&other.entry.head) != content_of(head))
+    }
+
     /// The entry with a key, or its first share that has these slots.
     fn find(&self, key: EntryKey, slots: SlotSet) -> Option<Name> {
         let mut all = self
@@ -161,14 +172,14 @@ impl Replicator {
         if let Err(error) = check_size(&entry) {
             return failed(out, key, asker, error);
         }
-        let name = (key, if entry.head.is_share() { entry.head.slots } else { SlotSet::EMPTY });
+        let (name, is_rival) = (name_of(&entry.head), self.has_rival(&entry.head));
         if let Some(outstanding) = self.outstanding.get_mut(&name) {
             // A coordinator knows its entries by their keys alone, and hears of each once.
             let is_coordinator = |asker: &Asker| matches!(asker, Asker::Coordinator);
             if is_coordinator(&asker) && outstanding.askers.iter().any(is_coordinator) {
                 return None;
             }
-            if content_of(&outstanding.entry.head) != content_of(&entry.head) {
+            if is_rival {
                 return failed(out, key, asker, conflict(key));
             }
             outstanding.askers.push(asker);

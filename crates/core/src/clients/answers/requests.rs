@@ -181,7 +181,7 @@ impl Answers {
             }
             ClientRequest::Status { wait_ms, .. } => {
                 if let Some(manifest) = loads::unconfirmed(facts, job) {
-                    return Ok(self.record(out, origin, job, JobEntry::Manifest(manifest.clone())));
+                    return Ok(Next::record(origin, job, JobEntry::Manifest(manifest.clone())));
                 }
                 if facts.is_uncommitted(job) {
                     return Ok(request.after(Change::Commit(job)));
@@ -192,11 +192,11 @@ impl Answers {
             }
             ClientRequest::EndTable { table, batches, .. } => {
                 ended(facts, job, table, batches)?;
-                self.record(out, origin, job, JobEntry::TableEnd { table, batches })
+                Next::record(origin, job, JobEntry::TableEnd { table, batches })
             }
             ClientRequest::Cancel(_) if job.is_query() => {
                 queries::check_own(&asked.caller, brief.owner())?;
-                self.record(out, origin, job, JobEntry::Cancel)
+                Next::record(origin, job, JobEntry::Cancel)
             }
             ClientRequest::Cancel(_) if facts.config.planted == Some(PlantedBug::DropCancel) => {
                 self.tell(facts, out, progress, job, vec![origin]);
@@ -205,7 +205,7 @@ impl Answers {
             ClientRequest::Cancel(_) => {
                 // On this disk alone, a cancellation would hide an end that other nodes have.
                 facts.replicas_suffice()?;
-                self.record(out, origin, job, cancellation::entry(facts, log))
+                Next::record(origin, job, cancellation::entry(facts, log))
             }
             // While views differ, another coordinator may have just ended the job.
             ClientRequest::Delete(_) if !searched && log.ended().is_none() => {
@@ -222,7 +222,7 @@ impl Answers {
                 {
                     let message = "the stream is being ended: ask again to delete it";
                     answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));
-                    Next::Record { job, entry: Box::new(JobEntry::Cancel) }
+                    Next::Record { job, entry: Box::new(JobEntry::Cancel), client: None }
                 }
                 Err(refused) => return Err(refused),
             },

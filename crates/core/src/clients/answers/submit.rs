@@ -74,7 +74,7 @@ impl Answers {
             Some(heritage) => JobEntry::Restored(rules, spec, heritage),
             None => JobEntry::spec(rules, spec),
         };
-        Ok(self.record(out, origin, job, entry))
+        Ok(Next::record(origin, job, entry))
     }
 }
 

@@ -61,9 +61,13 @@ impl Bench {
 
     fn ask(&mut self, number: u64, request: ClientRequest) -> Next {
         let asked = Asked { caller: Caller::new("me", Role::Client), request };
-        self.with(|answers, facts, out, progress| {
+        let next = self.with(|answers, facts, out, progress| {
             answers.on_ask(facts, out, progress, (node("b"), number), asked)
-        })
+        });
+        if let Next::Record { job, entry, client: Some(client) } = &next {
+            self.answers.wait_for_entry(*client, *job, entry.number());
+        }
+        next
     }
 
     /// Takes the messages out of the outbox. Returns the members that are asked for the job's log, and the
@@ -310,19 +314,6 @@ fn the_end_of_a_table_may_be_declared_twice_but_not_changed() {
     assert!(matches!(bench.ask(3, end(0, 4)), Next::Nothing));
     assert!(matches!(bench.ask(4, end(1, 3)), Next::Nothing));
     assert_eq!(bench.errors(), [(3, ErrorKind::Conflict), (4, ErrorKind::NotFound)]);
-}
-
-#[test]
-fn a_request_gets_no_confirmation_of_a_rival_that_is_being_stored() {
-    let mut bench = Bench::fresh();
-    let job = bench.job;
-    let end = |batches| ClientRequest::EndTable { job, table: 0, batches };
-    let Next::Record { entry, .. } = bench.ask(1, end(3)) else { panic!("it is new") };
-    assert!(matches!(bench.ask(2, end(4)), Next::Nothing));
-    assert_eq!(bench.errors(), [(2, ErrorKind::Unavailable)]);
-    assert!(matches!(bench.ask(3, end(3)), Next::Record { .. }));
-    bench.durable(*entry);
-    assert_eq!(bench.with_status(), [1, 3]);
 }
 
 #[test]

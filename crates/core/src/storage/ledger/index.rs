@@ -22,6 +22,7 @@ mod vacancy;
 
 pub(crate) use chunk::Location;
 use chunk::{Chunk, Held};
+use contents::without_age;
 
 /// How an entry relates to what is held.
 #[derive(Debug, PartialEq, Eq)]
@@ -96,11 +97,12 @@ impl EdgeIndex {
         let mut fresh = head.slots;
         for (held, slots) in self.of_number(head.key.number) {
             let both = slots.and(head.slots);
+            let differs = without_age(head.key, held.source) != without_age(head.key, head.source);
             // Only copies of the meta slot lead to a verdict. So one passes, unless its vacant slots could hide lines.
             let passes =
                 head.slots == SlotSet::META && (head.vacant.is_empty() || held.source.bytes == 0);
             // A sparse batch and its rival may have no slot in common here.
-            let is_rival = held.source != head.source
+            let is_rival = differs
                 && !passes
                 && (!head.vacant.is_empty()
                     || self
@@ -109,7 +111,7 @@ impl EdgeIndex {
                         .is_some_and(|stream| stream.vacant.contains_key(&head.key.number)));
             let compared = if is_rival { head.slots } else { both };
             let Some(first) = compared.iter().next() else { continue };
-            if held.source != head.source || !held.agrees(slots, head) {
+            if differs || !held.agrees(slots, head) {
                 return Comparison::Conflict(first);
             }
             fresh = fresh.minus(slots);

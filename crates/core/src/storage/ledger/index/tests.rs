@@ -128,6 +128,19 @@ proptest! {
 }
 
 #[test]
+fn a_kept_result_is_the_same_whatever_its_age() {
+    let [key, _] = EntryKey::of_kept(JobId::query(1_000, true, 1));
+    let kept = |made, bytes| {
+        let source = Source { content: 1, bytes: 0, rows: made };
+        Entry::new(key, source, SlotSet::META, &[(META_SLOT, Bytes::from_static(bytes))])
+    };
+    let mut edge = EdgeIndex::default();
+    take(&mut edge, &kept(600, b"rows"), Location::Pending(1));
+    assert_eq!(edge.compare(&kept(1_200, b"rows").head), Comparison::Known);
+    assert_eq!(edge.compare(&kept(600, b"other").head), Comparison::Conflict(META_SLOT));
+}
+
+#[test]
 fn another_content_is_a_conflict_even_for_one_slot() {
     let mut edge = EdgeIndex::default();
     take(&mut edge, &entry(1, 0b11), Location::Pending(1));
