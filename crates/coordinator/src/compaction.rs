@@ -177,11 +177,11 @@ impl Stream {
         }
         let panes = self.state.index.all_panes();
         let request = self.fold_request(facts.jobs[job].stream(), cut, batches, &panes, scope);
-        let Compacting { step, passed_on, .. } = self.state.compacting.as_deref_mut()?;
+        let Compacting { step, turns, .. } = self.state.compacting.as_deref_mut()?;
         let step = step.as_mut()?;
         let to = facts.has_protocol_25().then_some(Destination::Parts(step.names));
         let round = step.round.insert(SlotRound::views(self.slots, &request, to).exclusive(SLICE));
-        round.passed_on.clone_from(passed_on);
+        round.turns.clone_from(turns);
         None
     }
 
@@ -293,7 +293,7 @@ impl Stream {
                 .step
                 .take_if(|step| step.round.as_ref().is_none_or(|round| round.is_broken))
         {
-            compacting.passed_on.extend(step.round.into_iter().flat_map(|round| round.passed_on));
+            step.round.into_iter().for_each(|round| compacting.turns.follow(round.turns));
             compacting.failures += 1;
         }
     }

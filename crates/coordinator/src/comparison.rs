@@ -158,9 +158,14 @@ impl Comparison {
         undecided.filter_map(Dispute::forced).take(SUSPECTS).collect()
     }
 
-    /// Takes the verdicts that have to be recorded.
-    pub(super) fn take_verdicts(&mut self) -> Vec<Verdict> {
-        self.disputes.values_mut().filter_map(Dispute::take_verdict).take(SUSPECTS).collect()
+    /// Takes the verdicts that have to be recorded, if there are any.
+    pub(super) fn take_verdicts(&mut self, job: JobId) -> Option<JobEntry> {
+        let verdicts = self.disputes.values_mut().filter_map(Dispute::take_verdict);
+        let verdicts = Vec::from_iter(verdicts.take(SUSPECTS));
+        (!verdicts.is_empty()).then(|| {
+            tracing::warn!(%job, ?verdicts, "members have different contents under one number");
+            JobEntry::Verdicts(verdicts)
+        })
     }
 
     /// A member answers, perhaps an earlier round.
@@ -188,8 +193,15 @@ impl Comparison {
         }
     }
 
-    /// Ends the round if it is over, and begins the next one if that is due. `included` is what outputs have counted.
-    pub(super) fn go_on(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, included: &Cut) {
+    /// Ends the round if it is over, and begins the next one if that is due. `included` is what outputs have counted, or
+    /// `None` if the stream has ended.
+    pub(super) fn go_on(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        included: Option<&Cut>,
+    ) {
         if !is_in_force(facts) {
             return;
         }
@@ -214,7 +226,10 @@ impl Comparison {
         let is_urgent = self.is_wanted
             || !self.late.is_empty() && self.lacks_witnesses(facts)
             || self.disputes.values().any(|dispute| dispute.holds_up);
-        let is_due = facts.now >= self.ended_at + if is_urgent { AGAIN_AFTER } else { EVERY };
+        // An ended stream gets no new copies, so its comparisons need a cause.
+        let may_change = included.is_some() || !self.disputes.is_empty();
+        let pause = if is_urgent { Some(AGAIN_AFTER) } else { may_change.then_some(EVERY) };
+        let is_due = pause.is_some_and(|pause| facts.now >= self.ended_at + pause);
         if !self.suspects.is_empty() {
             let asked = self.take_suspects();
             self.ask(facts, out, job, asked, true);
@@ -280,7 +295,7 @@ impl Comparison {
     }
 
     /// A round about single numbers has ended.
-    fn judge(&mut self, facts: &Facts, job: JobId, round: &Round, included: &Cut) {
+    fn judge(&mut self, facts: &Facts, job: JobId, round: &Round, included: Option<&Cut>) {
         let mut copies: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (node, holdings) in &round.answers {
             for holding in holdings {

@@ -6,21 +6,35 @@ use cortado_protocol::JobId;
 use cortado_protocol::job::JobEntry;
 
 use super::Streams;
+use super::comparison::Comparison;
+use super::ended::is_ended_here;
 use super::stream::{Step, Stream};
 
 impl Streams {
-    /// Why clients can't read the batches of a running stream now, if some copy may have another content.
-    pub(super) fn doubt(&self, facts: &Facts, job: JobId) -> Option<String> {
-        match self.all.get(&job) {
-            Some(stream) => stream.doubt_of_batches(facts, job),
+    /// The comparison of a stream that this node coordinates, unless that has only just begun.
+    pub(super) fn comparison_of(&mut self, facts: &Facts, job: JobId) -> Option<&mut Comparison> {
+        match self.all.get_mut(&job) {
+            Some(stream) => Some(&mut stream.comparison),
+            None => is_ended_here(facts, job)
+                .then(|| &mut self.ended.entry(job).or_default().comparison),
+        }
+    }
+
+    /// Why clients can't read the batches of a stream now, if some copy may have another content.
+    pub(super) fn doubt(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Option<String> {
+        if !self.all.contains_key(&job) && is_ended_here(facts, job) {
+            self.ended.entry(job).or_default().compare(facts, out, job);
+        }
+        match self.comparison_of(facts, job) {
+            Some(comparison) => comparison.doubt_of_batches(facts, job),
             None => (facts.is_running_stream(job) && facts.has_protocol_25())
                 .then(|| "the stream's coordinator has just begun".to_owned()),
         }
     }
 
     /// The entry by which an operator ends the disputes that the copies do not decide, if there are any.
-    pub(super) fn forced_verdicts(&self, job: JobId) -> Option<JobEntry> {
-        let verdicts = self.all.get(&job)?.comparison.forced();
+    pub(super) fn forced_verdicts(&mut self, facts: &Facts, job: JobId) -> Option<JobEntry> {
+        let verdicts = self.comparison_of(facts, job)?.forced();
         (!verdicts.is_empty()).then_some(JobEntry::Verdicts(verdicts))
     }
 }
@@ -38,24 +52,25 @@ impl Stream {
             }
             self.comparison.followed = verdicts.len();
         }
-        self.comparison.go_on(facts, out, job, self.state.included());
+        self.comparison.go_on(facts, out, job, Some(self.state.included()));
     }
+}
 
-    /// Whether it may fold, publish and answer: all that it has read is what the members have.
+impl Comparison {
+    /// Whether the stream may fold, publish and answer: all that it has read is what the members have.
     pub(super) fn is_undisputed(&self, facts: &Facts, log: &StreamLog) -> bool {
-        self.comparison.followed == log.verdicts.len() && self.comparison.is_settled(facts)
+        self.followed == log.verdicts.len() && self.is_settled(facts)
     }
 
-    /// Why clients can't read its batches. Unlike queries, such reads pass no barrier.
+    /// Why clients can't read the stream's batches. Unlike queries, such reads pass no barrier.
     pub(super) fn doubt_of_batches(&self, facts: &Facts, job: JobId) -> Option<String> {
         let why = "too few members answer to compare their copies; see `cortado nodes`";
-        self.doubt(facts, job)
-            .or_else(|| self.comparison.lacks_witnesses(facts).then(|| why.to_owned()))
+        self.doubt(facts, job).or_else(|| self.lacks_witnesses(facts).then(|| why.to_owned()))
     }
 
-    /// Why it may not fold, publish and answer, as a sentence.
+    /// Why the stream may not fold, publish and answer, as a sentence.
     pub(super) fn doubt(&self, facts: &Facts, job: JobId) -> Option<String> {
-        self.comparison.undecided(facts, job).map(|dispute| dispute.why).or_else(|| {
+        self.undecided(facts, job).map(|dispute| dispute.why).or_else(|| {
             (!self.is_undisputed(facts, facts.jobs[job].stream()))
                 .then(|| "the members are comparing their copies".to_owned())
         })

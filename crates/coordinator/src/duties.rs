@@ -38,13 +38,11 @@ impl Stream {
         if std::mem::take(&mut self.must_leave_edge) || is_void {
             self.edge = new_edge(facts, out, job);
         }
-        let verdicts = self.comparison.take_verdicts();
-        if !verdicts.is_empty() {
-            tracing::warn!(%job, ?verdicts, "members have different contents under one number");
-            return self.record(job, &JobEntry::Verdicts(verdicts));
+        if let Some(verdicts) = self.comparison.take_verdicts(job) {
+            return self.record(job, &verdicts);
         }
         // Copies that are fetched meanwhile could outvote the acknowledged ones.
-        if !self.is_undisputed(facts, log.stream()) {
+        if !self.comparison.is_undisputed(facts, log.stream()) {
             return Next::Nothing;
         }
         self.committed.look(facts, out, reads, (job, &self.state));
@@ -142,7 +140,7 @@ impl Stream {
         let task = reading::summaries(facts, job, &self.state, may_read);
         if is_unchecked {
             self.comparison.need();
-            self.comparison.go_on(facts, out, job, self.state.included());
+            self.comparison.go_on(facts, out, job, Some(self.state.included()));
         }
         task.map(|task| self.read(out, job, task)).or(is_unchecked.then_some(Next::Nothing))
     }

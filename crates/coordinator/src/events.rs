@@ -277,11 +277,7 @@ impl Reads {
                 }
                 // A slot is left out once all its owners were asked.
                 RequestKind::Events { from, next, left_out, .. } => {
-                    let tried = |slot: &Slot| {
-                        let tried = read.slots.passed_on.get(slot);
-                        tried.is_some_and(|tried| *tried >= usize::from(facts.config.replicas))
-                    };
-                    let gone: SlotSet = lacking.iter().filter(tried).collect();
+                    let gone = lacking.and(read.slots.turns.exhausted(facts));
                     if is_proof && *next == *from + 1 {
                         read.lost_slots = read.lost_slots.or(lacking);
                     }

@@ -8,37 +8,21 @@ use cortado_protocol::peer::{EdgeCoverage, PeerMessage, ShardMessage};
 use cortado_protocol::{Coverage, JobId, META_SLOT, NodeId, Slot, SlotSet};
 use cortado_views::Hosts;
 
+use crate::turns::Turns;
+
 /// A host hears at least this often that its memory is still needed.
 const RENEW_EVERY: Duration = Duration::from_secs(10);
 
-/// For each shard, how many owners could not get its segments.
-#[derive(Default)]
-pub(super) struct Turns(BTreeMap<Slot, usize>);
-
-impl Turns {
-    /// The hosts that the shards should have. Any worker must reach them.
-    pub(super) fn hosts(&self, facts: &Facts, job: JobId) -> Hosts {
-        let (placement, me) = (facts.placement(job), facts.config.node);
-        let host = |shard| {
-            let turn = self.0.get(&shard).copied().unwrap_or(0);
-            let owners =
-                placement.workers(shard).cycle().skip(turn).take(facts.config.replicas.into());
-            (shard, owners.min_by_key(|owner| !facts.is_reached_by_all(*owner)).unwrap_or(me))
-        };
-        let shards = (0..facts.jobs.get(job).map_or(0, |log| log.slots(&facts.config))).map(Slot);
-        shards.map(host).chain([(META_SLOT, me)]).collect()
-    }
-
-    /// Some shards go to their next owners.
-    pub(super) fn pass_on(&mut self, shards: SlotSet) {
-        shards.iter().for_each(|shard| *self.0.entry(shard).or_default() += 1);
-    }
-
-    /// Whether one of these shards has just been at the last of its owners.
-    pub(super) fn have_tried_all_owners(&self, facts: &Facts, shards: SlotSet) -> bool {
-        let mut turns = shards.iter().filter_map(|shard| self.0.get(&shard));
-        turns.any(|turn| turn.is_multiple_of(facts.config.replicas.into()))
-    }
+/// The hosts that the shards should have. Any worker must reach them.
+fn choose(facts: &Facts, job: JobId, turns: &Turns) -> Hosts {
+    let (placement, me) = (facts.placement(job), facts.config.node);
+    let host = |shard| {
+        let owners = placement.workers(shard).cycle().skip(turns.of(shard));
+        let owners = owners.take(facts.config.replicas.into());
+        (shard, owners.min_by_key(|owner| !facts.is_reached_by_all(*owner)).unwrap_or(me))
+    };
+    let shards = (0..facts.jobs.get(job).map_or(0, |log| log.slots(&facts.config))).map(Slot);
+    shards.map(host).chain([(META_SLOT, me)]).collect()
 }
 
 /// The shards of which a host lacks segments, if it lacks these entries.
@@ -52,6 +36,7 @@ pub(super) fn shards_of(missing: &[EdgeCoverage]) -> SlotSet {
 pub(super) struct HostBook {
     /// The hosts that the shards should have, until the members change.
     wanted: Option<Hosts>,
+    /// How many owners could not get the segments of each shard.
     turns: Turns,
     /// The names under which each node may keep something, and when it has last heard of them.
     names: BTreeMap<NodeId, (Coverage, Duration)>,
@@ -60,7 +45,7 @@ pub(super) struct HostBook {
 impl HostBook {
     /// The hosts that the shards should have.
     pub(super) fn wanted(&mut self, facts: &Facts, job: JobId) -> &Hosts {
-        self.wanted.get_or_insert_with(|| self.turns.hosts(facts, job))
+        self.wanted.get_or_insert_with(|| choose(facts, job, &self.turns))
     }
 
     pub(super) fn turns(&self) -> &Turns {

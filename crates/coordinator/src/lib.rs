@@ -50,6 +50,7 @@ mod deliveries;
 mod delivering;
 mod disputes;
 mod duties;
+mod ended;
 mod ending;
 mod errors;
 mod events;
@@ -83,9 +84,11 @@ mod snapshots;
 mod state;
 mod status;
 mod stream;
+mod turns;
 mod vacuum;
 mod views;
 
+use ended::Ended;
 use events::{Reads, Searched};
 use stream::{Step, Stream, new_edge};
 
@@ -100,14 +103,14 @@ const SETTLE: Duration = Duration::from_secs(1);
 #[derive(Default)]
 pub struct Streams {
     all: BTreeMap<JobId, Stream>,
+    /// Those that have ended here, or were needed since their end.
+    ended: BTreeMap<JobId, Ended>,
     /// Clients that read events.
     reads: Reads,
     /// The snapshots that clients read.
     pins: pins::Pins,
     /// Clients that wait for the hosts of shards.
     pages: pages::Pages,
-    /// The ended streams with shards that a host could not read.
-    ended_turns: BTreeMap<JobId, hosts::Turns>,
     /// The committed batches that this node sends, for any coordinator.
     couriers: couriers::Couriers,
     /// When their memory is counted next.
@@ -118,9 +121,9 @@ impl Streams {
     /// Performs the steps of a stream that are possible now.
     pub(crate) fn drive(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Next {
         let Some((log, plan, slots)) = open_stream(facts, job) else {
-            self.all.remove(&job);
-            return Next::Nothing;
+            return self.drive_ended(facts, out, job);
         };
+        self.ended.remove(&job);
         let now = facts.now;
         let stream = self.all.entry(job).or_insert_with(|| {
             let edge = new_edge(facts, out, job);
@@ -131,7 +134,7 @@ impl Streams {
         stream.follow_options(facts, out, job, plan);
         let _within = stream.span.clone().entered();
         stream.compare(facts, out, job);
-        self.reads.refuse_events(out, job, || stream.doubt_of_batches(facts, job));
+        self.reads.refuse_events(out, job, || stream.comparison.doubt_of_batches(facts, job));
         stream.state.expect(now, log.stream());
         let suspension = log.blame().and_then(Blame::suspension);
         stream.gate.update(facts, log.stream(), &stream.plan, &stream.state, suspension);
@@ -181,13 +184,14 @@ impl Streams {
 
     /// A node has refused an entry. If it lacks room for a publisher's batch, the publisher is slowed down. If it has
     /// another content under that number, the members' copies are compared.
-    fn on_not_stored(&mut self, now: Duration, from: NodeId, key: EntryKey, reason: NotStored) {
-        let Some(stream) = self.all.get_mut(&key.job) else { return };
-        if key.edge.is_publisher() {
-            stream.refusals.note(now, key.edge, (from, reason));
+    fn on_not_stored(&mut self, facts: &Facts, from: NodeId, key: EntryKey, reason: NotStored) {
+        if let Some(stream) = self.all.get_mut(&key.job).filter(|_| key.edge.is_publisher()) {
+            stream.refusals.note(facts.now, key.edge, (from, reason));
         }
-        if reason == NotStored::Conflict {
-            stream.comparison.need();
+        if reason == NotStored::Conflict
+            && let Some(comparison) = self.comparison_of(facts, key.job)
+        {
+            comparison.need();
         }
     }
 
@@ -224,6 +228,7 @@ impl Streams {
             stream.sealing = None;
             stream.lose_workers(|node| facts.members.is_lost(node));
         }
+        self.ended.entry(job).and_modify(|ended| ended.hosts.choose_again());
         self.drive(facts, out, job)
     }
 
@@ -245,6 +250,7 @@ impl Streams {
             stream.comparison.after_restart(peer);
             stream.lose_workers(|node| node == peer);
         }
+        self.ended.values_mut().for_each(|ended| ended.comparison.after_restart(peer));
     }
 
     /// A worker sends a part of a slot's output, or has closed the gaps of the meta slot.

@@ -54,7 +54,7 @@ impl Streams {
             request,
             StreamRequest::Events { .. } | StreamRequest::Dead(_) | StreamRequest::Image
         );
-        if reads_batches && let Some(why) = self.doubt(facts, job) {
+        if reads_batches && let Some(why) = self.doubt(facts, out, job) {
             return Err(ClientError::unavailable(why));
         }
         let stream = self.all.get(&job);
@@ -95,7 +95,9 @@ impl Streams {
             StreamRequest::Resume => {
                 match stream.and_then(|stream| stream.give_up_lost(facts, job)) {
                     Some(change) => Answer::Catalog(change.into()),
-                    None => record(self.forced_verdicts(job).map_or_else(|| pardon(log), Ok)?),
+                    None => {
+                        record(self.forced_verdicts(facts, job).map_or_else(|| pardon(log), Ok)?)
+                    }
                 }
             }
             StreamRequest::Rename(name) => record(changes::rename(facts, log, name)?),

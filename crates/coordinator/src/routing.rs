@@ -49,8 +49,8 @@ impl StreamCoordinator for Streams {
                 }
             }
             Event::Compared { from, job, round, holdings } => {
-                if let Some(stream) = self.all.get_mut(&job) {
-                    stream.comparison.heard(facts, (from, job, round), holdings);
+                if let Some(comparison) = self.comparison_of(facts, job) {
+                    comparison.heard(facts, (from, job, round), holdings);
                 }
                 return self.drive(facts, out, job);
             }
@@ -76,19 +76,21 @@ impl StreamCoordinator for Streams {
                 return self.drive(facts, out, job);
             }
 
-            // After these, it waits for another event.
             Event::Tick => {
                 self.count_memory(facts, out);
                 self.pages.tick(facts, out);
                 self.couriers.tick(facts.now);
                 self.reads.tick(facts, out);
                 self.take_checked(facts);
+                return self.tick_ended(facts, out);
             }
+
+            // After these, it waits for another event.
             Event::Forgotten(job) => {
                 self.all.remove(&job);
                 self.reads.forget(out, job);
                 self.pins.forget(job);
-                self.ended_turns.remove(&job);
+                self.ended.remove(&job);
             }
             Event::Lent { job, snapshot, pin } => self.pins.borrow(facts.now, (job, snapshot), pin),
             Event::Renewed { job, snapshot } => self.pins.renew(facts.now, job, snapshot),
@@ -106,9 +108,7 @@ impl StreamCoordinator for Streams {
             Event::RelaySent(ticket, outcome) => self.couriers.on_sent(out, ticket, &outcome),
             Event::Restarted(peer) => self.after_restart(peer),
             Event::CountAgain => self.count_again(facts),
-            Event::NotStored { from, key, reason } => {
-                self.on_not_stored(facts.now, from, key, reason)
-            }
+            Event::NotStored { from, key, reason } => self.on_not_stored(facts, from, key, reason),
             Event::EntryFailed(key, error) => self.entry_failed(facts, key, error),
             // This node has promised another coordinator to leave its edge, so that a later checkpoint can drop it.
             Event::Outvoted(job) => {

@@ -18,6 +18,8 @@ use cortado_protocol::{Coverage, Edge, JobId, NodeId, Slot, SlotSet, frame};
 use cortado_views::FoldRequest;
 use serde::{Deserialize, Serialize};
 
+use crate::turns::Turns;
+
 /// The least time before a fold for views is slow. Another owner has to read the ids of a whole horizon first.
 const VIEWS_PATIENCE: Duration = Duration::from_secs(2);
 
@@ -48,9 +50,7 @@ pub(crate) struct SlotRound {
     wanted: Bytes,
     pub(crate) open: SlotSet,
     pub(crate) asked: BTreeMap<u64, Asked>,
-    /// The number of owners that could not complete a slot. A full disk is a cause: it can't take
-    /// the missing batches.
-    pub(crate) passed_on: BTreeMap<Slot, usize>,
+    pub(crate) turns: Turns,
     /// Parts of outputs, by attempt and slot.
     parts: BTreeMap<(u64, Slot), Vec<Option<Bytes>>>,
     pub(crate) done: BTreeMap<Slot, Bytes>,
@@ -152,13 +152,13 @@ impl SlotRound {
     /// A check whether an owner of each slot has some batches of a stream, or can fetch them. It begins
     /// with the owner of this number.
     pub(crate) fn complete(slots: SlotSet, turn: usize, edge: Edge, batches: &Coverage) -> Self {
-        let passed_on = slots.iter().map(|slot| (slot, turn)).collect();
-        Self { work: Work::Complete, passed_on, ..Self::events(slots, edge, batches) }
+        let turns = Turns::beginning_at(slots, turn);
+        Self { work: Work::Complete, turns, ..Self::events(slots, edge, batches) }
     }
 
     fn new(work: Work, open: SlotSet) -> Self {
         let (asked, parts, done) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        let (passed_on, total) = (BTreeMap::new(), open.len() as u32);
+        let (turns, total) = (Turns::default(), open.len() as u32);
         let (began, slow_at) = (None, None);
         let (bytes, wanted) = (0, Bytes::new());
         Self {
@@ -166,7 +166,7 @@ impl SlotRound {
             wanted,
             open,
             asked,
-            passed_on,
+            turns,
             parts,
             done,
             bytes,
@@ -251,17 +251,14 @@ impl SlotRound {
         // A worker without the specification can do nothing.
         let nothing_works = missing.iter().any(|part| part.edge == Edge::JOB);
         let slots = if nothing_works || lacked.is_empty() { asked } else { lacked };
-        for slot in slots.iter() {
-            *self.passed_on.entry(slot).or_default() += 1;
-        }
+        self.turns.pass_on(slots);
         self.give_up(attempt);
         Some(slots)
     }
 
     /// Whether no owner could complete some slot. Perhaps a publisher that is gone has to be sealed first.
     pub(crate) fn has_tried_all_owners(&self, facts: &Facts) -> bool {
-        let owners = usize::from(facts.config.replicas);
-        !self.is_broken && self.passed_on.values().any(|tried| *tried >= owners)
+        !self.is_broken && !self.turns.exhausted(facts).is_empty()
     }
 
     /// Takes these slots out of the round: they have no output.
@@ -342,8 +339,7 @@ fn next_requests(
     let owner = |slot, turn| placement.workers(slot).cycle().nth(turn).unwrap_or(me);
     let mut wanted: BTreeMap<_, SlotSet> = BTreeMap::new();
     for slot in slots.unasked().iter() {
-        let turn = slots.passed_on.get(&slot).copied().unwrap_or_default();
-        wanted.entry((false, owner(slot, turn))).or_default().insert(slot);
+        wanted.entry((false, owner(slot, slots.turns.of(slot)))).or_default().insert(slot);
     }
     if let Some(most) = slots.exclusive {
         wanted.retain(|(_, node), _| slots.asked.values().all(|asked| asked.node != *node));
@@ -432,7 +428,7 @@ mod tests {
         assert_eq!(round.pass_on(2, &[lacks(Edge::table(0), &[0, 1])]), Some(slots(&[0, 1])));
         assert!(round.unasked().is_empty());
         assert_eq!(round.pass_on(1, &[lacks(Edge::table(0), &[0, 1])]), Some(slots(&[0, 1])));
-        assert_eq!((round.unasked(), round.passed_on[&Slot(0)]), (slots(&[0, 1]), 2));
+        assert_eq!((round.unasked(), round.turns.of(Slot(0))), (slots(&[0, 1]), 2));
     }
 
     fn lacks(edge: Edge, numbers: &[u8]) -> EdgeCoverage {
@@ -448,8 +444,8 @@ mod tests {
         let missing = [lacks(Edge::table(0), &[1]), lacks(Edge::table(1), &[1, 7])];
         assert_eq!(round.pass_on(1, &missing), Some(slots(&[1])));
         assert_eq!(
-            (round.unasked(), &round.passed_on),
-            (slots(&[0, 1, 2]), &[(Slot(1), 1)].into())
+            (round.unasked(), &round.turns),
+            (slots(&[0, 1, 2]), &Turns::beginning_at(slots(&[1]), 1))
         );
 
         ask(&mut round, 2, "a", &[0, 2], false);

@@ -209,7 +209,7 @@ impl Stream {
 
     /// What all queries wait for, if anything.
     fn obstacle_for_all(&self, facts: &Facts, job: JobId) -> Option<String> {
-        self.doubt(facts, job).or_else(|| {
+        self.comparison.doubt(facts, job).or_else(|| {
             self.may_retire_under_statement(facts, job)
                 .then(|| "a statement is open, and a checkpoint is on its way".to_owned())
         })

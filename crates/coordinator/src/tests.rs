@@ -796,14 +796,14 @@ fn status(bench: &mut Bench) -> StreamStatus {
 #[test]
 fn the_status_names_the_node_that_has_no_room_for_a_publishers_batches() {
     let mut bench = Bench::of(cortado_stream::EVENTS, Vec::new(), vec![brief(0, 0)]);
-    let (job, now, full) = (bench.job, bench.facts.now, NotStored::Full);
+    let (job, full) = (bench.job, NotStored::Full);
     let [b, c]: [NodeId; 2] = ["b", "c"].map(|name| name.parse().unwrap());
     let refused =
         |bench: &mut Bench| status(bench).publishers[0].refused.clone().map(|refusal| refusal.node);
     let key = |edge| EntryKey { job, edge, number: 7 };
-    bench.streams.on_not_stored(now, c, key(Edge::JOB), full);
+    bench.streams.on_not_stored(&bench.facts, c, key(Edge::JOB), full);
     assert_eq!(refused(&mut bench), None);
-    bench.streams.on_not_stored(now, b, key(Edge::publisher("p", 0)), full);
+    bench.streams.on_not_stored(&bench.facts, b, key(Edge::publisher("p", 0)), full);
     assert_eq!(refused(&mut bench), Some(b));
 }
 

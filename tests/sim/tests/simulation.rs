@@ -737,3 +737,13 @@ fn a_member_stays_out_while_the_catalog_has_no_leader() {
 fn a_webhook_gets_the_keys_that_a_deposed_coordinator_has_shown() {
     run(7_902_944, Scenario::with_outage(7_902_944));
 }
+
+#[test]
+fn a_twin_is_replaced_after_its_stream_has_ended() {
+    run(17_013_725, Scenario::of_seed(17_013_725));
+}
+
+#[test]
+fn a_result_is_kept_although_the_clocks_of_two_nodes_give_it_different_ages() {
+    run(17_014_554, Scenario::of_seed(17_014_554));
+}

@@ -51,8 +51,15 @@ impl Dispute {
         Some(Self { edge, number, holders, copies, winner: None, is_taken: false, holds_up, since })
     }
 
-    /// Finds the winner, if there is one. The `silent` members may have any content. `included` is what outputs have counted.
-    pub(super) fn decide(&mut self, facts: &Facts, job: JobId, silent: &[NodeId], included: &Cut) {
+    /// Finds the winner, if there is one. The `silent` members may have any content. `included` is what outputs have counted, or
+    /// `None` if they have counted everything.
+    pub(super) fn decide(
+        &mut self,
+        facts: &Facts,
+        job: JobId,
+        silent: &[NodeId],
+        included: Option<&Cut>,
+    ) {
         let could_be_durable = |holders: &[NodeId]| {
             facts.suffice(BTreeSet::from_iter(holders.iter().chain(silent).copied()))
         };
@@ -70,7 +77,7 @@ impl Dispute {
             && self.edge.is_publisher()
             && !self.edge.is_statement()
             && !could_be_durable(&[])
-            && !included.has(self.edge, self.number);
+            && included.is_some_and(|cut| !cut.has(self.edge, self.number));
         let only_events = with_lines.next().filter(|_| may_yield && with_lines.next().is_none());
         let recorded = facts.jobs[job].stream().verdicts.get(&(self.edge, self.number));
         self.winner = recorded.copied().or(durable).or(only_events.copied());
@@ -158,7 +165,7 @@ mod tests {
         let copies = Vec::from_iter(holdings.iter().map(|(node, holding)| (*node, holding)));
         let mut dispute = Dispute::among((edge, 0), &copies, Duration::ZERO)?;
         let silent = Vec::from_iter(silent.iter().map(|name| node(name)));
-        dispute.decide(&facts, JOB, &silent, &Cut::default());
+        dispute.decide(&facts, JOB, &silent, Some(&Cut::default()));
         Some(dispute)
     }
 

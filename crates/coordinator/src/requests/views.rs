@@ -21,7 +21,7 @@ use super::changes;
 use super::checks::{check_definition, check_inputs};
 use crate::barrier::{Kind, Scope};
 use crate::errors::{is_to_end, just_begun};
-use crate::hosts::Turns;
+use crate::hosts::HostBook;
 use crate::pages::Read;
 use crate::stream::Stream;
 use crate::{Streams, reading, snapshots};
@@ -224,31 +224,30 @@ impl Streams {
             return read.fail(out, false);
         }
         let shards = shards.minus(SlotSet::META);
-        let at_host = |hosts: Hosts| {
-            hosts.sharing(shards).find(|(node, _)| *node == host).map(|(_, share)| share)
+        let at_host = |hosts: &Hosts| {
+            let share = hosts.sharing(shards).find(|(node, _)| *node == host);
+            share.map(|(_, share)| share).unwrap_or_default()
         };
         // Several reads may fail at one host.
-        let unmoved = at_host(self.hosts_of(facts, job)).unwrap_or_default();
-        let turns = match self.all.get_mut(&job) {
-            Some(stream) => {
-                stream.pass_shards_on(unmoved);
-                stream.hosts.turns()
-            }
-            None => {
-                let turns = self.ended_turns.entry(job).or_default();
-                turns.pass_on(unmoved);
-                turns
-            }
-        };
-        let has_moved = at_host(turns.hosts(facts, job)).unwrap_or_default() != shards;
-        read.fail(out, has_moved && !turns.have_tried_all_owners(facts, shards));
+        let unmoved = at_host(self.host_book(job).wanted(facts, job));
+        match self.all.get_mut(&job) {
+            Some(stream) => stream.pass_shards_on(unmoved),
+            None => self.host_book(job).pass_on(unmoved),
+        }
+        let book = self.host_book(job);
+        let has_moved = at_host(book.wanted(facts, job)) != shards;
+        read.fail(out, has_moved && !book.turns().have_come_round(facts, shards));
     }
 
     /// The hosts for runs that are in the log.
     pub(super) fn hosts_of(&mut self, facts: &Facts, job: JobId) -> Hosts {
+        self.host_book(job).wanted(facts, job).clone()
+    }
+
+    fn host_book(&mut self, job: JobId) -> &mut HostBook {
         match self.all.get_mut(&job) {
-            Some(stream) => stream.hosts.wanted(facts, job).clone(),
-            None => self.ended_turns.get(&job).unwrap_or(&Turns::default()).hosts(facts, job),
+            Some(stream) => &mut stream.hosts,
+            None => &mut self.ended.entry(job).or_default().hosts,
         }
     }
 

@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use cortado_protocol::stream::{Digest, LetterFilter, Place};
 use cortado_protocol::view::{BatchSet, ViewId};
-use cortado_protocol::{Coverage, Edge, Slot};
+use cortado_protocol::{Coverage, Edge};
 use cortado_stream::batch_set::whole;
 use cortado_stream::compaction::{Assembled, Holds, PartInfo, PartNames, RowFilter, Sent};
 use cortado_stream::{Cut, WindowKey, batch_set};
 
 use crate::slot_round::SlotRound;
+use crate::turns::Turns;
 
 /// Only the memory of its coordinator has it. If it is given up, its parts are garbage of an old generation.
 #[derive(Debug, Default)]
@@ -47,7 +48,7 @@ pub(crate) struct Compacting {
     /// The steps in a row that have failed.
     pub(crate) failures: u8,
     /// The number of owners that could not pack each slot.
-    pub(crate) passed_on: BTreeMap<Slot, usize>,
+    pub(crate) turns: Turns,
     /// Whether only its checkpoint is missing, and the time of that checkpoint once it is being written.
     pub(crate) is_complete: bool,
     pub(crate) committed_ms: Option<i64>,
