@@ -1,16 +1,40 @@
 //! What a stream does about the outcome of its [comparison](super::comparison): it waits, records verdicts, and forgets
 //! what it has read of the copies that lost.
 
-use cortado_core::coordinator::{Facts, Outbox, StreamLog};
+use cortado_core::coordinator::{Facts, Next, Outbox, StreamLog, job_log_entry};
 use cortado_protocol::JobId;
 use cortado_protocol::job::JobEntry;
 
 use super::Streams;
 use super::comparison::Comparison;
-use super::ended::is_ended_here;
+use super::ended::{Ended, is_ended_here};
 use super::stream::{Step, Stream};
 
 impl Streams {
+    /// Drives a job that is no running stream of this coordinator.
+    pub(super) fn drive_ended(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Next {
+        if let Some(stream) = self.all.remove(&job) {
+            self.ended.insert(job, Ended { comparison: stream.comparison, ..Ended::default() });
+        }
+        let Some(ended) = self.ended.get_mut(&job) else { return Next::Nothing };
+        if !is_ended_here(facts, job) {
+            self.ended.remove(&job);
+            return Next::Nothing;
+        }
+        ended.compare(facts, out, job);
+        self.reads.refuse_events(out, job, || ended.comparison.doubt_of_batches(facts, job));
+        // If the entry is not stored, a later round of the comparison comes to the same verdicts.
+        let verdicts = ended.comparison.take_verdicts(job);
+        verdicts.map_or(Next::Nothing, |entry| Next::Replicate(job_log_entry(job, &entry).into()))
+    }
+
+    /// Drives the ended streams, until one has something to write.
+    pub(super) fn tick_ended(&mut self, facts: &Facts, out: &mut Outbox) -> Next {
+        let jobs = Vec::from_iter(self.ended.keys().copied());
+        let mut steps = jobs.into_iter().map(|job| self.drive(facts, out, job));
+        steps.find(|next| !matches!(next, Next::Nothing)).unwrap_or(Next::Nothing)
+    }
+
     /// The comparison of a stream that this node coordinates, unless that has only just begun.
     pub(super) fn comparison_of(&mut self, facts: &Facts, job: JobId) -> Option<&mut Comparison> {
         match self.all.get_mut(&job) {

@@ -20,7 +20,7 @@ use crate::config::PlantedBug;
 use crate::facts::Facts;
 use crate::jobs::log::{DONE, SEALED, dropped};
 use crate::outbox::Outbox;
-use crate::storage::ledger::index::contents::without_age;
+use crate::storage::ledger::index::without_age;
 
 /// Time after which replication of an entry fails with `Unavailable`.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(8);

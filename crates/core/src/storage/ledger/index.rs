@@ -22,7 +22,12 @@ mod vacancy;
 
 pub(crate) use chunk::Location;
 use chunk::{Chunk, Held};
-use contents::without_age;
+
+/// What all copies of an entry have in common. In place of rows, the source of a kept result has the time from which it
+/// ages, and a request that is repeated may reach a node with another clock.
+pub(crate) fn without_age(key: EntryKey, source: Source) -> Source {
+    if key.is_kept() { Source { rows: 0, ..source } } else { source }
+}
 
 /// How an entry relates to what is held.
 #[derive(Debug, PartialEq, Eq)]

@@ -1,8 +1,8 @@
 //! The contents of an edge's durable records, for a comparison with those of other members.
 
-use cortado_protocol::entry::{EntryHead, Source};
+use cortado_protocol::entry::EntryHead;
 use cortado_protocol::stream::{Content, Holding};
-use cortado_protocol::{Coverage, Edge, EntryKey, META_SLOT, SlotSet};
+use cortado_protocol::{Coverage, Edge, META_SLOT, SlotSet};
 
 use super::{EdgeIndex, Location};
 use crate::storage::excerpt::check_of;
@@ -12,12 +12,6 @@ use crate::storage::record::RecordRef;
 pub(crate) fn content_of(head: &EntryHead) -> Content {
     let check = head.slots.contains(META_SLOT).then(|| check_of(head, SlotSet::META));
     Content::of(head.key.number, head.source, check)
-}
-
-/// What all copies of an entry have in common. In place of rows, the source of a kept result has the time from which it
-/// ages, and a request that is repeated may reach a node with another clock.
-pub(crate) fn without_age(key: EntryKey, source: Source) -> Source {
-    if key.is_kept() { Source { rows: 0, ..source } } else { source }
 }
 
 impl EdgeIndex {
