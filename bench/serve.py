@@ -6,6 +6,7 @@ import os
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
+from datetime import UTC, datetime, timedelta
 from functools import partial
 from pathlib import Path
 from statistics import median
@@ -14,7 +15,7 @@ from threading import Event
 from figure import in_turns
 from launch import parser_of, unwind_on_sigterm
 from meter.nodes import Meter, start_meter
-from meter.usage import OCTOBER, Usage, check, event
+from meter.usage import Usage, check, event
 from queries import PLANS, TABLES, dataset
 from scaling.processor import await_quiet
 from serving.postgres import port_of, start_postgres
@@ -34,7 +35,9 @@ CLIENTS = 32
 CUSTOMERS = 1_000
 ROWS = 100_000
 NAMES = itertools.count()
-POST = Request("streams/usage/events", event("{id}", OCTOBER, "customer-{key}", 7), CUSTOMERS)
+# A post of an event that is older than the retention also asks whether it is too late.
+NOW = datetime.now(UTC).replace(tzinfo=None, microsecond=0)
+POST = Request("streams/usage/events", event("{id}", NOW, "customer-{key}", 7), CUSTOMERS)
 TOTAL_SQL = "SELECT sum(tokens) FROM hourly WHERE subject = $1"
 TOTAL = Request("sql", json.dumps({"sql": TOTAL_SQL, "parameters": ["customer-{key}"]}), CUSTOMERS)
 KEPT_ROW = Request("sql", '{"sql": "SELECT name, budget FROM accounts WHERE id = $1", "parameters": [{key}]}', ROWS)
@@ -72,7 +75,7 @@ class Bench:
         self.meter.query(ACCOUNTS)
         rows = ", ".join(f"({n}, 'customer-{n}', {n % 1000})" for n in range(ROWS))
         self.meter.request("sql", f"INSERT INTO accounts VALUES {rows}".encode())
-        self.meter.post("".join(event(f"first-{n}", OCTOBER, f"customer-{n}", 7) for n in range(CUSTOMERS)))
+        self.meter.post("".join(event(f"first-{n}", NOW, f"customer-{n}", 7) for n in range(CUSTOMERS)))
 
     def rates(self) -> None:
         kinds = {
@@ -136,7 +139,8 @@ class Bench:
         for table in TABLES:
             self.meter.run("sql", "--data", str(data), f"CREATE TABLE {table} AS FROM '{table}.parquet'")
         queries = sorted((PLANS / "tpch").glob("*.sql"))
-        files = Usage(round(10_000_000 * self.scale)).files(self.work, 4)
+        last_month = datetime(NOW.year, NOW.month, 1) - timedelta(days=30)
+        files = Usage(round(10_000_000 * self.scale), last_month).files(self.work, 4)
 
         def publish(number: int) -> None:
             file, name = str(files[number % len(files)]), f"bulk-{next(NAMES)}"

@@ -3,10 +3,12 @@
 # of 1,500 bytes. Needs root, cgroups, and the programs ip, tc, unshare and nsenter. Leaves nothing behind.
 #
 #   scripts/hosts.sh N               computes the coffee reports on N hosts, and checks them
-#   scripts/hosts.sh N COMMAND…      runs COMMAND as a client of the hosts, with CORTADO_CLUSTER set: bash, for example
+#   scripts/hosts.sh N COMMAND…      runs COMMAND as a client of the hosts, with CORTADO_CLUSTER set: bash, for example.
+#                                    There, `nsenter --net=$HOSTS_WORK/net-K` runs a program on host K
 #
 #   CPU_PERCENT=25      each host's share of a core
 #   MBIT=1000           each host's bandwidth in each direction, in Mbit/s
+#   DELAY_MS=0          the time from one host to another and back, an even number; needs wirefilter
 #   BIN=target/release  the folder of the programs
 #
 # The exit code is that of the command, 2 for wrong usage, and 77 if this machine can't have such hosts.
@@ -22,10 +24,11 @@ if [[ ${1:-} == --help || ${1:-} == -h ]]; then
     sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' "$script"
     exit 0
 fi
-nodes=${1:-} percent=${CPU_PERCENT:-25} mbit=${MBIT:-1000}
+nodes=${1:-} percent=${CPU_PERCENT:-25} mbit=${MBIT:-1000} delay=${DELAY_MS:-0}
 [[ $nodes =~ ^[1-9][0-9]{0,2}$ && $nodes -le 250 ]] || fail 2 'usage: scripts/hosts.sh N [COMMAND…], with 1 to 250 hosts'
 [[ $percent =~ ^[1-9][0-9]{0,3}$ && $percent -ge 5 ]] || fail 2 'CPU_PERCENT must be a whole number, at least 5'
 [[ $mbit =~ ^[1-9][0-9]{0,5}$ ]] || fail 2 'MBIT must be a whole number, at least 1'
+[[ $delay =~ ^([1-9][0-9]{0,2})?[02468]$ ]] || fail 2 'DELAY_MS must be an even number below 10000'
 shift
 bin=$(realpath -m "${BIN:-${CARGO_TARGET_DIR:-${script%/*}/../target}/release}")
 [[ -x $bin/cortado && -x $bin/cortado-node ]] || fail 2 "$bin lacks the programs: run cargo build --release, or set BIN"
@@ -54,6 +57,10 @@ outside() {
     for tool in ip tc unshare nsenter setpriv; do
         command -v "$tool" >/dev/null || fail 77 "$tool is missing; on Debian: apt-get install iproute2 util-linux"
     done
+    if [[ $delay -gt 0 ]]; then
+        command -v wirefilter >/dev/null || fail 77 'a delay needs wirefilter; on Debian: apt-get install vde-wirefilter'
+        [[ -c /dev/net/tun ]] || fail 77 'a delay needs /dev/net/tun'
+    fi
     unshare --net --mount sh -c 'ip link add probe type veth && tc qdisc add dev probe root tbf rate 1mbit burst 9k limit 9k' ||
         fail 77 'the kernel lacks network namespaces, veth or tbf'
     if [[ -f /sys/fs/cgroup/cpu/cpu.cfs_quota_us ]]; then
@@ -80,11 +87,21 @@ outside() {
 
 # start_host K: connects host K to the switch, and starts its node.
 start_host() {
-    local k=$1 namespace=$HOSTS_WORK/net-$1 shape=(root tbf rate "${mbit}mbit" burst 256k latency 20ms)
+    local k=$1 end namespace=$HOSTS_WORK/net-$1 shape=(root tbf rate "${mbit}mbit" burst 256k latency 20ms)
     touch "$namespace"
     unshare --net="$namespace" true
     local host=(nsenter --net="$namespace")
-    "${host[@]}" ip link add eth0 mtu 1500 type veth peer name "port-$k" mtu 1500 netns $$
+    if [[ $delay -eq 0 ]]; then
+        "${host[@]}" ip link add eth0 mtu 1500 type veth peer name "port-$k" mtu 1500 netns $$
+    else
+        # Many kernels lack netem. So a process holds back all that the host sends, for half of a round trip.
+        for end in "host-$k" "port-$k"; do
+            ip tuntap add "$end" mode tap
+            echo "tap://$end" >"$HOSTS_WORK/$end"
+        done
+        wirefilter --vde-plug "$HOSTS_WORK/host-$k:$HOSTS_WORK/port-$k" --delay "LR$((delay / 2))" --daemon </dev/null
+        ip link set "host-$k" netns "$namespace" name eth0
+    fi
     ip link set "port-$k" master switch up
     tc qdisc add dev "port-$k" "${shape[@]}"
     "${host[@]}" tc qdisc add dev eth0 "${shape[@]}"
@@ -122,7 +139,7 @@ inside() {
     cortado init --dir "$CORTADO_CLUSTER" --timing shared --hosts "$(seq -s, -f "$network.%g" "$nodes")" >/dev/null
     for ((k = 1; k <= nodes; k++)); do start_host "$k"; done
     await_members
-    echo "$nodes hosts, each with $percent % of a core and $mbit Mbit/s" >&2
+    echo "$nodes hosts, each with $percent % of a core and $mbit Mbit/s, $delay ms apart" >&2
     if [[ $# -eq 0 ]]; then coffee; else "$@"; fi
 }
 

@@ -8,7 +8,6 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
 from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
@@ -17,7 +16,7 @@ import queries
 from cluster import Cluster, measured
 from meter.nodes import NODES, PATIENCE_SECONDS, PLAN, Meter
 from meter.usage import OCTOBER, Usage, check, event
-from serve import POST, TOTAL, TOTAL_SQL
+from serve import NOW, POST, TOTAL, TOTAL_SQL
 
 from .processor import await_quiet, spent_on
 
@@ -116,9 +115,7 @@ class Workloads:
         return self.meter(NODES, nodes - NODES)
 
     def posts(self, nodes: int, clients_each: int = CLIENTS) -> Run:
-        # A post of an event that is older than the retention also asks whether it is too late.
-        now = datetime.now(UTC).replace(tzinfo=None)
-        events = [event(n, now, f"customer-{n % CUSTOMERS}", 7) for n in range(self.scaled(REQUESTS))]
+        events = [event(n, NOW, f"customer-{n % CUSTOMERS}", 7) for n in range(self.scaled(REQUESTS))]
         with self.hourly(nodes) as meter:
             run = into_view(meter, lambda: send_to_all(meter, POST.path, events, clients_each))
             check("the totals", meter.totals("hourly"), [[7 * len(events), len(events)]])
