@@ -1,4 +1,4 @@
-//! Plans for statements that touch a few rows of tables. Such a plan names no parts, and runs without stages: it looks its
+//! Plans for statements that touch a few rows of tables and views. Such a plan names no parts, and runs without stages: it looks its
 //! rows up, and passes them through the operators of one task. A *generic* one also leaves the values of its parameters open,
 //! so a statement is planned once.
 //!
@@ -10,36 +10,41 @@ mod lookup;
 use std::collections::{BTreeMap, BTreeSet};
 
 use cortado_exec::brief::BriefRun;
-use cortado_exec::chunk::Chunk;
+use cortado_exec::chunk::{CHUNK_ROWS, Chunk, Emit};
 use cortado_exec::dataflow::{Dataflow, Does, Sends};
 use cortado_exec::error::FinalError;
 use cortado_exec::lower::lower_for_one_task;
 use cortado_exec::operators::expressions::Expressions;
 use cortado_exec::operators::project::project;
 use cortado_exec::report::Report;
-use cortado_exec::spill::Space;
+use cortado_exec::spill::{Block, Space};
 pub use cortado_expr::Parameters;
 use cortado_expr::fuel::{self, Budget};
-use cortado_logical::{Logical, StoredColumn, StoredTable};
+use cortado_logical::{Logical, StoredColumn, StoredTable, Table, ViewTable};
 use cortado_protocol::catalog::Keys;
 use cortado_sql::binder::{Findings, bind, bind_generic};
 use cortado_sql::optimizer::optimize_as_written;
 pub use cortado_sql::values_of;
-use cortado_sql::{Catalog, SqlError, Unprepared, Work};
-use cortado_types::Type;
+use cortado_sql::{Catalog, SqlError, Unprepared, Work, convert_values};
+use cortado_types::{Field, Settings, Type};
 
 pub use self::halt::Halt;
-use self::lookup::Lookup;
 pub use self::lookup::OpenBlock;
+use self::lookup::{Lookup, is_small};
 use crate::blocks::{Blocks, Written};
 use crate::keys::{KeyScan, Values};
+use crate::view::{Ranges, page};
 
 /// A plan over the [shapes](shape_of) of some tables.
 pub struct BriefPlan {
     dataflow: Dataflow,
     inputs: Vec<Input>,
-    /// By scan, the place of its input.
-    scanned: Vec<usize>,
+    /// By scan, the place of its input, unless it reads a view.
+    scanned: Vec<Option<usize>>,
+    /// If it reads views: the plan whose conditions name their keys.
+    logical: Option<Box<Logical>>,
+    /// The parameters that it makes of texts, and the settings for that.
+    converted: (Vec<(usize, Type)>, Settings),
     found: Findings,
     /// The names and the types of its result.
     pub columns: Vec<(String, Type)>,
@@ -58,6 +63,18 @@ struct Input {
     columns: BTreeSet<usize>,
     /// For each scan, the values of each column of the key. `None` for all rows.
     keys: Option<Vec<Vec<Values<Expressions>>>>,
+}
+
+/// What one run of a plan reads.
+pub struct Inputs<'i, 'p> {
+    /// See [`BriefPlan::complete`].
+    pub parameters: &'i Parameters,
+    /// By their keys in the catalog. They have the plan's shapes.
+    pub tables: &'i BTreeMap<&'i str, &'i StoredTable>,
+    /// Gives their blocks.
+    pub block: OpenBlock<'i>,
+    /// Gives the pages of a view, with the rows of its [range](BriefPlan::ranges).
+    pub pages: &'i dyn Fn(&str) -> Option<&'p [Block]>,
 }
 
 /// What a plan has made.
@@ -82,19 +99,23 @@ pub fn shape_of(key: &str, table: &StoredTable) -> StoredTable {
 }
 
 impl BriefPlan {
-    /// Plans some work over a catalog that has only shapes. Given a signature, the plan is generic if it can be. `None` if
-    /// the work needs stages.
+    /// Plans some work over a catalog that has only shapes. `generic` is the same work or its [shape](cortado_sql::shape), with
+    /// the signature of its parameters: the plan is then generic if it can be. `None` if the work needs stages.
     ///
     /// # Errors
     /// What the catalog lacks, or what is wrong.
     pub fn new(
         work: &Work,
         catalog: &Catalog,
-        signature: Option<&[(Type, bool)]>,
+        generic: Option<(&Work, &[(Type, bool)])>,
     ) -> Result<Option<Self>, Unprepared> {
         let plan = || {
-            let Some(own) = Self::of(bind(work, catalog)?) else { return Ok(None) };
-            let generic = signature.and_then(|types| Self::of(bind_generic(work, catalog, types)?));
+            let own = Self::of(bind(work, catalog)?);
+            let Some(own) = own.filter(|own| own.ranges(&Parameters::default()).is_some()) else {
+                return Ok(None);
+            };
+            let generic =
+                generic.and_then(|(work, types)| Self::of(bind_generic(work, catalog, types)?));
             let is_alike =
                 |plan: &Self| plan.columns == own.columns && plan.warnings == own.warnings;
             Ok(Some(generic.filter(is_alike).map_or(own, |plan| Self { is_generic: true, ..plan })))
@@ -111,7 +132,8 @@ impl BriefPlan {
         let mut scans = KeyScan::all(&plan, &is_known, |nodes| {
             Expressions::new(scalars, &Vec::from_iter(nodes), &[])
         });
-        let mut inputs = Vec::from_iter(plan.tables.iter().enumerate().map(|(at, table)| {
+        let stored = plan.tables.iter().filter(|table| matches!(table, Table::Stored(_)));
+        let mut inputs = Vec::from_iter(stored.enumerate().map(|(at, table)| {
             let keys: Option<Vec<_>> =
                 scans.extract_if(.., |scan| scan.table == at).map(|scan| scan.key).collect();
             Input {
@@ -124,7 +146,7 @@ impl BriefPlan {
             .scans
             .iter()
             .map(|scan| inputs.iter().position(|input| input.name == scan.table));
-        let (scanned, mut open): (Vec<_>, _) = (places.collect::<Option<_>>()?, Vec::new());
+        let (scanned, mut open): (Vec<_>, _) = (places.collect(), Vec::new());
         for fragment in &dataflow.fragments {
             let Sends::Lines(operator, _) = &fragment.sends else { return None };
             open.push(operator);
@@ -133,24 +155,63 @@ impl BriefPlan {
         while let Some(operator) = open.pop() {
             bytes += 1_024 + 128 * operator.fields.len();
             if let Does::Stored { scan, columns } = &operator.does {
-                inputs[scanned[*scan]].columns.extend(columns);
+                inputs[scanned[*scan]?].columns.extend(columns);
             }
             open.extend(BriefRun::takes(&operator.does).then(|| operator.inputs())?);
         }
         let selected = plan.outputs.last()?.select.iter();
         let columns = selected.map(|(name, id)| (name.clone(), scalars.column_type(*id))).collect();
-        let warnings = scalars.program.remarks.warnings.clone();
-        Some(Self { dataflow, inputs, scanned, found, columns, warnings, is_generic: false, bytes })
+        let remarks = &scalars.program.remarks;
+        let warnings = remarks.warnings.clone();
+        let converted = (remarks.converted.clone(), remarks.settings.clone());
+        let logical = (inputs.len() < plan.tables.len()).then(|| Box::new(plan));
+        let bytes = if logical.is_some() { 2 * bytes } else { bytes };
+        Some(Self {
+            dataflow,
+            inputs,
+            scanned,
+            logical,
+            converted,
+            found,
+            columns,
+            warnings,
+            is_generic: false,
+            bytes,
+        })
     }
 
-    /// Runs it over tables that have its shapes. `read` gets the keys of each table on which the outcome depends.
+    /// Adds the values that it makes of the given ones. `None` if it does not hold for these.
+    #[must_use]
+    pub fn complete(&self, given: Parameters) -> Option<Parameters> {
+        let (converted, settings) = &self.converted;
+        if converted.is_empty() { Some(given) } else { convert_values(given, converted, settings) }
+    }
+
+    /// What it needs of its views. `None` unless it looks up the rows of each by key.
+    #[must_use]
+    pub fn ranges(&self, parameters: &Parameters) -> Option<Ranges> {
+        let Some(plan) = &self.logical else { return Some(Ranges::default()) };
+        let ranges = Ranges::of(plan, &plan.scalars.with_values(parameters));
+        let is_by_key =
+            |table: &Table| matches!(table, Table::Stored(_)) || ranges.is_by_key(table.name());
+        plan.tables.iter().all(is_by_key).then_some(ranges)
+    }
+
+    /// Whether those of some tables that it reads whole are small enough.
+    #[must_use]
+    pub fn may_take(&self, tables: &BTreeMap<String, StoredTable>) -> bool {
+        let whole = self.inputs.iter().filter(|input| input.keys.is_none());
+        whole.filter_map(|input| tables.get(&input.name)).all(is_small)
+    }
+
+    /// Runs it. `read` gets the keys of each table on which the outcome depends.
     ///
     /// # Errors
     /// If it has made nothing.
     pub fn run<'p>(
         &'p self,
-        (work, parameters): (&Work, &Parameters),
-        (tables, block): (&BTreeMap<&str, &StoredTable>, OpenBlock<'_>),
+        work: &Work,
+        &Inputs { parameters, tables, block, pages }: &Inputs<'_, '_>,
         read: &mut BTreeMap<&'p str, Keys>,
         space: &Space<'_>,
     ) -> Result<Made, Halt> {
@@ -181,8 +242,25 @@ impl BriefPlan {
                 }
             }
         }
-        let scanned = &Vec::from_iter(self.scanned.iter().map(|at| &rows[*at]));
-        self.compute(work, &BriefRun { parameters, scanned, space })
+        let none = Chunk::default();
+        let scanned =
+            &Vec::from_iter(self.scanned.iter().map(|at| at.map_or(&none, |at| &rows[at])));
+        let view_rows = &|scan: usize, fields: &[Field], emit: Emit<'_>| {
+            let name = &self.dataflow.scans[scan].table;
+            let missing = || FinalError::Spec(format!("the rows of the view '{name}' are missing"));
+            let (view, pages) = self.view(name).zip(pages(name)).ok_or_else(missing)?;
+            page::read(pages, &view.columns, &mut |rows| {
+                rows.pick(fields)?.emit_by(4 * CHUNK_ROWS, emit)
+            })
+        };
+        self.compute(work, &BriefRun { parameters, scanned, view_rows, space })
+    }
+
+    fn view(&self, name: &str) -> Option<&ViewTable> {
+        self.logical.as_ref()?.tables.iter().find_map(|table| match table {
+            Table::View(view) if view.name == name => Some(view),
+            _ => None,
+        })
     }
 
     fn compute(&self, work: &Work, run: &BriefRun<'_>) -> Result<Made, Halt> {

@@ -29,7 +29,7 @@ use cortado_formats::schema::document::{Source, Table};
 use cortado_formats::schema::{HeaderError, Layout, PlanError, TableSchema, tables};
 use cortado_logical::{StoredColumn, StoredTable, StreamTable, ViewTable};
 use cortado_protocol::catalog::Keys;
-use cortado_protocol::view::{ALL_TIMES, KeyRange};
+use cortado_protocol::view::KeyRange;
 use cortado_protocol::{Rules, Slot, content_hash};
 use cortado_types::{ColumnType, Language};
 use toml::de::DeTable;
@@ -39,6 +39,7 @@ use self::compiled::Compiled;
 use self::parser::QueryParser;
 use self::types::LIST_LIMIT;
 use crate::keys::BlockAtHand;
+use crate::view::Ranges;
 
 /// Longest plan in bytes.
 const PLAN_BYTES: usize = 256 << 10;
@@ -239,22 +240,29 @@ impl Plan {
         &self.compiled.views
     }
 
+    /// What it needs of its views and streams.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn ranges(&self) -> &Ranges {
+        &self.compiled.ranges
+    }
+
     /// The rows that it needs of the view with this name; `None` if it reads no pages of it.
     #[must_use]
     pub fn key_range(&self, view: &str) -> Option<KeyRange> {
-        self.compiled.ranges.keys.get(view).cloned()
+        self.ranges().keys(view).cloned()
     }
 
     /// The times of the events that it needs of the stream with this name, in milliseconds since the Unix epoch.
     #[must_use]
     pub fn time_range(&self, stream: &str) -> std::ops::Range<i64> {
-        self.compiled.ranges.times.get(stream).cloned().unwrap_or(ALL_TIMES)
+        self.ranges().times(stream)
     }
 
     /// Whether it reads the column with this place of the stream with this name.
     #[must_use]
     pub fn reads_column(&self, stream: &str, place: usize) -> bool {
-        self.compiled.ranges.columns.get(stream).is_some_and(|read| read.contains(&place))
+        self.ranges().has_column(stream, place)
     }
 
     /// The [keys](crate::keys) that it reads of a table of its catalog.

@@ -21,7 +21,7 @@ pub use cortado_sql::{
     Returning, Setting, Shown, SqlError, Statement, StreamChange, StreamColumn, StreamTarget,
     TABLE_FILE, TEMPORARY, TableChange, Target, TargetColumn, Unprepared, Variables, ViewChange,
     With, WithPart, Work, Write, add_check, bytes_beside_rows, describe, function_names, outline,
-    parameters_in, parse, quoted, respelled,
+    parameters_in, parse, quoted, respelled, shape,
 };
 pub use cortado_types::{Choice, Context, Diagnostic, Language, Settings, SqlState};
 

@@ -52,6 +52,7 @@ pub use self::key::FirstKey;
 pub use self::lineage::Lineage;
 pub use self::merger::Merger;
 pub use self::page::{pack_chunks, pack_pages};
+pub use self::ranges::Ranges;
 pub use self::recount::Events;
 pub use self::rows::Having;
 pub use self::state_columns::StateColumns;

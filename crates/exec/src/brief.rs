@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use cortado_expr::Parameters;
+use cortado_types::Field;
 
 use crate::chunk::{Builder, CHUNK_ROWS, COPY_BYTES, Chunk, Emit};
 use crate::dataflow::{Does, Operator};
@@ -19,8 +20,12 @@ pub struct BriefRun<'r> {
     pub parameters: &'r Parameters,
     /// By scan, the rows of its table.
     pub scanned: &'r [&'r Chunk],
+    pub view_rows: ViewRows<'r>,
     pub space: &'r Space<'r>,
 }
+
+/// Emits some columns of the view that a scan reads.
+pub type ViewRows<'r> = &'r dyn Fn(usize, &[Field], Emit<'_>) -> Result<(), FinalError>;
 
 impl BriefRun<'_> {
     /// Whether it can run an operator, given its inputs. The others make many rows, or serve them.
@@ -29,6 +34,7 @@ impl BriefRun<'_> {
             does,
             Does::Values(_)
                 | Does::Stored { .. }
+                | Does::Rows { .. }
                 | Does::Pick(..)
                 | Does::Filter(..)
                 | Does::Project(..)
@@ -45,16 +51,20 @@ impl BriefRun<'_> {
         Operator { fields, does }: &Operator,
         emit: Emit<'_>,
     ) -> Result<(), FinalError> {
-        let Self { parameters, scanned, space } = *self;
+        let Self { parameters, scanned, view_rows, space } = *self;
         let emit: Emit<'_> = &mut |chunk| match chunk.rows {
             0 => Ok(()),
-            _ => chunk.check_row_bytes().and_then(|()| emit(chunk)),
+            _ => {
+                space.between()?;
+                chunk.check_row_bytes().and_then(|()| emit(chunk))
+            }
         };
         match does {
             Does::Values(rows) => rows.iter().try_for_each(|row| {
                 values(std::slice::from_ref(&*row.with_values(parameters)), fields, emit)
             }),
             Does::Stored { scan, columns } => emit(scanned[*scan].pick(columns)),
+            Does::Rows { scan } => view_rows(*scan, fields, emit),
             Does::Pick(input, columns) => self.run(input, &mut |chunk| emit(chunk.pick(columns))),
             Does::Filter(input, kept, conditions) => {
                 let conditions = conditions.with_values(parameters);
@@ -84,17 +94,17 @@ impl BriefRun<'_> {
                 )
             }
             Does::LocalGroups(input, grouping, expressions) => {
-                let (rows, expressions) =
-                    (self.collect(input)?, expressions.with_values(parameters));
-                if rows.rows == 1 && grouping.aggregates.is_empty() {
-                    return project((&[], &expressions), &rows, emit);
+                let expressions = expressions.with_values(parameters);
+                let few =
+                    grouping.aggregates.is_empty().then(|| self.collect(input)).transpose()?;
+                let mut feed = |emit: Emit<'_>| match &few {
+                    Some(rows) => rows.clone().emit_by(CHUNK_ROWS, emit),
+                    None => self.run(input, &mut |rows| rows.emit_by(CHUNK_ROWS, emit)),
+                };
+                match &few {
+                    Some(row) if row.rows == 1 => project((&[], &expressions), row, emit),
+                    _ => in_one_task((grouping, &expressions), &mut feed, space, emit),
                 }
-                in_one_task(
-                    (grouping, &expressions),
-                    &mut |emit| rows.clone().emit_by(CHUNK_ROWS, emit),
-                    space,
-                    emit,
-                )
             }
             _ => Err(not_brief()),
         }

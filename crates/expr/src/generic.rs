@@ -38,6 +38,12 @@ impl Parameters {
         self.values.push((op, ty));
     }
 
+    /// The value in a place, if it is a text.
+    pub fn text(&self, place: usize) -> Option<&str> {
+        let (Op::Text(start, end), Type::Text) = self.values.get(place)? else { return None };
+        str::from_utf8(&self.texts[*start as usize..*end as usize]).ok()
+    }
+
     /// All that a generic plan knows of them: each type, and whether the value is null.
     pub fn signature(&self) -> Vec<(Type, bool)> {
         self.values.iter().map(|(op, ty)| (*ty, *op == Op::Null)).collect()

@@ -19,7 +19,11 @@ pub struct Remarks {
     pub needs_context: bool,
     /// Whether the plan is to hold for all values of its [parameters](crate::Parameters).
     pub is_generic: bool,
-    /// Whether one of these is a text that stands for another type, which only a literal can.
+    /// The number of those that are given.
+    pub given: usize,
+    /// Those that follow: the place of a text that is compared with a column, and the type of that column.
+    pub converted: Vec<(usize, Type)>,
+    /// Whether a text stands for another type in any other place, which only a literal can.
     pub needs_values: bool,
     /// By its node, the place of each parameter without a value, and the type that it has first met.
     pub parameters: BTreeMap<usize, (usize, Option<Type>)>,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cortado_expr::{Aggregate, Function, NodeId, Op, Outcome, Program, fuel};
+use cortado_expr::{Aggregate, Function, NodeId, Op, Outcome, Parameters, Program, fuel};
 use cortado_types::{ColumnType, Type};
 use serde::{Deserialize, Serialize};
 
@@ -25,6 +25,14 @@ impl Scalars {
         fuel::spend(8 + name.len() / 2);
         self.columns.push((name, ty));
         self.columns.len() - 1
+    }
+
+    /// The same with literals in the place of its parameters. It can only be read.
+    pub fn with_values(&self, parameters: &Parameters) -> Self {
+        Self {
+            program: self.program.with_values(parameters).into_owned(),
+            columns: self.columns.clone(),
+        }
     }
 
     pub fn name(&self, column: ColumnId) -> &str {

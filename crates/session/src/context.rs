@@ -27,6 +27,8 @@ pub(crate) struct Environment {
     pub(crate) idempotency_key: Option<String>,
     /// Whether the caller carries the rows of `COPY`, and keeps those of cursors.
     pub(crate) is_served: bool,
+    /// Whether rows need no receipt, unless the cluster keeps them.
+    pub(crate) omits_receipts: bool,
     /// The rows for the present `COPY … FROM STDIN`.
     pub(crate) input: Option<Input>,
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use cortado_engine::blocks::{Blocks, CachedBlocks};
 use cortado_engine::sql::Prepared;
-use cortado_engine::{Block, Durability, Outcome, Plan, Recompute, Tally};
+use cortado_engine::{Block, Durability, Outcome, Plan, Recompute, Report, Tally};
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::part::{Part, PartId};
 use cortado_sdk::{Error, blocking};
@@ -160,11 +160,17 @@ fn done(
     let [report, _, ..] = &reports[..] else {
         return Err(Error::incomplete("the query has no result"));
     };
+    let file = csv_of(report, scratch)?;
+    let stages = rows_by_stage.into_iter().map(|rows| (rows, None)).collect();
+    Ok(Done { job: None, receipt, file, rows: report.rows, stages, blocks })
+}
+
+/// The content of a result file. If it is long, it goes to the folder of the scratch files.
+pub(crate) fn csv_of(report: &Report, scratch: &TemporaryFiles) -> Result<Csv, Error> {
     let mut file = CsvWriter::new(&scratch.folder, report.content.len())?;
     for block in report.content.blocks() {
         let bytes = block.read().map_err(|error| failed(error.into()))?;
         file.write(&bytes, || scratch.check_room(bytes.len()))?;
     }
-    let stages = rows_by_stage.into_iter().map(|rows| (rows, None)).collect();
-    Ok(Done { job: None, receipt, file: file.finish(), rows: report.rows, stages, blocks })
+    Ok(file.finish())
 }

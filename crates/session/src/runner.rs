@@ -238,8 +238,9 @@ impl Run<'_> {
                 })?;
                 port.enter_slow_queue().await?;
             }
-            let read = sources.read(self.txn, self.cx, &prepared.plan, rows);
-            if let Some(pages) = read.await? {
+            let read = sources.read(self.txn, self.cx, prepared.plan.ranges(), rows);
+            if let Some(read) = read.await? {
+                sources.tell(&read, prepared.plan.ranges(), self.cx.listener);
                 let prepared = match work {
                     Work::Reports(_) if !sources.needs_job() && !sources.are_views_hosted() => {
                         prepared
@@ -248,7 +249,7 @@ impl Run<'_> {
                 };
                 self.warn_of_views(&sources.views).await?;
                 self.warn_of_misfits(&sources, &prepared.plan).await?;
-                return Ok(Ready { prepared, work, sources, pages });
+                return Ok(Ready { prepared, work, sources, pages: read.pages });
             }
             // A pinned cut stays as it is.
             if attempt > 0 && self.txn.has_streams() {

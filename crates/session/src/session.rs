@@ -114,7 +114,14 @@ impl Session {
     #[must_use]
     pub fn served(mut self) -> Self {
         self.env.is_served = true;
-        self.keeping(false)
+        self.keeping(false).without_receipts()
+    }
+
+    /// Lets the rows of a query come without a receipt, unless the cluster keeps them. A look-up by key then needs no stages.
+    #[must_use]
+    pub const fn without_receipts(mut self) -> Self {
+        self.env.omits_receipts = true;
+        self
     }
 
     /// Gives variables their first values, to which `RESET` returns.

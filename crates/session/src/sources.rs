@@ -5,9 +5,8 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use cortado_engine::Plan;
 use cortado_engine::sql::{Catalog, Hosted, StoredTable};
-use cortado_engine::view::Having;
+use cortado_engine::view::{Having, Ranges};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::NameId;
 use cortado_protocol::view::{KeyRange, PageRequest, Snapshot, ViewRequest, ViewResponse};
@@ -68,6 +67,14 @@ pub(crate) struct Sources {
     pub(crate) known: Option<Arc<Known>>,
 }
 
+/// What a statement has read of its streams.
+#[derive(Default)]
+pub(crate) struct Read {
+    cuts: Vec<(NamedStream, Arc<Snapshot>)>,
+    /// By the name of their view.
+    pub(crate) pages: BTreeMap<String, Pages>,
+}
+
 /// A stream whose events a statement reads.
 pub(crate) struct StreamSource {
     pub(crate) stream: NamedStream,
@@ -108,37 +115,33 @@ impl Sources {
         &mut self,
         txn: &mut Transaction,
         cx: StatementContext<'_>,
-        plan: &Plan,
+        ranges: &Ranges,
         rows: ViewRows,
-    ) -> Result<Option<BTreeMap<String, Pages>>, Error> {
-        let listener = cx.listener;
+    ) -> Result<Option<Read>, Error> {
         self.views.values().try_for_each(|view| txn.check_views_of(view.stream.job()))?;
         if cx.needs_one_moment() {
             txn.pin(&self.all_streams()).await?;
         }
         let (mut pages, mut taken) = (BTreeMap::new(), Vec::new());
         for (job, stream) in self.all_streams() {
-            let (times, mut found) = (self.times_of(job, plan), None);
-            let names_keys = |(name, _): (&String, _)| {
-                plan.key_range(name).is_some_and(|range| !range.prefixes.iter().any(Vec::is_empty))
-            };
-            let is_look_up = self.views_of(job).all(names_keys);
+            let (times, mut found) = (self.times_of(job, ranges), None);
+            let is_look_up = self.views_of(job).all(|(name, _)| ranges.is_by_key(name));
             if times.is_empty() && is_look_up && txn.knows_protocol_25() {
                 found = self.snapshot(txn, cx, &stream, &Reach::Keys).await?;
-                found = self.fetch_pages(txn, cx, plan, job, found, &mut pages).await?;
+                found = self.fetch_pages(txn, cx, ranges, job, found, &mut pages).await?;
             }
             // The keys may be those of a repair.
             if found.is_none() {
                 found = self.snapshot(txn, cx, &stream, &Reach::Times(times)).await?;
-                let is_hosted = match found
-                    .as_ref()
-                    .filter(|_| rows == ViewRows::AtHosts && !is_look_up)
-                {
-                    Some(snapshot) => self.leave_to_hosts(txn, plan, &stream, snapshot.id).await?,
-                    None => false,
-                };
+                let is_hosted =
+                    match found.as_ref().filter(|_| rows == ViewRows::AtHosts && !is_look_up) {
+                        Some(snapshot) => {
+                            self.leave_to_hosts(txn, ranges, &stream, snapshot.id).await?
+                        }
+                        None => false,
+                    };
                 if !is_hosted {
-                    found = self.fetch_pages(txn, cx, plan, job, found, &mut pages).await?;
+                    found = self.fetch_pages(txn, cx, ranges, job, found, &mut pages).await?;
                 }
             }
             let Some(snapshot) = found else { return Ok(None) };
@@ -151,13 +154,12 @@ impl Sources {
         }
         for (stream, snapshot) in &taken {
             self.set_cut(stream.job(), snapshot);
-            self.tell(stream, snapshot, plan, listener);
         }
         self.catalog
             .streams
             .values_mut()
             .try_for_each(|table| txn.add_own_events(table.job, &mut table.cut))?;
-        Ok(Some(pages))
+        Ok(Some(Read { cuts: taken, pages }))
     }
 
     /// Takes the snapshot of one stream. Returns `None` if the statement has to begin again.
@@ -183,7 +185,7 @@ impl Sources {
     async fn leave_to_hosts(
         &mut self,
         txn: &mut Transaction,
-        plan: &Plan,
+        ranges: &Ranges,
         stream: &NamedStream,
         snapshot: u64,
     ) -> Result<bool, Error> {
@@ -200,8 +202,8 @@ impl Sources {
         }
         let (mut all, mut pages, mut bytes) = (BTreeMap::new(), 0, 0);
         for (name, view) in &self.views {
-            let Some(range) = plan.key_range(name) else { continue };
-            let is_scanned = range.prefixes.iter().any(Vec::is_empty);
+            let Some(range) = ranges.keys(name).cloned() else { continue };
+            let is_scanned = !ranges.is_by_key(name);
             let first = PageRequest { snapshot, view: view.id, range, from: Vec::new() };
             let Some((ViewResponse::Shards(Some(shards)), _)) =
                 requests::ask(&*port, job, ViewRequest::Shards(first)).await?
@@ -213,8 +215,13 @@ impl Sources {
             }
             all.insert(name, Box::new(Hosted { job, owner: stream.listed.owner.clone(), shards }));
         }
-        let joined: u64 =
-            plan.stored().iter().flat_map(|table| &table.loads).map(|load| load.bytes).sum();
+        let joined: u64 = self
+            .catalog
+            .stored
+            .values()
+            .flat_map(|table| &table.loads)
+            .map(|load| load.bytes)
+            .sum();
         // The rows of one page are computed at once, without a place in any queue.
         if pages > 1 && joined <= bytes.max(JOINED_BYTES) {
             self.catalog.views.iter_mut().for_each(|(name, view)| view.hosted = all.remove(name));
@@ -227,7 +234,7 @@ impl Sources {
         &self,
         txn: &mut Transaction,
         cx: StatementContext<'_>,
-        plan: &Plan,
+        ranges: &Ranges,
         job: JobId,
         snapshot: Option<Arc<Snapshot>>,
         pages: &mut BTreeMap<String, Pages>,
@@ -235,14 +242,14 @@ impl Sources {
         let Some(snapshot) = snapshot else { return Ok(None) };
         let port = &Arc::clone(&txn.remote()?.port);
         for (name, view) in self.views_of(job) {
-            let Some(range) = plan.key_range(name) else {
+            let Some(range) = ranges.keys(name).cloned() else {
                 pages.insert(name.clone(), Pages::default());
                 continue;
             };
             let first =
                 PageRequest { snapshot: snapshot.id, view: view.id, range, from: Vec::new() };
             let having = if name.starts_with(KEYS_OF) { Having::Ignored } else { Having::Applies };
-            let read = (0..view.view.columns().len()).filter(|at| plan.reads_column(name, *at));
+            let read = (0..view.view.columns().len()).filter(|at| ranges.has_column(name, *at));
             let read = txn.knows_protocol_25().then(|| read.collect());
             let Some(fetched) = Pages::fetch(port, job, having, read, first, cx.folder()).await?
             else {
@@ -262,9 +269,9 @@ impl Sources {
     }
 
     /// The times of the events that a plan reads of a stream, under any of its names.
-    fn times_of(&self, job: JobId, plan: &Plan) -> Range<i64> {
+    fn times_of(&self, job: JobId, ranges: &Ranges) -> Range<i64> {
         let names = self.streams.iter().filter(|(_, source)| source.stream.job() == job);
-        let times = names.map(|(name, _)| plan.time_range(name));
+        let times = names.map(|(name, _)| ranges.times(name));
         times.reduce(|a, b| a.start.min(b.start)..a.end.max(b.end)).unwrap_or_default()
     }
 
@@ -286,12 +293,18 @@ impl Sources {
         }
     }
 
-    /// Names the cut, and warns of what the answer lacks.
-    fn tell(
+    /// Names the cuts, and warns of what the answer lacks.
+    pub(crate) fn tell(&self, read: &Read, ranges: &Ranges, listener: &dyn Listener) {
+        for (stream, snapshot) in &read.cuts {
+            self.tell_of(stream, snapshot, ranges, listener);
+        }
+    }
+
+    fn tell_of(
         &self,
         stream: &NamedStream,
         snapshot: &Snapshot,
-        plan: &Plan,
+        ranges: &Ranges,
         listener: &dyn Listener,
     ) {
         listener.tell(Event::Cut {
@@ -307,9 +320,10 @@ impl Sources {
             )));
         }
         let of_views = self.views_of(stream.job()).filter_map(|(name, open)| {
-            Some(lacks_of_view(view_name(name), open, snapshot, &plan.key_range(name)?))
+            Some(lacks_of_view(view_name(name), open, snapshot, ranges.keys(name)?))
         });
-        let of_events = lacks_of_stream(&stream.name, snapshot, &self.times_of(stream.job(), plan));
+        let of_events =
+            lacks_of_stream(&stream.name, snapshot, &self.times_of(stream.job(), ranges));
         for warning in of_views.flatten().chain(of_events) {
             listener.tell(Event::Warning(&warning));
         }

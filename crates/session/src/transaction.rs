@@ -293,15 +293,18 @@ impl Transaction {
         Err(Error::Unreachable(SqlState::SERIALIZATION.with(message)))
     }
 
-    /// Whether it has listed the catalog of a cluster, and no temporary table hides a name there.
+    /// Whether it has a cluster, and no temporary table hides a name there.
     pub(crate) fn takes_brief_plans(&self) -> bool {
         let may_compute = |remote: &Remote| {
             self.is_in_group()
                 || !remote.port.caller().name.is_empty() && !remote.port.prefers_nodes()
         };
+        self.temporary().objects().len() == 0 && self.remote.as_ref().is_some_and(may_compute)
+    }
+
+    /// Whether it has its version of the catalog.
+    pub(crate) const fn has_listed(&self) -> bool {
         self.catalog.is_some()
-            && self.temporary().objects().len() == 0
-            && self.remote.as_ref().is_some_and(may_compute)
     }
 
     pub(crate) const fn note_stages(&mut self) {

@@ -84,7 +84,7 @@ pub fn bind_generic(
 ) -> Option<(Logical, Findings)> {
     let mut binder = Binder { signature, ..Binder::new(catalog) };
     let remarks = &mut binder.plan.scalars.program.remarks;
-    (remarks.is_generic, remarks.context) = (true, None);
+    (remarks.is_generic, remarks.given, remarks.context) = (true, signature.len(), None);
     binder.work(work).ok()?;
     binder.plan.scalars.program.holds_for_all_values().then_some((binder.plan, binder.found))
 }

@@ -15,6 +15,7 @@ mod lineage;
 pub mod optimizer;
 mod outline;
 mod query;
+mod shape;
 mod spec;
 mod statement;
 pub mod syntax;
@@ -23,7 +24,7 @@ mod values;
 mod variables;
 
 pub use self::binder::checks::{BoundCheck, bind_check};
-pub use self::binder::parameters::values_of;
+pub use self::binder::parameters::{convert_values, values_of};
 pub use self::binder::window::function_names;
 pub use self::catalog::{
     AtSnapshot, CHANGED_BY, Catalog, INPUT, NamedQuery, PUBLIC, Parameter, RESULT_FILE, TABLE_FILE,
@@ -41,6 +42,7 @@ pub use self::description::{Description, describe};
 pub use self::error::{Place, SqlError, Unprepared};
 pub use self::outline::{OUTLINE_BYTES, outline};
 pub use self::query::{Query, quoted};
+pub use self::shape::shape;
 pub use self::spec::{Origin, StreamTarget, Target, TargetColumn, Work, Write};
 pub use self::statement::{Statement, With, WithPart, parse};
 pub use self::values::{bytes_beside_rows, parameters_in};

@@ -17,7 +17,7 @@ use cortado_sdk::publisher::{Events, Line, Live, LiveOptions, Naming, Port};
 use cortado_sdk::upload::PublisherPort;
 use cortado_sdk::{Error, requests, streams};
 use cortado_session::inside::Inside;
-use cortado_session::{Script, Session};
+use cortado_session::{Answer, Rows, Script, Session};
 use cortado_stream::StreamPlan;
 
 use crate::actor::Actor;
@@ -192,7 +192,11 @@ impl Client {
         })
         .await?;
         self.count("a look-up", POSTS, async |me, nth| {
-            execute(&mut me.reader, &look_up(nth)).await
+            let script = Script::parse(&look_up(nth)).expect("the query is valid");
+            match me.reader.execute(&script, 0, &()).await? {
+                Answer::Rows(Rows { receipt: None, .. }) => Ok(()),
+                _ => Err(Error::ended("a look-up has run through stages")),
+            }
         })
         .await?;
         self.count("a scan", 1, async |me, _| execute(&mut me.reader, SCAN).await).await?;

@@ -8,8 +8,12 @@ const SETUP: &str = "
 /// Runs a statement some times at each node, with a new number for `#`. The first time opens the outbox, and the
 /// second one fills the caches that depend on it.
 fn assert_takes_at_most(most: u32, statement: &str) {
+    assert_takes_at_most_after(SETUP, most, statement);
+}
+
+fn assert_takes_at_most_after(setup: &str, most: u32, statement: &str) {
     let numbered = (0..7).map(|number| statement.replace('#', &number.to_string()) + ";");
-    let script = SETUP.to_owned() + &String::from_iter(numbered);
+    let script = setup.to_owned() + &String::from_iter(numbered);
     let counts = [0, 1, 2].map(|node| {
         *sim::round_trips(1, node, &script)
             .expect("the script runs")
@@ -23,6 +27,13 @@ fn assert_takes_at_most(most: u32, statement: &str) {
 #[test]
 fn a_query_by_key() {
     assert_takes_at_most(1, "SELECT balance FROM credits WHERE subject = 'acme'");
+}
+
+#[test]
+fn a_total() {
+    let view = "CREATE MATERIALIZED VIEW totals AS SELECT subject, sum(cost) AS cost FROM usage GROUP BY ALL;";
+    let total = "SELECT sum(cost) FROM totals WHERE subject = 'customer #'";
+    assert_takes_at_most_after(&[SETUP, view].concat(), 3, total);
 }
 
 #[test]

@@ -22,7 +22,7 @@ pub struct Postgres {
 }
 
 /// All that the node has sent until it was ready for the next query.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, PartialEq, Eq)]
 pub struct PostgresAnswer {
     /// The name and the type's OID of each column.
     pub columns: Vec<(String, u32)>,

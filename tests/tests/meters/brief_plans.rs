@@ -1,8 +1,9 @@
 //! A plan that is made once for all values gives what the stages give for each of them.
 
-use rand::SeedableRng;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+use serde_json::json;
 
 use super::conflicts::{connect, rows};
 use super::meter::Meter;
@@ -86,4 +87,81 @@ fn changes_by_key_equal_those_of_a_temporary_table() {
     let [brief, staged] =
         both.each_mut().map(|connection| rows(connection, "SELECT * FROM t ORDER BY name, k"));
     assert_eq!(brief, staged);
+}
+
+/// The customer `a` has more rows than a chunk, and one event fails in the view.
+const METER: [&str; 3] = [
+    "CREATE STREAM usage (id bigint PRIMARY KEY, time timestamptz, name text, k bigint, n bigint) WITH (time = 'time')",
+    "CREATE MATERIALIZED VIEW hourly AS SELECT date_trunc('hour', time) AS hour, name, k, sum(n) AS n, sum(100 / n) AS share
+     FROM usage GROUP BY ALL",
+    "INSERT INTO usage SELECT i, timestamp '2024-03-31' + i % 48 * interval '1 hour', CASE WHEN i % 9 = 0 THEN 'b' ELSE 'a' END,
+     i % 1401, i FROM generate_series(0, 9999) AS numbers (i)",
+];
+
+/// Each has the values of `$2`. `$1` is a name.
+const LOOK_UPS: [(&str, &[&str]); 12] = [
+    ("SELECT sum(n), count(*) FROM hourly WHERE name = $1 AND k <> $2", KEYS),
+    ("SELECT * FROM hourly WHERE name = $1 AND k = $2", KEYS),
+    ("SELECT n FROM hourly WHERE name = $1 AND k >= $2", NUMBERS),
+    ("SELECT avg(share) FROM hourly WHERE name = $1 AND hour >= $2", TIMES),
+    (
+        "SELECT hour, sum(n) FROM hourly WHERE name = $1 AND hour BETWEEN $2 AND '2024-04-01' GROUP BY 1",
+        TIMES,
+    ),
+    (
+        "SELECT name, max(n) FROM hourly WHERE name = $1 OR name = $2 GROUP BY 1 ORDER BY 2 LIMIT 1",
+        NAMES,
+    ),
+    ("SELECT DISTINCT hour FROM hourly WHERE name = $1 AND name > $2", NAMES),
+    ("SELECT sum(1 / (k - 2)) FROM hourly WHERE name = $1 AND k = $2", KEYS),
+    (
+        "SELECT sum(h.n * p.price) FROM hourly h JOIN prices p USING (name) WHERE name = $1 AND k = $2",
+        KEYS,
+    ),
+    ("SELECT n, k = $2 FROM t WHERE name = $1 AND k = $2", KEYS),
+    ("SELECT k FROM t WHERE name = $1 AND k = 1 AND day = $2", TIMES),
+    ("SELECT count(*) FROM t WHERE name = $1 AND k = $2", &["1", "1.5", "x", "1e30"]),
+];
+
+#[test]
+fn look_ups_with_parameters_and_with_literals_equal_those_of_the_stages() {
+    let (meter, mut random) = (Meter::up(3, &METER), StdRng::seed_from_u64(1));
+    let mut both = [0, 1].map(|node| connect(&meter, node));
+    rows(&mut both[0], TABLE);
+    rows(&mut both[0], "UPDATE t SET day = '2024-01-31' WHERE k = 1");
+    rows(&mut both[0], "CREATE TABLE prices AS SELECT 'a' AS name, 0.25 AS price");
+    rows(&mut both[1], "CREATE TEMP TABLE only_stages (n bigint)");
+    for settings in ["RESET ALL", "SET TimeZone = 'Europe/Berlin'"] {
+        both.iter_mut().for_each(|connection| drop(rows(connection, settings)));
+        for (query, second) in LOOK_UPS.iter().cycle().take(5 * LOOK_UPS.len()) {
+            let values = [NAMES, second].map(|values| *values.choose(&mut random).unwrap());
+            let quote = if values[1].parse::<f64>().is_ok() && random.random() { "" } else { "'" };
+            let text = query.replace("$1", &format!("'{}'", values[0]));
+            let text = text.replace("$2", &format!("{quote}{}{quote}", values[1]));
+            let [brief, staged] =
+                both.each_mut().map(|to| [to.execute(query, &values), to.query(&text)]);
+            assert_eq!(brief, staged, "{text}");
+        }
+    }
+    assert_eq!(rows(&mut both[0], "SELECT sum(n) FROM hourly WHERE name = 'b'"), ["5559444"]);
+}
+
+#[test]
+fn a_look_up_over_http_names_its_columns_and_its_cut_and_follows_a_name_to_another_object() {
+    let meter = Meter::up(1, &METER);
+    let ask = |name: &str| {
+        meter.ask(&format!("SELECT max(name = '{name}') FROM hourly WHERE name = 'b'")).json()
+    };
+    for name in ["a", "b", "c", "d"] {
+        let answer = ask(name);
+        assert_eq!(answer["columns"][0]["name"], format!("max(name = '{name}')"));
+        assert_eq!(answer["rows"], json!([[name == "b"]]));
+        assert_eq!(answer["cuts"].as_array().unwrap().len(), 1);
+        assert_eq!(answer["warnings"].as_array().unwrap().len(), 1);
+    }
+    let total = || meter.rows("SELECT sum(n) FROM hourly WHERE name = 'b'");
+    assert_eq!([total(), total(), total()], [0; 3].map(|_| json!([[5_559_444]])));
+    meter.rows("DROP MATERIALIZED VIEW hourly");
+    meter.rows("CREATE TABLE hourly AS SELECT 'b' AS name, 7 AS n");
+    assert_eq!(total(), json!([[7]]));
 }

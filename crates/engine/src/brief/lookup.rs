@@ -42,11 +42,15 @@ struct Row<'l> {
     at: usize,
 }
 
+/// Whether a table may be read whole.
+pub(super) fn is_small(table: &StoredTable) -> bool {
+    let sum = |of: fn(&Load) -> u64| table.loads.iter().map(of).fold(0, u64::saturating_add);
+    sum(|part| part.rows) <= WHOLE.0 && sum(|part| part.bytes) <= WHOLE.1
+}
+
 impl<'l> Lookup<'l> {
     pub(super) fn all(&self) -> Result<Chunk, Halt> {
-        let sum =
-            |of: fn(&Load) -> u64| self.table.loads.iter().map(of).fold(0, u64::saturating_add);
-        if sum(|part| part.rows) > WHOLE.0 || sum(|part| part.bytes) > WHOLE.1 {
+        if !is_small(self.table) {
             return Err(Halt::Declined);
         }
         self.live(&[Probe::new()])

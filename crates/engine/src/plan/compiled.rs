@@ -102,7 +102,7 @@ impl Compiled {
         }
         let dataflow =
             lower(&mut plan, &|upload| self.scans(tables, upload), self.language.is_some())?;
-        let (ranges, key_scans) = (Ranges::of(&plan), KeyScans::of(&plan));
+        let (ranges, key_scans) = (Ranges::of(&plan, &plan.scalars), KeyScans::of(&plan));
         for table in plan.tables {
             match table {
                 Table::Stored(table) => self.stored.push(table),

@@ -18,12 +18,11 @@ type Prefixes = BTreeSet<Vec<u8>>;
 
 /// For each view and stream that an optimized plan scans, by its name, one range that serves all these scans.
 #[derive(Debug, Default)]
-pub(crate) struct Ranges {
-    pub(crate) keys: BTreeMap<String, KeyRange>,
-    /// In milliseconds since the Unix epoch.
-    pub(crate) times: BTreeMap<String, Range<i64>>,
+pub struct Ranges {
+    keys: BTreeMap<String, KeyRange>,
+    times: BTreeMap<String, Range<i64>>,
     /// The places of the columns that are read of each stream and view.
-    pub(crate) columns: BTreeMap<String, BTreeSet<usize>>,
+    columns: BTreeMap<String, BTreeSet<usize>>,
 }
 
 /// A scan, and the conditions that all its rows have to meet.
@@ -34,7 +33,32 @@ struct Filtered<'f> {
 }
 
 impl Ranges {
-    pub(crate) fn of(plan: &Logical) -> Self {
+    /// The rows that are needed of a view; `None` if none of its pages is read.
+    #[must_use]
+    pub fn keys(&self, view: &str) -> Option<&KeyRange> {
+        self.keys.get(view)
+    }
+
+    /// Whether the needed rows of a view have listed first keys.
+    #[must_use]
+    pub fn is_by_key(&self, view: &str) -> bool {
+        self.keys(view).is_some_and(|range| !range.prefixes.iter().any(Vec::is_empty))
+    }
+
+    /// The times of the events that are needed of a stream, in milliseconds since the Unix epoch.
+    #[must_use]
+    pub fn times(&self, stream: &str) -> Range<i64> {
+        self.times.get(stream).cloned().unwrap_or(ALL_TIMES)
+    }
+
+    /// Whether the column with this place is read of a stream or a view.
+    #[must_use]
+    pub fn has_column(&self, name: &str, place: usize) -> bool {
+        self.columns.get(name).is_some_and(|read| read.contains(&place))
+    }
+
+    /// Those of a plan. `scalars` are its own, perhaps with values in the place of parameters.
+    pub(crate) fn of(plan: &Logical, scalars: &Scalars) -> Self {
         let mut ranges = Self::default();
         let mut open: Vec<_> =
             plan.outputs.iter().map(|output| (&output.relation, &[][..])).collect();
@@ -42,7 +66,7 @@ impl Ranges {
             match relation {
                 Relation::Filter { input, conditions } => open.push((input, conditions)),
                 Relation::Stored { table, columns } => {
-                    let scan = Filtered { columns, conditions, scalars: &plan.scalars };
+                    let scan = Filtered { columns, conditions, scalars };
                     match &plan.tables[*table] {
                         Table::View(view) => ranges.add_keys(&view.name, scan.keys(view)),
                         Table::Stream(stream) => ranges.add_times(&stream.name, scan.times(stream)),

@@ -46,11 +46,13 @@ impl Compiler<'_> {
     }
 
     /// Two values of one representation, which are in the same order as these.
-    fn comparable(
+    pub(super) fn comparable(
         &mut self,
         left: NodeId,
         right: NodeId,
     ) -> Result<(NodeId, NodeId), CompileError> {
+        let (left, right) =
+            (self.converted_beside(left, right), self.converted_beside(right, left));
         let (left, right) = self.adapted(left, right);
         let (left, right) = (self.as_day_beside(left, right), self.as_day_beside(right, left));
         match (self.ty(left).scale(), self.ty(right).scale()) {

@@ -1,10 +1,11 @@
 //! Compiles parameters that have a type, and finds the types of those that have no value yet.
 
-use cortado_types::Type;
+use cortado_types::{ColumnType, Type};
 use sqlparser::ast::Expr;
 
 use super::{Compiled, Compiler};
 use crate::program::{NodeId, Op};
+use crate::remarks::Remarks;
 
 impl Compiler<'_> {
     /// The value of a type that a text stands for.
@@ -24,6 +25,34 @@ impl Compiler<'_> {
             (_, Some(ty)) => self.null(ty),
             (_, None) => node,
         }
+    }
+
+    /// In a generic plan, a text that is compared with a column of another type becomes a parameter of that type.
+    /// [`Compiler::text_beside`] gives its value. Any other node stays as it is.
+    pub(super) fn converted_beside(&mut self, node: NodeId, other: NodeId) -> NodeId {
+        let (nodes, ty) = (&self.program.nodes, self.ty(other));
+        let (&Op::Parameter(place), Op::Column(_)) = (&nodes[node].op, &nodes[other].op) else {
+            return node;
+        };
+        let is_plain = ty.is_timestamp() || matches!(ty, Type::Date | Type::Int | Type::Uuid);
+        if self.ty(node) != Type::Text || !is_plain {
+            return node;
+        }
+        let Remarks { given, converted, .. } = &mut *self.program.remarks;
+        let known = converted.iter().position(|other| *other == (place, ty));
+        let new = *given + known.unwrap_or(converted.len());
+        converted.extend(known.is_none().then_some((place, ty)));
+        self.program.parameter(new, ty)
+    }
+
+    /// What a text literal stands for in a comparison with a column of a type. `None` if that is no value of this type, or if
+    /// the column would be converted, too.
+    pub fn text_beside(&mut self, text: &str, ty: Type) -> Option<NodeId> {
+        let column = self.program.column(0, ColumnType { ty, nullable: true });
+        let text = self.text_literal(text);
+        let (left, value) = self.comparable(column, text).ok()?;
+        let is_plain = left == column && self.program.remarks.warnings.is_empty();
+        (is_plain && self.ty(value) == ty).then_some(value)
     }
 
     /// Gives a type to a parameter without a value. Any other node stays as it is.

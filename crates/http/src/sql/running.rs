@@ -1,4 +1,4 @@
-//! Runs the statements of a request and writes their response. It blocks one of the [threads](super::threads).
+//! Runs the statements of a request and writes their response. It runs on the [threads](super::threads) of statements.
 
 use std::io::BufWriter;
 use std::sync::Arc;
@@ -11,7 +11,6 @@ use cortado_engine::sql::Statement;
 use cortado_protocol::rights::{Caller, Right};
 use cortado_sdk::Error;
 use cortado_session::{Answer, Options, Script, Session, lock};
-use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
 use super::abandoned;
@@ -41,13 +40,14 @@ pub(super) struct Running {
 }
 
 impl Running {
-    /// Returns when the response is written, or when the caller is gone and its job is cancelled.
-    pub(super) fn answer(mut self, sql: &str, options: Options) {
-        let mut is_change = false;
-        let ran = self.site.shared.script(sql).map_err(SqlProblem::from).and_then(|script| {
-            is_change = script.statements().iter().any(Statement::is_change);
-            self.run(&script, options)
-        });
+    /// Ends when the response has begun, or when the caller is gone and its job is cancelled.
+    pub(super) async fn answer(mut self, sql: &str, options: Options) {
+        let script = self.site.shared.script(sql);
+        let is_change = script.iter().flat_map(Script::statements).any(Statement::is_change);
+        let ran = match script {
+            Ok(script) => self.run(&script, options).await,
+            Err(error) => Err(error.into()),
+        };
         self.site.meters.request(if is_change { "change" } else { "query" }, self.began.elapsed());
         let outcome = match ran {
             Ok(outcome) => outcome,
@@ -61,22 +61,18 @@ impl Running {
             return drop(self.respond.send(written.map(|()| (head, body)).into_response()));
         }
         // A slow reader keeps the permit. If the slow queue is full, it stays in the fast one.
-        let _ = Handle::current().block_on(self.permit.enter_slow_queue());
-        let (mut pipe, body) = Pipe::open();
+        let _ = self.permit.enter_slow_queue().await;
+        let (pipe, body) = Pipe::open();
         if self.respond.send((head, body).into_response()).is_ok() {
-            let written = outcome.write(
-                self.format,
-                most,
-                &mut BufWriter::with_capacity(PIECE_BYTES, &mut pipe),
-            );
-            match written {
-                Ok(()) => pipe.finish(),
-                Err(error) => tracing::info!(%error, "the rows of a statement broke off"),
-            }
+            let (permit, span) = (self.permit, tracing::Span::current());
+            tokio::task::spawn_blocking(move || {
+                span.in_scope(|| write_rows(outcome, self.format, most, pipe));
+                drop(permit);
+            });
         }
     }
 
-    fn run(&mut self, script: &Script, options: Options) -> Result<Outcome, SqlProblem> {
+    async fn run(&mut self, script: &Script, options: Options) -> Result<Outcome, SqlProblem> {
         check(script)?;
         check_rights(script, &self.caller)?;
         script.check_closed()?;
@@ -84,11 +80,12 @@ impl Running {
         let dataset = self.choices.dataset.clone();
         let mut session = session_of(&self.site, &self.caller, dataset, &self.permit, options)?
             .keeping(self.choices.keep.unwrap_or(true))
+            .without_receipts()
             .idempotent(self.idempotency_key.clone());
         let (notes, mut answer) = (Notes::default(), Answer::Unchanged);
         for at in 0..script.statements().len() {
             notes.begin_statement();
-            let ran = Handle::current().block_on(self.execute(&mut session, script, at, &notes));
+            let ran = self.execute(&mut session, script, at, &notes).await;
             let next = ran.map_err(|error| {
                 let mut problem = match error {
                     Error::Forbidden(_) if self.caller.name.is_empty() => needs_token().into(),
@@ -128,6 +125,16 @@ impl Running {
             self.site.cache.job_changed();
         }
         lock(&notes.failure).take().map_or(answer, Err)
+    }
+}
+
+/// Writes a long body, and blocks while the caller does not read.
+fn write_rows(outcome: Outcome, format: Format, most: u64, mut pipe: Pipe) {
+    let written =
+        outcome.write(format, most, &mut BufWriter::with_capacity(PIECE_BYTES, &mut pipe));
+    match written {
+        Ok(()) => pipe.finish(),
+        Err(error) => tracing::info!(%error, "the rows of a statement broke off"),
     }
 }
 

@@ -12,6 +12,7 @@ use bytes::BytesMut;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::rights::Right;
 use tokio::sync::oneshot;
+use tracing::Instrument;
 
 use super::failure::SqlProblem;
 use super::format::Format;
@@ -83,11 +84,11 @@ pub(crate) async fn sql(
     let site = Arc::clone(&site);
     let running =
         Running { site, caller, choices, format, idempotency_key, permit, began, respond };
-    let span = tracing::Span::current();
-    threads::spawn(move || {
-        span.in_scope(|| running.answer(&sql, options));
+    let answering = async move {
+        running.answer(&sql, options).await;
         drop(upload);
-    })?;
+    };
+    drop(threads::scheduler()?.spawn(answering.in_current_span()));
     let stops = || Refused::new(StatusCode::SERVICE_UNAVAILABLE, "the node stops");
     tokio::select! {
         biased;

@@ -16,11 +16,6 @@ use super::scheduler::Scheduler;
 /// The runtime lasts as long as the process, since the timers of a statement would panic without it.
 static THREADS: Mutex<Option<(Runtime, Arc<Scheduler>)>> = Mutex::new(None);
 
-/// Begins work on one of these threads. It may block on the current runtime.
-pub(crate) fn spawn(work: impl FnOnce() + Send + 'static) -> io::Result<()> {
-    scheduler().map(|scheduler| drop(scheduler.runtime.spawn_blocking(work)))
-}
-
 /// Runs futures on these threads. One that waits takes no thread.
 pub(crate) fn scheduler() -> io::Result<Arc<Scheduler>> {
     let mut kept = lock(&THREADS);

@@ -104,7 +104,7 @@ impl Planner {
 }
 
 /// Adds the materialized view that the cache has under a name, unless a plain view has `pinned` another one.
-fn add_cached(
+pub(crate) fn add_cached(
     txn: &Transaction,
     name: &str,
     lookup: Lookup,

@@ -38,6 +38,8 @@ pub(crate) struct CatalogClient {
     seen: Option<(u64, Instant)>,
     /// Renews the lease of the transaction.
     lease: JoinSet<()>,
+    /// Whether that waits for [`CatalogClient::resume_lease`], and the version of the lease that waits.
+    deferred: (bool, Option<u64>),
     /// The name under which it reserves. It changes when it frees keys, so that no late request frees the next ones.
     reserver: u64,
     /// Whether it has whole objects, and whether it may have keys or a place in their queue.
@@ -68,6 +70,7 @@ impl CatalogClient {
 
             seen,
             lease,
+            deferred: (false, None),
             has_reserved,
             has_outboxes: false,
             has_sent,
@@ -170,10 +173,27 @@ impl CatalogClient {
 
     /// Keeps a version until [`CatalogClient::end_lease`].
     pub(crate) fn begin_lease(&mut self, version: u64) {
+        if let (true, waiting) = &mut self.deferred {
+            *waiting = Some(version);
+            return;
+        }
         self.renew(ClientRequest::Catalog(CatalogRequest::Hold(Lease {
             version,
             session: self.reserver,
         })));
+    }
+
+    /// The transaction will probably end without waiting for anything, so its lease gets no task yet.
+    pub(crate) const fn defer_lease(&mut self) {
+        self.deferred.0 = true;
+    }
+
+    /// The transaction may take long after all.
+    pub(crate) fn resume_lease(&mut self) {
+        std::mem::take(&mut self.deferred)
+            .1
+            .into_iter()
+            .for_each(|version| self.begin_lease(version));
     }
 
     /// Repeats a request until [`CatalogClient::end_lease`].
@@ -189,7 +209,7 @@ impl CatalogClient {
     }
 
     pub(crate) fn end_lease(&mut self) {
-        self.lease = JoinSet::new();
+        (self.lease, self.deferred) = Default::default();
     }
 
     /// Keeps other sessions from changing these tables until the next commit.

@@ -78,6 +78,14 @@ impl Run<'_> {
 
     /// Whether the cluster is to answer for a query under an id.
     fn keeps_result(&self, ready: &Ready) -> bool {
+        self.may_keep()
+            && ready.pages.is_empty()
+            && !ready.sources.are_views_hosted()
+            && !ready.sources.has_private
+    }
+
+    /// The same, if the query reads only tables.
+    pub(super) fn may_keep(&self) -> bool {
         let is_query = matches!(
             self.cx.statement(),
             Some(Statement::Query(_) | Statement::Copy { .. } | Statement::Explain { .. })
@@ -89,9 +97,6 @@ impl Run<'_> {
             && !self.cx.is_aside
             && !self.cx.is_in_block
             && self.cx.with.is_none()
-            && ready.pages.is_empty()
-            && !ready.sources.are_views_hosted()
-            && !ready.sources.has_private
     }
 }
 

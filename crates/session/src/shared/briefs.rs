@@ -18,7 +18,9 @@ pub(crate) struct Briefs(Weighed<u64, Arc<Known>>);
 /// Some work without all that differs between its runs.
 #[derive(PartialEq)]
 pub(crate) struct Template {
-    work: Work,
+    pub(crate) work: Work,
+    /// Whether its parameters stand for literals. These may be a part of a column's name.
+    is_shape: bool,
     /// It has the shapes of tables, and no parameters.
     pub(crate) catalog: Catalog,
     pub(crate) signature: Vec<(Type, bool)>,
@@ -33,9 +35,8 @@ pub(crate) struct Known {
 }
 
 /// How some work is planned the next time.
-#[derive(Clone)]
 pub(crate) enum Verdict {
-    /// It has come once. A text with literals seldom comes again, so no generic plan was tried.
+    /// It has come once, and may never come again. So no generic plan was tried.
     Seen,
     Generic(Arc<BriefPlan>),
     /// Its values decide its plan.
@@ -44,23 +45,31 @@ pub(crate) enum Verdict {
 }
 
 impl Template {
-    /// `None` if the work is too long.
-    pub(crate) fn new(work: &Work, catalog: Catalog, signature: Vec<(Type, bool)>) -> Option<Self> {
-        let is_short = texts(work, &catalog).all(|text| text.len() <= TEXT_BYTES);
-        let mut work = is_short.then(|| work.clone())?;
+    /// Whether some work is short enough for one, with this `WITH` clause before it.
+    pub(crate) fn fits(work: &Work, with: Option<&String>) -> bool {
+        texts(work, with).all(|text| text.len() <= TEXT_BYTES)
+    }
+
+    pub(crate) fn new(
+        mut work: Work,
+        is_shape: bool,
+        catalog: Catalog,
+        signature: Vec<(Type, bool)>,
+    ) -> Self {
         if let Work::Write(write) = &mut work {
             write.writer = PartId::default();
             if let Origin::New(load) = &mut write.origin {
                 *load = PartId::default();
             }
         }
-        Some(Self { work, catalog, signature })
+        Self { work, is_shape, catalog, signature }
     }
 
     /// Its key for a caller, before any name is looked up.
     pub(crate) fn key(&self, caller: &str) -> u64 {
-        let (Self { work, catalog, signature }, mut hasher) = (self, DefaultHasher::new());
-        texts(work, catalog).for_each(|text| text.hash(&mut hasher));
+        let (Self { work, is_shape, catalog, signature }, mut hasher) =
+            (self, DefaultHasher::new());
+        texts(work, catalog.with.as_ref()).for_each(|text| text.hash(&mut hasher));
         let target = match work {
             Work::Write(write) => {
                 Some((&write.target.name, &write.target.given, write.duplicates as u8))
@@ -68,14 +77,21 @@ impl Template {
             Work::Rows(target, _) => Some((&target.name, &target.given, 0)),
             Work::Reports(_) | Work::Load(..) => None,
         };
-        (caller, target, signature, &catalog.settings.zone, catalog.settings.dialect as u8)
+        (
+            caller,
+            is_shape,
+            target,
+            signature,
+            &catalog.settings.zone,
+            catalog.settings.dialect as u8,
+        )
             .hash(&mut hasher);
         hasher.finish()
     }
 }
 
-fn texts<'t>(work: &'t Work, catalog: &'t Catalog) -> impl Iterator<Item = &'t String> {
-    work.queries().into_iter().map(|(_, query)| &query.text).chain(&catalog.with)
+fn texts<'t>(work: &'t Work, with: Option<&'t String>) -> impl Iterator<Item = &'t String> {
+    work.queries().into_iter().map(|(_, query)| &query.text).chain(with)
 }
 
 impl Briefs {
@@ -89,8 +105,10 @@ impl Briefs {
 
     pub(crate) fn insert(&self, key: u64, known: Known) {
         let Template { work, catalog, .. } = &known.template;
-        let columns: usize = catalog.stored.values().map(|table| table.columns.len()).sum();
-        let bytes = texts(work, catalog).map(String::len).sum::<usize>()
+        let of_views = catalog.views.values().map(|view| view.columns.len());
+        let columns: usize =
+            catalog.stored.values().map(|table| table.columns.len()).chain(of_views).sum();
+        let bytes = texts(work, catalog.with.as_ref()).map(String::len).sum::<usize>()
             + 512 * columns
             + if let Verdict::Generic(plan) = &known.verdict { plan.bytes } else { 0 };
         self.0.insert(key, Arc::new(known), bytes);

@@ -72,8 +72,7 @@ pub(super) async fn run_query(
     query: &Query,
     answer: impl FnOnce(Rows) -> Answer,
 ) -> Result<Answer, Error> {
-    let needs_no_receipt = run.cx.with.is_some() || run.cx.is_in_block && run.cx.env.is_served;
-    if needs_no_receipt && let Some(rows) = run.brief_rows(&work_of(query)).await? {
+    if let Some(rows) = run.look_up(&work_of(query)).await? {
         return Ok(answer(rows));
     }
     if run.cx.env.options.detach {
@@ -82,7 +81,7 @@ pub(super) async fn run_query(
         let job = run.job_of(ready).await?;
         return detach_job(run, &job, Purpose::Query).await;
     }
-    run.query(work_of(query)).await.map(answer)
+    Box::pin(run.query(work_of(query))).await.map(answer)
 }
 
 pub(super) async fn describe_query(run: &mut Run<'_>, query: &Query) -> Result<Answer, Error> {

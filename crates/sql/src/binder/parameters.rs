@@ -3,7 +3,7 @@
 use cortado_expr::CompileError;
 use cortado_expr::{NodeId, Op, Parameters, fuel};
 use cortado_types::wire::Cell;
-use cortado_types::{SqlState, Type, instant};
+use cortado_types::{Settings, SqlState, Type, instant};
 use sqlparser::ast::{Expr, Query, SetExpr, Value, ValueWithSpan};
 use sqlparser::tokenizer::Token;
 
@@ -149,6 +149,21 @@ pub fn values_of(work: &Work, catalog: &Catalog, now_us: i64) -> Option<Paramete
         let value =
             if *scalars.op(node) == Op::Null { None } else { Some(scalars.program.literal(node)?) };
         values.push(value, scalars.ty(node));
+    }
+    Some(values)
+}
+
+/// Adds the values of the parameters that a generic plan with these settings has converted. `None` if it can't stand for a text.
+pub fn convert_values(
+    mut values: Parameters,
+    converted: &[(usize, Type)],
+    settings: &Settings,
+) -> Option<Parameters> {
+    let catalog = Catalog { settings: settings.clone(), ..Catalog::default() };
+    for &(place, ty) in converted {
+        let mut binder = Binder::new(&catalog);
+        let node = binder.compiler().text_beside(values.text(place)?, ty)?;
+        values.push(Some(binder.plan.scalars.program.literal(node)?), ty);
     }
     Some(values)
 }

@@ -63,11 +63,13 @@ pub(super) enum OnEvents {
     Delete(i64),
     Select,
     SelectView,
+    /// The row of an id in the view.
+    LookUp(i64),
 }
 
 impl OnEvents {
     pub(super) const fn is_change(&self) -> bool {
-        !matches!(self, Self::Select | Self::SelectView)
+        !matches!(self, Self::Select | Self::SelectView | Self::LookUp(_))
     }
 
     pub(super) fn sql(&self, stream: &str) -> String {
@@ -89,6 +91,7 @@ impl OnEvents {
             Self::Delete(id) => format!("DELETE FROM {stream} WHERE id = {id}"),
             Self::Select => format!("SELECT id, cost FROM {stream}"),
             Self::SelectView => format!("SELECT id, cost FROM {stream}_totals"),
+            Self::LookUp(id) => format!("SELECT id, cost FROM {stream}_totals WHERE id = {id}"),
         }
     }
 
@@ -98,6 +101,9 @@ impl OnEvents {
         let changed = match self {
             Self::Select => return Answer::Rows(rows(kept_from).collect()),
             Self::SelectView => return Answer::Rows(rows(0).collect()),
+            Self::LookUp(id) => {
+                return Answer::Rows(rows(*id).take_while(|(own, _)| own == id).collect());
+            }
             Self::Insert(new) | Self::InsertFresh(new) | Self::Upsert(new) => {
                 if new.iter().any(|(id, _)| *id < kept_from) {
                     return Answer::Retired;

@@ -147,11 +147,12 @@ impl Usage {
             Scope::Apart => 8,
             Scope::Spanning => 26,
         };
-        let kind = rng.random_range(0..kinds);
+        let (kind, known) = (rng.random_range(0..kinds), self.known(rng));
         let mut change = || self.change(rng, metering, scope);
         Intent::Run(match kind {
             0..6 => vec![own(change())],
-            6..8 => vec![own(read)],
+            6 => vec![own(read)],
+            7 => vec![own(OnEvents::LookUp(known))],
             8..10 => vec![pay, own(change())],
             10 => vec![pay, own(change()), other(read)],
             11 => vec![own(change()), other(change())],

@@ -35,7 +35,9 @@ impl Observed {
     fn follows(&self, other: &Self) -> bool {
         other.during.end() < self.during.start()
             && match self.answers[..] {
-                [(Statement::Stream(stream, OnEvents::SelectView), _)] => other.has_changed(stream),
+                [(Statement::Stream(stream, OnEvents::SelectView | OnEvents::LookUp(_)), _)] => {
+                    other.has_changed(stream)
+                }
                 _ => other.effect != Effect::Unknown,
             }
     }

@@ -306,6 +306,7 @@ impl Writer {
         let options = Options { data: self.folder.path().to_owned(), ..Options::default() };
         Session::new(Arc::new(port), Arc::new(OwnFiles), Arc::clone(&process.shared), options)
             .keeping(self.rng.random_bool(0.3))
+            .without_receipts()
     }
 
     /// Tells the journal which parts the tables have.

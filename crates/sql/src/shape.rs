@@ -1,0 +1,109 @@
+//! The shape of a query: its text with parameters in the place of the literals that it compares something with. Queries that
+//! differ only in these share a plan.
+
+use cortado_types::Language;
+use sqlparser::keywords::Keyword;
+use sqlparser::tokenizer::{Location, Token};
+
+use crate::{Parameter, Query, syntax};
+
+/// The shape of a query, and the values of its parameters. `None` if the query has parameters, or no such literal.
+///
+/// ```
+/// use cortado_sql::{Parameter, Query, shape};
+///
+/// let (query, values) = shape(&Query::new("SELECT a + 1 FROM t WHERE b = 'it''s' LIMIT 3")).unwrap();
+/// assert_eq!(query.text, "SELECT a + 1 FROM t WHERE b = $1 LIMIT 3");
+/// assert_eq!(values, [Parameter::Text("it's".to_owned())]);
+/// ```
+#[must_use]
+pub fn shape(query: &Query) -> Option<(Query, Vec<Parameter>)> {
+    let mut tokens = syntax::tokens(&query.text, Language::default()).ok()?;
+    tokens.retain(|spanned| !matches!(spanned.token, Token::Whitespace(_)));
+    let mut rest = Cursor { text: &query.text, at: Location::new(1, 1) };
+    let (mut text, mut values) = (String::new(), Vec::new());
+    for (at, spanned) in tokens.iter().enumerate() {
+        let before = |back| at.checked_sub(back).map(|at| &tokens[at].token);
+        let is_compared = before(1).is_some_and(compares)
+            || is(before(1), Keyword::AND) && is(before(3), Keyword::BETWEEN);
+        let stands_alone = tokens
+            .get(at + 1)
+            .is_none_or(|next| matches!(next.token, Token::RParen | Token::Word(_)));
+        values.push(match &spanned.token {
+            Token::Placeholder(_) => return None,
+            _ if !(is_compared && stands_alone) => continue,
+            Token::SingleQuotedString(value) => Parameter::Text(value.clone()),
+            Token::Number(digits, false) => Parameter::Number(digits.clone()),
+            _ => continue,
+        });
+        text += rest.advance(spanned.span.start);
+        rest.advance(spanned.span.end);
+        // A name can contain a dollar sign, and a parameter letters.
+        let blank = |is_needed| if is_needed { " " } else { "" };
+        let left = blank(text.ends_with(char::is_alphanumeric));
+        let right = blank(rest.text.starts_with(|c: char| !c.is_whitespace() && c != ')'));
+        text += &format!("{left}${}{right}", values.len());
+    }
+    (!values.is_empty()).then(|| (Query::generated(text + rest.text), values))
+}
+
+fn compares(token: &Token) -> bool {
+    matches!(token, Token::Eq | Token::Neq | Token::Lt | Token::LtEq | Token::Gt | Token::GtEq)
+        || is(Some(token), Keyword::BETWEEN)
+}
+
+fn is(token: Option<&Token>, keyword: Keyword) -> bool {
+    matches!(token, Some(Token::Word(word)) if word.keyword == keyword)
+}
+
+/// The rest of a text, and where it begins.
+struct Cursor<'t> {
+    text: &'t str,
+    at: Location,
+}
+
+impl<'t> Cursor<'t> {
+    /// Takes the text up to a later place.
+    fn advance(&mut self, to: Location) -> &'t str {
+        let mut chars = self.text.chars();
+        while self.at < to
+            && let Some(next) = chars.next()
+        {
+            self.at = match next {
+                '\n' => Location::new(self.at.line + 1, 1),
+                _ => Location::new(self.at.line, self.at.column + 1),
+            };
+        }
+        let taken = &self.text[..self.text.len() - chars.as_str().len()];
+        self.text = chars.as_str();
+        taken
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_literal_that_is_a_whole_operand_of_a_comparison_becomes_a_parameter() {
+        for (text, expected) in [
+            (
+                "FROM t WHERE ä = 'ö\n' AND\n (b >= 1_000)",
+                Some("FROM t WHERE ä = $1 AND\n (b >= $2)"),
+            ),
+            (
+                "FROM t WHERE a BETWEEN'x'AND 'y' AND 1",
+                Some("FROM t WHERE a BETWEEN $1 AND $2 AND 1"),
+            ),
+            (
+                "FROM t WHERE a = /* = 2 */ 'x'\n'y' -- = 3",
+                Some("FROM t WHERE a = /* = 2 */ $1 -- = 3"),
+            ),
+            ("FROM t WHERE a = '1'::int AND b = 2 + 3 AND c = date '2025-01-01' ORDER BY 1", None),
+            ("FROM t WHERE a = $1 AND b = 2", None),
+        ] {
+            let shape = shape(&Query::new(text)).map(|(query, _)| query.text);
+            assert_eq!(shape.as_deref(), expected, "{text}");
+        }
+    }
+}
