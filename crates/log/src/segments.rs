@@ -29,8 +29,8 @@ struct Held {
 pub(crate) enum Effort {
     /// A segment is sparse if less than a quarter of it lives.
     Busy,
-    /// No append waits for the log, so it copies up to eight bytes to reclaim one. It still copies no more than a
-    /// quarter of the largest segment at a time, and leaves less than a 512th of that size alone.
+    /// No append waits for the log, so it copies up to eight bytes to reclaim one. It leaves less than a 512th of the
+    /// largest segment alone.
     Idle { segment_bytes: u64 },
 }
 
@@ -39,9 +39,7 @@ impl Held {
         let dead = self.bytes - self.live;
         match effort {
             Effort::Busy => self.live < self.bytes.div_ceil(4),
-            Effort::Idle { segment_bytes } => {
-                self.live <= (8 * dead).min(segment_bytes / 4) && dead > segment_bytes / 512
-            }
+            Effort::Idle { segment_bytes } => self.live <= 8 * dead && dead > segment_bytes / 512,
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Rotation and deletion.
 
+use crate::LogConfig;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -107,6 +108,19 @@ fn a_segment_that_is_mostly_live_is_copied_only_when_the_log_is_idle() {
     assert_eq!(schedule.next(), None, "nothing wakes the committer any more");
     let (_, _, delivered) = open(&copy_without_unsynced(&storage));
     assert_eq!(delivered, [(3, b"kept".to_vec())]);
+}
+
+#[test]
+fn an_idle_log_copies_a_full_segment_that_is_half_dead() {
+    let config =
+        LogConfig { first_segment_bytes: 1 << 15, segment_bytes: 1 << 15, reserve_bytes: 0 };
+    let (mut log, _) =
+        Log::open(Arc::new(MemStorage::new()), config, 1, &mut |_, _, _| ()).unwrap();
+    for group in [1, 2, 1, 2, 1, 2] {
+        log.append(1, group, 0, &[&[], &[7; 4_000]]).unwrap();
+    }
+    assert_eq!(forget(&mut log, 2), []);
+    assert_eq!(log.collect_idle().unwrap().map(|collected| collected.moved.len()), Some(3));
 }
 
 #[test]
