@@ -33,8 +33,7 @@ pub fn group_rows(rows: &[u32], keys: &[&Column], texts: Texts<'_>) -> Groups {
     }
     let by_runs = |rows_per_run| {
         let runs = runs(rows, keys, rows_per_run)?;
-        let Groups { of_row, first_row } = group_rows(&runs.first_row, keys, texts);
-        Some(Groups { of_row: gather(&of_row, &runs.of_row), first_row })
+        Some(runs.merged(|rows| group_rows(rows, keys, texts)))
     };
     if let Some(groups) = by_runs(LONG_RUN) {
         return groups;
@@ -49,15 +48,61 @@ pub fn group_rows(rows: &[u32], keys: &[&Column], texts: Texts<'_>) -> Groups {
     if let Some(groups) = by_runs(2) {
         return groups;
     }
-    let hashes = hash_rows(rows, keys, texts);
-    match numbers {
-        Some(numbers) => by_hash(rows, &hashes, |a, b| {
+    if let Some(numbers) = numbers {
+        return by_hash(rows, &hash_rows(rows, keys, texts), |a, b| {
             numbers.iter().all(|values| values[a as usize] == values[b as usize])
-        }),
-        None => {
-            by_hash(rows, &hashes, |a, b| keys.iter().all(|key| equal_values(key, a, b, texts)))
-        }
+        });
     }
+    let by_values = |rows: &[u32]| {
+        let equal = |a, b| keys.iter().all(|key| equal_values(key, a, b, texts));
+        by_hash(rows, &hash_rows(rows, keys, texts), equal)
+    };
+    match by_codes(rows, keys) {
+        Some(groups) => groups.merged(by_values),
+        None => by_values(rows),
+    }
+}
+
+impl Groups {
+    /// Puts those groups together whose first rows `group` puts together.
+    fn merged(self, group: impl FnOnce(&[u32]) -> Self) -> Self {
+        let Self { of_row, first_row } = group(&self.first_row);
+        Self { of_row: gather(&of_row, &self.of_row), first_row }
+    }
+}
+
+/// Groups by the places of texts, which stand for their codes in a dictionary or their rows in a join. Equal texts may still be
+/// in several groups. `None` unless all keys are numbers without nulls, or texts whose places seem to repeat.
+fn by_codes(rows: &[u32], keys: &[&Column]) -> Option<Groups> {
+    let sample = &rows[..rows.len().min(SAMPLE)];
+    let has_codes = |key: &&Column| match &key.values {
+        // Texts that were stored one by one ascend.
+        Values::Texts(spans) => {
+            sample.windows(2).any(|pair| spans[pair[1] as usize].0 < spans[pair[0] as usize].1)
+        }
+        _ => plain_numbers(key, rows).is_some(),
+    };
+    if !keys.iter().all(has_codes) {
+        return None;
+    }
+    let codes = |key: &&Column| {
+        let rows = rows.iter().map(|row| *row as usize);
+        let codes = match &key.values {
+            Values::Texts(spans) => Vec::from_iter(rows.map(|row| match key.state(row) {
+                VALUE => (u64::from(spans[row].0) << 32 | u64::from(spans[row].1)).cast_signed(),
+                // No text ends before its start.
+                state => (i64::from(state) + 1) << 32,
+            })),
+            Values::Numbers(values) => rows.map(|row| values[row]).collect(),
+            Values::Wide(_) => unreachable!("they have no codes"),
+        };
+        Column { values: Values::Numbers(codes), states: Vec::new() }
+    };
+    let (codes, places) =
+        (Vec::from_iter(keys.iter().map(codes)), Vec::from_iter(0..rows.len() as u32));
+    let Groups { of_row, first_row } =
+        group_rows(&places, &Vec::from_iter(&codes), Texts { payload: &[], side: &[] });
+    Some(Groups { of_row, first_row: gather(rows, &first_row) })
 }
 
 /// The runs of rows that have the same numbers and the same places of texts, as behind a join or in a view; `None` unless
@@ -336,6 +381,25 @@ mod tests {
             };
             let columns: Vec<_> = longest.iter().enumerate().map(column).collect();
             assert_as_by_hash(&columns, rows.len(), Texts { payload: &bytes, side: &bytes });
+        }
+
+        /// The dictionary has each text twice, and an empty one.
+        #[test]
+        fn wide_texts_are_grouped_by_their_codes_like_by_their_bytes(
+            rows in proptest::collection::vec((0..7u32, 0..3i64, 0..9u8), 1..200),
+        ) {
+            let bytes = Vec::from_iter((0..120).map(|at| at / 20 % 3));
+            let span = |code| if code < 6 { (20 * code, 20 * code + 20) } else { (0, 0) };
+            let columns = [
+                Column {
+                    values: Values::Texts(rows.iter().map(|row| span(row.0)).collect()),
+                    states: rows.iter().map(|row| u8::from(row.2 == 0)).collect(),
+                },
+                Column { values: Values::Numbers(rows.iter().map(|row| row.1).collect()), states: Vec::new() },
+            ];
+            for columns in [&columns[..1], &columns[..]] {
+                assert_as_by_hash(columns, rows.len(), Texts { payload: &bytes, side: &bytes });
+            }
         }
 
         #[test]
