@@ -17,6 +17,7 @@ mod functions;
 mod groups;
 mod guards;
 mod hostile;
+mod optimizers;
 mod planner;
 mod plans;
 mod receipt;

@@ -1,6 +1,8 @@
 //! The plans that the optimizer chooses, and the limits of statements.
 
-use cortado_engine::sql::{self, Catalog, FileTable, Load, StoredColumn, StoredTable, Unprepared};
+use cortado_engine::sql::{
+    self, Catalog, FileTable, Load, Optimizer, StoredColumn, StoredTable, Unprepared,
+};
 use cortado_engine::{Plan, Type};
 use cortado_protocol::JobId;
 
@@ -8,7 +10,7 @@ use crate::support::prepared;
 
 /// Each table has the key `NAME_id` and the number `NAME_n`. Each line has a sale, and each sale has a shop.
 fn plan(query: &str) -> Result<Plan, Unprepared> {
-    let mut catalog = Catalog::default();
+    let mut catalog = Catalog { optimizer: Optimizer::V2, ..Catalog::default() };
     for (name, rows, parent) in
         [("shop", 100, "town"), ("sale", 10_000_000, "shop"), ("line", 40_000_000, "sale")]
     {
@@ -77,6 +79,30 @@ fn joins_begin_with_the_smallest_result_and_broadcast_it() {
         &["broadcast / filter shop_n = 1 / scan shop", "on (shop_id = sale_shop) / scan sale"],
         &["hash by", "Bloom"],
     );
+}
+
+#[test]
+fn a_table_filters_another_one_that_it_equals_only_through_a_third() {
+    check(
+        "SELECT count(*) FROM shop, sale, line WHERE shop_id = line_n AND line_n = sale_shop AND line_sale = sale_id AND shop_n = 1",
+        &["on (shop_id = sale_shop) / scan sale"],
+        &["shop_id = line_n"],
+    );
+}
+
+#[test]
+fn a_side_is_aggregated_before_its_join_unless_that_could_fail_or_the_join_is_selective() {
+    let query = |value, condition| {
+        format!(
+            "SELECT shop_town, sum({value}), count(*) FROM sale JOIN shop ON sale_shop = shop_id WHERE {condition} GROUP BY 1"
+        )
+    };
+    check(&query("sale_n", "true"), &["by (sale_shop) / scan sale"], &[]);
+    for (value, condition) in
+        [("9 // sale_n", "true"), ("shop_n", "true"), ("sale_n", "shop_n = 1")]
+    {
+        check(&query(value, condition), &[], &["by (sale_shop)"]);
+    }
 }
 
 #[test]

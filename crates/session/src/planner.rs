@@ -8,7 +8,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cortado_dataset::{Depth, Survey};
-use cortado_engine::sql::{self, Catalog, Description, SqlError, Statement, Unprepared, Work};
+use cortado_engine::sql::{
+    self, Catalog, Description, Optimizer, SqlError, Statement, Unprepared, Work,
+};
 use cortado_sdk::Error;
 
 use self::pins::why_gone;
@@ -109,6 +111,7 @@ impl Planner {
             self.look_up(txn, cx, name, lookup, &mut sources).await?;
         }
         let planned = loop {
+            sources.catalog.optimizer = optimizer_for(&sources.catalog, txn);
             match prepare(&sources.catalog) {
                 // Such a look-up needs no request beside that for its cut.
                 Ok(planned) if is_query && sources.has_only_views() => break Ok(planned),
@@ -183,6 +186,18 @@ impl Planner {
         let planned =
             self.try_plan(txn, cx, Lookup::Fresh, &[], |known| sql::describe(work, known));
         Ok(planned.await?.ok_or_else(not_planned)?.0)
+    }
+}
+
+/// The newest optimizer that all nodes are known to have. A job over files keeps the first one, because its rules fix what
+/// its batches map to.
+fn optimizer_for(catalog: &Catalog, txn: &Transaction) -> Optimizer {
+    let Catalog { files, stored, streams, views, .. } = catalog;
+    let has_rows = !(stored.is_empty() && streams.is_empty() && views.is_empty());
+    if has_rows && files.is_empty() && txn.knows_protocol_25() {
+        Optimizer::V2
+    } else {
+        Optimizer::V1
     }
 }
 

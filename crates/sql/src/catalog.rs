@@ -51,6 +51,9 @@ pub struct Catalog {
     /// The time and the session, once a query has asked for them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub context: Option<Context>,
+    /// The rules that choose the stages.
+    #[serde(default, skip_serializing_if = "Optimizer::is_first")]
+    pub optimizer: Optimizer,
     /// The patterns of which only a sample was seen.
     #[serde(skip)]
     pub sampled: BTreeSet<String>,
@@ -64,6 +67,22 @@ impl Catalog {
     #[must_use]
     pub fn key_of_bare(&self, name: String) -> String {
         if self.temporary.contains(&name) { format!("{TEMPORARY}{name}") } else { name }
+    }
+}
+
+/// A version of the optimizer's rules. All versions give the same results, but the nodes of a job must take the same one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Optimizer {
+    /// It orders joins greedily.
+    #[default]
+    V1,
+    /// It searches the order of joins, and aggregates below them. Nodes know it from protocol 25 on.
+    V2,
+}
+
+impl Optimizer {
+    fn is_first(&self) -> bool {
+        *self == Self::V1
     }
 }
 

@@ -1,10 +1,11 @@
 //! Rewrites a logical plan into one that has the same rows and costs less. Each rule has a file.
 //!
-//! Invariant: estimates choose only the order of joins, broadcasts and Bloom filters. They change neither the result
-//! nor the rows for which an expression that can fail is computed.
+//! Invariant: estimates choose only the order of joins, early aggregations, broadcasts and Bloom filters. They change neither the
+//! result nor the rows for which an expression that can fail is computed.
 //!
-//! Nodes of different releases must plan version 1 of SQL alike, so a new rule or estimate applies only from version 2 on.
+//! Nodes of different releases must plan a job alike. So a new rule or estimate applies only from the next [`Optimizer`] on.
 
+mod aggregate_early;
 mod bloom_filters;
 mod broadcast;
 mod decorrelate;
@@ -14,11 +15,13 @@ mod expand_in_place;
 mod factor_disjunctions;
 mod guard_subqueries;
 mod join_keys;
+mod joined;
 mod limit_ranks;
 mod order_joins;
 mod prune_columns;
 mod pull_conditions;
 mod push_filters;
+mod search_joins;
 mod share_groups;
 mod tree;
 
@@ -27,10 +30,10 @@ use cortado_logical::{Logical, Relation, Scalars};
 use self::estimate::Statistics;
 use self::prune_columns::Pass;
 use self::tree::{Columns, check_fuel};
-use crate::SqlError;
+use crate::{Optimizer, SqlError};
 
-/// Applies all rules. It recurses as deep as the plan is.
-pub fn optimize(plan: &mut Logical) -> Result<(), SqlError> {
+/// Applies all rules of a version. It recurses as deep as the plan is.
+pub fn optimize(plan: &mut Logical, version: Optimizer) -> Result<(), SqlError> {
     let Logical { scalars, files, tables, outputs, shared } = plan;
     let statistics = Statistics { files, tables };
     let (mut room, mut blooms) = (domain::MOST_COPIED, 0);
@@ -39,9 +42,12 @@ pub fn optimize(plan: &mut Logical) -> Result<(), SqlError> {
         let needed: Columns = selected.chain(output.order.iter().map(|key| key.column)).collect();
         let relation = &mut output.relation;
         simplify(relation, &needed, scalars, &mut room)?;
-        order_joins::apply(relation, scalars, statistics);
+        order_joins::apply(relation, scalars, statistics, version);
         check_fuel()?;
         join_keys::apply(relation, scalars);
+        if version >= Optimizer::V2 {
+            aggregate_early::apply(relation, scalars, statistics);
+        }
         limit_ranks::apply(relation, scalars);
         broadcast::apply(relation, scalars, statistics);
         prune_columns::apply(relation, &needed, Pass::Last, scalars);

@@ -107,7 +107,7 @@ fn plan(name: &str, work: &Work, catalog: &Catalog) -> Result<(Planned, Catalog)
     named.views.retain(|_, view| logical.tables.contains(&Table::View(view.clone())));
     // Only the scan of a stream reads batches.
     named.views.values_mut().for_each(|view| view.cut.kept.clear());
-    optimize(&mut logical)?;
+    optimize(&mut logical, catalog.optimizer)?;
     let target = match work {
         Work::Load(target, _) => {
             load(&mut logical, &mut uploads).map(|()| Some(target.name.clone()))?

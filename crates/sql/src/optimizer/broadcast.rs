@@ -29,9 +29,7 @@ pub(super) fn apply(
                 [&join.right, &join.left]
             };
             let wider = || (width(own, scalars) / width(others, scalars)).max(1.0);
-            join.keys.is_empty()
-                || rows <= SMALL
-                || (rows <= LARGE && rows * RATIO * wider() <= other)
+            join.keys.is_empty() || is_broadcast(rows, other, wider)
         };
         join.broadcast = [(Side::Right, right, left), (Side::Left, left, right)]
             .into_iter()
@@ -40,6 +38,11 @@ pub(super) fn apply(
             .map(|(side, ..)| side);
     }
     statistics.of(relation, &inputs, scalars)
+}
+
+/// Whether a side of so many rows goes to the tasks of the other one. Its rows are so many times `wider`.
+pub(super) fn is_broadcast(rows: f64, other: f64, wider: impl Fn() -> f64) -> bool {
+    rows <= SMALL || (rows <= LARGE && rows * RATIO * wider() <= other)
 }
 
 /// The cost of a row, in numbers.

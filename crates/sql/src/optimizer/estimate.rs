@@ -38,10 +38,10 @@ pub(super) struct Estimate {
 
 /// A column in its table, before any filter.
 #[derive(Clone, Copy)]
-struct Origin {
-    rows: f64,
+pub(super) struct Origin {
+    pub(super) rows: f64,
     /// At most so many values are different.
-    distinct: f64,
+    pub(super) distinct: f64,
     range: Option<(f64, f64)>,
 }
 
@@ -51,9 +51,30 @@ impl Origin {
         let distinct = range.map_or(rows, |(least, greatest)| rows.min(greatest - least + 1.0));
         Self { rows: rows.max(1.0), distinct: distinct.max(1.0), range }
     }
+
+    /// Whether all its numbers have 64 bits. A range ends there at the latest.
+    pub(super) fn is_narrow(self) -> bool {
+        self.range.is_some_and(|(least, greatest)| greatest.max(-least) < i64::MAX as f64)
+    }
+}
+
+/// The pairs of rows with equal keys, of two relations with so many rows.
+pub(super) fn pairs_of([left, right]: [f64; 2], keys: impl Iterator<Item = [Origin; 2]>) -> f64 {
+    let (mut values, mut most) = (1.0_f64, 1.0_f64);
+    for [left, right] in keys {
+        values *= left.distinct.min(right.distinct);
+        // Several columns together are at most a key of the smaller table.
+        most = most.max(left.rows.min(right.rows));
+    }
+    left * right / values.min(most)
 }
 
 impl Statistics<'_> {
+    pub(super) fn of_tree(self, relation: &Relation, scalars: &Scalars) -> Estimate {
+        let inputs = relation.inputs().into_iter().map(|input| self.of_tree(input, scalars));
+        self.of(relation, &Vec::from_iter(inputs), scalars)
+    }
+
     /// The size of an operator whose inputs have these sizes.
     pub(super) fn of(
         self,
@@ -148,14 +169,9 @@ fn size_of_set(set: Set, scalars: &Scalars) -> f64 {
 impl Estimate {
     /// The pairs of rows with equal keys.
     pub(super) fn pairs(&self, right: &Self, keys: &[JoinKey], scalars: &Scalars) -> f64 {
-        let (mut values, mut most) = (1.0_f64, 1.0_f64);
-        for key in keys {
-            let (left, right) = (self.origin(key.left, scalars), right.origin(key.right, scalars));
-            values *= left.distinct.min(right.distinct);
-            // Several columns together are at most a key of the smaller table.
-            most = most.max(left.rows.min(right.rows));
-        }
-        self.rows * right.rows / values.min(most)
+        let origins =
+            |key: &JoinKey| [self.origin(key.left, scalars), right.origin(key.right, scalars)];
+        pairs_of([self.rows, right.rows], keys.iter().map(origins))
     }
 
     /// Notes that a column is joined with one of so many values.
@@ -167,7 +183,7 @@ impl Estimate {
         self.origins.get(&column).map(|origin| origin.distinct)
     }
 
-    fn origin(&self, node: NodeId, scalars: &Scalars) -> Origin {
+    pub(super) fn origin(&self, node: NodeId, scalars: &Scalars) -> Origin {
         let known = scalars.as_column(node).and_then(|column| self.origins.get(&column));
         known.copied().unwrap_or_else(|| Origin::new(self.rows, None))
     }

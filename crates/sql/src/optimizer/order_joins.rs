@@ -1,23 +1,22 @@
-//! Orders inner joins greedily: the two connected parts with the smallest result are joined first (Fegaras, "A New
-//! Heuristic for Optimizing Large Queries", 1998). A semi join by equalities moves to the table that it filters.
+//! Orders inner joins. A semi join by equalities moves to the table that it filters.
+//!
+//! Where no [search](super::search_joins) finds the order, the two connected parts with the smallest result are joined first
+//! (Fegaras, "A New Heuristic for Optimizing Large Queries", 1998).
 
 use cortado_expr::{Comparison, NodeId, Op, fuel};
 use cortado_logical::{Join, JoinKind, Relation, Scalars};
 
 use super::estimate::{Estimate, Statistics};
-use super::tree::{Columns, as_key, can_fail, columns};
-
-/// Some joined tables.
-struct Part {
-    relation: Relation,
-    columns: Columns,
-    estimate: Estimate,
-}
+use super::joined::Part;
+use super::search_joins;
+use super::tree::{as_key, can_fail, columns};
+use crate::Optimizer;
 
 pub(super) fn apply(
     relation: &mut Relation,
-    scalars: &Scalars,
+    scalars: &mut Scalars,
     statistics: Statistics<'_>,
+    version: Optimizer,
 ) -> Estimate {
     if fuel::is_spent() {
         return Estimate::default();
@@ -40,7 +39,7 @@ pub(super) fn apply(
         let inputs: Vec<_> = relation
             .inputs_mut()
             .into_iter()
-            .map(|input| apply(input, scalars, statistics))
+            .map(|input| apply(input, scalars, statistics, version))
             .collect();
         return statistics.of(relation, &inputs, scalars);
     }
@@ -53,24 +52,21 @@ pub(super) fn apply(
                 open.extend([join.right, join.left]);
             }
             mut relation => {
-                let estimate = apply(&mut relation, scalars, statistics);
+                let estimate = apply(&mut relation, scalars, statistics, version);
                 parts.push(Part { columns: columns(&relation), relation, estimate });
             }
         }
     }
     share_distinct(&mut parts, &conditions, scalars);
-    let mut conditions: Vec<_> =
-        conditions.into_iter().map(|node| (node, scalars.columns_of([node]))).collect();
-    while let Some((first, second)) = best_pair(&parts, &conditions, scalars) {
-        let (right, left) = (parts.remove(second), parts.remove(first));
-        let columns = &left.columns | &right.columns;
-        let own = conditions.extract_if(.., |(_, read)| read.is_subset(&columns));
-        let own = own.map(|(node, _)| node).collect();
-        let relation = left.relation.join(JoinKind::Inner, right.relation, own);
-        let estimate = statistics.of(&relation, &[left.estimate, right.estimate], scalars);
-        parts.insert(first, Part { relation, columns, estimate });
-    }
-    let whole = parts.remove(0);
+    let searched = (version >= Optimizer::V2)
+        .then(|| search_joins::apply(&mut parts, &conditions, scalars, statistics));
+    let whole = searched.flatten().unwrap_or_else(|| {
+        while let Some((first, second)) = best_pair(&parts, &conditions, scalars) {
+            let (right, left) = (parts.remove(second), parts.remove(first));
+            parts.insert(first, left.join(right, &mut conditions, scalars, statistics));
+        }
+        parts.remove(0)
+    });
     *relation = whole.relation;
     whole.estimate
 }
@@ -123,14 +119,12 @@ fn share_distinct(parts: &mut [Part], conditions: &[NodeId], scalars: &Scalars) 
 }
 
 /// The places of the next two parts to join, the lesser first. Parts with a key between them come before all others.
-fn best_pair(
-    parts: &[Part],
-    conditions: &[(NodeId, Columns)],
-    scalars: &Scalars,
-) -> Option<(usize, usize)> {
+fn best_pair(parts: &[Part], conditions: &[NodeId], scalars: &Scalars) -> Option<(usize, usize)> {
     if fuel::is_spent() {
         return None;
     }
+    let conditions =
+        Vec::from_iter(conditions.iter().map(|node| (*node, scalars.columns_of([*node]))));
     let mut pairs = Vec::new();
     for (first, left) in parts.iter().enumerate() {
         let near: Vec<_> =

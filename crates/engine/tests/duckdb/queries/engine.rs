@@ -4,7 +4,7 @@ use std::error::Error;
 use std::sync::Arc;
 
 use cortado_engine::blocks::Blocks;
-use cortado_engine::sql::{self, Catalog, FileTable, Query, StoredTable, Target, Work};
+use cortado_engine::sql::{self, Catalog, FileTable, Optimizer, Query, StoredTable, Target, Work};
 use cortado_engine::{MemoryScratch, Outcome, Recompute};
 use cortado_protocol::JobId;
 use cortado_protocol::job::TableFiles;
@@ -21,14 +21,20 @@ pub(super) struct Way {
     stored: bool,
     /// The rows of each file, as the catalog says.
     estimates: [u64; NAMES.len()],
+    optimizer: Optimizer,
     batch_bytes: usize,
     /// Operators spill beyond so many bytes.
     memory: Option<usize>,
 }
 
 impl Way {
-    pub(super) const PLAIN: Self =
-        Self { stored: false, estimates: [10; 3], batch_bytes: 1 << 20, memory: None };
+    pub(super) const PLAIN: Self = Self {
+        stored: false,
+        estimates: [10; 3],
+        optimizer: Optimizer::V1,
+        batch_bytes: 1 << 20,
+        memory: None,
+    };
 
     pub(super) fn of_seed(seed: u64) -> Self {
         let random = &mut Random(seed.rotate_left(32));
@@ -37,6 +43,7 @@ impl Way {
             estimates: NAMES.map(|_| 1_000u64.pow(random.below(4) as u32)),
             batch_bytes: 1 << (5 + random.below(6)),
             memory: random.chance(50).then(|| 1 << (6 + random.below(9))),
+            optimizer: if random.chance(70) { Optimizer::V2 } else { Optimizer::V1 },
         }
     }
 }
@@ -49,7 +56,7 @@ pub(super) fn result(
     dialect: Dialect,
 ) -> Result<Vec<u8>, Box<dyn Error>> {
     let mut job = Job { tables, way, catalog: Catalog::default(), local: Blocks::default() };
-    job.catalog.settings.dialect = dialect;
+    (job.catalog.settings.dialect, job.catalog.optimizer) = (dialect, way.optimizer);
     for (name, rows) in NAMES.iter().zip(way.estimates) {
         let file = FileTable {
             pattern: format!("{name}.csv"),

@@ -1,0 +1,31 @@
+//! The tables of an inner join while their order is chosen.
+
+use cortado_expr::NodeId;
+use cortado_logical::{JoinKind, Relation, Scalars};
+
+use super::estimate::{Estimate, Statistics};
+use super::tree::Columns;
+
+/// Some joined tables.
+pub(super) struct Part {
+    pub(super) relation: Relation,
+    pub(super) columns: Columns,
+    pub(super) estimate: Estimate,
+}
+
+impl Part {
+    /// Joins another part, and takes those of the `open` conditions that read only these two.
+    pub(super) fn join(
+        self,
+        right: Self,
+        open: &mut Vec<NodeId>,
+        scalars: &Scalars,
+        statistics: Statistics<'_>,
+    ) -> Self {
+        let columns = &self.columns | &right.columns;
+        let own = open.extract_if(.., |node| scalars.columns_of([*node]).is_subset(&columns));
+        let relation = self.relation.join(JoinKind::Inner, right.relation, own.collect());
+        let estimate = statistics.of(&relation, &[self.estimate, right.estimate], scalars);
+        Self { relation, columns, estimate }
+    }
+}

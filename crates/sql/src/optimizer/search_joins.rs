@@ -1,0 +1,182 @@
+//! Finds the cheapest order of a few inner joins, by dynamic programming over sets of tables (Vance and Maier, "Rapid
+//! Bushy Join-order Optimization with Cartesian Products", 1996).
+//!
+//! Columns that are equal through a third one may join each other. So a selective table filters all its neighbours before
+//! their exchanges.
+
+use cortado_expr::{Comparison, NodeId, Op, fuel};
+use cortado_logical::Scalars;
+
+use super::broadcast::is_broadcast;
+use super::estimate::{Origin, Statistics, pairs_of};
+use super::joined::Part;
+use super::tree::as_key;
+
+/// The search takes three times as long with each table.
+const MOST_TABLES: usize = 12;
+/// The costs of a row that is broadcast, and of one that is exchanged, in rows that a join puts out.
+const BROADCAST: f64 = 4.0;
+const EXCHANGE: f64 = 3.0;
+
+/// A bit for each table.
+type Tables = usize;
+
+/// Values of different tables that are all equal.
+struct Link {
+    /// The one with the largest table comes first.
+    ends: Vec<End>,
+    /// The equalities that say so.
+    conditions: Vec<NodeId>,
+}
+
+#[derive(Clone, Copy)]
+struct End {
+    table: Tables,
+    value: NodeId,
+    origin: Origin,
+}
+
+/// The cheapest way to join some tables.
+#[derive(Clone, Copy)]
+struct Way {
+    /// The tables on the left of its last join; none for a single table.
+    left: Tables,
+    rows: f64,
+    cost: f64,
+}
+
+impl Link {
+    /// The values that join two sets of tables.
+    fn between(&self, left: Tables, right: Tables) -> Option<[End; 2]> {
+        let end = |tables| self.ends.iter().find(|end| end.table & tables != 0).copied();
+        Some([end(left)?, end(right)?])
+    }
+}
+
+/// Joins all parts into one, unless they are too many or some have no key to the others.
+pub(super) fn apply(
+    parts: &mut Vec<Part>,
+    conditions: &[NodeId],
+    scalars: &mut Scalars,
+    statistics: Statistics<'_>,
+) -> Option<Part> {
+    if !(3..=MOST_TABLES).contains(&parts.len()) {
+        return None;
+    }
+    let links = links_of(parts, conditions, scalars);
+    let ways = search(parts, &links)?;
+    // Two tables keep their own condition. Of more tables, each join gets one equality.
+    let links = Vec::from_iter(links.into_iter().filter(|link| link.ends.len() > 2));
+    let is_kept = |node: &&NodeId| links.iter().all(|link| !link.conditions.contains(node));
+    let conditions = conditions.iter().filter(is_kept).copied().collect();
+    let parts = parts.drain(..).map(Some).collect();
+    Builder { parts, conditions, ways: &ways, links: &links, scalars, statistics }
+        .join(ways.len() - 1)
+}
+
+fn links_of(parts: &[Part], conditions: &[NodeId], scalars: &Scalars) -> Vec<Link> {
+    let mut links = Vec::<Link>::new();
+    for node in conditions.iter().take_while(|_| !fuel::is_spent()) {
+        let read = scalars.columns_of([*node]);
+        let reading = (0..).zip(parts).filter(|(_, part)| !part.columns.is_disjoint(&read));
+        let [(first, left), (second, right)] = Vec::from_iter(reading)[..] else { continue };
+        let Some(key) = as_key(*node, &left.columns, &right.columns, scalars) else { continue };
+        let end = |at: usize, part: &Part, value| End {
+            table: 1 << at,
+            value,
+            origin: part.estimate.origin(value, scalars),
+        };
+        let ends = vec![end(first, left, key.left), end(second, right, key.right)];
+        let mut link = Link { ends, conditions: vec![*node] };
+        fuel::spend(links.len());
+        while let Some(at) = links.iter().position(|other| can_unite(&link, other, scalars)) {
+            let other = links.remove(at);
+            link.ends.retain(|end| other.ends.iter().all(|known| known.value != end.value));
+            link.ends.extend(other.ends);
+            link.conditions.extend(other.conditions);
+        }
+        link.ends.sort_by(|a, b| b.origin.rows.total_cmp(&a.origin.rows));
+        links.push(link);
+    }
+    links
+}
+
+/// Whether two links equate columns of one type, have one of them in common, and have no two columns of one table.
+fn can_unite(one: &Link, other: &Link, scalars: &Scalars) -> bool {
+    let pairs = || one.ends.iter().flat_map(|a| other.ends.iter().map(move |b| (a, b)));
+    let is_equality =
+        |node: &NodeId| matches!(scalars.op(*node), Op::Compare(Comparison::Equal, ..));
+    let are_alike = |(a, b): (&End, &End)| {
+        [a, b].iter().all(|end| scalars.as_column(end.value).is_some())
+            && scalars.ty(a.value) == scalars.ty(b.value)
+            && (a.table != b.table || a.value == b.value)
+    };
+    pairs().any(|(a, b)| a.value == b.value)
+        && pairs().all(are_alike)
+        && one.conditions.iter().chain(&other.conditions).all(is_equality)
+}
+
+/// The way for each set of tables that keys connect; `None` unless they connect all.
+fn search(parts: &[Part], links: &[Link]) -> Option<Vec<Option<Way>>> {
+    let mut ways: Vec<Option<Way>> = vec![None; 1 << parts.len()];
+    for (at, part) in parts.iter().enumerate() {
+        ways[1 << at] = Some(Way { left: 0, rows: part.estimate.rows, cost: 0.0 });
+    }
+    for tables in (1..ways.len()).take_while(|_| !fuel::is_spent()) {
+        // The first table stays on the left.
+        let others = tables & (tables - 1);
+        let rights =
+            std::iter::successors(Some(others), |right| Some(right.checked_sub(1)? & others));
+        let mut tried = 0;
+        let way = |right: Tables| {
+            let (left, one, other) = (tables ^ right, ways[tables ^ right]?, ways[right]?);
+            tried += links.len();
+            let keys = links.iter().filter_map(|link| link.between(left, right));
+            let mut keys = keys.map(|ends| ends.map(|end| end.origin)).peekable();
+            keys.peek()?;
+            let rows = pairs_of([one.rows, other.rows], keys).max(1.0);
+            let cost = one.cost + other.cost + cost_of([one.rows, other.rows], rows);
+            Some(Way { left, rows, cost })
+        };
+        let best = rights.filter_map(way).min_by(|a, b| a.cost.total_cmp(&b.cost));
+        ways[tables] = ways[tables].or(best);
+        fuel::spend((tried + (1 << others.count_ones())) / 64);
+    }
+    ways.last()?.is_some().then_some(ways)
+}
+
+/// The cost of a join that puts out so many rows. A Bloom filter keeps rows without a match from their exchange.
+fn cost_of([one, other]: [f64; 2], rows: f64) -> f64 {
+    let (small, large) = (one.min(other), one.max(other));
+    match is_broadcast(small, large, || 1.0) {
+        true => rows + BROADCAST * small,
+        false => rows + EXCHANGE * (small + large.min(rows)),
+    }
+}
+
+struct Builder<'b> {
+    /// Those that no join has yet.
+    parts: Vec<Option<Part>>,
+    conditions: Vec<NodeId>,
+    ways: &'b [Option<Way>],
+    links: &'b [Link],
+    scalars: &'b mut Scalars,
+    statistics: Statistics<'b>,
+}
+
+impl Builder<'_> {
+    fn join(&mut self, tables: Tables) -> Option<Part> {
+        let on_left = self.ways[tables]?.left;
+        if on_left == 0 {
+            return self.parts[tables.trailing_zeros() as usize].take();
+        }
+        let (left, right) = (self.join(on_left)?, self.join(tables ^ on_left)?);
+        for [one, other] in
+            self.links.iter().filter_map(|link| link.between(on_left, tables ^ on_left))
+        {
+            let equal = Op::Compare(Comparison::Equal, one.value, other.value);
+            self.conditions.push(self.scalars.logic(equal));
+        }
+        Some(left.join(right, &mut self.conditions, self.scalars, self.statistics))
+    }
+}
