@@ -220,35 +220,40 @@ impl Stream {
         Some(())
     }
 
-    /// Begins to pack the next entries of outputs, or to filter an older part of them.
+    /// Begins to pack the next entries of outputs, or to merge or filter older parts of them.
     fn archive(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Option<()> {
         let (state, compacting) = (&self.state, self.state.compacting()?);
         let (&source, left) = compacting.outputs.first_key_value()?;
-        let first = left.iter().next()?;
-        let next = first..left.end().min(first + facts.config.memory.stream_tail());
-        let entries = [(source, Coverage::range(next.start, next.end))].into();
-        let read = batch_set::minus(&entries, &state.rowless);
-        let (edge, numbers, until_ms) = match state.compacted().parts.get(&source) {
-            Some(PartInfo { holds: Holds::Rows { edge, numbers, .. }, until_ms, .. }) => {
-                (*edge, numbers.clone(), *until_ms)
+        let merged = compacting.merges.iter().find(|run| run.contains(&source)).cloned();
+        let parts = merged.unwrap_or_else(|| Vec::from_iter(source.is_part().then_some(source)));
+        let rows_of = |part: Option<&Edge>| match state.compacted().parts.get(part?)? {
+            PartInfo { holds: Holds::Rows { edge, numbers, .. }, until_ms, .. } => {
+                Some((*edge, numbers.clone(), *until_ms))
             }
-            _ => (source, next, state.until_ms()),
+            _ => None,
+        };
+        let (edge, numbers, until_ms, sources) = if source.is_part() {
+            let ((edge, first, _), (_, last, until_ms)) =
+                (rows_of(parts.first())?, rows_of(parts.last())?);
+            let located = parts.iter().map(|part| sources(facts, job, &[whole(*part)].into()));
+            (edge, first.start..last.end, until_ms, located.collect::<Option<Vec<_>>>()?.concat())
+        } else {
+            let first = left.iter().next()?;
+            let next = first..left.end().min(first + facts.config.memory.stream_tail());
+            let entries = [(source, Coverage::range(next.start, next.end))].into();
+            let read = batch_set::minus(&entries, &state.rowless);
+            (source, next, state.until_ms(), sources(facts, job, &read)?)
         };
         let archiving = Archiving {
             edge,
             numbers,
-            sources: sources(facts, job, &read)?,
+            sources,
             filter: Arc::clone(&compacting.rows),
             fence: state.fence(),
             until_ms,
             bytes: facts.config.memory.round_part,
         };
-        self.begin_step(
-            facts,
-            out,
-            job,
-            BatchSet::from_iter(source.is_part().then(|| whole(source))),
-        );
+        self.begin_step(facts, out, job, parts.into_iter().map(whole).collect());
         self.run_step(out, job, StreamTask::Archive(Box::new(archiving)));
         Some(())
     }

@@ -36,6 +36,8 @@ pub(crate) struct Compacting {
     /// The entries of outputs below these numbers go into parts, and those that are left.
     pub(crate) output_floors: BTreeMap<Edge, u64>,
     pub(crate) outputs: BatchSet,
+    /// The old parts with rows that become one part each, in the order of their rows.
+    pub(crate) merges: Vec<Vec<Edge>>,
     /// The views whose runs still have to leave those entries.
     pub(crate) views: BTreeSet<ViewId>,
     /// The id of the vacuum that it serves.

@@ -13,6 +13,8 @@ use crate::plan::WindowKey;
 
 /// So many small parts of about one size are merged.
 const FAN_IN: usize = 8;
+/// Most parts with rows that one step merges.
+const LONGEST_RUN: usize = 256;
 
 /// The parts, and what their batches had told the coordinator.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -101,6 +103,11 @@ impl PartInfo {
         }
     }
 
+    /// The step of this length in which it retires.
+    fn step(&self, step_ms: Option<i64>) -> Option<i64> {
+        step_ms.map(|step| self.until_ms.saturating_sub(1).div_euclid(step))
+    }
+
     /// Whether it may have the dead letter of a place.
     #[must_use]
     pub fn may_have_letter(&self, place: Place) -> bool {
@@ -160,11 +167,43 @@ impl Compacted {
         for (edge, part) in
             self.parts.iter().filter(|(_, part)| part.bytes < small && part.kind() != PartOf::Rows)
         {
-            let step = step_ms.map(|step| part.until_ms.saturating_sub(1).div_euclid(step));
             let tier = (small / part.bytes.max(1)).ilog(FAN_IN as u64).min(3);
-            tiers.entry((part.kind(), step, tier)).or_default().push(*edge);
+            tiers.entry((part.kind(), part.step(step_ms), tier)).or_default().push(*edge);
         }
         tiers.into_values().filter(|parts| parts.len() >= FAN_IN).flatten().collect()
+    }
+
+    /// The runs of small parts with rows that are enough for a merge, each in the order of its rows. A run has no gap, at most
+    /// `most` bytes, and one step of retention. No part has more than half of its run, so each merge at least doubles a row's part.
+    #[must_use]
+    pub fn runs_of_rows(&self, most: u64, step_ms: Option<i64>) -> Vec<Vec<Edge>> {
+        let all = self.parts.iter().filter_map(|(part, info)| match &info.holds {
+            Holds::Rows { edge, numbers, .. } => Some((*edge, numbers, *part, info)),
+            _ => None,
+        });
+        let (mut all, mut runs) = (Vec::from_iter(all), Vec::new());
+        all.sort_by_key(|(edge, numbers, ..)| (*edge, numbers.start));
+        let adjacent = all.chunk_by(|(edge, numbers, _, info), (next_edge, next, _, next_info)| {
+            (edge, numbers.end, info.step(step_ms))
+                == (next_edge, next.start, next_info.step(step_ms))
+        });
+        for mut rest in adjacent {
+            while !rest.is_empty() {
+                let (mut bytes, mut largest) = (0, 0);
+                let fitting = rest.iter().take(LONGEST_RUN).take_while(|(.., info)| {
+                    let fits = bytes + info.bytes <= most;
+                    if fits {
+                        (bytes, largest) = (bytes + info.bytes, largest.max(info.bytes));
+                    }
+                    fits
+                });
+                let run = Vec::from_iter(fitting.map(|(_, _, part, _)| *part));
+                let pays = run.len() >= FAN_IN && 2 * largest <= bytes;
+                rest = &rest[if pays { run.len() } else { 1 }..];
+                runs.extend(pays.then_some(run));
+            }
+        }
+        runs
     }
 
     /// Takes parts off the list.
@@ -194,5 +233,32 @@ impl NewPart {
             place: None,
             deltas: vec![(META_SLOT, frame::to_postcard(&Compressed::of(content)))],
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The runs among parts of these sizes. A part's place is its edge and its only number.
+    fn runs(sizes: &[u64], absent: u64, until_ms: impl Fn(u64) -> i64) -> Vec<Vec<u64>> {
+        let part = |(at, bytes): (u64, &u64)| {
+            let (edge, numbers) = (Edge(99), at..at + 1);
+            let holds = Holds::Rows { edge, numbers, has_views: true, has_others: false };
+            (Edge(at), PartInfo { until_ms: until_ms(at), bytes: *bytes, holds })
+        };
+        let parts = (0..).zip(sizes).filter(|(at, _)| *at != absent).map(part).collect();
+        let runs = Compacted { parts, ..Compacted::default() }.runs_of_rows(1_000, Some(100));
+        runs.iter().map(|run| run.iter().map(|part| part.0).collect()).collect()
+    }
+
+    #[test]
+    fn small_parts_with_rows_merge_unless_a_gap_a_step_or_a_size_parts_them() {
+        let numbers = |range: Range<u64>| Vec::from_iter(range);
+        assert_eq!(runs(&[10; 9], 9, |_| 1), [numbers(0..9)]);
+        assert_eq!(runs(&[10; 12], 3, |_| 1), [numbers(4..12)]);
+        assert_eq!(runs(&[10; 12], 12, |at| 93 + at as i64), [numbers(0..8)]);
+        assert_eq!(runs(&[100; 19], 19, |_| 1), [numbers(0..10), numbers(10..19)]);
+        assert_eq!(runs(&[500, 1, 1, 1, 1, 1, 1, 1, 1], 9, |_| 1), [numbers(1..9)]);
     }
 }

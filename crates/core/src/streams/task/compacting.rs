@@ -71,7 +71,8 @@ pub struct Archiving {
     pub edge: Edge,
     /// Its entries that go into the part.
     pub numbers: std::ops::Range<u64>,
-    /// Those of these entries that may have rows, of which the part may take only the first ones. Or one older part, which has them all.
+    /// Those of these entries that may have rows, of which the part may take only the first ones. Or older parts
+    /// that have them all, in order.
     pub sources: Vec<Located>,
     /// The rows that are left out.
     pub filter: Arc<RowFilter>,
@@ -88,7 +89,7 @@ impl Archiving {
         let (edge, mut numbers, mut archive, mut read) =
             (self.edge, self.numbers, Archive::default(), 0);
         for located @ (key, record, _) in &self.sources {
-            if archive.bytes > self.bytes || read > READ_BYTES {
+            if !key.edge.is_part() && (archive.bytes > self.bytes || read > READ_BYTES) {
                 numbers.end = key.number;
                 break;
             }
