@@ -6,6 +6,8 @@ mod key_column;
 mod packed;
 mod plain;
 mod terms;
+mod transposed;
+mod zipped;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -210,6 +212,22 @@ pub fn events_of_part(block: &[u8]) -> Result<BTreeMap<Edge, Vec<StoredEvent>>, 
         Ok::<_, DeltaError>(())
     })?;
     Ok(all)
+}
+
+/// A block in the form that takes least room. Nodes read that form from protocol 25 on.
+pub(crate) fn transposed_block(block: Bytes) -> Bytes {
+    block::recoded(&block, Packed::transpose).unwrap_or(block)
+}
+
+/// A slot of a part, in the form that the clients of all releases read.
+///
+/// # Errors
+/// If it has a damaged block.
+pub fn for_clients(delta: Bytes) -> Result<Bytes, DeltaError> {
+    if !Block::is_one(&delta) {
+        return Ok(delta);
+    }
+    block::recoded(&delta, Packed::untranspose).ok_or(BAD_FACTS)
 }
 
 fn stored(batch: u64, fact: &Fact<'_>, line: &[u8]) -> StoredEvent {

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::letters;
 use crate::decoder::stored_columns;
 use crate::dedup::{Dedup, Outcome, Role, Sighting};
-use crate::delta::{Delta, block};
+use crate::delta::{Delta, block, transposed_block};
 use crate::event::{Facts, Kept, Standing};
 use crate::fold::{Input, Sink, Worker};
 use crate::plan::{Columns, StreamPlan, start_of};
@@ -84,7 +84,8 @@ impl PartNames {
         Edge::part(holds, self.generation, (self.writer, number))
     }
 
-    /// Takes the blocks out of a slot's answer, each with the edge of its part. Their descriptions stay.
+    /// Takes the blocks out of a slot's answer, each with the edge of its part, and in the form of protocol 25. Their
+    /// descriptions stay.
     ///
     /// # Errors
     /// If the bytes are no such answer.
@@ -92,7 +93,7 @@ impl PartNames {
         let mut packed: Packed = frame::from_postcard(answer)?;
         let blocks = places(&packed.blocks).into_iter().zip(&mut packed.blocks);
         let blocks = Vec::from_iter(blocks.map(|(nth, block)| {
-            (self.edge(PartOf::Events, nth), std::mem::take(&mut block.bytes))
+            (self.edge(PartOf::Events, nth), transposed_block(std::mem::take(&mut block.bytes)))
         }));
         *answer = frame::to_postcard(&packed);
         Ok(blocks)

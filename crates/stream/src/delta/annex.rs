@@ -4,14 +4,14 @@ use bytes::Bytes;
 use cortado_protocol::content_hash;
 use serde::{Deserialize, Serialize};
 
-use super::packed::Section;
+use super::zipped::Zipped;
 use crate::event::Facts;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Annex {
     layout: [u8; 8],
     /// The cells of each event, behind their length.
-    rows: Section,
+    rows: Zipped,
     /// A hash of both, since the delta's identity does not cover them.
     check: [u8; 8],
 }
@@ -33,7 +33,7 @@ impl Annex {
         Some(Self {
             layout: layout.to_le_bytes(),
             check: check_of(layout, &rows),
-            rows: Section::new(rows.into()),
+            rows: Zipped::new(rows.into()),
         })
     }
 

@@ -5,7 +5,7 @@
 //! | head | the mark, the length and the hash of the [`Head`], and that head | all |
 //! | columns | the typed values of the events that count, in the format of tables, without a [key](super::key_column) that the ids spell | queries |
 //! | keys | four bytes of the hash of each id | queries, to find the events that later batches displace |
-//! | events | all events as a batch has them, and their [`Origins`] | folds, `check`, columns that were added later |
+//! | events | all events as a batch has them or [transposed](super::transposed), and their [`Origins`] | folds, `check`, columns that were added later |
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -175,10 +175,27 @@ pub(crate) fn encode(
         keys: (keys.len() as u32, content_hash(&keys)),
         events: (events.len() as u32, content_hash(&events)),
     });
-    let (len, hash) = ((head.len() as u32).to_le_bytes(), content_hash(&head).to_le_bytes());
-    let mut sections = vec![&MARK[..], &len, &hash, &head];
-    sections.extend(chunks.iter().map(|(_, bytes)| &bytes[..]).chain([&keys[..], &events]));
-    Ok(sections.concat().into())
+    let chunks = chunks.iter().map(|(_, bytes)| &bytes[..]);
+    Ok(assembled(&head, chunks.chain([&keys[..], &events])))
+}
+
+fn assembled<'s>(head: &[u8], sections: impl IntoIterator<Item = &'s [u8]>) -> Bytes {
+    let (len, hash) = ((head.len() as u32).to_le_bytes(), content_hash(head).to_le_bytes());
+    let mut all = vec![&MARK[..], &len, &hash, head];
+    sections.into_iter().for_each(|section| all.push(section));
+    all.concat().into()
+}
+
+/// The same block with its events in another form; `None` if it is damaged.
+pub(super) fn recoded(bytes: &Bytes, recode: fn(&mut Packed) -> Option<()>) -> Option<Bytes> {
+    let read = |range: Range<usize>| bytes.get(range).map(|part| bytes.slice_ref(part));
+    let block = Block::open(&read).ok()?;
+    let (mut packed, rest) = block.packed().ok()?;
+    recode(&mut packed)?;
+    let events = frame::to_postcard(&(packed, rest));
+    let others = bytes.get(block.start..block.start_of_events())?;
+    let head = Head { events: (events.len() as u32, content_hash(&events)), ..block.head };
+    Some(assembled(&frame::to_postcard(&head), [others, &events]))
 }
 
 /// The number of rows and the bytes of each chunk; `None` without columns, if one is too large, or if an id does not
@@ -298,12 +315,20 @@ impl<'r> Block<'r> {
         Ok(keys.as_chunks().0.iter().any(|key| test(u32::from_le_bytes(*key))))
     }
 
+    fn start_of_events(&self) -> usize {
+        self.start_of(usize::MAX) + self.head.keys.0 as usize
+    }
+
+    /// Its events, and their terms and origins.
+    fn packed(&self) -> Result<(Packed, Compressed), FinalError> {
+        let bytes = self.section(self.start_of_events(), self.head.events)?;
+        frame::from_postcard(&bytes).map_err(|_| FinalError::Damaged)
+    }
+
     /// Its events, which are read like those of a batch.
     pub(super) fn opened(&self) -> Result<Opened, FinalError> {
-        let start = self.start_of(usize::MAX) + self.head.keys.0 as usize;
-        let bytes = self.section(start, self.head.events)?;
+        let (packed, rest) = self.packed()?;
         let open = || {
-            let (packed, rest): (Packed, Compressed) = frame::from_postcard(&bytes).ok()?;
             let (unpacked, (terms, origins)) = (packed.unpack()?, rest.value().ok()?);
             Some(Box::new((packed, unpacked, terms, Some(origins))))
         };

@@ -8,7 +8,8 @@ use cortado_protocol::limits::{ENTRY_BYTES, EVENTS_PER_BATCH};
 use cortado_protocol::{content_hash, frame};
 use serde::{Deserialize, Serialize};
 
-use crate::compressed::{compress, decompress};
+use super::transposed::Transposed;
+use super::zipped::Zipped;
 use crate::event::{Fact, Facts};
 
 /// The first byte. A delta of rules 1 begins with the number of its texts, and has at least one.
@@ -18,25 +19,26 @@ const HOLE: u8 = 0;
 /// A shorter part stays in the line.
 const HOLE_BYTES: usize = 6;
 
-/// Some bytes of a delta. They are compressed if that makes them fewer.
+/// Ids or lines. In a block, their stored bytes may be [`Transposed`].
 #[derive(Serialize, Deserialize)]
-pub(super) struct Section {
-    len: usize,
-    stored: Bytes,
-}
+struct Section(Zipped);
 
 impl Section {
-    pub(super) fn new(plain: Bytes) -> Self {
-        let (len, packed) = (plain.len(), compress(&plain));
-        Self { len, stored: if packed.len() < len { packed.into() } else { plain } }
+    fn transposed(&self) -> Option<Transposed> {
+        let Zipped { len, stored } = &self.0;
+        (stored.len() < *len && *len <= ENTRY_BYTES).then(|| frame::from_postcard(stored).ok())?
     }
 
-    pub(super) fn plain(&self) -> Option<Bytes> {
-        if self.len == self.stored.len() {
-            return Some(self.stored.clone());
+    fn plain(&self) -> Option<Bytes> {
+        self.transposed().map_or_else(|| self.0.plain(), |columns| columns.restore(self.0.len))
+    }
+
+    /// Takes the other form of its bytes if that is smaller.
+    fn prefer(&mut self, transposed: &Transposed) {
+        let stored = frame::to_postcard(transposed);
+        if stored.len() < self.0.stored.len() {
+            self.0.stored = stored;
         }
-        let plain = decompress(&self.stored, self.len.min(ENTRY_BYTES))?;
-        (plain.len() == self.len).then(|| plain.into())
     }
 }
 
@@ -46,7 +48,7 @@ pub(crate) struct Packed {
     /// The ids, one behind the other. Few characters make them up, so they compress best alone.
     ids: Section,
     /// [`FactColumns`].
-    facts: Section,
+    facts: Zipped,
     /// The hash of each event's content, in eight bytes.
     contents: Bytes,
     /// Each line, with a line feed.
@@ -99,13 +101,33 @@ impl Packed {
         }
         let facts = frame::to_postcard(&columns);
         let identity = identity_of([&ids, &facts, &contents, &text]);
-        let [ids, facts, lines] = [ids.into(), facts, text.into()].map(Section::new);
+        let [ids, facts, lines] = [ids.into(), facts, text.into()].map(Zipped::new);
+        let (ids, lines) = (Section(ids), Section(lines));
         (Self { ids, facts, contents: contents.into(), lines }, identity)
+    }
+
+    /// Stores its ids and its lines column by column, where that takes less room.
+    pub(super) fn transpose(&mut self) -> Option<()> {
+        let Unpacked { ids, facts, .. } = self.unpack()?;
+        let FactColumns { id_lens, .. } = postcard::from_bytes(&facts).ok()?;
+        self.ids.prefer(&Transposed::of_ids(&ids, &id_lens)?);
+        self.lines.prefer(&Transposed::of_lines(&self.lines()?)?);
+        Some(())
+    }
+
+    /// The opposite.
+    pub(super) fn untranspose(&mut self) -> Option<()> {
+        for section in [&mut self.ids, &mut self.lines] {
+            if let Some(columns) = section.transposed() {
+                section.0 = Zipped::new(columns.restore(section.0.len)?);
+            }
+        }
+        Some(())
     }
 
     /// Its bytes before compression.
     pub(super) fn plain_bytes(&self) -> usize {
-        self.ids.len + self.facts.len + self.contents.len() + self.lines.len
+        self.ids.0.len + self.facts.len + self.contents.len() + self.lines.0.len
     }
 
     /// A hash of the content before compression: a compressor does not promise equal bytes across versions.

@@ -10,10 +10,10 @@ use cortado_engine::view::EventChunk;
 use cortado_protocol::frame::{from_postcard, to_postcard};
 use cortado_protocol::stream::{LetterFilter, Place};
 use cortado_protocol::view::{ALL_TIMES, BatchSet};
-use cortado_protocol::{Coverage, Edge, SlotSet};
-use cortado_stream::compaction::PartTerms;
+use cortado_protocol::{Coverage, Edge, SlotSet, wide_hash};
+use cortado_stream::compaction::{PartNames, PartTerms};
 use cortado_stream::{
-    Cut, Scan, SlotIds, Worker, delta_identity, events_of_part, layout_of, scan_slot,
+    Cut, Scan, SlotIds, Worker, delta_identity, events_of_part, for_clients, layout_of, scan_slot,
 };
 use cortado_views::{FoldRequest, Scope, fold_views};
 use golden::{Format, Golden};
@@ -33,6 +33,10 @@ const FIXED_BYTES: usize = 14;
 
 /// Compacts events that count, a copy, two conflicts of which one is erased, an update and a deletion.
 fn compact() -> Answer {
+    from_postcard(&compact_beside(Vec::new())).expect("the answer has its released form")
+}
+
+fn compact_beside(others: Vec<String>) -> Bytes {
     let events = [
         event("a", 1, "1.25"),
         event("b", 2, "2"),
@@ -42,7 +46,7 @@ fn compact() -> Answer {
         event("a", 5, "5"),
         event("d", 6, "666"),
     ];
-    let mut deltas = BTreeMap::new();
+    let (events, mut deltas) = ([events.into(), others].concat(), BTreeMap::new());
     let (mut batches, mut ends) = (BatchSet::new(), Vec::new());
     for (publisher, number, payload) in
         [("p".to_owned(), 0, events.join("\n").into()), (Edge::name_of_lane(0), 1, corrections())]
@@ -71,7 +75,7 @@ fn compact() -> Answer {
     let (mut ids, disk) = (SlotIds::default(), MemoryScratch::new(0));
     let worker = Worker::new(SlotSet::first(1), &deltas, &mut ids, &disk);
     let answers = fold_views(&PLAN, PLAN.columns(), &[], &request, worker).expect("whole batches");
-    from_postcard(&answers[0].1).expect("the answer has its released form")
+    answers[0].1.clone()
 }
 
 /// The sections of a block, with their names.
@@ -102,6 +106,21 @@ fn a_compaction_makes_its_released_block() {
     plain_sections(&block).iter().for_each(|(name, bytes)| golden.bytes(name, bytes));
     golden.text("layout", layout_of(&PLAN, PLAN.columns()));
     golden.check();
+}
+
+#[test]
+fn a_transposed_block_is_smaller_and_reaches_clients_in_its_released_form() {
+    let random = |number: u32| wide_hash(&number.to_le_bytes());
+    let others = (0..500).map(|number| {
+        event(&format!("{:032x}", random(number)), 7, &format!("{}", random(number) % 999))
+    });
+    let mut answer = compact_beside(others.collect());
+    let released = from_postcard::<Answer>(&answer).unwrap().0.remove(0).1;
+    let names = PartNames { generation: 1, writer: Edge(1), step: 1 };
+    let transposed = names.take_blocks(&mut answer).unwrap().remove(0).1;
+    assert!(transposed.len() < released.len(), "{} of {}", transposed.len(), released.len());
+    assert_eq!(events_of_part(&transposed).unwrap(), events_of_part(&released).unwrap());
+    assert_eq!(for_clients(transposed).unwrap(), released);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use cortado_engine::mebi;
 use cortado_protocol::limits::CLIENT_FRAME_BYTES;
 use cortado_protocol::stream::StoredEvent;
 use cortado_protocol::{META_SLOT, Slot, SlotSet, frame};
-use cortado_stream::stored_events;
+use cortado_stream::{for_clients, stored_events};
 use std::collections::BTreeMap;
 
 pub(crate) use self::fold::{FoldTask, Target};
@@ -19,7 +19,7 @@ use crate::storage::record::Located;
 const FACT_BYTES: usize = 20;
 
 /// Reads the events of batches, in batch order; for the meta slot, the number of events of each batch. Of a part
-/// it reads the deltas as they are.
+/// it reads the deltas, which a client decodes.
 pub(crate) fn events(
     slots: SlotSet,
     entries: &[Located],
@@ -30,7 +30,9 @@ pub(crate) fn events(
     if entries.first().is_some_and(|(key, ..)| key.edge.is_part()) {
         let mut all = BTreeMap::from_iter(slots.iter().map(|slot| (slot, Bytes::new())));
         for_each(entries, records, |entry, wanted| {
-            all.extend(entry.deltas().filter(|(slot, _)| wanted.contains(*slot)));
+            for (slot, delta) in entry.deltas().filter(|(slot, _)| wanted.contains(*slot)) {
+                all.insert(slot, for_clients(delta)?);
+            }
             Ok(())
         })?;
         return Ok(Vec::from_iter(all));
