@@ -13,7 +13,8 @@ use cortado_protocol::catalog::{CatalogRequest, Commit, Edit, Objects, Verdict};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{BatchHeader, FileSpec, JobSpec, JobState, TableFiles};
 use cortado_protocol::part::{PartId, PartKind};
-use cortado_protocol::{JobId, Rules, content_hash};
+use cortado_protocol::stream::{Cursor, Row, StreamRequest, StreamResponse};
+use cortado_protocol::{JobId, PartOf, Rules, content_hash, frame};
 use cortado_stream::time_text;
 
 /// An index for about 500 batches.
@@ -78,6 +79,47 @@ fn publishers_that_come_and_go_do_not_run_out() {
         }
         assert_eq!(counted(&mut node), RUNS);
     }
+}
+
+/// The JSON of all published rows of an output.
+fn published(node: &mut Node, output: &str) -> Vec<String> {
+    let (mut all, mut after) = (Vec::new(), Cursor::default());
+    loop {
+        let request = StreamRequest::Rows { output: output.to_owned(), after: after.clone() };
+        let (response, tail) = node.ask_with_tail(ClientRequest::Stream(alone::stream(), request));
+        let ClientResponse::Stream(StreamResponse::Rows { cursor, gone: 0, .. }) = response else {
+            panic!("{response:?}");
+        };
+        if cursor == after {
+            return all;
+        }
+        all.extend(
+            frame::from_postcard::<Vec<Row>>(&tail).unwrap().into_iter().map(|row| row.json),
+        );
+        after = cursor;
+    }
+}
+
+#[test]
+fn the_published_rows_of_a_quiet_stream_merge_into_few_parts() {
+    const ROUNDS: u64 = 150;
+    let mut node = Node::new(Budget { index: INDEX_BYTES, ..usual() });
+    node.start_stream(plan("365d"));
+    let (publisher, mut parts, mut earlier) = (node.open("p"), Vec::new(), Vec::new());
+    for first in (0..24).map(|lap| lap * ROUNDS) {
+        for number in first..first + ROUNDS {
+            node.publish(&publisher, number, event(&node, number), false);
+            node.pass(Duration::from_secs(10), 4);
+        }
+        let rows = published(&mut node, "counts");
+        assert_eq!(rows[..earlier.len()], earlier);
+        assert_eq!(rows.len() as u64, first + ROUNDS);
+        earlier = rows;
+        let held = node.core.held(alone::stream());
+        parts.push(held.iter().filter(|held| held.edge.holds() == Some(PartOf::Rows)).count());
+    }
+    // About 90 parts were made, and eight are enough for a merge.
+    assert!(parts.iter().all(|count| (1..16).contains(count)), "{parts:?}");
 }
 
 fn list(node: &mut Node) -> Objects {

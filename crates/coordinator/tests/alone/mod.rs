@@ -19,7 +19,7 @@ use cortado_protocol::{JobId, LogId, content_hash};
 
 const START_MS: u64 = 1_700_000_000_000;
 /// The job of the node's stream.
-fn stream() -> JobId {
+pub(crate) fn stream() -> JobId {
     JobId::v7(START_MS, 1)
 }
 
@@ -80,8 +80,8 @@ impl Node {
         (START_MS + self.now.as_millis() as u64).cast_signed()
     }
 
-    /// Takes an input, and everything that follows from it at once. Returns the client's answer.
-    fn input(&mut self, input: Input) -> Option<ClientResponse> {
+    /// Takes an input, and everything that follows from it at once. Returns the client's answer, and its tail.
+    fn input(&mut self, input: Input) -> Option<(ClientResponse, Bytes)> {
         let (mut inputs, mut effects, mut heard) = (VecDeque::from([input]), Vec::new(), None);
         while let Some(input) = inputs.pop_front() {
             self.core.handle(self.now, self.wall_ms().cast_unsigned(), input, &mut effects);
@@ -98,7 +98,7 @@ impl Node {
                         inputs.push_back(Input::TaskDone(id, execute(*task, &self.disk)));
                     }
                     Effect::Save { ticket, .. } => inputs.push_back(Input::Saved(ticket)),
-                    Effect::Reply(_, response, _) => heard = Some(*response),
+                    Effect::Reply(_, response, tail) => heard = Some((*response, tail)),
                     Effect::BatchReply(_, reply) => {
                         let is_durable = matches!(reply.outcome, BatchOutcome::Durable { .. });
                         assert!(is_durable, "{:?}", reply.outcome);
@@ -120,6 +120,10 @@ impl Node {
 
     /// Sends a request, and lets time pass until it is answered.
     pub(crate) fn ask(&mut self, request: ClientRequest) -> ClientResponse {
+        self.ask_with_tail(request).0
+    }
+
+    pub(crate) fn ask_with_tail(&mut self, request: ClientRequest) -> (ClientResponse, Bytes) {
         let caller = Caller::clone(&self.caller);
         let mut heard = self.input(Input::Request { ticket: 1, caller, request });
         for _ in 0..1_000 {
