@@ -3,14 +3,13 @@
 
 mod compute;
 pub(crate) mod scratch;
+mod task;
 
 use std::collections::BTreeMap;
-
 use std::sync::Arc;
 
-use cortado_engine::blocks::{Blocks, CachedBlocks};
-use cortado_engine::sql::Prepared;
-use cortado_engine::{Block, Durability, Outcome, Plan, Recompute, Report, Tally};
+use cortado_engine::blocks::Blocks;
+use cortado_engine::{Block, Durability, Outcome, Recompute, Report, Tally};
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::part::{Part, PartId};
 use cortado_sdk::{Error, blocking};
@@ -18,13 +17,12 @@ use tokio::sync::watch;
 
 pub(crate) use self::compute::failed;
 use self::scratch::{GiveUp, TemporaryFiles};
+pub(crate) use self::task::Task;
 use crate::csv::{Csv, CsvWriter};
 use crate::files::Options;
 use crate::job::{Done, Job};
 use crate::listener::{Event, Listener};
-use crate::port::Port;
 use crate::terms;
-use crate::views::pages::Pages;
 
 /// The owner of all tables.
 pub(crate) const OWNER: &str = "local";
@@ -66,32 +64,6 @@ pub(crate) async fn run(
     tokio::join!(computing, telling).0
 }
 
-/// Computes a plan on this thread, without a file. Returns `None` if it is not brief.
-pub(crate) fn at_once(
-    plan: &Plan,
-    spec: &JobSpec,
-    pages: &BTreeMap<String, Pages>,
-    own: Blocks,
-    cached: CachedBlocks,
-    durability: Durability,
-) -> Result<Option<Done>, Error> {
-    let scratch = TemporaryFiles::new("".as_ref(), None).brief();
-    let computed = Recompute::new(plan, spec)
-        .map_err(failed)?
-        .unpartitioned()
-        .reading(own)
-        .reading_cached(cached);
-    let mut computed = computed.within(BRIEF_MEMORY, Arc::new(scratch.clone()));
-    let outcome = add_pages(&mut computed, pages, &scratch)
-        .and_then(|()| computed.run(durability).map_err(failed));
-    if scratch.is_given_up() {
-        return Ok(None);
-    }
-    let outcome = outcome?;
-    let is_small = outcome.reports.iter().all(|report| report.content.len() <= Csv::MEMORY_BYTES);
-    is_small.then(|| done(outcome, &scratch)).transpose()
-}
-
 /// Appends a block to a part.
 pub(crate) fn add_block(
     part: &mut Part,
@@ -103,54 +75,6 @@ pub(crate) fn add_block(
     part.hash = part.hash.wrapping_add(tally.hash.cast_signed());
     blocks.insert(part.blocks, block);
     part.blocks += 1;
-}
-
-fn add_pages(
-    computed: &mut Recompute,
-    pages: &BTreeMap<String, Pages>,
-    scratch: &TemporaryFiles,
-) -> Result<(), Error> {
-    for (view, pages) in pages {
-        for page in &pages.blocks {
-            scratch.check_wanted()?;
-            let page = page.read().map_err(|error| failed(error.into()))?;
-            computed.add_page(view, page).map_err(failed)?;
-        }
-    }
-    Ok(())
-}
-
-/// Computes a plan on another thread, over the pages of its views and the blocks of its tables. Dropping the future ends
-/// the work at its next chunk.
-pub(crate) async fn in_place(
-    port: Arc<dyn Port>,
-    prepared: Prepared,
-    pages: BTreeMap<String, Pages>,
-    blocks: Blocks,
-    options: &Options,
-) -> Result<Done, Error> {
-    let of_blocks = blocks.values().flat_map(BTreeMap::values).map(|block| block.len() as u64);
-    let allowance =
-        port.allowance(pages.values().map(|view| view.bytes).chain(of_blocks).sum()).await?;
-    let memory = allowance.as_ref().map_or(options.memory, |allowance| allowance.memory);
-    let time = allowance.as_ref().map(|allowance| allowance.time);
-    let scratch = TemporaryFiles::new(&options.temporary, Some(port));
-    let _give_up = GiveUp(scratch.clone());
-    let computing = blocking(move || {
-        let (_turn, job) = (allowance, Job::without_files(prepared));
-        let spec = job.spec(terms::new_job_id(), SLOTS);
-        let computed = Recompute::new(&job.prepared.plan, &spec).map_err(failed)?;
-        let mut computed = computed.within(memory, Arc::new(scratch.clone())).reading(blocks);
-        add_pages(&mut computed, &pages, &scratch)?;
-        done(computed.run(DURABILITY).map_err(failed)?, &scratch)
-    });
-    let Some(time) = time else { return computing.await };
-    tokio::time::timeout(time, computing).await.map_err(|_| {
-        Error::ended(format!(
-            "a node computes such a query for at most {} s; ask for fewer rows, or use `cortado sql`",
-            time.as_secs()
-        ))
-    })?
 }
 
 fn done(

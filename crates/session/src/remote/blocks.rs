@@ -40,16 +40,15 @@ pub(crate) async fn put(port: &dyn Port, slots: u8, blocks: Blocks) -> Result<()
     stored.buffer_unordered(AT_ONCE).try_collect().await
 }
 
-/// The blocks that a plan reads, of which this process has its `own`. `None` if they have more than so many bytes.
+/// The blocks that a plan reads, of which this process has its `own`.
 pub(crate) async fn fetch(
     port: &Arc<dyn Port>,
     plan: &Plan,
     own: &Blocks,
-    most: u64,
     folder: &Path,
-) -> Result<Option<Blocks>, Error> {
-    let Some((mut blocks, wanted)) = split(plan, own, most) else { return Ok(None) };
-    Ok(spool(port, wanted, most, folder, &mut blocks).await?.then_some(blocks))
+) -> Result<Blocks, Error> {
+    let (blocks, wanted, _) = split(plan, own);
+    spool(port, wanted, folder, blocks).await
 }
 
 /// All blocks of some parts.
@@ -58,19 +57,17 @@ pub(crate) async fn fetch_parts(
     parts: &[Part],
     folder: &Path,
 ) -> Result<Blocks, Error> {
-    let (wanted, mut blocks) =
-        (parts.iter().map(|part| first(part.blocks, part)).collect(), Blocks::new());
-    spool(port, wanted, u64::MAX, folder, &mut blocks).await.map(|_| blocks)
+    let wanted = parts.iter().map(|part| first(part.blocks, part)).collect();
+    spool(port, wanted, folder, Blocks::new()).await
 }
 
-/// Like [`read_all`], into `blocks`.
+/// Adds the wanted blocks to some others.
 async fn spool(
     port: &Arc<dyn Port>,
     wanted: Vec<Wanted>,
-    most: u64,
     folder: &Path,
-    blocks: &mut Blocks,
-) -> Result<bool, Error> {
+    mut blocks: Blocks,
+) -> Result<Blocks, Error> {
     let (scratch, spool) = (TemporaryFiles::new(folder, Some(Arc::clone(port))), Spool::default());
     let mut fetched = 0;
     let keep = |(part, number), bytes: Bytes| {
@@ -82,7 +79,8 @@ async fn spool(
         blocks.entry(part).or_default().insert(number, block);
         Ok(())
     };
-    read_all(&**port, wanted, most, keep).await
+    read_all(&**port, wanted, u64::MAX, keep).await?;
+    Ok(blocks)
 }
 
 /// So many whole blocks of a part.
@@ -107,7 +105,8 @@ pub(crate) async fn first_of(port: &dyn Port, part: &Part) -> Result<Bytes, Erro
     Ok(block)
 }
 
-/// The same through a cache, and not if the plan seems to read twice too much. Returns the process's own blocks, and the others.
+/// Like [`fetch`], through a cache. Returns the process's own blocks, and the others. `None` if they have more than so many
+/// bytes, or if the plan seems to read twice as much.
 pub(crate) async fn fetch_cached(
     port: &dyn Port,
     plan: &Plan,
@@ -118,7 +117,10 @@ pub(crate) async fn fetch_cached(
     if plan.likely_bytes(own) / 2 > most {
         return Ok(None);
     }
-    let Some((own, mut wanted)) = split(plan, own, most) else { return Ok(None) };
+    let (own, mut wanted, least) = split(plan, own);
+    if least > most {
+        return Ok(None);
+    }
     let mut found = CachedBlocks::new();
     let cached = wanted.iter_mut().map(|want| cache.take(want, &mut found)).sum();
     let Some(left) = most.checked_sub(cached) else { return Ok(None) };
@@ -127,8 +129,8 @@ pub(crate) async fn fetch_cached(
     Ok(read_all(port, wanted, left, keep).await?.then_some((own, found)))
 }
 
-/// The process's own blocks that a plan reads, and what it wants of the nodes. `None` if that surely has too many bytes.
-fn split(plan: &Plan, own: &Blocks, most: u64) -> Option<(Blocks, Vec<Wanted>)> {
+/// The process's own blocks that a plan reads, what it wants of the nodes, and the least bytes of both.
+fn split(plan: &Plan, own: &Blocks) -> (Blocks, Vec<Wanted>, u64) {
     let (mut blocks, mut wanted, mut least) = (Blocks::new(), Vec::new(), 0_u64);
     for (want, bytes) in plan.wanted_blocks() {
         least = least.saturating_add(if want.scans.iter().any(Vec::is_empty) { bytes } else { 0 });
@@ -137,7 +139,7 @@ fn split(plan: &Plan, own: &Blocks, most: u64) -> Option<(Blocks, Vec<Wanted>)> 
             None => wanted.push(want),
         }
     }
-    (least <= most).then_some((blocks, wanted))
+    (blocks, wanted, least)
 }
 
 /// Gives `keep` each block with its part and its number. Returns whether it has got all before `most` bytes were passed.

@@ -42,10 +42,8 @@ impl Run<'_> {
         for (number, (view, pages)) in pages.into_iter().enumerate() {
             let all = prepare_again(self.cx, PLAN, &unrounded(all_of(&view)), &catalog)?;
             let (columns, pages) = (columns_of(&all), [(view.clone(), pages)].into());
-            let (own, options) = (Default::default(), &self.cx.env.options);
-            let rows = local::in_place(Arc::clone(&port), all, pages, own, options)
-                .await?
-                .into_rows(columns);
+            let task = local::Task::of(&all, String::new(), pages);
+            let rows = task.run(Arc::clone(&port), &self.cx.env.options).await?.into_rows(columns);
             let (key, file) = (key_of(&view), format!("view-{number}.ndjson"));
             let table = FileTable { rows: rows.count, ..staging::table(&file, &rows.columns) };
             staging.write(&file, rows, Some(Arc::clone(&port))).await?;

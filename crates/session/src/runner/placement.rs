@@ -1,15 +1,11 @@
-//! Decides where a plan is computed. The first of these places that can take it does:
+//! Decides whether this process or the nodes compute the stages of a plan. The nodes run them as a transient query, or as a job
+//! if they have files or write.
 //!
-//! 1. this thread, for a plan that reads little and ends soon;
-//! 2. another thread of this process, for a while, if the nodes would first have to be sent rows;
-//! 3. the nodes, as a transient query, or as a job if it has files or writes.
-//!
-//! The first place takes a plan that reads at most 4 MiB, in one partition and without a file, and gives it up after 64
-//! chunks and 50 ms. The second gives it up after 5 s. The rows of a `COPY` stay in their session until then, packed
-//! like those of a temporary table.
+//! The process takes a plan that reads at most 4 MiB of the cluster's tables, and fetches these once. If the plan is not done after 64
+//! chunks and 50 ms, the process keeps it only if the nodes would first have to be sent rows. It then waits for a turn, and gives up
+//! after 5 s. The rows of a `COPY` stay in their session until then, packed like those of a temporary table.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_engine::Plan;
@@ -23,17 +19,18 @@ use super::jobs::run_job;
 use super::kept::keep_result;
 use super::ready::Ready;
 use crate::job::{Done, Job, Purpose};
+use crate::local::Task;
 use crate::remote::blocks;
-use crate::{Port, Run, StatementContext, Transaction, local, terms};
+use crate::{Run, StatementContext, Transaction};
 
 /// Most bytes of tables that a plan reads in this process, unless no node can take it.
 pub(super) const TABLE_BYTES: u64 = 4 << 20;
-/// Most bytes of views and temporary tables that it reads on this thread, and on another one. Sending rows to the nodes
+/// Most bytes of views and temporary tables that it reads without a turn, and with one. Sending rows to the nodes
 /// costs more than most queries.
 const VIEW_BYTES: (u64, u64) = (256 << 10, 512 << 20);
 /// Most bytes of a plan over system relations that the nodes get.
 const PLAN_BYTES: usize = 512 << 10;
-/// How long that other thread computes.
+/// How long it computes in a turn.
 const TIME: Duration = Duration::from_secs(5);
 
 impl Run<'_> {
@@ -127,76 +124,63 @@ async fn in_place(run: &mut Run<'_>, ready: &Ready, keeps: bool) -> Result<Optio
         return Ok(None);
     }
     let of_views: u64 = pages.values().map(|view| view.bytes).sum();
-    if of_views <= VIEW_BYTES.0
-        && !is_explain(run.cx)
-        && let Some(done) = at_once(run, &*port, ready, keeps).await?
-    {
+    let (own, private) =
+        (run.txn.own_blocks(&prepared.plan), run.txn.private_bytes(&prepared.plan));
+    let has_rows = !pages.is_empty() || sources.has_private;
+    // A reader can't send rows to the nodes, and a plan with all objects of a large catalog is more than they take.
+    let must = has_rows && port.caller().role == Role::Reader
+        || sources.known.is_some() && prepared.text.len() > PLAN_BYTES;
+    let may_be_brief = of_views <= VIEW_BYTES.0 && private <= TABLE_BYTES && !is_explain(run.cx);
+    let may_be_long =
+        (has_rows || writes || !own.is_empty()) && (must || of_views + private <= VIEW_BYTES.1);
+    if !may_be_brief {
+        port.enter_slow_queue().await?;
+        if !may_be_long {
+            return Ok(None);
+        }
+    }
+    let (cache, most) = (&run.txn.shared().blocks, TABLE_BYTES + private);
+    let fetched = blocks::fetch_cached(&*port, &prepared.plan, &own, most, cache).await?;
+    let is_brief = may_be_brief && fetched.is_some();
+    let mut task = Task::of(prepared, run.txn.me(), pages.clone());
+    if let Some(fetched) = fetched {
+        (task.blocks, task.cached) = fetched;
+    } else {
+        port.enter_slow_queue().await?;
+        if !(may_be_long && must) {
+            return Ok(None);
+        }
+        task.blocks = blocks::fetch(&port, &prepared.plan, &own, run.cx.folder()).await?;
+    }
+    if is_brief && let Some(done) = try_briefly(run, &mut task, keeps).await? {
         return Ok(Some(done));
     }
     port.enter_slow_queue().await?;
-    if pages.is_empty()
-        && !writes
-        && !sources.has_private
-        && run.txn.own_blocks(&prepared.plan).is_empty()
-    {
+    if !may_be_long {
         return Ok(None);
     }
-    // A plan with all objects of a large catalog is more than the nodes take.
-    let is_too_long = sources.known.is_some() && prepared.text.len() > PLAN_BYTES;
-    // A reader can't send rows to the nodes.
-    let must = (!pages.is_empty() || sources.has_private) && port.caller().role == Role::Reader
-        || is_too_long;
-    if !must && of_views + run.txn.private_bytes(&prepared.plan) > VIEW_BYTES.1 {
-        return Ok(None);
-    }
-    on_another_thread(run, port, ready, must).await
-}
-
-async fn at_once(
-    run: &mut Run<'_>,
-    port: &dyn Port,
-    ready: &Ready,
-    keeps: bool,
-) -> Result<Option<Done>, Error> {
-    let plan = &ready.prepared.plan;
-    let own = run.txn.own_blocks(plan);
-    let fetched = blocks::fetch_cached(port, plan, &own, TABLE_BYTES, &run.txn.shared().blocks);
-    let Some((own, cached)) = fetched.await? else { return Ok(None) };
-    let (slots, durability) = match keeps {
-        true => run.txn.remote()?.terms().await.map(|terms| (terms.slots, terms.durability))?,
-        false => (local::SLOTS, local::DURABILITY),
-    };
-    let job = Job { owner: run.txn.me(), ..Job::without_files(ready.prepared.clone()) };
-    let spec = job.spec(terms::new_query_id(keeps), slots);
-    match local::at_once(plan, &spec, &ready.pages, own, cached, durability) {
-        Ok(Some(mut done)) if keeps => keep_result(run, spec, &mut done).await.map(|()| Some(done)),
-        // The nodes keep a failure under its id.
-        Err(_) if keeps => Ok(None),
-        done => Ok(done?.filter(|done| can_be_stored(&done.blocks))),
-    }
-}
-
-async fn on_another_thread(
-    run: &mut Run<'_>,
-    port: Arc<dyn Port>,
-    ready: &Ready,
-    must: bool,
-) -> Result<Option<Done>, Error> {
-    let Ready { prepared, pages, .. } = ready;
-    let most = if must { u64::MAX } else { TABLE_BYTES + run.txn.private_bytes(&prepared.plan) };
-    let own = run.txn.own_blocks(&prepared.plan);
-    let fetched = blocks::fetch(&port, &prepared.plan, &own, most, run.cx.folder());
-    let Some(blocks) = fetched.await? else { return Ok(None) };
-    let computing =
-        local::in_place(port, prepared.clone(), pages.clone(), blocks, &run.cx.env.options);
+    let computing = task.run(port, &run.cx.env.options);
     if must {
         return computing.await.map(Some);
     }
-    Ok(tokio::time::timeout(TIME, computing)
-        .await
-        .ok()
-        .transpose()?
-        .filter(|done| can_be_stored(&done.blocks)))
+    let done = tokio::time::timeout(TIME, computing).await.ok().transpose()?;
+    Ok(done.filter(|done| can_be_stored(&done.blocks)))
+}
+
+/// A result that the cluster is to keep gets the receipt that the nodes would give it.
+async fn try_briefly(
+    run: &mut Run<'_>,
+    task: &mut Task,
+    keeps: bool,
+) -> Result<Option<Done>, Error> {
+    if !keeps {
+        return Ok(task.try_briefly()?.filter(|done| can_be_stored(&done.blocks)));
+    }
+    let terms = run.txn.remote()?.terms().await?;
+    let spec = task.keep(terms.slots, terms.durability);
+    // The nodes keep a failure under its id.
+    let Ok(Some(mut done)) = task.try_briefly() else { return Ok(None) };
+    keep_result(run, spec, &mut done).await.map(|()| Some(done))
 }
 
 /// `EXPLAIN ANALYZE` shows what the nodes measure.
