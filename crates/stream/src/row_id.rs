@@ -14,6 +14,9 @@ pub(crate) fn push_segment(id: &mut String, key: &str, is_last: bool) {
     if is_last {
         return id.push_str(key);
     }
+    if !key.bytes().any(|byte| matches!(byte, b'/' | b'%')) {
+        return id.extend([key, "/"]);
+    }
     for (at, character) in key.char_indices() {
         match character {
             '/' => id.push_str("%2F"),

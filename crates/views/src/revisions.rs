@@ -10,12 +10,12 @@
 //!
 //! Revisions stay below 2^53, which JSON readers keep exact, for two centuries.
 
-use cortado_engine::view::View;
+use cortado_engine::view::{View, needs_escapes};
 use cortado_protocol::JobId;
 use cortado_protocol::backup::Jumps;
 use cortado_protocol::view::ViewId;
 use cortado_stream::{Cut, with_keys};
-use serde_json::Value;
+use serde_json::json;
 
 use crate::error::TreeError;
 use crate::rows::Rows;
@@ -111,11 +111,14 @@ impl Label<'_> {
             format!(r#","revision":{revision},"cut":"{cut}","state":"{state}"}}"#)
         };
         let ends: Vec<_> = STATES.into_iter().zip(revisions).map(end).collect();
-        let mut json = Vec::with_capacity(groups.len());
+        let (mut json, mut key) = (Vec::with_capacity(groups.len()), String::new());
         view.first_json_rows(&groups, JSON_BYTES, &mut |at, values, members| {
-            let key = Value::String(row_key(self.name, values)).to_string();
+            key = row_key_in(std::mem::take(&mut key), self.name, values);
             let end = &ends[state_of(frontiers, View::window_of(groups[at].0))];
-            json.push(["{", members, r#","key":"#, &key, end].concat());
+            json.push(match needs_escapes(&key) {
+                true => ["{", members, r#","key":"#, &json!(key).to_string(), end].concat(),
+                false => ["{", members, r#","key":""#, &key, "\"", end].concat(),
+            });
         })?;
         Ok(json)
     }
@@ -124,7 +127,15 @@ impl Label<'_> {
 /// The `key` of a row of the view with this name: the same for all its revisions.
 #[must_use]
 pub fn row_key(name: &str, values: &[String]) -> String {
-    if values.is_empty() { name.to_owned() } else { with_keys([name, "/"].concat(), values) }
+    row_key_in(String::new(), name, values)
+}
+
+/// The same in the memory of another text.
+fn row_key_in(mut key: String, name: &str, values: &[String]) -> String {
+    key.clear();
+    key.push_str(name);
+    key.extend((!values.is_empty()).then_some('/'));
+    with_keys(key, values)
 }
 
 /// The place of a window's state in [`STATES`].

@@ -31,6 +31,13 @@ pub fn is_text_in_json(ty: Type, value: &[u8]) -> bool {
     }
 }
 
+/// Whether JSON writes a text otherwise than as it is, between quotes.
+#[must_use]
+pub fn needs_escapes(text: &str) -> bool {
+    // Without a branch, the compiler tests many bytes at a time.
+    text.bytes().fold(false, |found, byte| found | matches!(byte, ..b' ' | b'"' | b'\\'))
+}
+
 impl View {
     /// Emits the row of each key and state, in their order. A row with an empty state, or one that `HAVING` hides, has only its keys and
     ///
@@ -157,9 +164,7 @@ impl Writer<'_> {
             self.line.push_str("null");
         } else if !is_text_in_json(*ty, &self.value) {
             self.line.push_str(value);
-        } else if (*ty == Type::Text || ty.is_compound())
-            && value.bytes().any(|byte| matches!(byte, ..b' ' | b'"' | b'\\'))
-        {
+        } else if (*ty == Type::Text || ty.is_compound()) && needs_escapes(value) {
             self.line.push_str(&json!(value).to_string());
         } else {
             self.line.extend(["\"", value, "\""]);
