@@ -27,6 +27,12 @@ pub struct Groups {
 
 /// Groups `rows` by the key columns, in the order of first appearance.
 pub fn group_rows(rows: &[u32], keys: &[&Column], texts: Texts<'_>) -> Groups {
+    if keys.is_empty() {
+        return Groups {
+            of_row: vec![0; rows.len()],
+            first_row: rows.iter().take(1).copied().collect(),
+        };
+    }
     let numbers: Option<Vec<_>> = keys.iter().map(|key| plain_numbers(key, rows)).collect();
     if let Some(groups) = numbers.as_ref().and_then(|numbers| by_place(rows, numbers)) {
         return groups;
@@ -195,6 +201,10 @@ fn by_words<const N: usize>(
     widths: &[usize],
     texts: Texts<'_>,
 ) -> Groups {
+    // In a small dictionary, many texts are too near its end for one read of two words.
+    let is_small = texts.payload.len() + texts.side.len() < rows.len();
+    let padded = is_small.then(|| [texts.payload, texts.side, &[0; 16]].concat());
+    let texts = padded.as_deref().map_or(texts, |payload| Texts { payload, side: &[] });
     let mut words = vec![[0; N]; rows.len()];
     let mut at = 0;
     for (key, width) in keys.iter().zip(widths) {

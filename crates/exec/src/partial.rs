@@ -32,7 +32,10 @@ impl<'g> Grouped<'g> {
     /// `rows[i]` belongs to group `of_row[i]`, and each of the `groups` has a row.
     pub fn new(rows: &'g [u32], of_row: &'g [u32], groups: usize) -> Self {
         let mut counts = vec![0; groups];
-        of_row.iter().for_each(|group| counts[*group as usize] += 1);
+        match &mut counts[..] {
+            [all] => *all = rows.len() as u32,
+            counts => of_row.iter().for_each(|group| counts[*group as usize] += 1),
+        }
         Self { rows, of_row, counts }
     }
 
@@ -94,6 +97,10 @@ impl<'g> Grouped<'g> {
         start: i64,
         add: impl Fn(i64, i64) -> Option<i64>,
     ) -> Option<Vec<i64>> {
+        if self.counts.len() == 1 {
+            let mut all = self.rows.iter().map(|row| values[*row as usize]);
+            return all.try_fold(start, add).map(|number| vec![number]);
+        }
         let mut numbers = vec![start; self.counts.len()];
         for (row, group) in self.rows.iter().zip(self.of_row) {
             let number = &mut numbers[*group as usize];

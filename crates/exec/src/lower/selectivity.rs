@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use cortado_protocol::part::{Bound, Span};
 
-/// A low guess at the share of the rows within all spans, by the `range` of each column. A span that may be a look-up has none.
+/// A low guess at the share of the blocks within all spans, by the `range` of each column. A span that may be a look-up has none.
+/// The rows of a range are in no order of another column, so only the narrowest range counts.
 pub(super) fn share(spans: &[Span], range: impl Fn(usize) -> Option<(i64, i64)>) -> f64 {
     let of_column = |column| {
         let (least, most) = range(column)?;
@@ -22,7 +23,7 @@ pub(super) fn share(spans: &[Span], range: impl Fn(usize) -> Option<(i64, i64)>)
         Some(share.min(1.0 - share))
     };
     let columns = BTreeSet::from_iter(spans.iter().map(|span| span.column));
-    columns.into_iter().map(|column| of_column(column).unwrap_or(0.0)).product()
+    columns.into_iter().map(|column| of_column(column).unwrap_or(0.0)).fold(1.0, f64::min)
 }
 
 #[cfg(test)]
@@ -30,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spans_of_one_column_intersect_and_those_of_several_multiply() {
+    fn spans_of_one_column_intersect_and_the_narrowest_column_counts() {
         let span = |column, from: Option<i128>, to: Option<i128>| Span {
             column,
             from: from.map(Bound::Number),
@@ -41,7 +42,7 @@ mod tests {
         assert_eq!(percent(&[span(0, Some(i128::MIN), Some(i128::MAX))]), 0);
         assert_eq!(percent(&[span(0, Some(1), None)]), 12);
         assert_eq!(percent(&[span(0, Some(2), None), span(0, None, Some(6))]), 50);
-        assert_eq!(percent(&[span(0, Some(4), None), span(1, None, Some(4))]), 25);
+        assert_eq!(percent(&[span(0, Some(4), None), span(1, None, Some(3))]), 37);
         let text = Span { column: 0, from: Some(Bound::Prefix(vec![])), to: None };
         for narrow in
             [span(0, Some(3), Some(3)), span(0, Some(9), None), span(2, Some(0), None), text]
