@@ -7,7 +7,9 @@ use sqlparser::tokenizer::{Location, Token};
 
 use crate::{Parameter, Query, syntax};
 
-/// The shape of a query, and the values of its parameters. `None` if the query has parameters, or no such literal.
+const GROUPING_SETS: [Keyword; 3] = [Keyword::GROUPING, Keyword::ROLLUP, Keyword::CUBE];
+
+/// The shape of a query, and the values of its parameters. `None` if the query has parameters, grouping sets, or no such literal.
 ///
 /// ```
 /// use cortado_sql::{Parameter, Query, shape};
@@ -31,6 +33,8 @@ pub fn shape(query: &Query) -> Option<(Query, Vec<Parameter>)> {
             .is_none_or(|next| matches!(next.token, Token::RParen | Token::Word(_)));
         values.push(match &spanned.token {
             Token::Placeholder(_) => return None,
+            // A grouping set names an expression by its text, which another parameter would change.
+            Token::Word(word) if GROUPING_SETS.contains(&word.keyword) => return None,
             _ if !(is_compared && stands_alone) => continue,
             Token::SingleQuotedString(value) => Parameter::Text(value.clone()),
             Token::Number(digits, false) => Parameter::Number(digits.clone()),
@@ -101,6 +105,7 @@ mod tests {
             ),
             ("FROM t WHERE a = '1'::int AND b = 2 + 3 AND c = date '2025-01-01' ORDER BY 1", None),
             ("FROM t WHERE a = $1 AND b = 2", None),
+            ("SELECT k > 1, count(*) FROM t GROUP BY ROLLUP (k, k > 1)", None),
         ] {
             let shape = shape(&Query::new(text)).map(|(query, _)| query.text);
             assert_eq!(shape.as_deref(), expected, "{text}");

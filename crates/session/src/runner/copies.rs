@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cortado_engine::sql::{FileTable, Prepared, StoredColumn, ViewTable};
+use cortado_engine::sql::{FileTable, Optimizer, Prepared, StoredColumn, ViewTable};
 use cortado_engine::view::pack_pages;
 use cortado_engine::{Block, FinalError, Spool, Tally};
 use cortado_protocol::client_key;
@@ -50,6 +50,8 @@ impl Run<'_> {
             catalog.files.insert(key.clone(), table);
             catalog.views.entry(view).and_modify(|table| table.file = Some(key));
         }
+        // It is a job over files now.
+        catalog.optimizer = Optimizer::V1;
         let prepared = prepare_again(self.cx, prepared.plan.name(), &work, &catalog)?;
         let job = Job::new(prepared, staging.path.clone(), self.runner.planner.finder()).await?;
         Ok(Job { staging: Some(staging), ..job })
