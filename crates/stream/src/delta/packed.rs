@@ -35,6 +35,7 @@ impl Section {
 
     /// Takes the other form of its bytes if that is smaller.
     fn prefer(&mut self, transposed: &Transposed) {
+        debug_assert_eq!(transposed.restore(self.0.len), self.plain());
         let stored = frame::to_postcard(transposed);
         if stored.len() < self.0.stored.len() {
             self.0.stored = stored;
