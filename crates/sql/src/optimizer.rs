@@ -35,14 +35,14 @@ use crate::{Optimizer, SqlError};
 /// Applies all rules of a version. It recurses as deep as the plan is.
 pub fn optimize(plan: &mut Logical, version: Optimizer) -> Result<(), SqlError> {
     let Logical { scalars, files, tables, outputs, shared } = plan;
-    let statistics = Statistics { files, tables };
+    let statistics = Statistics { files, tables, version };
     let (mut room, mut blooms) = (domain::MOST_COPIED, 0);
     for output in &mut *outputs {
         let selected = output.select.iter().map(|(_, column)| *column);
         let needed: Columns = selected.chain(output.order.iter().map(|key| key.column)).collect();
         let relation = &mut output.relation;
         simplify(relation, &needed, scalars, &mut room)?;
-        order_joins::apply(relation, scalars, statistics, version);
+        order_joins::apply(relation, scalars, statistics);
         check_fuel()?;
         join_keys::apply(relation, scalars);
         if version >= Optimizer::V2 {

@@ -29,7 +29,7 @@ pub(super) fn apply(
         };
         let pays = rows >= FEWEST_ROWS
             && keys <= MOST_KEYS
-            && left.pairs(right, &join.keys, scalars) <= MOST_MATCHING * rows
+            && statistics.pairs([left, right], &join.keys, scalars) <= MOST_MATCHING * rows
             && [&join.left, &join.right].iter().all(|side| side.open_recursions().is_empty());
         if pays && join.broadcast != Some(side) && filter(join, side, *made, scalars) {
             join.bloom = Some((side.other(), *made));

@@ -10,6 +10,7 @@ use cortado_expr::{Comparison, Function, NodeId, Op, fuel};
 use cortado_logical::{ColumnId, Files, JoinKey, JoinKind, Relation, Scalars, Set, Table};
 
 use super::tree::as_key;
+use crate::Optimizer;
 
 /// The share of rows that pass an equality with a column of unknown values.
 const EQUAL: f64 = 0.05;
@@ -22,11 +23,12 @@ const SEVERAL: f64 = 10.0;
 /// No estimate is greater, so that products stay finite.
 const MOST_ROWS: f64 = 1e30;
 
-/// What is known of a plan's tables.
+/// What is known of a plan's tables, and the version of the estimates.
 #[derive(Clone, Copy)]
 pub(super) struct Statistics<'a> {
     pub(super) files: &'a [Files],
     pub(super) tables: &'a [Table],
+    pub(super) version: Optimizer,
 }
 
 /// The size of a relation.
@@ -58,8 +60,8 @@ impl Origin {
     }
 }
 
-/// The pairs of rows with equal keys, of two relations with so many rows.
-pub(super) fn pairs_of([left, right]: [f64; 2], keys: impl Iterator<Item = [Origin; 2]>) -> f64 {
+/// The pairs of rows with equal keys, by the numbers of their different values.
+fn pairs_by_values([left, right]: [f64; 2], keys: impl Iterator<Item = [Origin; 2]>) -> f64 {
     let (mut values, mut most) = (1.0_f64, 1.0_f64);
     for [left, right] in keys {
         values *= left.distinct.min(right.distinct);
@@ -69,7 +71,38 @@ pub(super) fn pairs_of([left, right]: [f64; 2], keys: impl Iterator<Item = [Orig
     left * right / values.min(most)
 }
 
+/// A bound of these pairs by one key. A row finds at most one match in a smaller table whose values may all differ, and a filter of that
+/// table leaves some rows without one.
+fn most_pairs([left, right]: [f64; 2], key: [Origin; 2]) -> f64 {
+    let (rows, matches, small) =
+        if key[0].rows < key[1].rows { (right, left, key[0]) } else { (left, right, key[1]) };
+    let has_repeats = small.range.is_some_and(|(least, most)| most - least + 1.0 < small.rows);
+    if has_repeats { MOST_ROWS } else { rows * (matches / small.rows).max(OTHER) }
+}
+
 impl Statistics<'_> {
+    /// The pairs of rows with equal keys, of two relations with so many rows.
+    pub(super) fn pairs_of(
+        self,
+        rows: [f64; 2],
+        keys: impl Iterator<Item = [Origin; 2]> + Clone,
+    ) -> f64 {
+        let bounds = keys.clone().filter(|_| self.version >= Optimizer::V2);
+        bounds.map(|key| most_pairs(rows, key)).fold(pairs_by_values(rows, keys), f64::min)
+    }
+
+    /// The same for the sides of a join.
+    pub(super) fn pairs(
+        self,
+        [left, right]: [&Estimate; 2],
+        keys: &[JoinKey],
+        scalars: &Scalars,
+    ) -> f64 {
+        let origins =
+            |key: &JoinKey| [left.origin(key.left, scalars), right.origin(key.right, scalars)];
+        self.pairs_of([left.rows, right.rows], keys.iter().map(origins))
+    }
+
     pub(super) fn of_tree(self, relation: &Relation, scalars: &Scalars) -> Estimate {
         let inputs = relation.inputs().into_iter().map(|input| self.of_tree(input, scalars));
         self.of(relation, &Vec::from_iter(inputs), scalars)
@@ -137,7 +170,8 @@ impl Statistics<'_> {
                     }
                 }
                 estimate.origins.extend(&right.origins);
-                let pairs = left.pairs(right, &keys, scalars) * estimate.share(&others, scalars);
+                let pairs =
+                    self.pairs([left, right], &keys, scalars) * estimate.share(&others, scalars);
                 estimate.rows = match join.kind {
                     JoinKind::Inner => pairs,
                     JoinKind::Left => pairs.max(left.rows),
@@ -167,13 +201,6 @@ fn size_of_set(set: Set, scalars: &Scalars) -> f64 {
 }
 
 impl Estimate {
-    /// The pairs of rows with equal keys.
-    pub(super) fn pairs(&self, right: &Self, keys: &[JoinKey], scalars: &Scalars) -> f64 {
-        let origins =
-            |key: &JoinKey| [self.origin(key.left, scalars), right.origin(key.right, scalars)];
-        pairs_of([self.rows, right.rows], keys.iter().map(origins))
-    }
-
     /// Notes that a column is joined with one of so many values.
     pub(super) fn limit_distinct(&mut self, column: ColumnId, most: f64) {
         self.origins.entry(column).and_modify(|origin| origin.distinct = origin.distinct.min(most));
@@ -257,5 +284,23 @@ impl Estimate {
             Comparison::Greater | Comparison::GreaterEqual => Some((value, 1.0 - below)),
             Comparison::Equal | Comparison::NotEqual => None,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_filtered_calendar_lessens_the_sales_of_its_few_days_from_the_second_version_on() {
+        let pairs = |version, days, calendar| {
+            let key = [Origin::new(1e6, Some((1, 1_000))), Origin::new(50_000.0, Some(calendar))];
+            Statistics { files: &[], tables: &[], version }.pairs_of([1e6, days], [key].into_iter())
+        };
+        assert_eq!(pairs(Optimizer::V1, 2_500.0, (1, 50_000)), 2.5e6);
+        assert_eq!(pairs(Optimizer::V2, 2_500.0, (1, 50_000)), 4e5);
+        assert_eq!(pairs(Optimizer::V2, 100.0, (1, 50_000)), 1e5);
+        // Each day is there twice.
+        assert_eq!(pairs(Optimizer::V2, 2_500.0, (1, 25_000)), 2.5e6);
     }
 }

@@ -16,7 +16,6 @@ pub(super) fn apply(
     relation: &mut Relation,
     scalars: &mut Scalars,
     statistics: Statistics<'_>,
-    version: Optimizer,
 ) -> Estimate {
     if fuel::is_spent() {
         return Estimate::default();
@@ -39,7 +38,7 @@ pub(super) fn apply(
         let inputs: Vec<_> = relation
             .inputs_mut()
             .into_iter()
-            .map(|input| apply(input, scalars, statistics, version))
+            .map(|input| apply(input, scalars, statistics))
             .collect();
         return statistics.of(relation, &inputs, scalars);
     }
@@ -52,16 +51,16 @@ pub(super) fn apply(
                 open.extend([join.right, join.left]);
             }
             mut relation => {
-                let estimate = apply(&mut relation, scalars, statistics, version);
+                let estimate = apply(&mut relation, scalars, statistics);
                 parts.push(Part { columns: columns(&relation), relation, estimate });
             }
         }
     }
     share_distinct(&mut parts, &conditions, scalars);
-    let searched = (version >= Optimizer::V2)
+    let searched = (statistics.version >= Optimizer::V2)
         .then(|| search_joins::apply(&mut parts, &conditions, scalars, statistics));
     let whole = searched.flatten().unwrap_or_else(|| {
-        while let Some((first, second)) = best_pair(&parts, &conditions, scalars) {
+        while let Some((first, second)) = best_pair(&parts, &conditions, scalars, statistics) {
             let (right, left) = (parts.remove(second), parts.remove(first));
             parts.insert(first, left.join(right, &mut conditions, scalars, statistics));
         }
@@ -119,7 +118,12 @@ fn share_distinct(parts: &mut [Part], conditions: &[NodeId], scalars: &Scalars) 
 }
 
 /// The places of the next two parts to join, the lesser first. Parts with a key between them come before all others.
-fn best_pair(parts: &[Part], conditions: &[NodeId], scalars: &Scalars) -> Option<(usize, usize)> {
+fn best_pair(
+    parts: &[Part],
+    conditions: &[NodeId],
+    scalars: &Scalars,
+    statistics: Statistics<'_>,
+) -> Option<(usize, usize)> {
     if fuel::is_spent() {
         return None;
     }
@@ -135,7 +139,7 @@ fn best_pair(parts: &[Part], conditions: &[NodeId], scalars: &Scalars) -> Option
             let key =
                 |(node, _): &&(NodeId, _)| as_key(*node, &left.columns, &right.columns, scalars);
             let keys: Vec<_> = between.filter_map(key).collect();
-            let rows = left.estimate.pairs(&right.estimate, &keys, scalars);
+            let rows = statistics.pairs([&left.estimate, &right.estimate], &keys, scalars);
             pairs.push((keys.is_empty(), rows, (first, second)));
         }
     }

@@ -8,7 +8,7 @@ use cortado_expr::{Comparison, NodeId, Op, fuel};
 use cortado_logical::Scalars;
 
 use super::broadcast::is_broadcast;
-use super::estimate::{Origin, Statistics, pairs_of};
+use super::estimate::{Origin, Statistics};
 use super::joined::Part;
 use super::tree::as_key;
 
@@ -64,7 +64,7 @@ pub(super) fn apply(
         return None;
     }
     let links = links_of(parts, conditions, scalars);
-    let ways = search(parts, &links)?;
+    let ways = search(parts, &links, statistics)?;
     // Two tables keep their own condition. Of more tables, each join gets one equality.
     let links = Vec::from_iter(links.into_iter().filter(|link| link.ends.len() > 2));
     let is_kept = |node: &&NodeId| links.iter().all(|link| !link.conditions.contains(node));
@@ -117,7 +117,7 @@ fn can_unite(one: &Link, other: &Link, scalars: &Scalars) -> bool {
 }
 
 /// The way for each set of tables that keys connect; `None` unless they connect all.
-fn search(parts: &[Part], links: &[Link]) -> Option<Vec<Option<Way>>> {
+fn search(parts: &[Part], links: &[Link], statistics: Statistics<'_>) -> Option<Vec<Option<Way>>> {
     let mut ways: Vec<Option<Way>> = vec![None; 1 << parts.len()];
     for (at, part) in parts.iter().enumerate() {
         ways[1 << at] = Some(Way { left: 0, rows: part.estimate.rows, cost: 0.0 });
@@ -134,7 +134,7 @@ fn search(parts: &[Part], links: &[Link]) -> Option<Vec<Option<Way>>> {
             let keys = links.iter().filter_map(|link| link.between(left, right));
             let mut keys = keys.map(|ends| ends.map(|end| end.origin)).peekable();
             keys.peek()?;
-            let rows = pairs_of([one.rows, other.rows], keys).max(1.0);
+            let rows = statistics.pairs_of([one.rows, other.rows], keys).max(1.0);
             let cost = one.cost + other.cost + cost_of([one.rows, other.rows], rows);
             Some(Way { left, rows, cost })
         };
