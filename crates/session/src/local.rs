@@ -2,6 +2,7 @@
 //! are in memory.
 
 mod compute;
+mod outcome;
 pub(crate) mod scratch;
 mod task;
 
@@ -9,16 +10,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cortado_engine::blocks::Blocks;
-use cortado_engine::{Block, Durability, Outcome, Recompute, Report, Tally};
+use cortado_engine::{Block, Recompute, Tally};
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::part::{Part, PartId};
 use cortado_sdk::{Error, blocking};
 use tokio::sync::watch;
 
 pub(crate) use self::compute::failed;
+use self::outcome::{DURABILITY, done};
+pub(crate) use self::outcome::{SLOTS, csv_of};
 use self::scratch::{GiveUp, TemporaryFiles};
-pub(crate) use self::task::Task;
-use crate::csv::{Csv, CsvWriter};
+pub(crate) use self::task::{BRIEF_MEMORY, Task};
 use crate::files::Options;
 use crate::job::{Done, Job};
 use crate::listener::{Event, Listener};
@@ -26,11 +28,6 @@ use crate::terms;
 
 /// The owner of all tables.
 pub(crate) const OWNER: &str = "local";
-pub(crate) const SLOTS: u8 = Recompute::SLOTS as u8;
-/// A receipt has to name some copies.
-pub(crate) const DURABILITY: Durability = Durability { replicas: 1, min_copies: 1 };
-/// Bytes that the operators of a brief plan may hold.
-pub(crate) const BRIEF_MEMORY: usize = 8 << 20;
 
 /// Computes a job over its files and these blocks. Dropping the future ends the work at its next chunk.
 pub(crate) async fn run(
@@ -75,26 +72,4 @@ pub(crate) fn add_block(
     part.hash = part.hash.wrapping_add(tally.hash.cast_signed());
     blocks.insert(part.blocks, block);
     part.blocks += 1;
-}
-
-fn done(
-    Outcome { reports, rows_by_stage, blocks, receipt }: Outcome,
-    scratch: &TemporaryFiles,
-) -> Result<Done, Error> {
-    let [report, _, ..] = &reports[..] else {
-        return Err(Error::incomplete("the query has no result"));
-    };
-    let file = csv_of(report, scratch)?;
-    let stages = rows_by_stage.into_iter().map(|rows| (rows, None)).collect();
-    Ok(Done { job: None, receipt, file, rows: report.rows, stages, blocks })
-}
-
-/// The content of a result file. If it is long, it goes to the folder of the scratch files.
-pub(crate) fn csv_of(report: &Report, scratch: &TemporaryFiles) -> Result<Csv, Error> {
-    let mut file = CsvWriter::new(&scratch.folder, report.content.len())?;
-    for block in report.content.blocks() {
-        let bytes = block.read().map_err(|error| failed(error.into()))?;
-        file.write(&bytes, || scratch.check_room(bytes.len()))?;
-    }
-    Ok(file.finish())
 }

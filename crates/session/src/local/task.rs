@@ -9,14 +9,18 @@ use cortado_engine::{Durability, Outcome, Plan, Recompute};
 use cortado_protocol::job::JobSpec;
 use cortado_sdk::{Error, blocking};
 
+use super::compute::failed;
+use super::outcome::{DURABILITY, SLOTS, done};
 use super::scratch::{GiveUp, TemporaryFiles};
-use super::{BRIEF_MEMORY, DURABILITY, SLOTS, done, failed};
 use crate::csv::Csv;
 use crate::files::Options;
 use crate::job::{Done, Job};
 use crate::port::Port;
 use crate::terms;
 use crate::views::pages::Pages;
+
+/// Bytes that the operators of a brief plan may hold.
+pub(crate) const BRIEF_MEMORY: usize = 8 << 20;
 
 /// A plan without files, and all that it reads.
 pub(crate) struct Task {
