@@ -6,6 +6,13 @@ use cortado_logical::{JoinKind, Relation, Scalars};
 use super::estimate::{Estimate, Statistics};
 use super::tree::Columns;
 
+/// A condition, and the columns that it reads.
+pub(super) type Condition = (NodeId, Columns);
+
+pub(super) fn condition(node: NodeId, scalars: &Scalars) -> Condition {
+    (node, scalars.columns_of([node]))
+}
+
 /// Some joined tables.
 pub(super) struct Part {
     pub(super) relation: Relation,
@@ -18,12 +25,12 @@ impl Part {
     pub(super) fn join(
         self,
         right: Self,
-        open: &mut Vec<NodeId>,
+        open: &mut Vec<Condition>,
         scalars: &Scalars,
         statistics: Statistics<'_>,
     ) -> Self {
         let columns = &self.columns | &right.columns;
-        let own = open.extract_if(.., |node| scalars.columns_of([*node]).is_subset(&columns));
+        let own = open.extract_if(.., |(_, read)| read.is_subset(&columns)).map(|(node, _)| node);
         let relation = self.relation.join(JoinKind::Inner, right.relation, own.collect());
         let estimate = statistics.of(&relation, &[self.estimate, right.estimate], scalars);
         Self { relation, columns, estimate }

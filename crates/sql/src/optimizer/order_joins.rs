@@ -7,7 +7,7 @@ use cortado_expr::{Comparison, NodeId, Op, fuel};
 use cortado_logical::{Join, JoinKind, Relation, Scalars};
 
 use super::estimate::{Estimate, Statistics};
-use super::joined::Part;
+use super::joined::{Condition, Part, condition};
 use super::search_joins;
 use super::tree::{as_key, can_fail, columns};
 use crate::Optimizer;
@@ -57,6 +57,8 @@ pub(super) fn apply(
         }
     }
     share_distinct(&mut parts, &conditions, scalars);
+    let mut conditions =
+        Vec::from_iter(conditions.into_iter().map(|node| condition(node, scalars)));
     let searched = (statistics.version >= Optimizer::V2)
         .then(|| search_joins::apply(&mut parts, &conditions, scalars, statistics));
     let whole = searched.flatten().unwrap_or_else(|| {
@@ -120,15 +122,13 @@ fn share_distinct(parts: &mut [Part], conditions: &[NodeId], scalars: &Scalars) 
 /// The places of the next two parts to join, the lesser first. Parts with a key between them come before all others.
 fn best_pair(
     parts: &[Part],
-    conditions: &[NodeId],
+    conditions: &[Condition],
     scalars: &Scalars,
     statistics: Statistics<'_>,
 ) -> Option<(usize, usize)> {
     if fuel::is_spent() {
         return None;
     }
-    let conditions =
-        Vec::from_iter(conditions.iter().map(|node| (*node, scalars.columns_of([*node]))));
     let mut pairs = Vec::new();
     for (first, left) in parts.iter().enumerate() {
         let near: Vec<_> =

@@ -9,7 +9,7 @@ use cortado_logical::Scalars;
 
 use super::broadcast::is_broadcast;
 use super::estimate::{Origin, Statistics};
-use super::joined::Part;
+use super::joined::{Condition, Part, condition};
 use super::tree::as_key;
 
 /// The search takes three times as long with each table.
@@ -56,7 +56,7 @@ impl Link {
 /// Joins all parts into one, unless they are too many or some have no key to the others.
 pub(super) fn apply(
     parts: &mut Vec<Part>,
-    conditions: &[NodeId],
+    conditions: &[Condition],
     scalars: &mut Scalars,
     statistics: Statistics<'_>,
 ) -> Option<Part> {
@@ -67,18 +67,17 @@ pub(super) fn apply(
     let ways = search(parts, &links, statistics)?;
     // Two tables keep their own condition. Of more tables, each join gets one equality.
     let links = Vec::from_iter(links.into_iter().filter(|link| link.ends.len() > 2));
-    let is_kept = |node: &&NodeId| links.iter().all(|link| !link.conditions.contains(node));
-    let conditions = conditions.iter().filter(is_kept).copied().collect();
+    let is_kept = |(node, _): &&Condition| links.iter().all(|link| !link.conditions.contains(node));
+    let conditions = conditions.iter().filter(is_kept).cloned().collect();
     let parts = parts.drain(..).map(Some).collect();
     Builder { parts, conditions, ways: &ways, links: &links, scalars, statistics }
         .join(ways.len() - 1)
 }
 
-fn links_of(parts: &[Part], conditions: &[NodeId], scalars: &Scalars) -> Vec<Link> {
+fn links_of(parts: &[Part], conditions: &[Condition], scalars: &Scalars) -> Vec<Link> {
     let mut links = Vec::<Link>::new();
-    for node in conditions.iter().take_while(|_| !fuel::is_spent()) {
-        let read = scalars.columns_of([*node]);
-        let reading = (0..).zip(parts).filter(|(_, part)| !part.columns.is_disjoint(&read));
+    for (node, read) in conditions.iter().take_while(|_| !fuel::is_spent()) {
+        let reading = (0..).zip(parts).filter(|(_, part)| !part.columns.is_disjoint(read));
         let [(first, left), (second, right)] = Vec::from_iter(reading)[..] else { continue };
         let Some(key) = as_key(*node, &left.columns, &right.columns, scalars) else { continue };
         let end = |at: usize, part: &Part, value| End {
@@ -157,7 +156,7 @@ fn cost_of([one, other]: [f64; 2], rows: f64) -> f64 {
 struct Builder<'b> {
     /// Those that no join has yet.
     parts: Vec<Option<Part>>,
-    conditions: Vec<NodeId>,
+    conditions: Vec<Condition>,
     ways: &'b [Option<Way>],
     links: &'b [Link],
     scalars: &'b mut Scalars,
@@ -175,7 +174,8 @@ impl Builder<'_> {
             self.links.iter().filter_map(|link| link.between(on_left, tables ^ on_left))
         {
             let equal = Op::Compare(Comparison::Equal, one.value, other.value);
-            self.conditions.push(self.scalars.logic(equal));
+            let node = self.scalars.logic(equal);
+            self.conditions.push(condition(node, self.scalars));
         }
         Some(left.join(right, &mut self.conditions, self.scalars, self.statistics))
     }
