@@ -125,37 +125,33 @@ fn split(
     keys: Columns,
     scalars: &mut Scalars,
 ) -> Option<Vec<(ColumnId, NodeId)>> {
-    let mut result = scalars.passed(relation.columns());
-    let Relation::Aggregate { input, aggregates, .. } = relation else { return None };
+    let Relation::Aggregate { input, keys: last_keys, aggregates } = relation else { return None };
     let Relation::Join(join) = &mut **input else { return None };
-    let mut partial = Vec::new();
-    for (id, aggregate) in aggregates {
-        if !early.takes(aggregate, scalars) {
+    let (mut result, mut partial) =
+        (scalars.passed(last_keys.iter().map(|(id, _)| *id)), Vec::new());
+    for last in aggregates {
+        let (id, aggregate) = *last;
+        if !early.takes(&aggregate, scalars) {
+            result.push((id, scalars.read(id)));
             continue;
         }
-        let column = twin(*id, scalars);
-        partial.push((column, *aggregate));
+        let column = twin(id, scalars);
+        partial.push((column, aggregate));
+        // A count becomes a sum, which is null without rows.
+        result.extend(scalars.zero_counts(std::slice::from_mut(last)));
         let (mut value, mut kind) = (scalars.read(column), aggregate.kind);
         if kind == AggregateKind::Count {
+            kind = AggregateKind::Sum;
             if aggregate.arg.is_none() && early.is_optional {
-                value = or_else(value, 1, scalars);
+                let one = scalars.program.apply(Op::Number(1), Type::Int);
+                value = scalars.program.apply(Op::Coalesce(value, one), Type::Int);
             }
-            // A sum of no rows is null, and a count is 0.
-            let (count, sum) = (*id, twin(*id, scalars));
-            let total = or_else(scalars.read(sum), 0, scalars);
-            result.iter_mut().filter(|(id, _)| *id == count).for_each(|(_, node)| *node = total);
-            (*id, kind) = (sum, AggregateKind::Sum);
         }
         let input = ColumnType { ty: scalars.ty(value), nullable: true };
-        *aggregate = Aggregate::new(kind, value, None, input);
+        last.1 = Aggregate::new(kind, value, None, input);
     }
     let own = if early.side == Side::Left { &mut join.left } else { &mut join.right };
     let (input, keys) = (Box::new(own.take()), scalars.passed(keys));
     *own = Relation::Aggregate { input, keys, aggregates: partial };
     Some(result)
-}
-
-fn or_else(value: NodeId, number: i128, scalars: &mut Scalars) -> NodeId {
-    let number = scalars.program.apply(Op::Number(number), Type::Int);
-    scalars.program.apply(Op::Coalesce(value, number), Type::Int)
 }
