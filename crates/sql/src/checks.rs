@@ -12,6 +12,7 @@ use cortado_types::{Field, Language, SqlState};
 use sqlparser::tokenizer::{Location, Token};
 
 use crate::binder::checks::bind_check;
+use crate::cursor::Cursor;
 use crate::error::SqlError;
 use crate::syntax;
 
@@ -80,26 +81,20 @@ fn with_names(text: &str, names: &BTreeMap<Location, &str>) -> Result<String, Sq
     let tokens = syntax::tokens(text, Language::V2)?;
     let mut tokens =
         tokens.iter().filter(|next| !matches!(next.token, Token::Whitespace(_))).peekable();
-    let lines = (1..).zip(text.split_inclusive('\n'));
-    let places = lines.flat_map(|(line, text)| {
-        (1..).zip(text.chars()).map(move |(column, c)| (Location { line, column }, c))
-    });
-    let (mut rest, mut new) = (places.peekable(), String::new());
+    let (mut rest, mut new) = (Cursor::new(text), String::new());
     while let Some(first) = tokens.next() {
         let Some(name) = names.get(&first.span.start) else { continue };
         let mut last = first;
         while tokens.next_if(|next| next.token == Token::Period).is_some() {
             last = tokens.next().unwrap_or(last);
         }
-        while let Some((at, c)) = rest.next_if(|(at, _)| *at < last.span.end) {
-            new.extend((at < first.span.start).then_some(c));
-        }
+        new += rest.advance(first.span.start);
+        rest.advance(last.span.end);
         // A name in quotes may touch a keyword.
         let is_word = |c: char| c.is_alphanumeric() || c == '_';
         new.extend(new.ends_with(is_word).then_some(' '));
         new.push_str(&identifier(name));
-        new.extend(rest.peek().is_some_and(|(_, c)| is_word(*c)).then_some(' '));
+        new.extend(rest.text.starts_with(is_word).then_some(' '));
     }
-    new.extend(rest.map(|(_, c)| c));
-    Ok(new)
+    Ok(new + rest.text)
 }

@@ -7,6 +7,7 @@ pub mod binder;
 mod catalog;
 mod changes;
 mod checks;
+mod cursor;
 mod definitions;
 mod description;
 mod error;

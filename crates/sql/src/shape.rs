@@ -3,8 +3,9 @@
 
 use cortado_types::Language;
 use sqlparser::keywords::Keyword;
-use sqlparser::tokenizer::{Location, Token};
+use sqlparser::tokenizer::Token;
 
+use crate::cursor::Cursor;
 use crate::{Parameter, Query, syntax};
 
 const GROUPING_SETS: [Keyword; 3] = [Keyword::GROUPING, Keyword::ROLLUP, Keyword::CUBE];
@@ -22,7 +23,7 @@ const GROUPING_SETS: [Keyword; 3] = [Keyword::GROUPING, Keyword::ROLLUP, Keyword
 pub fn shape(query: &Query) -> Option<(Query, Vec<Parameter>)> {
     let mut tokens = syntax::tokens(&query.text, Language::default()).ok()?;
     tokens.retain(|spanned| !matches!(spanned.token, Token::Whitespace(_)));
-    let mut rest = Cursor { text: &query.text, at: Location::new(1, 1) };
+    let mut rest = Cursor::new(&query.text);
     let (mut text, mut values) = (String::new(), Vec::new());
     for (at, spanned) in tokens.iter().enumerate() {
         let before = |back| at.checked_sub(back).map(|at| &tokens[at].token);
@@ -58,30 +59,6 @@ fn compares(token: &Token) -> bool {
 
 fn is(token: Option<&Token>, keyword: Keyword) -> bool {
     matches!(token, Some(Token::Word(word)) if word.keyword == keyword)
-}
-
-/// The rest of a text, and where it begins.
-struct Cursor<'t> {
-    text: &'t str,
-    at: Location,
-}
-
-impl<'t> Cursor<'t> {
-    /// Takes the text up to a later place.
-    fn advance(&mut self, to: Location) -> &'t str {
-        let mut chars = self.text.chars();
-        while self.at < to
-            && let Some(next) = chars.next()
-        {
-            self.at = match next {
-                '\n' => Location::new(self.at.line + 1, 1),
-                _ => Location::new(self.at.line, self.at.column + 1),
-            };
-        }
-        let taken = &self.text[..self.text.len() - chars.as_str().len()];
-        self.text = chars.as_str();
-        taken
-    }
 }
 
 #[cfg(test)]
