@@ -38,8 +38,7 @@ pub(crate) struct CatalogClient {
     seen: Option<(u64, Instant)>,
     /// Renews the lease of the transaction.
     lease: JoinSet<()>,
-    /// Whether that waits for [`CatalogClient::resume_lease`], and the version of the lease that waits.
-    deferred: (bool, Option<u64>),
+    deferred: Option<Deferred>,
     /// The name under which it reserves. It changes when it frees keys, so that no late request frees the next ones.
     reserver: u64,
     /// Whether it has whole objects, and whether it may have keys or a place in their queue.
@@ -53,6 +52,13 @@ pub(crate) struct CatalogClient {
     pub(crate) has_outboxes: bool,
     /// Whether a commit of the present statement may have taken effect.
     pub(crate) has_sent: bool,
+}
+
+/// A lease that waits for [`CatalogClient::resume_lease`].
+#[derive(Default)]
+struct Deferred {
+    /// It has one once the transaction has listed the catalog.
+    version: Option<u64>,
 }
 
 impl CatalogClient {
@@ -70,7 +76,7 @@ impl CatalogClient {
 
             seen,
             lease,
-            deferred: (false, None),
+            deferred: None,
             has_reserved,
             has_outboxes: false,
             has_sent,
@@ -173,8 +179,8 @@ impl CatalogClient {
 
     /// Keeps a version until [`CatalogClient::end_lease`].
     pub(crate) fn begin_lease(&mut self, version: u64) {
-        if let (true, waiting) = &mut self.deferred {
-            *waiting = Some(version);
+        if let Some(deferred) = &mut self.deferred {
+            deferred.version = Some(version);
             return;
         }
         self.renew(ClientRequest::Catalog(CatalogRequest::Hold(Lease {
@@ -184,16 +190,15 @@ impl CatalogClient {
     }
 
     /// The transaction will probably end without waiting for anything, so its lease gets no task yet.
-    pub(crate) const fn defer_lease(&mut self) {
-        self.deferred.0 = true;
+    pub(crate) fn defer_lease(&mut self) {
+        self.deferred.get_or_insert_default();
     }
 
     /// The transaction may take long after all.
     pub(crate) fn resume_lease(&mut self) {
-        std::mem::take(&mut self.deferred)
-            .1
-            .into_iter()
-            .for_each(|version| self.begin_lease(version));
+        if let Some(Deferred { version: Some(version) }) = self.deferred.take() {
+            self.begin_lease(version);
+        }
     }
 
     /// Repeats a request until [`CatalogClient::end_lease`].

@@ -72,16 +72,17 @@ pub(super) async fn run_query(
     query: &Query,
     answer: impl FnOnce(Rows) -> Answer,
 ) -> Result<Answer, Error> {
-    if let Some(rows) = run.look_up(&work_of(query)).await? {
+    let work = work_of(query);
+    if let Some(rows) = run.look_up(&work).await? {
         return Ok(answer(rows));
     }
     if run.cx.env.options.detach {
-        let ready = run.ready(PLAN, work_of(query)).await?;
+        let ready = run.ready(PLAN, work).await?;
         ready.check_public()?;
         let job = run.job_of(ready).await?;
         return detach_job(run, &job, Purpose::Query).await;
     }
-    Box::pin(run.query(work_of(query))).await.map(answer)
+    Box::pin(run.query(work)).await.map(answer)
 }
 
 pub(super) async fn describe_query(run: &mut Run<'_>, query: &Query) -> Result<Answer, Error> {

@@ -85,8 +85,8 @@ impl Run<'_> {
             Some(Verdict::Generic(plan)) => Some(Arc::clone(plan)),
             verdict => {
                 let names = known.as_ref().map(|known| known.names.clone()).unwrap_or_default();
-                let draft = Known { template, names, verdict: Verdict::Seen };
-                let planning = self.plan_anew(work, scope, (key, draft), verdict, &mut sources);
+                let planning =
+                    self.plan_anew(work, scope, (key, template), names, verdict, &mut sources);
                 Box::pin(planning).await?.filter(|_| scope.admits(&sources))
             }
         };
@@ -99,7 +99,8 @@ impl Run<'_> {
         &mut self,
         work: &Work,
         scope: Scope,
-        (key, Known { mut template, mut names, .. }): (u64, Known),
+        (key, mut template): (u64, Template),
+        mut names: Vec<String>,
         before: Option<&Verdict>,
         sources: &mut Sources,
     ) -> Result<Option<Arc<BriefPlan>>, Error> {
