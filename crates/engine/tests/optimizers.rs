@@ -85,3 +85,57 @@ fn searched_joins_and_early_groups_give_the_bytes_and_the_failures_of_the_first_
     }
     assert!(early > 80 && (1..80).contains(&failed), "{early} with early groups, {failed} fail");
 }
+
+#[test]
+fn simpler_unions_and_joins_give_the_bytes_of_the_first_optimizer() {
+    let both = "(SELECT 'a' AS kind, k, sum(n) AS n FROM a GROUP BY k \
+                UNION ALL SELECT 'b', b.k, count(*) FROM b JOIN c ON b.k = c.k GROUP BY 2 \
+                UNION ALL SELECT 'c', max(k), count(*) FROM c)";
+    let ranked = "(SELECT k, n, rank() OVER (PARTITION BY k ORDER BY n) AS place FROM fact)";
+    let neighbours = format!("FROM {ranked} x JOIN {ranked} y ON x.k = y.k AND x.place =");
+    // Each query, a part of its first plan, and how often the second plan keeps that part.
+    let cases = [
+        (format!("FROM {both} WHERE kind = 'a'"), "aggregate (", 1),
+        (format!("FROM {both} WHERE kind = 'c'"), "aggregate (", 1),
+        (format!("FROM {both} WHERE kind = 'd'"), "aggregate (", 1),
+        (format!("FROM {both} WHERE kind <> 'b' OR k = 1"), "inner join", 1),
+        ("FROM fact LEFT JOIN a ON fact.k = a.k JOIN b ON a.j = b.j".into(), "left join", 0),
+        ("FROM fact LEFT JOIN a ON fact.k = a.k JOIN b ON fact.j = b.j".into(), "left join", 1),
+        ("FROM fact LEFT JOIN a ON fact.k = a.k LEFT JOIN b ON a.j = b.j".into(), "left join", 2),
+        (
+            "FROM fact LEFT JOIN a ON fact.k = a.k JOIN b ON a.j IS NOT DISTINCT FROM b.j".into(),
+            "left join",
+            1,
+        ),
+        ("FROM b LEFT JOIN (fact LEFT JOIN a ON fact.k = a.k) ON a.j = b.j".into(), "left join", 1),
+        (
+            "FROM fact LEFT JOIN a ON fact.k = a.k WHERE EXISTS (SELECT 1 FROM b WHERE b.j = a.j)".into(),
+            "left join",
+            0,
+        ),
+        (
+            "FROM fact LEFT JOIN a ON fact.k = a.k WHERE NOT EXISTS (SELECT 1 FROM b WHERE b.j = a.j)"
+                .into(),
+            "left join",
+            1,
+        ),
+        (
+            format!("{neighbours} y.place + 1 JOIN a ON a.k = x.n AND a.j = y.place - 1"),
+            "may_hold",
+            0,
+        ),
+    ];
+    for (query, part, kept) in cases {
+        let plans = [Optimizer::V1, Optimizer::V2]
+            .map(|optimizer| plan(&format!("SELECT * {query}"), optimizer));
+        let [before, after] =
+            plans.each_ref().map(|plan| plan.explain().concat().matches(part).count());
+        assert!(before >= kept.max(1) && after == kept, "{before} and then {after} in {query}");
+        for seed in 0..12 {
+            let random = &mut Random(seed);
+            let files = FILES.map(|(name, _)| (format!("{name}.csv"), csv(random)));
+            let [first, second] = plans.each_ref().map(|plan| result(plan, &files).unwrap());
+            assert_eq!(first, second, "seed {seed}: {query}");
+        }
+    }
+}

@@ -4,7 +4,7 @@ use cortado_types::batch::{Batch, NULL, VALUE};
 use cortado_types::wire::Cell;
 
 use crate::eval::Evaluation;
-use crate::program::{Node, Op, Program};
+use crate::program::{Node, NodeId, Op, Program};
 
 /// Most bytes of the texts that functions make for a constant.
 const TEXT_BYTES: usize = 1_024;
@@ -18,6 +18,15 @@ pub(super) enum Constant {
 }
 
 impl Program {
+    /// Whether a condition is false or null for every row, because it compares literals.
+    pub fn never_holds(&self, condition: NodeId) -> bool {
+        let node = &self.nodes[condition];
+        let is_known =
+            |id: &NodeId| matches!(self.nodes[*id].op, Op::Number(_) | Op::Text(..) | Op::Null);
+        node.op.operands().iter().all(is_known)
+            && matches!(self.constant(node), Some(Constant::Number(0) | Constant::Null))
+    }
+
     /// The value of a node whose operands are in the program. `None` if it reads a column or can't be computed.
     pub(super) fn constant(&self, node: &Node) -> Option<Constant> {
         let mut alone = Self::default();

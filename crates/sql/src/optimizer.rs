@@ -10,10 +10,12 @@ mod bloom_filters;
 mod broadcast;
 mod decorrelate;
 mod domain;
+mod drop_branches;
 mod estimate;
 mod expand_in_place;
 mod factor_disjunctions;
 mod guard_subqueries;
+mod inner_joins;
 mod join_keys;
 mod joined;
 mod limit_ranks;
@@ -23,6 +25,7 @@ mod pull_conditions;
 mod push_filters;
 mod search_joins;
 mod share_groups;
+mod shift_ranks;
 mod tree;
 
 use cortado_logical::{Logical, Relation, Scalars};
@@ -41,7 +44,14 @@ pub fn optimize(plan: &mut Logical, version: Optimizer) -> Result<(), SqlError> 
         let selected = output.select.iter().map(|(_, column)| *column);
         let needed: Columns = selected.chain(output.order.iter().map(|key| key.column)).collect();
         let relation = &mut output.relation;
+        if version >= Optimizer::V2 {
+            shift_ranks::apply(relation, scalars);
+        }
         simplify(relation, &needed, scalars, &mut room)?;
+        if version >= Optimizer::V2 {
+            drop_branches::apply(relation, scalars);
+            inner_joins::apply(relation, scalars);
+        }
         order_joins::apply(relation, scalars, statistics);
         check_fuel()?;
         join_keys::apply(relation, scalars);

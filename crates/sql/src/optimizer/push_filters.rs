@@ -5,12 +5,12 @@
 
 use std::collections::BTreeMap;
 
-use cortado_expr::{Function, NodeId, Op, fuel};
+use cortado_expr::{NodeId, Op, fuel};
 use cortado_logical::{ColumnId, Join, JoinKind, Relation, Scalars};
 use cortado_types::Type;
 
 use super::factor_disjunctions::{conjuncts, implied};
-use super::tree::{Columns, as_key, columns, reads_only};
+use super::tree::{Columns, as_key, columns, reads_only, rejects_nulls};
 
 /// In a plan with more expression nodes, no condition is rewritten for a move.
 const MOST_NODES: usize = 32_768;
@@ -192,19 +192,4 @@ fn find_mark(conditions: &[NodeId], mark: ColumnId, scalars: &Scalars) -> Option
         Op::Not(inner) if scalars.as_column(inner) == Some(mark) => Some((at, false)),
         _ => None,
     })
-}
-
-/// Whether the condition can't be true when these columns are null.
-fn rejects_nulls(condition: NodeId, nulls: &Columns, scalars: &Scalars) -> bool {
-    let is_null = |node| scalars.as_column(node).is_some_and(|column| nulls.contains(&column));
-    let is_null = |node| match *scalars.op(node) {
-        Op::Align(inner, _) => is_null(inner),
-        _ => is_null(node),
-    };
-    match scalars.op(condition) {
-        Op::Compare(_, left, right) => is_null(*left) || is_null(*right),
-        Op::Call(Function::In | Function::Like(_), operands) => is_null(operands[0]),
-        Op::Not(inner) => matches!(*scalars.op(*inner), Op::IsNull(value) if is_null(value)),
-        _ => is_null(condition),
-    }
 }

@@ -171,6 +171,21 @@ pub(super) fn as_key(
         .map(|(left, right)| JoinKey { left, right, nulls_match })
 }
 
+/// Whether the condition can't be true when these columns are null.
+pub(super) fn rejects_nulls(condition: NodeId, nulls: &Columns, scalars: &Scalars) -> bool {
+    let is_null = |node| scalars.as_column(node).is_some_and(|column| nulls.contains(&column));
+    let is_null = |node| match *scalars.op(node) {
+        Op::Align(inner, _) => is_null(inner),
+        _ => is_null(node),
+    };
+    match scalars.op(condition) {
+        Op::Compare(_, left, right) => is_null(*left) || is_null(*right),
+        Op::Call(Function::In | Function::Like(_), operands) => is_null(operands[0]),
+        Op::Not(inner) => matches!(*scalars.op(*inner), Op::IsNull(value) if is_null(value)),
+        _ => is_null(condition),
+    }
+}
+
 /// Whether a key or condition of the join can fail.
 pub(super) fn can_fail(join: &Join, scalars: &Scalars) -> bool {
     let keys = join.keys.iter().flat_map(|key| [key.left, key.right]);
