@@ -59,6 +59,7 @@ pub(super) fn convert(
     let report = Report {
         csv,
         in_memory: None,
+        typed: None,
         columns: plan.columns_of(&file.name),
         marks_nulls: plan.is_sql(),
     };

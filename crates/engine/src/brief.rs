@@ -16,8 +16,8 @@ use cortado_exec::error::FinalError;
 use cortado_exec::lower::lower_for_one_task;
 use cortado_exec::operators::expressions::Expressions;
 use cortado_exec::operators::project::project;
-use cortado_exec::report::Report;
 use cortado_exec::spill::{Block, Space};
+use cortado_exec::typed_rows::TypedRows;
 pub use cortado_expr::Parameters;
 use cortado_expr::fuel::{self, Budget};
 use cortado_logical::{Logical, StoredColumn, StoredTable, Table, ViewTable};
@@ -80,7 +80,7 @@ pub struct Inputs<'i, 'p> {
 /// What a plan has made.
 pub enum Made {
     /// The result of a query.
-    Rows(Report),
+    Rows(TypedRows),
     /// New parts.
     Parts(Box<Written>, Blocks),
 }
@@ -267,10 +267,12 @@ impl BriefPlan {
         let mut packed = Vec::new();
         for fragment in &self.dataflow.fragments {
             let Sends::Lines(operator, lines) = &fragment.sends else { return Err(Halt::Declined) };
-            let sorted = lines.sort(&mut |emit| run.run(operator, emit), run.space)?;
+            let input = &mut |emit: Emit<'_>| run.run(operator, emit);
             let Some(packing) = &lines.packing else {
-                return Ok(Made::Rows(lines.report(sorted, run.space)?));
+                let rows = lines.typed((input, &operator.fields), run.space)?;
+                return rows.map(Made::Rows).ok_or(Halt::Declined);
             };
+            let sorted = lines.sort(input, run.space)?;
             packed.push(lines.pack(packing, sorted, run.space).map_err(|error| match error {
                 FinalError::Rows(_) => Halt::Refused(error),
                 _ => Halt::Declined,

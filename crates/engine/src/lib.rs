@@ -33,7 +33,7 @@ mod summary;
 pub mod view;
 pub mod whole;
 
-pub use cortado_exec::chunk::{Chunk, Vector};
+pub use cortado_exec::chunk::{Chunk, Coding, Vector};
 pub use cortado_exec::error::FinalError;
 pub use cortado_exec::report::{Report, ReportFile, hash_of};
 pub use cortado_exec::sections::slot_of;
@@ -41,6 +41,7 @@ pub use cortado_exec::spill::{
     Block, MemoryScratch, Run, Scratch, ScratchError, ScratchFile, Space, Spool,
 };
 pub use cortado_exec::stored::cached::CachedBlock;
+pub use cortado_exec::typed_rows::{ResultValue, TypedRows};
 pub use cortado_expr::CompileError;
 pub use cortado_expr::fuel::{Budget, STACK_BYTES, lend_stack};
 pub use cortado_formats::columns;
@@ -58,8 +59,8 @@ pub use cortado_types::number::write_decimal;
 pub use cortado_types::time_format::FormatError;
 pub use cortado_types::wire::{Cell, DeltaError};
 pub use cortado_types::{
-    CatalogObject, ColumnType, Field, Numeric, ObjectKind, Tally, TimeReader, Type, array, instant,
-    postgres, respelled, unit, zoned,
+    CatalogObject, ColumnType, Field, Numeric, ObjectKind, Tally, TimeReader, Type, array, float,
+    instant, postgres, respelled, unit, zoned,
 };
 
 pub use self::checks::Checks;

@@ -2,6 +2,7 @@
 //! "MonetDB/X100", CIDR 2005).
 
 mod builder;
+mod dense;
 mod encoded;
 mod encoding;
 mod events;
@@ -13,7 +14,7 @@ mod width;
 
 pub use self::builder::{Builder, CHUNK_BYTES};
 pub(crate) use self::encoded::Encoded;
-pub(crate) use self::encoding::Coding;
+pub use self::encoding::Coding;
 pub use self::events::{EventChunk, EventRows, VisitEvents};
 pub(crate) use self::rows::Feed;
 pub use self::rows::{CHUNK_ROWS, COPY_BYTES, Chunk, Emit, rows_where};

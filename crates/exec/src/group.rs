@@ -14,6 +14,8 @@ const NO_TEXT: u64 = 0xff << 56;
 const SAMPLE: usize = 128;
 /// Runs of so many rows are found sooner than the groups of short keys.
 const LONG_RUN: usize = 8;
+/// The size of a table of spans. Those of a dictionary with half as many bytes never collide.
+const SPANS: usize = 512;
 /// Marks a place without a group.
 const NONE: u32 = u32::MAX;
 
@@ -44,6 +46,13 @@ pub fn group_rows(rows: &[u32], keys: &[&Column], texts: Texts<'_>) -> Groups {
     if let Some(groups) = by_runs(LONG_RUN) {
         return groups;
     }
+    let by_values = |rows: &[u32]| {
+        let equal = |a, b| keys.iter().all(|key| equal_values(key, a, b, texts));
+        by_hash(rows, &hash_rows(rows, keys, texts), equal)
+    };
+    if let Some(groups) = by_few_codes(rows, keys) {
+        return groups.merged(by_values);
+    }
     let widths: Option<Vec<_>> = keys.iter().map(|key| words_of(key, rows)).collect();
     let widths = widths.unwrap_or_default();
     match widths.iter().sum::<usize>() {
@@ -59,10 +68,6 @@ pub fn group_rows(rows: &[u32], keys: &[&Column], texts: Texts<'_>) -> Groups {
             numbers.iter().all(|values| values[a as usize] == values[b as usize])
         });
     }
-    let by_values = |rows: &[u32]| {
-        let equal = |a, b| keys.iter().all(|key| equal_values(key, a, b, texts));
-        by_hash(rows, &hash_rows(rows, keys, texts), equal)
-    };
     match by_codes(rows, keys) {
         Some(groups) => groups.merged(by_values),
         None => by_values(rows),
@@ -75,6 +80,37 @@ impl Groups {
         let Self { of_row, first_row } = group(&self.first_row);
         Self { of_row: gather(&of_row, &self.of_row), first_row }
     }
+}
+
+/// Groups by texts that lie at few places, as those of a small dictionary do. Equal texts may still be in several groups. `None` unless
+/// all keys are such texts.
+fn by_few_codes(rows: &[u32], keys: &[&Column]) -> Option<Groups> {
+    if rows.len() < SPANS || keys.iter().any(|key| !matches!(key.values, Values::Texts(_))) {
+        return None;
+    }
+    let (mut places, mut possible) = (vec![0; rows.len()], 1);
+    for key in keys {
+        let Values::Texts(spans) = &key.values else { return None };
+        // The span and the code at each place. No text ends before its start.
+        let (mut known, mut count) = ([((1, 0), 0); SPANS], 0);
+        for (place, row) in places.iter_mut().zip(rows.iter().map(|row| *row as usize)) {
+            let span = match key.state(row) {
+                VALUE => spans[row],
+                state => (u32::MAX - u32::from(state), 0),
+            };
+            let (own, code) = &mut known[span.0.wrapping_add(span.1) as usize % SPANS];
+            if *own != span {
+                if *own != (1, 0) || (count + 1) * possible > rows.len() / 4 {
+                    return None;
+                }
+                (*own, *code) = (span, (count * possible) as u32);
+                count += 1;
+            }
+            *place += *code;
+        }
+        possible *= count;
+    }
+    Some(of_places(rows, places, possible))
 }
 
 /// Groups by the places of texts, which stand for their codes in a dictionary or their rows in a join. Equal texts may still be
@@ -170,7 +206,12 @@ fn by_place(rows: &[u32], keys: &[&[i64]]) -> Option<Groups> {
             *place = *place * count + (values[*row as usize] - least) as u32;
         }
     }
-    let mut of_place = vec![NONE; possible as usize];
+    Some(of_places(rows, places, possible as usize))
+}
+
+/// Groups by the place of each row among so many.
+fn of_places(rows: &[u32], places: Vec<u32>, possible: usize) -> Groups {
+    let mut of_place = vec![NONE; possible];
     let (mut first_row, mut groups) = (vec![0; rows.len()], 0);
     let mut of_row = places;
     for (place, row) in of_row.iter_mut().zip(rows) {
@@ -183,7 +224,7 @@ fn by_place(rows: &[u32], keys: &[&[i64]]) -> Option<Groups> {
         *place = *group;
     }
     first_row.truncate(groups as usize);
-    Some(Groups { of_row, first_row })
+    Groups { of_row, first_row }
 }
 
 /// The number of words that hold each value of a key column in these rows; `None` if two are too few.
@@ -396,7 +437,7 @@ mod tests {
         /// The dictionary has each text twice, and an empty one.
         #[test]
         fn wide_texts_are_grouped_by_their_codes_like_by_their_bytes(
-            rows in proptest::collection::vec((0..7u32, 0..3i64, 0..9u8), 1..200),
+            rows in proptest::collection::vec((0..7u32, 0..3i64, 0..9u8), 1..1_000),
         ) {
             let bytes = Vec::from_iter((0..120).map(|at| at / 20 % 3));
             let span = |code| if code < 6 { (20 * code, 20 * code + 20) } else { (0, 0) };
@@ -407,7 +448,9 @@ mod tests {
                 },
                 Column { values: Values::Numbers(rows.iter().map(|row| row.1).collect()), states: Vec::new() },
             ];
-            for columns in [&columns[..1], &columns[..]] {
+            let other = Values::Texts(rows.iter().map(|row| span(row.1 as u32 * 3)).collect());
+            let texts = [columns[0].clone(), Column { values: other, states: Vec::new() }];
+            for columns in [&columns[..1], &columns[..], &texts[..]] {
                 assert_as_by_hash(columns, rows.len(), Texts { payload: &bytes, side: &bytes });
             }
         }

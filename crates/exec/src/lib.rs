@@ -23,3 +23,4 @@ pub mod short_states;
 mod sort_key;
 pub mod spill;
 pub mod stored;
+pub mod typed_rows;

@@ -71,7 +71,7 @@ impl Content {
         [frame::to_postcard(self), bounds.unwrap_or_default()]
     }
 
-    fn tally(&self, encoded: &[Bytes; 2]) -> Tally {
+    fn tally(&self, encoded: [&[u8]; 2]) -> Tally {
         let mut tally = Tally::default();
         tally.add(self.rows.into(), &encoded.concat());
         tally
@@ -88,12 +88,12 @@ pub fn pack(
     rows: usize,
     columns: impl Iterator<Item = Option<(Vector, Type)>>,
 ) -> Option<(Tally, Bytes)> {
-    pack_within(rows, columns, Bounds::new(), &mut [])
+    pack_within((rows, Coding::Compact), columns, Bounds::new(), &mut [])
 }
 
 /// The same, with the bounds of all columns or of none. It widens some `ranges` to hold [those of the batch](Head::range).
 pub(crate) fn pack_within(
-    rows: usize,
+    (rows, coding): (usize, Coding),
     columns: impl Iterator<Item = Option<(Vector, Type)>>,
     bounds: Bounds,
     ranges: &mut [Option<(i64, i64)>],
@@ -105,7 +105,7 @@ pub(crate) fn pack_within(
         let (vector, ty) = column?;
         let (vector, ty) = fixed_point::decimals(&vector, ty, rows).unwrap_or((vector, ty));
         plain.clear();
-        let dictionary = vector.encode(Coding::Compact, &mut plain);
+        let dictionary = vector.encode(coding, &mut plain);
         // Whether a batch fits an entry must not depend on the compressor.
         all += plain.len() + size_of::<Described>();
         if all > ENTRY_BYTES {
@@ -133,9 +133,8 @@ pub(crate) fn pack_within(
     for (range, column) in ranges.iter_mut().zip(&content.columns) {
         *range = hull(range.iter().copied().chain(column.range));
     }
-    let encoded = content.encode();
-    let tally = content.tally(&encoded);
-    let [columns, bounds] = encoded;
+    let [columns, bounds] = content.encode();
+    let tally = content.tally([&columns, &bounds]);
     let head = [columns, frame::to_postcard(&lengths), bounds].concat();
     let len = (head.len() as u32).to_le_bytes();
     // Until it gets its owner, the place of the owner keeps the hash.
@@ -231,21 +230,20 @@ impl Head {
             let owner = u64::from_le_bytes(fixed.get(OWNER)?.try_into().ok()?);
             let mut end = HEAD + u32::from_le_bytes(*fixed.last_chunk()?) as usize;
             let head = parts(HEAD..end)?;
-            let (content, lengths): (Content, Vec<u32>) = match *fixed.get(8)? {
-                CODEC => frame::from_postcard(&head).ok()?,
-                WITH_BOUNDS => {
-                    let (content, lengths, bounds) = frame::from_postcard(&head).ok()?;
-                    (Content { bounds, ..content }, lengths)
-                }
+            let (mut content, rest) = postcard::take_from_bytes::<Content>(&head).ok()?;
+            let (lengths, bounds) = postcard::take_from_bytes::<Vec<u32>>(rest).ok()?;
+            match *fixed.get(8)? {
+                CODEC if bounds.is_empty() => {}
+                WITH_BOUNDS => content.bounds = frame::from_postcard(bounds).ok()?,
                 _ => return None,
-            };
+            }
+            let tally = content.tally([&head[..head.len() - rest.len()], bounds]);
             let place = |len: &u32| {
                 let start = end;
                 end += *len as usize;
                 start..end
             };
-            let (places, tally) =
-                (lengths.iter().map(place).collect(), content.tally(&content.encode()));
+            let places = lengths.iter().map(place).collect();
             let is_intact =
                 fixed[..8] == identity(owner, tally) && lengths.len() == content.columns.len();
             is_intact.then_some(Self { content, places, owner, tally })

@@ -56,7 +56,7 @@ pub fn read_value(id: u32, is_binary: bool, bytes: &[u8]) -> Option<String> {
 pub fn binary_value(id: u32, text: &str) -> Option<Vec<u8>> {
     let mut bytes = Vec::new();
     Codec::new(declared(id).ok()??, true)
-        .write(text.as_bytes(), &TimeZone::UTC, &mut bytes)
+        .write(cortado_engine::ResultValue::Spelled(text.as_bytes()), &TimeZone::UTC, &mut bytes)
         .ok()?;
     Some(bytes)
 }

@@ -1,4 +1,4 @@
-//! PostgreSQL's types, and their text and binary forms. The engine's side of each value is its text.
+//! PostgreSQL's types, and their text and binary forms.
 
 mod arrays;
 
@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use cortado_engine::sql::{Parameter, SqlState};
 use cortado_engine::zoned::{self, TimeZone};
 use cortado_engine::{
-    Interval, Numeric, Type, array, instant, parse_date, parse_time, postgres, respelled,
+    Interval, Numeric, ResultValue, Type, array, float, instant, postgres, respelled,
 };
 use uuid::Uuid;
 
@@ -66,14 +66,14 @@ impl Codec {
     #[inline]
     pub(crate) fn write(
         self,
-        value: &[u8],
+        value: ResultValue<'_>,
         zone: &TimeZone,
         out: &mut Vec<u8>,
     ) -> Result<(), Failure> {
         let written = if self.is_binary {
             write_binary(self.ty, value, out)
         } else if matches!(self.ty, Type::Int | Type::Numeric(_) | Type::Text) {
-            out.extend_from_slice(value);
+            value.write(out);
             Some(())
         } else {
             write_text(self.ty, value, zone, out)
@@ -86,7 +86,7 @@ impl Codec {
     /// The same behind its length.
     pub(crate) fn write_field(
         self,
-        value: Option<&[u8]>,
+        value: Option<ResultValue<'_>>,
         zone: &TimeZone,
         out: &mut Vec<u8>,
     ) -> Result<(), Failure> {
@@ -133,66 +133,77 @@ impl Codec {
     }
 }
 
-fn parsed<T: std::str::FromStr>(value: &[u8]) -> Option<T> {
-    str::from_utf8(value).ok()?.parse().ok()
+/// The number that stands for a value of a type with 64 bits.
+fn narrow(ty: Type, value: ResultValue<'_>) -> Option<i64> {
+    value.number(ty)?.try_into().ok()
 }
 
-fn write_text(ty: Type, value: &[u8], zone: &TimeZone, out: &mut Vec<u8>) -> Option<()> {
+fn interval(value: ResultValue<'_>) -> Option<Interval> {
+    Interval::parse(str::from_utf8(value.text(&mut Vec::new())).ok()?)
+}
+
+fn write_text(ty: Type, value: ResultValue<'_>, zone: &TimeZone, out: &mut Vec<u8>) -> Option<()> {
     let coarse = |nanos: i64| nanos - nanos % 1_000;
-    match ty {
-        Type::Array(item) => {
-            let mut items = array::split(value)?;
+    let coarse_instant = || {
+        let (day, nanos) = instant::parts(narrow(ty, value)?);
+        instant::from_parts(day, coarse(nanos))
+    };
+    match (ty, value) {
+        (Type::Array(item), _) => {
+            let mut items = array::split(value.text(&mut Vec::new()))?;
             for text in items.iter_mut().flatten() {
-                write_text(item.into(), &std::mem::take(text), zone, text)?;
+                write_text(item.into(), ResultValue::Spelled(&std::mem::take(text)), zone, text)?;
             }
             array::join(items, out);
         }
-        Type::Interval => {
-            let interval = Interval::parse(str::from_utf8(value).ok()?)?;
+        (Type::Interval, _) => {
+            let interval = interval(value)?;
             Interval { nanos: interval.nanos / 1_000 * 1_000, ..interval }.write(out);
         }
-        Type::Bool => out.extend(value.first()),
-        Type::Float => out.extend(postgres::float_text(parsed(value)?).bytes()),
-        Type::Time => zoned::write_clock(coarse(parse_time(value)?), out),
-        Type::Timestamp if value.len() == "2024-01-31 10:06:50".len() && *zone == TimeZone::UTC => {
-            out.extend_from_slice(value);
+        (Type::Bool, _) => out.push(if value.number(ty)? == 0 { b'f' } else { b't' }),
+        (Type::Float, _) => {
+            out.extend(postgres::float_text(float::unpack(narrow(ty, value)?)).bytes());
+        }
+        (Type::Time, _) => zoned::write_clock(coarse(narrow(ty, value)?), out),
+        (Type::Timestamp, ResultValue::Spelled(text))
+            if text.len() == "2024-01-31 10:06:50".len() && *zone == TimeZone::UTC =>
+        {
+            out.extend_from_slice(text);
             out.extend_from_slice(b"+00");
         }
-        Type::Timestamp => {
-            let (day, nanos) = instant::parts(instant::parse(value)?);
-            zoned::write(instant::from_parts(day, coarse(nanos))?, zone, out);
-        }
-        Type::LocalTimestamp => {
-            let (day, nanos) = instant::parts(instant::parse(value)?);
-            zoned::write_local(instant::from_parts(day, coarse(nanos))?, out);
-        }
-        _ => out.extend_from_slice(value),
+        (Type::Timestamp, _) => zoned::write(coarse_instant()?, zone, out),
+        (Type::LocalTimestamp, _) => zoned::write_local(coarse_instant()?, out),
+        _ => value.write(out),
     }
     Some(())
 }
 
-fn write_binary(ty: Type, value: &[u8], out: &mut Vec<u8>) -> Option<()> {
+fn write_binary(ty: Type, value: ResultValue<'_>, out: &mut Vec<u8>) -> Option<()> {
+    let (number, buffer) = (|| narrow(ty, value), &mut Vec::new());
     match ty {
-        Type::Array(item) => Codec::new(item.into(), true).write_array(value, out)?,
-        Type::Json => out.extend([JSONB].iter().chain(value)),
+        Type::Array(item) => Codec::new(item.into(), true).write_array(value.text(buffer), out)?,
+        Type::Json => {
+            out.push(JSONB);
+            value.write(out);
+        }
         Type::Interval => {
-            let Interval { months, days, nanos } = Interval::parse(str::from_utf8(value).ok()?)?;
+            let Interval { months, days, nanos } = interval(value)?;
             out.extend(((nanos / 1_000) as i64).to_be_bytes());
             out.extend([days, months].into_iter().flat_map(|count| (count as i32).to_be_bytes()));
         }
-        Type::Bool => out.push(u8::from(value.starts_with(b"t"))),
-        Type::Oid => out.extend(parsed::<u32>(value)?.to_be_bytes()),
-        Type::Int => out.extend(parsed::<i64>(value)?.to_be_bytes()),
-        Type::Float => out.extend(parsed::<f64>(value)?.to_be_bytes()),
-        Type::Numeric(_) => numeric::write(str::from_utf8(value).ok()?, out)?,
-        Type::Date => out.extend(((parse_date(value)? - EPOCH_DAY) as i32).to_be_bytes()),
-        Type::Time => out.extend((parse_time(value)? / 1_000).to_be_bytes()),
+        Type::Bool => out.push(number()? as u8),
+        Type::Oid => out.extend(u32::try_from(number()?).ok()?.to_be_bytes()),
+        Type::Int => out.extend(number()?.to_be_bytes()),
+        Type::Float => out.extend(float::unpack(number()?).to_be_bytes()),
+        Type::Numeric(_) => numeric::write(str::from_utf8(value.text(buffer)).ok()?, out)?,
+        Type::Date => out.extend(((number()? - EPOCH_DAY) as i32).to_be_bytes()),
+        Type::Time => out.extend((number()? / 1_000).to_be_bytes()),
         Type::Timestamp | Type::LocalTimestamp => {
-            let (day, nanos) = instant::parts(instant::parse(value)?);
+            let (day, nanos) = instant::parts(number()?);
             out.extend(((day - EPOCH_DAY) * MICROS_PER_DAY + nanos / 1_000).to_be_bytes());
         }
-        Type::Uuid => out.extend(Uuid::try_parse_ascii(value).ok()?.as_bytes()),
-        _ => out.extend_from_slice(value),
+        Type::Uuid => out.extend((value.number(ty)? ^ i128::MIN).to_be_bytes()),
+        _ => value.write(out),
     }
     Some(())
 }
@@ -284,7 +295,7 @@ mod tests {
         fn a_binary_value_that_is_read_is_written_as_the_same_value(bytes in noise()) {
             for codec in postgres::TYPES.iter().flat_map(|row| [Some(row.ty), Type::array_of(row.ty)]).flatten().map(|ty| Codec::new(ty, true)) {
                 let (Ok(text), mut again) = (codec.read(&bytes), Vec::new()) else { continue };
-                codec.write(text.as_bytes(), &TimeZone::UTC, &mut again).unwrap();
+                codec.write(ResultValue::Spelled(text.as_bytes()), &TimeZone::UTC, &mut again).unwrap();
                 prop_assert_eq!(codec.read(&again), Ok(text));
             }
         }

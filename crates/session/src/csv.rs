@@ -4,6 +4,7 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use bytes::Bytes;
+use cortado_engine::TypedRows;
 use tempfile::NamedTempFile;
 
 use cortado_sdk::Error;
@@ -20,10 +21,12 @@ impl Csv {
     /// Most bytes in memory.
     pub(crate) const MEMORY_BYTES: u64 = 256 << 10;
 
-    /// What stands for it in errors, if it is no file.
+    /// What stands for a result in errors, if it is no file.
+    pub(crate) const NO_PATH: &str = "the result";
+
     pub(crate) fn path(&self) -> &Path {
         match self {
-            Self::Memory(_) => Path::new("the result"),
+            Self::Memory(_) => Path::new(Self::NO_PATH),
             Self::File(file) => file.path(),
         }
     }
@@ -74,4 +77,41 @@ impl<'p> CsvWriter<'p> {
     pub(crate) fn finish(self) -> Csv {
         self.file.map_or_else(|| Csv::Memory(self.bytes.into()), Csv::File)
     }
+}
+
+/// Appends a line, in which an empty field is null and `""` is the empty text.
+pub(crate) fn write_row<T: AsRef<[u8]>>(
+    row: impl IntoIterator<Item = Option<T>>,
+    out: &mut Vec<u8>,
+) {
+    for (at, value) in row.into_iter().enumerate() {
+        out.extend((at > 0).then_some(b','));
+        value.inspect(|text| write_text(text.as_ref(), out));
+    }
+    out.push(b'\n');
+}
+
+fn write_text(text: &[u8], out: &mut Vec<u8>) {
+    if !text.is_empty() && !text.iter().any(|byte| matches!(byte, b',' | b'"' | b'\n' | b'\r')) {
+        return out.extend_from_slice(text);
+    }
+    for piece in text.split(|byte| *byte == b'"') {
+        out.push(b'"');
+        out.extend_from_slice(piece);
+        out.push(b'"');
+    }
+}
+
+/// The result file that a job would have made of these rows.
+pub(crate) fn of_typed<'n>(names: impl Iterator<Item = &'n str>, rows: &TypedRows) -> Vec<u8> {
+    let (mut out, mut buffer) = (Vec::new(), Vec::new());
+    write_row(names.map(Some), &mut out);
+    for row in 0..rows.rows() {
+        for column in 0..rows.width() {
+            out.extend((column > 0).then_some(b','));
+            rows.value(row, column).inspect(|value| write_text(value.text(&mut buffer), &mut out));
+        }
+        out.push(b'\n');
+    }
+    out
 }

@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 
 use crate::csv::Csv;
 use crate::finder::Finder;
-use crate::rows::Rows;
+use crate::rows::{Content, Rows};
 use crate::staging::Staging;
 use crate::terms;
 
@@ -97,7 +97,7 @@ impl Done {
             count: self.rows,
             job: self.job,
             receipt: Some(Box::new(self.receipt)),
-            file: self.file,
+            content: Content::Csv(self.file),
         }
     }
 

@@ -3,12 +3,13 @@
 use std::io::Write;
 use std::path::Path;
 
-use cortado_engine::csv::ResultRow;
+use cortado_engine::ResultValue;
 use cortado_engine::view::is_text_in_json;
 use cortado_sdk::Error;
 use serde_json::json;
 
 use crate::report::Report;
+use crate::row::Row;
 
 /// Writes the rows of a report. A column of numbers is one of texts if any of them has more digits than a double
 /// holds: most programs would round it unseen.
@@ -34,7 +35,7 @@ impl<'r> JsonRows<'r> {
         let keys = self.report.keys().into_iter().map(|name| format!("{}:", json!(name)));
         let (keys, mut rows) = (keys.collect::<Vec<_>>(), self.report.rows()?);
         let mut line = Vec::new();
-        while let Some(row) = rows.read()? {
+        while let Some(row) = rows.next_row()? {
             self.fill(&mut line, row, &keys, ["{", "}\n"]);
             out.write_all(&line).map_err(|source| Error::io("write", to, source))?;
         }
@@ -48,7 +49,7 @@ impl<'r> JsonRows<'r> {
     pub fn write_arrays(&self, most: u64, out: &mut dyn Write, to: &Path) -> Result<(), Error> {
         let (mut rows, mut line) = (self.report.rows()?, Vec::new());
         for at in 0..most {
-            let Some(row) = rows.read()? else { break };
+            let Some(row) = rows.next_row()? else { break };
             self.fill(&mut line, row, &[], [if at == 0 { "\n[" } else { ",\n[" }, "]"]);
             out.write_all(&line).map_err(|source| Error::io("write", to, source))?;
         }
@@ -56,17 +57,20 @@ impl<'r> JsonRows<'r> {
     }
 
     /// Replaces `line` with the values of a row, each behind its key if there is one.
-    fn fill(&self, line: &mut Vec<u8>, row: &ResultRow, keys: &[String], [open, close]: [&str; 2]) {
+    fn fill(&self, line: &mut Vec<u8>, row: Row<'_>, keys: &[String], [open, close]: [&str; 2]) {
+        let mut buffer = Vec::new();
         line.clear();
         line.extend_from_slice(open.as_bytes());
         for (at, is_text) in self.texts.iter().enumerate() {
             line.extend((at > 0).then_some(b','));
             line.extend_from_slice(keys.get(at).map_or(&[], String::as_bytes));
-            match self.report.value(row, at) {
+            match self.report.value_in(row, at) {
                 None => line.extend_from_slice(b"null"),
-                Some(value) if !is_text => line.extend_from_slice(value),
-                Some(value) => serde_json::to_writer(&mut *line, &String::from_utf8_lossy(value))
-                    .expect("a text serializes to memory"),
+                Some(value) if !is_text => value.write(line),
+                Some(value) => {
+                    let text = String::from_utf8_lossy(value.text(&mut buffer));
+                    serde_json::to_writer(&mut *line, &text).expect("a text serializes to memory");
+                }
             }
         }
         line.extend_from_slice(close.as_bytes());
@@ -75,12 +79,16 @@ impl<'r> JsonRows<'r> {
 
 /// For each column, whether its values are written as texts.
 fn texts(report: &Report<'_>) -> Result<Vec<bool>, Error> {
-    let (mut texts, mut rows) = (vec![false; report.columns.len()], report.rows()?);
-    while let Some(row) = rows.read()? {
-        for ((is_text, (_, column)), value) in
-            texts.iter_mut().zip(&report.columns).zip(row.fields())
-        {
-            *is_text = *is_text || is_text_in_json(column.ty, value.unwrap_or_default());
+    let types = || report.columns.iter().map(|(_, column)| column.ty);
+    let mut texts = Vec::from_iter(types().map(|ty| is_text_in_json(ty, &[])));
+    if types().all(|ty| ty.shown_scale().is_none()) {
+        return Ok(texts);
+    }
+    let (mut rows, mut buffer) = (report.rows()?, Vec::new());
+    while let Some(row) = rows.next_row()? {
+        for (at, (is_text, ty)) in texts.iter_mut().zip(types()).enumerate() {
+            let is_long = |value: ResultValue<'_>| is_text_in_json(ty, value.text(&mut buffer));
+            *is_text = *is_text || row.value(at).is_some_and(is_long);
         }
     }
     Ok(texts)

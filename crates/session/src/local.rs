@@ -17,8 +17,8 @@ use cortado_sdk::{Error, blocking};
 use tokio::sync::watch;
 
 pub(crate) use self::compute::failed;
+pub(crate) use self::outcome::SLOTS;
 use self::outcome::{DURABILITY, done};
-pub(crate) use self::outcome::{SLOTS, csv_of};
 use self::scratch::{GiveUp, TemporaryFiles};
 pub(crate) use self::task::{BRIEF_MEMORY, Task};
 use crate::files::Options;

@@ -1,21 +1,22 @@
 //! The rows of a result.
 
-use std::io::{self, BufRead, BufReader, Write};
+use std::io::{self, BufReader, Write};
 use std::path::Path;
 use std::sync::Arc;
 
-use cortado_engine::csv::{ResultRow, ResultRows};
-use cortado_engine::{Chunk, ColumnType, Receipt, ResultChunks, Type};
+use cortado_engine::csv::ResultRow;
+use cortado_engine::{Chunk, ColumnType, Receipt, ResultChunks, Type, TypedRows};
 use cortado_protocol::JobId;
 use tempfile::NamedTempFile;
 
-use crate::csv::{Csv, CsvWriter};
+use crate::csv::{self, Csv, CsvWriter, write_row};
 use crate::port::Port;
 use crate::report::Report;
+use crate::row::{Cursor, Row};
 use crate::{Error, temporary};
 
-/// Rows with named and typed columns. They are kept as the CSV that the receipt names, in which an empty field is null
-/// and `""` is the empty text.
+/// Rows with named and typed columns. Those of a job are kept as the CSV that its receipt names, in which an empty field
+/// is null and `""` is the empty text.
 #[derive(Debug)]
 pub struct Rows {
     /// The names and types of the columns.
@@ -26,7 +27,14 @@ pub struct Rows {
     pub job: Option<JobId>,
     /// The receipt, if a job has computed them.
     pub receipt: Option<Box<Receipt>>,
-    pub(crate) file: Csv,
+    pub(crate) content: Content,
+}
+
+#[derive(Debug)]
+pub(crate) enum Content {
+    /// The few rows of a look-up, as its operators have made them.
+    Typed(Arc<TypedRows>),
+    Csv(Csv),
 }
 
 /// The name of a type in `CAST` and in `--types`.
@@ -48,12 +56,39 @@ impl Rows {
         let (mut text, mut count) = (Vec::new(), 0);
         let header = columns.iter().map(|(name, _)| Some((*name).to_owned())).collect();
         for row in std::iter::once(header).chain(rows.into_iter().inspect(|_| count += 1)) {
-            write_row(&row, &mut text);
+            write_row(row, &mut text);
         }
         let mut file = CsvWriter::new(folder, text.len() as u64)?;
         file.write(&text, || Ok(()))?;
         let columns = columns.iter().map(|(name, ty)| ((*name).to_owned(), *ty)).collect();
-        Ok(Self { columns, count, job: None, receipt: None, file: file.finish() })
+        Ok(Self { columns, count, job: None, receipt: None, content: Content::Csv(file.finish()) })
+    }
+
+    /// The rows of a look-up. Many go to a file in `folder`, if `check_room` allows their bytes.
+    pub(crate) fn of_typed(
+        columns: Vec<(String, Type)>,
+        rows: TypedRows,
+        (folder, check_room): (&Path, impl FnOnce(u64) -> io::Result<()>),
+    ) -> Result<Self, cortado_sdk::Error> {
+        let count = rows.rows() as u64;
+        let content = if rows.bytes() as u64 <= Csv::MEMORY_BYTES {
+            Content::Typed(Arc::new(rows))
+        } else {
+            let text = csv::of_typed(columns.iter().map(|(name, _)| &**name), &rows);
+            let mut file = CsvWriter::new(folder, text.len() as u64)?;
+            file.write(&text, || check_room(text.len() as u64))?;
+            Content::Csv(file.finish())
+        };
+        Ok(Self { columns, count, job: None, receipt: None, content })
+    }
+
+    /// About how many bytes they take, if they are in memory.
+    #[must_use]
+    pub fn bytes_in_memory(&self) -> Option<usize> {
+        match &self.content {
+            Content::Typed(rows) => Some(rows.bytes()),
+            Content::Csv(file) => file.in_memory().map(<[u8]>::len),
+        }
     }
 
     /// Moves rows that are in memory to a file in `folder`, so that they have a [path](Self::path).
@@ -61,10 +96,10 @@ impl Rows {
     /// # Errors
     /// If the file can't be written.
     pub fn spill(&mut self, folder: &Path) -> Result<(), Error> {
-        if let Some(bytes) = self.file.in_memory() {
+        if self.bytes_in_memory().is_some() {
             let mut file = temporary::file(folder)?;
-            file.write_all(bytes).map_err(temporary::failed(folder))?;
-            self.file = Csv::File(file);
+            io::copy(&mut self.report().open()?, &mut file).map_err(temporary::failed(folder))?;
+            self.content = Content::Csv(Csv::File(file));
         }
         Ok(())
     }
@@ -72,7 +107,10 @@ impl Rows {
     /// The file with the header and the rows. It vanishes with this value. All rows from `cortado::sql` have one.
     #[must_use]
     pub fn path(&self) -> &Path {
-        self.file.path()
+        match &self.content {
+            Content::Typed(_) => Path::new(Csv::NO_PATH),
+            Content::Csv(file) => file.path(),
+        }
     }
 
     /// The header and all rows as CSV.
@@ -111,26 +149,24 @@ impl Rows {
     /// # Errors
     /// If the temporary file can't be read.
     pub fn into_reader(self) -> Result<RowsReader, Error> {
-        let file: Box<dyn BufRead + Send> = match &self.file {
-            Csv::Memory(bytes) => Box::new(io::Cursor::new(bytes.clone())),
-            Csv::File(file) => Box::new(BufReader::with_capacity(
-                64 << 10,
-                file.reopen().map_err(|source| self.unreadable(source))?,
-            )),
+        let cursor = match &self.content {
+            Content::Typed(rows) => Ok(Cursor::of_typed(rows)),
+            Content::Csv(Csv::Memory(bytes)) => {
+                Cursor::of_file(Box::new(io::Cursor::new(bytes.clone())))
+            }
+            Content::Csv(Csv::File(file)) => file.reopen().and_then(|file| {
+                Cursor::of_file(Box::new(BufReader::with_capacity(64 << 10, file)))
+            }),
         };
-        let mut reader = RowsReader { file, rows: ResultRows::default() };
-        reader.read()?;
-        Ok(reader)
+        cursor.map(RowsReader).map_err(|source| self.unreadable(source))
     }
 
     /// Visits the first rows.
     pub(crate) fn visit(&self, most: usize, mut each: impl FnMut(&ResultRow)) -> Result<(), Error> {
-        let failed = |source| self.unreadable(source);
-        let mut file = self.report().open()?;
-        let mut rows = ResultRows::default();
-        rows.read(&mut file).map_err(failed)?;
+        let report = self.report();
+        let mut rows = report.rows()?;
         for _ in 0..most {
-            let Some(row) = rows.read(&mut file).map_err(failed)? else { break };
+            let Some(row) = rows.read()? else { break };
             each(row);
         }
         Ok(())
@@ -142,12 +178,11 @@ impl Rows {
         let columns = self.columns.iter();
         let columns =
             columns.map(|(name, ty)| (name.as_str(), ColumnType { ty: *ty, nullable: true }));
-        Report {
-            csv: self.path(),
-            in_memory: self.file.in_memory(),
-            columns: columns.collect(),
-            marks_nulls: true,
-        }
+        let (typed, in_memory) = match &self.content {
+            Content::Typed(rows) => (Some(rows), None),
+            Content::Csv(file) => (None, file.in_memory()),
+        };
+        Report { csv: self.path(), in_memory, typed, columns: columns.collect(), marks_nulls: true }
     }
 
     fn unreadable(&self, source: io::Error) -> Error {
@@ -155,41 +190,29 @@ impl Rows {
     }
 }
 
-pub(crate) fn write_row(row: &[Option<impl AsRef<str>>], out: &mut Vec<u8>) {
-    for (at, value) in row.iter().enumerate() {
-        out.extend((at > 0).then_some(b','));
-        match value.as_ref().map(AsRef::as_ref) {
-            Some(text)
-                if text.is_empty()
-                    || text.bytes().any(|byte| matches!(byte, b',' | b'"' | b'\n' | b'\r')) =>
-            {
-                for piece in text.split('"') {
-                    out.push(b'"');
-                    out.extend_from_slice(piece.as_bytes());
-                    out.push(b'"');
-                }
-            }
-            value => out.extend_from_slice(value.unwrap_or_default().as_bytes()),
-        }
-    }
-    out.push(b'\n');
-}
-
 /// Reads [`Rows`] one by one.
-pub struct RowsReader {
-    file: Box<dyn BufRead + Send>,
-    rows: ResultRows,
-}
+pub struct RowsReader(Cursor<'static>);
 
 impl RowsReader {
     /// The next row; `None` after the last one.
     ///
     /// # Errors
     /// If the temporary file can't be read.
+    #[inline]
+    pub fn next_row(&mut self) -> Result<Option<Row<'_>>, Error> {
+        self.0.next_row().map_err(Self::failed)
+    }
+
+    /// The texts of the next row.
+    ///
+    /// # Errors
+    /// Like [`RowsReader::next_row`].
     pub fn read(&mut self) -> Result<Option<&ResultRow>, Error> {
-        self.rows
-            .read(&mut self.file)
-            .map_err(|source| Error::io("read", Path::new("the result"), source))
+        self.0.next_texts().map_err(Self::failed)
+    }
+
+    fn failed(source: io::Error) -> Error {
+        Error::io("read", Path::new(Csv::NO_PATH), source)
     }
 }
 
@@ -209,7 +232,7 @@ impl RowsWriter {
         port: Option<Arc<dyn Port>>,
     ) -> Result<Self, cortado_sdk::Error> {
         let mut unwritten = Vec::new();
-        write_row(&vec![Some(String::new()); width], &mut unwritten);
+        write_row(vec![Some(""); width], &mut unwritten);
         Ok(Self { file: temporary::file(folder)?, unwritten, width, count: 0, port })
     }
 
@@ -218,7 +241,8 @@ impl RowsWriter {
     /// # Errors
     /// If the disk has no room.
     pub fn push(&mut self, row: &[Option<impl AsRef<str>>]) -> Result<(), cortado_sdk::Error> {
-        write_row(row, &mut self.unwritten);
+        let texts = row.iter().map(|value| value.as_ref().map(AsRef::as_ref));
+        write_row::<&str>(texts, &mut self.unwritten);
         self.count += 1;
         if self.unwritten.len() as u64 > Csv::MEMORY_BYTES { self.flush() } else { Ok(()) }
     }
@@ -239,8 +263,8 @@ impl RowsWriter {
     pub fn finish(mut self) -> Result<Rows, cortado_sdk::Error> {
         self.flush()?;
         let columns = (0..self.width).map(|at| (format!("#{}", at + 1), Type::Text)).collect();
-        let file = Csv::File(self.file);
-        Ok(Rows { columns, count: self.count, job: None, receipt: None, file })
+        let content = Content::Csv(Csv::File(self.file));
+        Ok(Rows { columns, count: self.count, job: None, receipt: None, content })
     }
 }
 

@@ -5,8 +5,9 @@ pub(crate) mod block;
 mod key_column;
 mod packed;
 mod plain;
+pub(crate) mod section;
 mod terms;
-mod transposed;
+mod text_column;
 mod zipped;
 
 use std::collections::BTreeMap;
@@ -19,6 +20,7 @@ use cortado_protocol::stream::{EventTerms, StoredEvent};
 use cortado_protocol::{Edge, Rules, content_hash, frame};
 
 use crate::carried::Carried;
+use crate::compressed::Density;
 use crate::event::{Fact, Facts, Kept, Spelling, Standing};
 use annex::Annex;
 use block::Block;
@@ -48,7 +50,7 @@ pub(crate) fn encode<'l>(
         let bytes = plain::encode(facts, lines);
         return Encoded { plain_bytes: bytes.len(), bytes, identity: None };
     }
-    let (packed, identity) = Packed::new(facts, lines);
+    let (packed, identity) = Packed::new(facts, lines, Density::Released);
     let terms = Terms::of(facts);
     let bytes = match Annex::of(facts) {
         Some(annex) => frame::to_postcard(&(MARK, &packed, &terms, Some(annex))),
@@ -64,9 +66,12 @@ pub(crate) fn encode_rekeyed<'l>(
     all: &Facts<'_>,
     lines: impl Iterator<Item = &'l [u8]> + Clone,
 ) -> Bytes {
-    [frame::to_postcard(&(MARK, Packed::new(all, lines).0)), Terms::of(all).encode()]
-        .concat()
-        .into()
+    [
+        frame::to_postcard(&(MARK, Packed::new(all, lines, Density::Released).0)),
+        Terms::of(all).encode(),
+    ]
+    .concat()
+    .into()
 }
 
 fn with_terms(identity: u64, terms: &[u8]) -> u64 {
@@ -214,12 +219,7 @@ pub fn events_of_part(block: &[u8]) -> Result<BTreeMap<Edge, Vec<StoredEvent>>, 
     Ok(all)
 }
 
-/// A block in the form that takes least room. Nodes read that form from protocol 25 on.
-pub(crate) fn transposed_block(block: Bytes) -> Bytes {
-    block::recoded(&block, Packed::transpose).unwrap_or(block)
-}
-
-/// A slot of a part, in the form that the clients of all releases read.
+/// A slot of a part, in the form that the clients of all releases read. They need no typed columns.
 ///
 /// # Errors
 /// If it has a damaged block.
@@ -227,7 +227,7 @@ pub fn for_clients(delta: Bytes) -> Result<Bytes, DeltaError> {
     if !Block::is_one(&delta) {
         return Ok(delta);
     }
-    block::recoded(&delta, Packed::untranspose).ok_or(BAD_FACTS)
+    block::for_clients(&delta).ok_or(BAD_FACTS)
 }
 
 fn stored(batch: u64, fact: &Fact<'_>, line: &[u8]) -> StoredEvent {

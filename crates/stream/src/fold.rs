@@ -13,6 +13,7 @@ use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Slot, SlotSet};
 
 use crate::batch_set::{Batch, contains, extend, insert, minus};
+use crate::compressed::Density;
 use crate::dedup::{Dedup, Role, Sighting, SlotIds};
 use crate::delta::Delta;
 use crate::event::Facts;
@@ -59,6 +60,8 @@ pub struct Worker<'w> {
     pub ids_memory: usize,
     /// The time by a clock that never goes back.
     pub now: Duration,
+    /// The form of the blocks that it packs.
+    pub density: Density,
 }
 
 /// Which events a fold is about.
@@ -118,6 +121,7 @@ impl<'w> Worker<'w> {
             memory: usize::MAX,
             ids_memory: usize::MAX,
             now: Duration::ZERO,
+            density: Density::Dense,
         }
     }
 

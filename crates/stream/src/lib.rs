@@ -51,7 +51,7 @@ mod texts;
 mod time;
 
 pub use batch_set::Batch;
-pub use compressed::Compressed;
+pub use compressed::{Compressed, Density};
 pub use counting::Counting;
 pub use cut::Cut;
 pub use ddl::{alter, plan_of, statement_of, with_options};

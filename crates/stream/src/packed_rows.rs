@@ -1,11 +1,17 @@
 //! Published rows of a view, as the log stores them. Member by member, they compress better than row by row.
 //!
-//! A row is cut behind each comma that a quote follows. The n-th *column* has the n-th piece of each row, one a line.
+//! In the released form, a row is cut behind each comma that a quote follows, and the n-th *column* has the n-th piece of each
+//! row, one a line. The dense form is a [`Section`] of lines.
 
-use cortado_protocol::frame::FrameError;
+use cortado_protocol::frame::{self, FrameError};
+use cortado_protocol::limits::ENTRY_BYTES;
 use serde::{Deserialize, Serialize};
 
-use crate::compressed::Compressed;
+use crate::compressed::{Compressed, Density};
+use crate::delta::section::Section;
+
+/// The first byte of the dense form. No frame of zstd begins so.
+const DENSE: u8 = 0;
 
 /// JSON rows, compressed column by column.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,9 +20,16 @@ pub struct PackedRows(Compressed);
 impl PackedRows {
     /// Packs JSON objects of one line each.
     #[must_use]
-    pub fn of(rows: &[impl AsRef<str>]) -> Self {
+    pub fn of(rows: &[impl AsRef<str>], density: Density) -> Self {
+        let rows = rows.iter().map(AsRef::as_ref);
+        let bytes = rows.clone().map(|row| row.len() + 1).sum();
+        if density == Density::Dense && bytes <= ENTRY_BYTES {
+            let mut lines = String::with_capacity(bytes);
+            lines.extend(rows.flat_map(|row| [row, "\n"]));
+            return Self(Compressed(frame::to_postcard(&(DENSE, Section::of_lines(lines.into())))));
+        }
         let mut columns: Vec<String> = Vec::new();
-        for row in rows.iter().map(AsRef::as_ref) {
+        for row in rows {
             let commas = row.match_indices(',').map(|(at, _)| at + 1);
             let (ends, mut start) = (commas.filter(|end| row[*end..].starts_with('"')), 0);
             for (column, end) in ends.chain([row.len()]).enumerate() {
@@ -35,6 +48,12 @@ impl PackedRows {
     /// # Errors
     /// If the bytes are none.
     pub fn unpack(&self) -> Result<Vec<String>, FrameError> {
+        if let [DENSE, section @ ..] = &self.0.0[..] {
+            let lines = frame::from_postcard::<Section>(section)?.plain();
+            let lines = lines.as_deref().and_then(|lines| str::from_utf8(lines).ok());
+            let lines = lines.ok_or(FrameError::Malformed("not the lines of rows"))?;
+            return Ok(lines.split_terminator('\n').map(str::to_owned).collect());
+        }
         let columns: Vec<String> = self.0.value()?;
         let mut columns: Vec<_> = columns.iter().map(|column| column.lines()).collect();
         let Some((first, others)) = columns.split_first_mut() else { return Ok(Vec::new()) };
@@ -66,14 +85,16 @@ mod tests {
         #[test]
         fn rows_of_any_shape_come_back(rows in vec(btree_map(TEXT, TEXT, 0..5), 0..8)) {
             let rows: Vec<_> = rows.iter().map(|row| serde_json::json!(row).to_string()).collect();
-            prop_assert_eq!(PackedRows::of(&rows).unpack().unwrap(), rows);
+            for density in [Density::Released, Density::Dense] {
+                prop_assert_eq!(&PackedRows::of(&rows, density).unpack().unwrap(), &rows);
+            }
         }
     }
 
     #[test]
     fn rows_keep_their_stored_columns() {
         let columns: Vec<String> =
-            PackedRows::of(&[r#"{"a":"x,y","b":1}"#, "{}"]).0.value().unwrap();
+            PackedRows::of(&[r#"{"a":"x,y","b":1}"#, "{}"], Density::Released).0.value().unwrap();
         assert_eq!(columns, ["{\"a\":\"x,y\",\n{}\n", "\"b\":1}\n"]);
     }
 

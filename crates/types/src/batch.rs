@@ -182,16 +182,22 @@ impl<'a> Texts<'a> {
             Values::Texts(spans) => {
                 let (start, end) = spans[row];
                 put_uint(out, u64::from(end - start));
-                let (text, len) = (self.onwards(spans[row]), (end - start) as usize);
-                match text.first_chunk::<16>().filter(|chunk| len <= chunk.len()) {
-                    // A copy of a fixed length needs no call.
-                    Some(chunk) => {
-                        out.extend_from_slice(chunk);
-                        out.truncate(out.len() - chunk.len() + len);
-                    }
-                    None => out.extend_from_slice(&text[..len]),
-                }
+                self.append(spans[row], out);
             }
+        }
+    }
+
+    /// Appends a text.
+    #[inline(always)]
+    pub fn append(&self, span: Span, out: &mut Vec<u8>) {
+        let (text, len) = (self.onwards(span), (span.1 - span.0) as usize);
+        match text.first_chunk::<16>().filter(|chunk| len <= chunk.len()) {
+            // A copy of a fixed length needs no call.
+            Some(chunk) => {
+                out.extend_from_slice(chunk);
+                out.truncate(out.len() - chunk.len() + len);
+            }
+            None => out.extend_from_slice(&text[..len]),
         }
     }
 }

@@ -92,7 +92,7 @@ impl ValueReader {
             ty if ty.is_compound() => {
                 return ty.read(text, &TimeZone::UTC).map(|_| Value::Spelled(ty, text));
             }
-            Type::Int => exact(0).filter(|number| Type::Int.has(*number))?,
+            Type::Int | Type::Oid => exact(0).filter(|number| Type::Int.has(*number))?,
             Type::Decimal(scale) => exact(scale)?,
             Type::Float => float::parse(text, Spelling::PLAIN).ok()?.into(),
             Type::Date => self.format.date(text)?.into(),

@@ -19,6 +19,8 @@ pub struct Postgres {
     socket: TcpStream,
     /// The settings that the node has reported.
     pub settings: BTreeMap<String, String>,
+    /// Whether [`Postgres::execute`] asks for binary values, which it gives in hexadecimal.
+    pub is_binary: bool,
 }
 
 /// All that the node has sent until it was ready for the next query.
@@ -73,7 +75,7 @@ impl Postgres {
     fn start_up(address: SocketAddr, user: &str) -> Self {
         let socket = TcpStream::connect(address).expect("the node listens");
         socket.set_read_timeout(Some(PATIENCE)).expect("the time is not zero");
-        let mut this = Self { socket, settings: BTreeMap::new() };
+        let mut this = Self { socket, settings: BTreeMap::new(), is_binary: false };
         let startup = format!("user\0{user}\0database\0cortado\0\0");
         this.send("", &[&VERSION.to_be_bytes(), startup.as_bytes()]);
         this
@@ -99,7 +101,8 @@ impl Postgres {
     pub fn execute(&mut self, text: &str, parameters: &[&str]) -> PostgresAnswer {
         let values = Vec::from_iter(parameters.iter().flat_map(|value| sized(value)));
         self.send("P", &[b"\0", text.as_bytes(), &[0; 3]]);
-        self.send("B", &[&[0; 4], &(parameters.len() as u16).to_be_bytes(), &values, &[0; 2]]);
+        let formats: &[u8] = if self.is_binary { &[0, 1, 0, 1] } else { &[0; 2] };
+        self.send("B", &[&[0; 4], &(parameters.len() as u16).to_be_bytes(), &values, formats]);
         self.send("D", &[b"P\0"]);
         self.send("E", &[&[0; 5]]);
         self.send("S", &[]);
@@ -138,7 +141,7 @@ impl Postgres {
                     answer.columns = (0..body.get_u16()).map(|_| take_column(&mut body)).collect();
                 }
                 (b'D', mut body) => {
-                    let values = (0..body.get_u16()).map(|_| take_value(&mut body));
+                    let values = (0..body.get_u16()).map(|_| take_value(&mut body, self.is_binary));
                     answer.rows.push(Vec::from_iter(values).join("|"));
                 }
                 (b'd', body) => answer.rows.extend(text_of(&body).lines().map(str::to_owned)),
@@ -191,8 +194,12 @@ fn take_text(body: &mut Bytes) -> String {
     text_of(&body.split_to(len + 1)[..len])
 }
 
-fn take_value(body: &mut Bytes) -> String {
-    usize::try_from(body.get_i32()).map_or("\\N".to_owned(), |len| text_of(&body.split_to(len)))
+fn take_value(body: &mut Bytes, is_binary: bool) -> String {
+    match usize::try_from(body.get_i32()).map(|len| body.split_to(len)) {
+        Ok(value) if is_binary => format!("{value:x}"),
+        Ok(value) => text_of(&value),
+        Err(_) => "\\N".to_owned(),
+    }
 }
 
 fn take_column(body: &mut Bytes) -> (String, u32) {

@@ -165,3 +165,42 @@ fn a_look_up_over_http_names_its_columns_and_its_cut_and_follows_a_name_to_anoth
     meter.rows("CREATE TABLE hourly AS SELECT 'b' AS name, 7 AS n");
     assert_eq!(total(), json!([[7]]));
 }
+
+/// Each value has a type of its own.
+const EVERY_TYPE: &str = r#"
+    SELECT n, n * 1e-7::float8 AS small, n * 1e20::float8 AS large, n * 0.50 AS price, n / 3.0 AS share, n * 10::numeric ^ 20 AS long,
+        n > 0 AS flag, name, name || ',"' || chr(10) AS quoted, at, at::timestamp AS local, at::date AS day, at::time AS clock,
+        n * interval '1 mon 25 hours 0.5 seconds' AS span, md5(name)::uuid AS id, jsonb_build_object('a', name, 'b', n) AS tags,
+        ARRAY[n, NULL] AS numbers, ARRAY[at] AS times, ARRAY[name] AS names, abs(n)::oid AS oid
+    FROM kinds WHERE k IN (1, 2, 3, 4)"#;
+
+#[test]
+fn typed_rows_have_the_bytes_of_a_result_file_in_every_format() {
+    let table = "CREATE TABLE kinds (k bigint PRIMARY KEY, n bigint, name text, at timestamptz);
+        INSERT INTO kinds VALUES (1, 7, 'é', '2024-03-31 01:00:00.123456789'), (2, -7, '', '1969-12-31 23:59:59'),
+            (3, NULL, NULL, NULL), (4, 0, 'x y', '0001-01-02')";
+    let meter = Meter::up(1, &["SELECT 1"]);
+    let mut both = [0, 0].map(|node| connect(&meter, node));
+    rows(&mut both[0], table);
+    rows(&mut both[1], "CREATE TEMP TABLE only_stages (n bigint)");
+    for (zone, is_binary) in [("UTC", false), ("Europe/Berlin", false), ("Asia/Tokyo", true)] {
+        for (end, count) in [("", 4), ("ORDER BY flag DESC LIMIT 2 OFFSET 1", 2), ("LIMIT 0", 0)] {
+            let [typed, filed] = both.each_mut().map(|connection| {
+                rows(connection, &format!("SET TimeZone = '{zone}'"));
+                connection.is_binary = is_binary;
+                connection.execute(&format!("{EVERY_TYPE} {end}"), &[])
+            });
+            assert_eq!((&typed.error, typed.rows.len()), (&None, count));
+            assert_eq!(typed, filed);
+        }
+    }
+    for format in ["text/csv", "application/x-ndjson"] {
+        let [typed, filed] = ["sql?keep=false", "sql"]
+            .map(|path| meter.send_with("POST", path, ("Accept", format), EVERY_TYPE));
+        assert_eq!((typed.status, &typed.body), (200, &filed.body));
+    }
+    let [typed, filed] =
+        ["sql?keep=false", "sql"].map(|path| meter.send("POST", path, EVERY_TYPE).json());
+    assert_eq!([&typed, &filed].map(|answer| answer["receipt"].is_null()), [true, false]);
+    assert_eq!(typed["rows"], filed["rows"]);
+}

@@ -104,7 +104,17 @@ impl Meter {
     }
 
     pub(super) fn send(&self, method: &str, path: &str, body: &str) -> Answer {
-        let headers = [("Authorization", &*self.token), ("Content-Type", "application/json")];
+        self.send_with(method, path, ("Content-Type", "application/json"), body)
+    }
+
+    pub(super) fn send_with(
+        &self,
+        method: &str,
+        path: &str,
+        header: (&str, &str),
+        body: &str,
+    ) -> Answer {
+        let headers = [("Authorization", &*self.token), header];
         let headers = &headers[usize::from(self.token.is_empty())..];
         self.cluster.http(&self.node).send(
             method,

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use cortado_protocol::entry::{Entry, EntryHead, Part, Source};
 use cortado_protocol::{SlotSet, content_hash};
 use cortado_stream::delta_identity;
+use std::cell::RefCell;
 use std::ops::Range;
 
 use crate::storage::reading::{Records, Stop, read_whole};
@@ -104,6 +105,9 @@ fn read_head(record: RecordRef, records: &dyn Records) -> Option<(EntryHead, usi
 
 /// The first bytes of a record usually have the heads of the entry and of its block. A scan that skips it needs no more.
 const READ_AHEAD: usize = 1 << 10;
+/// A read of fewer bytes than the first figure takes the second figure: the heads and the columns of a small block follow each other.
+const SMALL_READ: usize = 4 << 10;
+const WINDOW: usize = 24 << 10;
 
 /// Unchecked reads of the first wanted delta of a part's entry. The engine checks them by its own hashes.
 pub(crate) fn home_of<'r>(
@@ -125,16 +129,22 @@ pub(crate) fn home_of<'r>(
         start + head.parts[..at].iter().map(|part| part.len as usize).sum::<usize>(),
     );
     let len = home.len.min(record.len) as usize;
+    // The bytes that were read last, with their place in the record.
+    let window = RefCell::new((0, first));
     Some(move |range: Range<usize>| {
         if range.start > range.end || range.end > len {
             return None;
         }
-        if start + range.end <= first.len() {
-            return Some(first.slice(start + range.start..start + range.end));
+        let (from, to) = (start + range.start, start + range.end);
+        let (at, bytes) = &mut *window.borrow_mut();
+        if from < *at || to > *at + bytes.len() {
+            let ahead =
+                if range.len() < SMALL_READ { WINDOW.min(len - range.start) } else { range.len() };
+            let mut read = vec![0; ahead];
+            records.read_unchecked(record, from, &mut read)?;
+            (*at, *bytes) = (from, read.into());
         }
-        let mut bytes = vec![0; range.len()];
-        records.read_unchecked(record, start + range.start, &mut bytes)?;
-        Some(Bytes::from(bytes))
+        Some(bytes.slice(from - *at..to - *at))
     })
 }
 

@@ -11,6 +11,9 @@ use cortado_types::{Field, Tally};
 
 use super::piece::Output;
 
+/// A partition that has got so many rows is likely to fill a section.
+const FEW_ROWS: usize = 256;
+
 /// The stage and the partition that read some entries, and their exchange.
 pub(super) type Address = (u8, Slot, usize);
 
@@ -118,7 +121,11 @@ impl Scatter {
             let mut rows = std::mem::take(&mut self.rows[partition]);
             for rows in rows.chunks(at_once) {
                 let builder = &mut self.partitions[partition].1;
+                let had_few = builder.rows() < FEW_ROWS;
                 builder.append_rows(chunk, rows);
+                if had_few && builder.rows() >= FEW_ROWS {
+                    builder.reserve(CHUNK_ROWS / 2 + 2 * rows.len(), full);
+                }
                 if builder.rows() >= CHUNK_ROWS / 2 || builder.bytes() >= full {
                     self.flush(partition, sink, space)?;
                 }

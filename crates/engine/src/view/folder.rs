@@ -74,16 +74,14 @@ impl<'v> Folder<'v> {
     /// # Errors
     /// If the events lack one of the view's inputs.
     pub fn add(&mut self, events: &EventChunk, emit: EmitState<'_>) -> Result<(), FinalError> {
-        let plan = self.plan;
+        let (plan, panes) = (self.plan, events.panes());
         self.for_rows(events, &mut |folder, rows| {
             plan.arguments.evaluate(&rows, &mut |evaluated| {
-                folder.group(&evaluated, &events.panes, emit);
+                folder.group(&evaluated, &panes, emit);
                 Ok(true)
             })
         })?;
-        for (pane, _) in
-            events.panes.iter().zip(&self.attempt.failed).filter(|(_, failed)| **failed)
-        {
+        for (pane, _) in panes.iter().zip(&self.attempt.failed).filter(|(_, failed)| **failed) {
             *self.failed.entry(*pane).or_default() += 1;
         }
         Ok(())

@@ -45,6 +45,20 @@ impl Builder {
         self.rows + self.columns.iter().map(bytes).sum::<usize>()
     }
 
+    /// Makes room for so many rows in all that are like its own, within so many bytes. Growing would copy them again and again.
+    pub fn reserve(&mut self, rows: usize, bytes: usize) {
+        let Some(row_bytes) = self.bytes().checked_div(self.rows) else { return };
+        let more = rows.min(bytes / row_bytes).saturating_sub(self.rows);
+        for Growing { column, texts, .. } in &mut self.columns {
+            match &mut column.values {
+                Values::Numbers(all) => all.reserve(more),
+                Values::Wide(all) => all.reserve(more),
+                Values::Texts(all) => all.reserve(more),
+            }
+            texts.reserve(more * texts.len().div_ceil(self.rows));
+        }
+    }
+
     /// Appends these rows of a chunk.
     pub fn append_rows(&mut self, chunk: &Chunk, rows: &[u32]) {
         self.extend(chunk, rows.iter().map(|row| *row as usize));
@@ -60,6 +74,11 @@ impl Builder {
             match (&mut to.column.values, values) {
                 (Values::Numbers(all), Values::Numbers(values)) => {
                     all.extend(rows.clone().map(|row| values[row]));
+                }
+                (Values::Numbers(all), Values::Wide(values))
+                    if rows.clone().all(|row| i64::try_from(values[row]).is_ok()) =>
+                {
+                    all.extend(rows.clone().map(|row| values[row] as i64));
                 }
                 (Values::Texts(all), Values::Texts(_)) => {
                     all.reserve(rows.len());

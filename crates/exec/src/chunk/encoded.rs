@@ -9,13 +9,16 @@ use cortado_types::packed::{PackedNumbers, SomeRows, extremes};
 use cortado_types::wire::{DeltaError, Reader};
 
 use super::builder::checked;
+use super::dense::{self, Numbered};
 use super::vector::Vector;
 
 pub(super) const NUMBERS: u8 = 0;
 pub(super) const WIDE: u8 = 1;
 pub(super) const TEXTS: u8 = 2;
 pub(super) const DICTIONARY: u8 = 3;
-/// Added to the form.
+pub(super) const NUMBERED: u8 = 4;
+/// These two are added to the form.
+pub(super) const DENSE: u8 = 0x40;
 pub(super) const HAS_NULLS: u8 = 0x80;
 pub(super) const DAMAGED: DeltaError = DeltaError::Malformed("column");
 
@@ -35,6 +38,8 @@ enum Form<'b> {
     Texts(Vec<Span>, &'b [u8]),
     /// The entries, their bytes, and the codes.
     Dictionary(Vec<Span>, &'b [u8], PackedNumbers<'b>),
+    /// What a dense form has had.
+    Decoded(Values, Bytes),
 }
 
 impl<'b> Encoded<'b> {
@@ -44,6 +49,9 @@ impl<'b> Encoded<'b> {
         let nulls =
             reader.take(if form & HAS_NULLS == 0 { 0 } else { count.div_ceil(8) as u64 })?;
         let form = match (form & !HAS_NULLS, ty.is_bytes()) {
+            (form, _) if form & DENSE != 0 => {
+                Form::of_dense(form & !DENSE, ty, (bytes, &mut reader), count)?
+            }
             (TEXTS, true) => {
                 texts(&mut reader, count).map(|(spans, all)| Form::Texts(spans, all))?
             }
@@ -64,6 +72,11 @@ impl<'b> Encoded<'b> {
     pub(crate) fn decode(self, rows: SomeRows<'_>) -> Result<Vector, DeltaError> {
         let states = self.states(rows);
         let (values, texts) = match self.form {
+            Form::Decoded(values, texts) => {
+                let all = Column { values, states: Vec::new() };
+                let values = rows.map(|rows| all.gather(rows)).unwrap_or(all).values;
+                return Ok(Vector { column: Column { values, states }, texts });
+            }
             Form::Numbers(numbers) => (Values::Numbers(within(self.ty, numbers, rows)?), &[][..]),
             Form::Wide(all) => {
                 let all = all.iter().copied().map(i128::from_le_bytes).collect();
@@ -143,6 +156,38 @@ impl<'b> Encoded<'b> {
         let mut states = Vec::from_iter(self.nulls.iter().map(spread)).into_flattened();
         states.truncate(self.count);
         states
+    }
+}
+
+impl Form<'_> {
+    fn of_dense(
+        form: u8,
+        ty: Type,
+        (bytes, reader): (&Bytes, &mut Reader<'_>),
+        count: usize,
+    ) -> Result<Self, DeltaError> {
+        Ok(match (form, ty.is_bytes()) {
+            (NUMBERS, false) => {
+                let numbers = Vector::checked_numbers(ty, dense::list(reader, count)?)?;
+                Self::Decoded(numbers.column.values, numbers.texts)
+            }
+            (DICTIONARY, true) => {
+                let entries = reader.uint()?.min(count as u64) as usize;
+                let (entries, all) = texts(reader, entries)?;
+                let codes = dense::list(reader, count)?;
+                let (least, most) = extremes(&codes).unwrap_or((0, -1));
+                if least < 0 || most >= entries.len() as i64 {
+                    return Err(DAMAGED);
+                }
+                let spans = codes.into_iter().map(|code| entries[code as usize]).collect();
+                Self::Decoded(Values::Texts(spans), bytes.slice_ref(all))
+            }
+            (NUMBERED, true) => {
+                let (spans, all) = Numbered::read(reader, count)?.spell();
+                Self::Decoded(Values::Texts(spans), all.into())
+            }
+            _ => return Err(DAMAGED),
+        })
     }
 }
 

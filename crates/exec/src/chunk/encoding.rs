@@ -14,7 +14,10 @@ use cortado_types::wire::{Cell, DeltaError, Reader, put_bytes, put_uint};
 use cortado_types::{Field, Type};
 use hashbrown::HashTable;
 
-use super::encoded::{DAMAGED, DICTIONARY, Encoded, HAS_NULLS, NUMBERS, TEXTS, WIDE};
+use super::dense::{self, Numbered};
+use super::encoded::{
+    DAMAGED, DENSE, DICTIONARY, Encoded, HAS_NULLS, NUMBERED, NUMBERS, TEXTS, WIDE,
+};
 use super::{Chunk, Vector};
 
 /// Most values of an encoded chunk. Equal ones take no bytes, so only this bounds the memory of its reader.
@@ -22,11 +25,13 @@ const VALUES: u64 = 1 << 23;
 
 /// How much time an encoding is worth.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Coding {
+pub enum Coding {
     /// It is read once.
     Quick,
     /// It is kept: texts that repeat get a dictionary.
     Compact,
+    /// It is kept for long, and no client reads it: it also takes the dense forms.
+    Dense,
 }
 
 impl Vector {
@@ -41,6 +46,13 @@ impl Vector {
             };
             out.extend(states.chunks(8).map(byte));
         }
+        let put_numbers = |out: &mut Vec<u8>, numbers: &[i64]| match coding {
+            Coding::Quick | Coding::Compact => put_numbers(out, numbers),
+            Coding::Dense => {
+                out[form] |= DENSE;
+                dense::put_list(out, numbers);
+            }
+        };
         match &self.column.values {
             Values::Numbers(values) => put_numbers(out, &filled(values, states)),
             Values::Wide(values) => {
@@ -58,10 +70,12 @@ impl Vector {
                 }
             }
             Values::Texts(spans) => {
-                let text =
-                    |row| if let Some(Cell::Text(text)) = self.cell(row) { text } else { &[][..] };
-                let texts = (0..spans.len()).map(text);
-                if coding == Coding::Compact
+                let cells = (0..spans.len()).map(|row| match self.cell(row) {
+                    Some(Cell::Text(text)) => Some(text),
+                    _ => None,
+                });
+                let texts = cells.clone().map(Option::unwrap_or_default);
+                if coding != Coding::Quick
                     && let Some((entries, codes)) = dictionary(texts.clone())
                 {
                     out[form] |= DICTIONARY;
@@ -70,6 +84,13 @@ impl Vector {
                     entries.iter().for_each(|text| out.extend_from_slice(text));
                     put_numbers(out, &codes);
                     return Some(entries.len());
+                }
+                if coding == Coding::Dense
+                    && let Some(numbered) = Numbered::of(cells)
+                {
+                    out[form] |= DENSE | NUMBERED;
+                    numbered.put(out);
+                    return None;
                 }
                 out[form] |= TEXTS;
                 put_lengths(out, texts);
@@ -81,7 +102,7 @@ impl Vector {
 
     /// Whether the bytes of a vector hold numbers.
     pub(crate) fn has_numbers(bytes: &[u8]) -> bool {
-        bytes.first().is_some_and(|form| matches!(form & !HAS_NULLS, NUMBERS | WIDE))
+        bytes.first().is_some_and(|form| matches!(form & !(HAS_NULLS | DENSE), NUMBERS | WIDE))
     }
 
     /// Reads so many rows. The texts stay in `bytes`.
@@ -179,7 +200,7 @@ mod tests {
                 builder.push([number.map(|number| Cell::Number(number >> shift)), text]);
             }
             for (vector, ty) in builder.take().vectors.iter().zip([Type::Decimal(2), Type::Text]) {
-                for coding in [Coding::Quick, Coding::Compact] {
+                for coding in [Coding::Quick, Coding::Compact, Coding::Dense] {
                     let (mut bytes, rows) = (Vec::new(), numbers.len());
                     vector.encode(coding, &mut bytes);
                     let read = Vector::decode(&bytes.clone().into(), ty, rows).unwrap();

@@ -1,14 +1,15 @@
 //! The events of a stream as chunks with named columns.
 
+use std::borrow::Cow;
 use std::ops::Range;
 use std::rc::Rc;
 
 use bytes::Bytes;
 use cortado_types::{Field, Value};
 
-use super::Vector;
 use super::builder::Builder;
 use super::rows::Chunk;
+use super::{Coding, Vector};
 use crate::error::FinalError;
 use crate::stored::{self, StoredBatch};
 
@@ -58,7 +59,7 @@ impl EventRows {
         EventChunk {
             columns: Rc::clone(&self.columns),
             chunk: self.rows.take(),
-            panes: self.panes.drain(..).collect(),
+            panes: Some(self.panes.drain(..).collect()),
         }
     }
 }
@@ -68,13 +69,19 @@ impl EventRows {
 pub struct EventChunk {
     columns: Rc<[Field]>,
     chunk: Chunk,
-    pub panes: Rc<[i64]>,
+    /// `None` if all are in one pane.
+    panes: Option<Rc<[i64]>>,
 }
 
 impl EventChunk {
     /// Rows that are all in one pane.
     pub fn of(columns: &[Field], chunk: Chunk) -> Self {
-        Self { columns: columns.into(), panes: vec![0; chunk.rows].into(), chunk }
+        Self { columns: columns.into(), chunk, panes: None }
+    }
+
+    /// The pane of each event.
+    pub fn panes(&self) -> Cow<'_, [i64]> {
+        self.panes.as_deref().map_or_else(|| vec![0; self.len()].into(), Cow::Borrowed)
     }
 
     /// Its number of events.
@@ -105,14 +112,15 @@ impl EventChunk {
 
     /// Its columns, stored like those of a table; `None` if they are larger than an entry.
     #[must_use]
-    pub fn pack(&self) -> Option<Bytes> {
+    pub fn pack(&self, coding: Coding) -> Option<Bytes> {
         let columns = self
             .chunk
             .vectors
             .iter()
             .zip(&*self.columns)
             .map(|(vector, field)| Some((Vector::clone(vector), field.ty)));
-        stored::pack(self.len(), columns).map(|(_, block)| stored::owned_by(block, 0))
+        let (_, block) = stored::pack_within((self.len(), coding), columns, Vec::new(), &mut [])?;
+        Some(stored::owned_by(block, 0))
     }
 
     /// Reads some columns of what [`EventChunk::pack`] has made. Each comes with its place there.

@@ -88,7 +88,7 @@ impl Vector {
             let (start, end) =
                 if self.column.state(row) == VALUE { spans[row] } else { (run.1, run.1) };
             if start != run.1 {
-                out.extend_from_slice(self.texts().get(run));
+                self.texts().append(run, out);
                 run.0 = start;
             }
             run.1 = end;

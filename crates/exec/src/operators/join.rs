@@ -124,7 +124,11 @@ impl HashJoin {
         let fields = &self.input(built).fields;
         let mut all = Builder::new(fields);
         while *next < rows.chunks.len() && all.bytes() + ROW_BYTES * all.rows() <= memory {
+            let is_first = all.rows() == 0;
             all.append(&rows.get(*next, fields)?);
+            if is_first {
+                all.reserve(rows.rows() as usize, memory / 2);
+            }
             *next += 1;
         }
         Ok(self.prober(built, all.take()))

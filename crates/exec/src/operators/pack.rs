@@ -123,9 +123,13 @@ impl Packer<'_> {
             .iter()
             .zip(self.fields)
             .map(|(vector, field)| Some((Vector::clone(vector), field.ty)));
-        let (tally, block) =
-            stored::pack_within(chunk.rows, columns, bounds, &mut self.packed.ranges)
-                .ok_or_else(|| refusal(SqlState::LIMIT, "a row is too long for a block"))?;
+        let (tally, block) = stored::pack_within(
+            (chunk.rows, crate::chunk::Coding::Compact),
+            columns,
+            bounds,
+            &mut self.packed.ranges,
+        )
+        .ok_or_else(|| refusal(SqlState::LIMIT, "a row is too long for a block"))?;
         let block = stored::owned_by(block, self.packing.owner);
         self.packed.tally.merge(tally);
         self.packed.blocks.push(space.keep(&*block)?);

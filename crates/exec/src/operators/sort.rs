@@ -1,15 +1,16 @@
-//! Order, limit and CSV: the rows of a query become its result file. Each task sorts its lines, and the last one merges
-//! them.
+//! Order and limit: the rows of a query become its result. For a result file, each task sorts its lines of CSV, and the last one
+//! merges them. A look-up keeps its typed columns.
 
 use cortado_logical::{Packing, SortKey};
 use cortado_types::wire::Cell;
 use cortado_types::{Field, Type};
 
 use super::pack::{Packed, pack};
-use crate::chunk::{Chunk, Feed};
+use crate::chunk::{Builder, Chunk, Feed};
 use crate::error::FinalError;
 use crate::report::Report;
 use crate::spill::{Merge, Sorter, Space, Writer};
+use crate::typed_rows::TypedRows;
 
 /// How rows become a result file. Columns are places in the chunks.
 #[derive(Clone, Debug)]
@@ -46,6 +47,48 @@ impl Lines {
             Ok(())
         })?;
         sorter.finish(space)
+    }
+
+    /// The rows that [`Lines::report`] would write, without a file. `None` if the input does not fit the memory.
+    pub fn typed(
+        &self,
+        (input, fields): (Feed<'_>, &[Field]),
+        space: &Space<'_>,
+    ) -> Result<Option<TypedRows>, FinalError> {
+        let (mut all, mut fits) = (Builder::new(fields), true);
+        let selected = Vec::from_iter(self.select.iter().map(|(_, column)| *column));
+        input(&mut |chunk| {
+            chunk.pick(&selected).check_row_bytes()?;
+            fits &= chunk.rows <= chunk.rows_within(space.working().saturating_sub(all.bytes()));
+            if fits {
+                all.append(&chunk);
+            }
+            Ok(())
+        })?;
+        if !fits {
+            return Ok(None);
+        }
+        let (bytes, all) = (all.bytes(), all.take());
+        let limit = self.limit.map_or(usize::MAX, |limit| limit as usize);
+        let wanted = self.ordered(&all)?.into_iter().skip(self.offset as usize).take(limit);
+        let (wanted, mut rows) = (Vec::from_iter(wanted), all.pick(&selected));
+        if !wanted.iter().copied().eq(0..all.rows as u32) {
+            rows = rows.gather(&wanted);
+        }
+        drop(all);
+        Ok(Some(TypedRows::new(self.select.iter().map(|(field, _)| field.ty), rows, bytes)))
+    }
+
+    /// The rows of a chunk in their order.
+    fn ordered(&self, chunk: &Chunk) -> Result<Vec<u32>, FinalError> {
+        let mut keyed = Vec::with_capacity(chunk.rows);
+        for row in 0..chunk.rows {
+            let mut key = Vec::new();
+            chunk.put_sort_key(&self.order, row, &mut key)?;
+            keyed.push((key, row as u32));
+        }
+        keyed.sort_unstable();
+        Ok(keyed.into_iter().map(|(_, row)| row).collect())
     }
 
     /// The blocks of the rows.

@@ -52,6 +52,21 @@ impl ResultRow {
     pub fn fields(&self) -> impl ExactSizeIterator<Item = Option<&[u8]>> {
         (0..self.ends.len()).map(|column| self.get(column))
     }
+
+    /// Replaces its values by these, whose texts `write` appends.
+    pub fn fill<V>(
+        &mut self,
+        values: impl Iterator<Item = Option<V>>,
+        write: impl Fn(V, &mut Vec<u8>),
+    ) {
+        self.bytes.clear();
+        self.ends.clear();
+        for value in values {
+            let is_present = value.map(|value| write(value, &mut self.bytes)).is_some();
+            self.ends.push((self.bytes.len(), is_present));
+            self.bytes.push(b',');
+        }
+    }
 }
 
 impl ResultRows {

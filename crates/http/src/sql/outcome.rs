@@ -127,7 +127,7 @@ impl Outcome {
     pub(super) fn is_small(&self) -> bool {
         let names: usize = self.rows.columns.iter().map(|(name, _)| name.len() + 8).sum();
         let names = names * self.rows.count as usize;
-        self.rows.report().in_memory.is_some_and(|csv| csv.len() + names <= PIECE_BYTES)
+        self.rows.bytes_in_memory().is_some_and(|bytes| bytes + names <= PIECE_BYTES)
     }
 
     /// Writes the body. JSON has at most `most` rows.

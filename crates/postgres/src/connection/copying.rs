@@ -142,11 +142,12 @@ impl Connection {
             }
             self.send_data(&mut bytes)?;
         }
-        while let Some(row) = rows.read()? {
+        while let Some(row) = rows.next_row()? {
             if is_binary {
                 bytes.extend((width as i16).to_be_bytes());
             }
-            for (at, (value, (_, codec))) in row.fields().zip(&columns).enumerate() {
+            for (at, (_, codec)) in columns.iter().enumerate() {
+                let value = row.value(at);
                 if is_binary {
                     codec.write_field(value, &zone, &mut bytes)?;
                 } else if let Some(value) = value.filter(|_| are_bare[at]) {

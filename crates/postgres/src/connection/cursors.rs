@@ -41,7 +41,7 @@ impl Connection {
     /// Skips the next rows, and returns their number.
     pub(super) async fn skip(&mut self, name: &str, most: u64) -> Result<u64, Failure> {
         let (left, mut skipped) = (self.rows_of(name).await?, 0);
-        while skipped < most && left.read()?.is_some() {
+        while skipped < most && left.next_row()?.is_some() {
             skipped += 1;
         }
         Ok(skipped)

@@ -44,14 +44,14 @@ impl Connection {
         // A change outside of a transaction is committed before its rows are sent.
         let may_cancel = !statement.is_change() || self.session.is_in_transaction();
         for sent in 0..most {
-            let Some(row) = rows.read()? else {
+            let Some(row) = rows.next_row()? else {
                 return self.wire.send(&CommandComplete::new(tags::with_rows(statement, sent)));
             };
             bytes.clear();
             bytes.extend((codecs.len() as i16).to_be_bytes());
-            row.fields()
-                .zip(codecs)
-                .try_for_each(|(value, codec)| codec.write_field(value, &zone, &mut bytes))?;
+            for (at, codec) in codecs.iter().enumerate() {
+                codec.write_field(row.value(at), &zone, &mut bytes)?;
+            }
             self.wire.send_row(MESSAGE_TYPE_BYTE_DATA_ROW, &bytes)?;
             self.flush_if_full(may_cancel).await?;
         }

@@ -2,7 +2,7 @@
 //! place, and the items behind their lengths.
 
 use cortado_engine::zoned::TimeZone;
-use cortado_engine::{array, postgres};
+use cortado_engine::{ResultValue, array, postgres};
 
 use super::Codec;
 
@@ -14,7 +14,8 @@ impl Codec {
         let head = if items.is_empty() { &head[..3] } else { &head[..] };
         out.extend(head.iter().flat_map(|word| word.to_be_bytes()));
         for item in &items {
-            self.write_field(item.as_deref(), &TimeZone::UTC, out).ok()?;
+            self.write_field(item.as_deref().map(ResultValue::Spelled), &TimeZone::UTC, out)
+                .ok()?;
         }
         Some(())
     }

@@ -25,7 +25,7 @@ pub(super) fn done(
 }
 
 /// The content of a result file. If it is long, it goes to the folder of the scratch files.
-pub(crate) fn csv_of(report: &Report, scratch: &TemporaryFiles) -> Result<Csv, Error> {
+fn csv_of(report: &Report, scratch: &TemporaryFiles) -> Result<Csv, Error> {
     let mut file = CsvWriter::new(&scratch.folder, report.content.len())?;
     for block in report.content.blocks() {
         let bytes = block.read().map_err(|error| failed(error.into()))?;

@@ -16,7 +16,7 @@ use cortado_sdk::Error;
 use self::planning::{Brief, Scope, hidden_tables};
 use super::placement::{TABLE_BYTES, can_be_stored};
 use crate::local::scratch::TemporaryFiles;
-use crate::local::{BRIEF_MEMORY, csv_of, failed};
+use crate::local::{BRIEF_MEMORY, failed};
 use crate::remote::blocks::read_all;
 use crate::sources::{Read, ViewRows};
 use crate::tables::Table;
@@ -54,12 +54,11 @@ impl Run<'_> {
 
     async fn rows_in(&mut self, work: &Work, scope: Scope) -> Result<Option<Rows>, Error> {
         let Some(mut brief) = self.plan_brief(work, scope).await? else { return Ok(None) };
-        let Some(Made::Rows(report)) = self.run_brief(work, &mut brief, None).await? else {
+        let Some(Made::Rows(rows)) = self.run_brief(work, &mut brief, None).await? else {
             return Ok(None);
         };
-        let file = csv_of(&report, &TemporaryFiles::new(self.cx.folder(), self.txn.port()))?;
-        let columns = brief.plan.columns.clone();
-        Ok(Some(Rows { columns, count: report.rows, job: None, receipt: None, file }))
+        let check_room = |bytes| self.txn.port().map_or(Ok(()), |port| port.check_room(bytes));
+        Rows::of_typed(brief.plan.columns.clone(), rows, (self.cx.folder(), check_room)).map(Some)
     }
 
     /// New parts, whose blocks the transaction gets. It depends on the keys that are `searched` in a table.

@@ -133,7 +133,7 @@ impl Events {
     }
 
     fn are_few(&self) -> bool {
-        matches!(&self.results[..], [rows] if rows.file.in_memory().is_some_and(|csv| csv.len() <= FEW_BYTES))
+        matches!(&self.results[..], [rows] if rows.bytes_in_memory().is_some_and(|bytes| bytes <= FEW_BYTES))
     }
 
     /// The ids and the times of some of them.

@@ -12,8 +12,8 @@ use cortado_protocol::part::{Part, PartId, PartKind};
 use cortado_sdk::Error;
 
 use super::layout::Layout;
+use crate::csv::write_row;
 use crate::local;
-use crate::rows::write_row;
 
 /// The rows of a relation while they are written.
 pub(crate) struct Sheet {
@@ -40,7 +40,7 @@ impl Sheet {
 
     /// Begins a row. Its values are null, or else zero, false or empty.
     pub(super) fn row(&mut self) -> &mut Self {
-        write_row(&self.last, &mut self.csv);
+        write_row(self.last.iter().map(Option::as_ref), &mut self.csv);
         self.last.clone_from(&self.blank);
         self
     }

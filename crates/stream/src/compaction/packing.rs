@@ -15,9 +15,10 @@ use cortado_protocol::{Edge, Slot, content_hash, frame};
 use serde::{Deserialize, Serialize};
 
 use super::letters;
+use crate::compressed::Density;
 use crate::decoder::stored_columns;
 use crate::dedup::{Dedup, Outcome, Role, Sighting};
-use crate::delta::{Delta, block, transposed_block};
+use crate::delta::{Delta, block};
 use crate::event::{Facts, Kept, Standing};
 use crate::fold::{Input, Sink, Worker};
 use crate::plan::{Columns, StreamPlan, start_of};
@@ -84,8 +85,7 @@ impl PartNames {
         Edge::part(holds, self.generation, (self.writer, number))
     }
 
-    /// Takes the blocks out of a slot's answer, each with the edge of its part, and in the form of protocol 25. Their
-    /// descriptions stay.
+    /// Takes the blocks out of a slot's answer, each with the edge of its part. Their descriptions stay.
     ///
     /// # Errors
     /// If the bytes are no such answer.
@@ -93,7 +93,7 @@ impl PartNames {
         let mut packed: Packed = frame::from_postcard(answer)?;
         let blocks = places(&packed.blocks).into_iter().zip(&mut packed.blocks);
         let blocks = Vec::from_iter(blocks.map(|(nth, block)| {
-            (self.edge(PartOf::Events, nth), transposed_block(std::mem::take(&mut block.bytes)))
+            (self.edge(PartOf::Events, nth), std::mem::take(&mut block.bytes))
         }));
         *answer = frame::to_postcard(&packed);
         Ok(blocks)
@@ -117,7 +117,8 @@ pub fn pack_events(
     input: &Input<'_>,
     worker: Worker<'_>,
 ) -> Result<Vec<(Slot, Bytes)>, FinalError> {
-    worker.fold(input, Packing { plan, columns, terms })
+    let density = worker.density;
+    worker.fold(input, Packing { plan, columns, terms, density })
 }
 
 /// The sink of a fold that makes blocks.
@@ -125,6 +126,7 @@ struct Packing<'p> {
     plan: &'p StreamPlan,
     columns: &'p Columns,
     terms: &'p PartTerms,
+    density: Density,
 }
 
 #[derive(Default)]
@@ -247,12 +249,11 @@ impl Packing<'_> {
         let (Some(first), Some(last)) = (rows.first(), rows.last()) else { return Ok(()) };
         let sent_bytes = rows.iter().map(|row| row.line.len() + 1).sum::<usize>();
         // A reader takes no section that is larger than an entry before compression.
-        let bytes = (sent_bytes <= ENTRY_BYTES / 2)
-            .then(|| block::encode(rows, self.plan, self.columns, typed))
-            .transpose()?;
+        let encode = |typed| block::encode(rows, self.plan, self.columns, typed, self.density);
+        let bytes = (sent_bytes <= ENTRY_BYTES / 2).then(|| encode(typed)).transpose()?;
         let bytes = match bytes.filter(|bytes| bytes.len() <= self.terms.block_bytes) {
             Some(bytes) => bytes,
-            None if rows.len() == 1 => block::encode(rows, self.plan, self.columns, &[])?,
+            None if rows.len() == 1 => encode(&[])?,
             None => {
                 return rows
                     .chunks(rows.len().div_ceil(2))

@@ -5,14 +5,14 @@
 //! | head | the mark, the length and the hash of the [`Head`], and that head | all |
 //! | columns | the typed values of the events that count, in the format of tables, without a [key](super::key_column) that the ids spell | queries |
 //! | keys | four bytes of the hash of each id | queries, to find the events that later batches displace |
-//! | events | all events as a batch has them or [transposed](super::transposed), and their [`Origins`] | folds, `check`, columns that were added later |
+//! | events | all events as a batch has them or [column by column](super::section), and their [`Origins`] | folds, `check`, columns that were added later |
 
 use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cortado_engine::FinalError;
 use cortado_engine::view::{EventChunk, EventColumn, Value};
+use cortado_engine::{Coding, FinalError};
 use cortado_protocol::stream::Place;
 use cortado_protocol::{Edge, content_hash, frame, wide_hash};
 use serde::{Deserialize, Serialize};
@@ -21,7 +21,7 @@ use super::key_column::Segment;
 use super::packed::{Packed, Unpacked};
 use super::terms::Terms;
 use crate::carried::Carried;
-use crate::compressed::Compressed;
+use crate::compressed::{Compressed, Density};
 use crate::decoder::{Decoder, signature};
 use crate::event::{Fact, Facts, Kept, Standing};
 use crate::plan::{Column, Columns, StreamPlan};
@@ -140,24 +140,26 @@ pub(crate) fn encode(
     plan: &StreamPlan,
     columns: &Columns,
     typed: &[EventColumn],
+    density: Density,
 ) -> Result<Bytes, FinalError> {
+    let coding = if density == Density::Dense { Coding::Dense } else { Coding::Compact };
     let mut rows = Vec::from_iter(rows);
     rows.sort_by_key(|row| (row.kept.standing != Standing::Counts, row.fact.at_ms));
     let counted = &rows[..rows.partition_point(|row| row.kept.standing == Standing::Counts)];
     let key = counted.first().and_then(|row| Segment::longest(&row.id, plan, columns));
     let is_key = |column: &EventColumn| key.is_some_and(|(_, key)| key.name() == column.name);
     let (of_key, mut stored): (Vec<_>, Vec<_>) = typed.iter().cloned().partition(is_key);
-    let mut chunks = typed_chunks(counted, columns, &stored, key)?;
+    let mut chunks = typed_chunks(counted, columns, (&stored, coding), key)?;
     let key = of_key.first().zip(key).filter(|_| chunks.is_some());
     let key = key.map(|(column, (segment, _))| (signature(columns, column), segment));
     if key.is_none() && !of_key.is_empty() {
-        (chunks, stored) = (typed_chunks(counted, columns, typed, None)?, typed.to_vec());
+        (chunks, stored) = (typed_chunks(counted, columns, (typed, coding), None)?, typed.to_vec());
     }
     let chunks = chunks.unwrap_or_default();
     let keys = Vec::from_iter(
         rows.iter().flat_map(|row| short_key((row.kept.id >> 64) as u64).to_le_bytes()),
     );
-    let events = events_of(&rows);
+    let events = events_of(&rows, density);
     let times = |rows: &[&Row]| {
         rows.iter().fold((i64::MAX, i64::MIN), |(first, last), row| {
             (first.min(row.fact.at_ms), last.max(row.fact.at_ms))
@@ -186,16 +188,22 @@ fn assembled<'s>(head: &[u8], sections: impl IntoIterator<Item = &'s [u8]>) -> B
     all.concat().into()
 }
 
-/// The same block with its events in another form; `None` if it is damaged.
-pub(super) fn recoded(bytes: &Bytes, recode: fn(&mut Packed) -> Option<()>) -> Option<Bytes> {
+/// The same block without its typed columns, and with its events in the released form; `None` if it is damaged.
+pub(super) fn for_clients(bytes: &Bytes) -> Option<Bytes> {
     let read = |range: Range<usize>| bytes.get(range).map(|part| bytes.slice_ref(part));
     let block = Block::open(&read).ok()?;
     let (mut packed, rest) = block.packed().ok()?;
-    recode(&mut packed)?;
+    packed.release()?;
     let events = frame::to_postcard(&(packed, rest));
-    let others = bytes.get(block.start..block.start_of_events())?;
-    let head = Head { events: (events.len() as u32, content_hash(&events)), ..block.head };
-    Some(assembled(&frame::to_postcard(&head), [others, &events]))
+    let keys = bytes.get(block.start_of(usize::MAX)..block.start_of_events())?;
+    let head = Head {
+        columns: Vec::new(),
+        key: None,
+        chunks: Vec::new(),
+        events: (events.len() as u32, content_hash(&events)),
+        ..block.head
+    };
+    Some(assembled(&frame::to_postcard(&head), [keys, &events]))
 }
 
 /// The number of rows and the bytes of each chunk; `None` without columns, if one is too large, or if an id does not
@@ -203,7 +211,7 @@ pub(super) fn recoded(bytes: &Bytes, recode: fn(&mut Packed) -> Option<()>) -> O
 fn typed_chunks(
     rows: &[&Row],
     columns: &Columns,
-    typed: &[EventColumn],
+    (typed, coding): (&[EventColumn], Coding),
     key: Option<(Segment, &Column)>,
 ) -> Result<Option<Vec<(u32, Bytes)>>, FinalError> {
     if typed.is_empty() {
@@ -230,13 +238,13 @@ fn typed_chunks(
                 }
             }
             let chunk = EventChunk::of(typed, chunk.pick(typed)?);
-            chunks.push(chunk.pack().map(|bytes| (chunk.len() as u32, bytes)));
+            chunks.push(chunk.pack(coding).map(|bytes| (chunk.len() as u32, bytes)));
         }
     }
     Ok(chunks.into_iter().collect())
 }
 
-fn events_of(rows: &[&Row]) -> Bytes {
+fn events_of(rows: &[&Row], density: Density) -> Bytes {
     let (mut texts, mut numbers) = (Texts::default(), Vec::new());
     let facts = Vec::from_iter((0..).zip(rows).map(|(position, row)| {
         let [keys, paths] = row.texts.each_ref().map(|list| {
@@ -255,7 +263,7 @@ fn events_of(rows: &[&Row]) -> Bytes {
         origins.standings.push(standing);
         last = place;
     }
-    let packed = Packed::new(&facts, rows.iter().map(|row| &row.line[..])).0;
+    let packed = Packed::new(&facts, rows.iter().map(|row| &row.line[..]), density).0;
     frame::to_postcard(&(packed, Compressed::of(&(Terms::of(&facts), origins))))
 }
 

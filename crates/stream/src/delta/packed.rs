@@ -4,12 +4,13 @@
 //! once: in the facts, with a hole in the line.
 
 use bytes::Bytes;
-use cortado_protocol::limits::{ENTRY_BYTES, EVENTS_PER_BATCH};
+use cortado_protocol::limits::{BATCH_BYTES, EVENTS_PER_BATCH};
 use cortado_protocol::{content_hash, frame};
 use serde::{Deserialize, Serialize};
 
-use super::transposed::Transposed;
+use super::section::Section;
 use super::zipped::Zipped;
+use crate::compressed::Density;
 use crate::event::{Fact, Facts};
 
 /// The first byte. A delta of rules 1 begins with the number of its texts, and has at least one.
@@ -18,30 +19,6 @@ pub(crate) const MARK: u8 = 0;
 const HOLE: u8 = 0;
 /// A shorter part stays in the line.
 const HOLE_BYTES: usize = 6;
-
-/// Ids or lines. In a block, their stored bytes may be [`Transposed`].
-#[derive(Serialize, Deserialize)]
-struct Section(Zipped);
-
-impl Section {
-    fn transposed(&self) -> Option<Transposed> {
-        let Zipped { len, stored } = &self.0;
-        (stored.len() < *len && *len <= ENTRY_BYTES).then(|| frame::from_postcard(stored).ok())?
-    }
-
-    fn plain(&self) -> Option<Bytes> {
-        self.transposed().map_or_else(|| self.0.plain(), |columns| columns.restore(self.0.len))
-    }
-
-    /// Takes the other form of its bytes if that is smaller.
-    fn prefer(&mut self, transposed: &Transposed) {
-        debug_assert_eq!(transposed.restore(self.0.len), self.plain());
-        let stored = frame::to_postcard(transposed);
-        if stored.len() < self.0.stored.len() {
-            self.0.stored = stored;
-        }
-    }
-}
 
 /// What follows the mark (postcard).
 #[derive(Serialize, Deserialize)]
@@ -81,6 +58,7 @@ impl Packed {
     pub(crate) fn new<'l>(
         all: &Facts<'_>,
         lines: impl Iterator<Item = &'l [u8]> + Clone,
+        density: Density,
     ) -> (Self, u64) {
         let mut columns = FactColumns { texts: all.texts.clone(), ..FactColumns::default() };
         let mut ids = Vec::with_capacity(all.facts.iter().map(|fact| fact.id.len()).sum());
@@ -102,33 +80,25 @@ impl Packed {
         }
         let facts = frame::to_postcard(&columns);
         let identity = identity_of([&ids, &facts, &contents, &text]);
-        let [ids, facts, lines] = [ids.into(), facts, text.into()].map(Zipped::new);
-        let (ids, lines) = (Section(ids), Section(lines));
-        (Self { ids, facts, contents: contents.into(), lines }, identity)
-    }
-
-    /// Stores its ids and its lines column by column, where that takes less room.
-    pub(super) fn transpose(&mut self) -> Option<()> {
-        let Unpacked { ids, facts, .. } = self.unpack()?;
-        let FactColumns { id_lens, .. } = postcard::from_bytes(&facts).ok()?;
-        self.ids.prefer(&Transposed::of_ids(&ids, &id_lens)?);
-        self.lines.prefer(&Transposed::of_lines(&self.lines()?)?);
-        Some(())
-    }
-
-    /// The opposite.
-    pub(super) fn untranspose(&mut self) -> Option<()> {
-        for section in [&mut self.ids, &mut self.lines] {
-            if let Some(columns) = section.transposed() {
-                section.0 = Zipped::new(columns.restore(section.0.len)?);
+        // A client gets the released form, which must fit its frame however little that shrinks.
+        let fits = ids.len() + facts.len() + contents.len() + text.len() <= BATCH_BYTES;
+        let (ids, lines) = match density {
+            Density::Dense if fits => {
+                (Section::of_ids(ids.into(), &columns.id_lens), Section::of_lines(text.into()))
             }
-        }
-        Some(())
+            _ => (Section::of_rows(ids.into()), Section::of_rows(text.into())),
+        };
+        (Self { ids, facts: Zipped::new(facts), contents: contents.into(), lines }, identity)
+    }
+
+    /// Takes the form that all releases read.
+    pub(super) fn release(&mut self) -> Option<()> {
+        self.ids.release().and(self.lines.release())
     }
 
     /// Its bytes before compression.
     pub(super) fn plain_bytes(&self) -> usize {
-        self.ids.0.len + self.facts.len + self.contents.len() + self.lines.0.len
+        self.ids.len() + self.facts.len + self.contents.len() + self.lines.len()
     }
 
     /// A hash of the content before compression: a compressor does not promise equal bytes across versions.

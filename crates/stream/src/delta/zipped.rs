@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::compressed::{compress, decompress};
 
+/// Fewer bytes, such as those of one event, hardly shrink.
+const FEWEST_BYTES: usize = 256;
+
 #[derive(Serialize, Deserialize)]
 pub(super) struct Zipped {
     /// Their number before compression.
@@ -15,8 +18,9 @@ pub(super) struct Zipped {
 
 impl Zipped {
     pub(super) fn new(plain: Bytes) -> Self {
-        let (len, packed) = (plain.len(), compress(&plain));
-        Self { len, stored: if packed.len() < len { packed.into() } else { plain } }
+        let len = plain.len();
+        let packed = (len >= FEWEST_BYTES).then(|| compress(&plain));
+        Self { len, stored: packed.filter(|packed| packed.len() < len).map_or(plain, Bytes::from) }
     }
 
     pub(super) fn plain(&self) -> Option<Bytes> {

@@ -11,9 +11,10 @@ use cortado_protocol::frame::{from_postcard, to_postcard};
 use cortado_protocol::stream::{LetterFilter, Place};
 use cortado_protocol::view::{ALL_TIMES, BatchSet};
 use cortado_protocol::{Coverage, Edge, SlotSet, wide_hash};
-use cortado_stream::compaction::{PartNames, PartTerms};
+use cortado_stream::compaction::PartTerms;
 use cortado_stream::{
-    Cut, Scan, SlotIds, Worker, delta_identity, events_of_part, for_clients, layout_of, scan_slot,
+    Cut, Density, Scan, SlotIds, Worker, delta_identity, events_of_part, for_clients, layout_of,
+    scan_slot,
 };
 use cortado_views::{FoldRequest, Scope, fold_views};
 use golden::{Format, Golden};
@@ -33,10 +34,11 @@ const FIXED_BYTES: usize = 14;
 
 /// Compacts events that count, a copy, two conflicts of which one is erased, an update and a deletion.
 fn compact() -> Answer {
-    from_postcard(&compact_beside(Vec::new())).expect("the answer has its released form")
+    from_postcard(&compact_beside(Vec::new(), Density::Released))
+        .expect("the answer has its released form")
 }
 
-fn compact_beside(others: Vec<String>) -> Bytes {
+fn compact_beside(others: Vec<String>, density: Density) -> Bytes {
     let events = [
         event("a", 1, "1.25"),
         event("b", 2, "2"),
@@ -73,7 +75,7 @@ fn compact_beside(others: Vec<String>) -> Bytes {
         views: Vec::new(),
     };
     let (mut ids, disk) = (SlotIds::default(), MemoryScratch::new(0));
-    let worker = Worker::new(SlotSet::first(1), &deltas, &mut ids, &disk);
+    let worker = Worker { density, ..Worker::new(SlotSet::first(1), &deltas, &mut ids, &disk) };
     let answers = fold_views(&PLAN, PLAN.columns(), &[], &request, worker).expect("whole batches");
     answers[0].1.clone()
 }
@@ -109,18 +111,20 @@ fn a_compaction_makes_its_released_block() {
 }
 
 #[test]
-fn a_transposed_block_is_smaller_and_reaches_clients_in_its_released_form() {
+fn a_dense_block_is_smaller_has_the_same_values_and_reaches_clients_in_its_released_form() {
     let random = |number: u32| wide_hash(&number.to_le_bytes());
-    let others = (0..500).map(|number| {
+    let others = Vec::from_iter((0..500).map(|number| {
         event(&format!("{:032x}", random(number)), 7, &format!("{}", random(number) % 999))
+    }));
+    let [released, dense] = [Density::Released, Density::Dense].map(|density| {
+        from_postcard::<Answer>(&compact_beside(others.clone(), density)).unwrap().0.remove(0).1
     });
-    let mut answer = compact_beside(others.collect());
-    let released = from_postcard::<Answer>(&answer).unwrap().0.remove(0).1;
-    let names = PartNames { generation: 1, writer: Edge(1), step: 1 };
-    let transposed = names.take_blocks(&mut answer).unwrap().remove(0).1;
-    assert!(transposed.len() < released.len(), "{} of {}", transposed.len(), released.len());
-    assert_eq!(events_of_part(&transposed).unwrap(), events_of_part(&released).unwrap());
-    assert_eq!(for_clients(transposed).unwrap(), released);
+    assert!(dense.len() < released.len(), "{} of {}", dense.len(), released.len());
+    assert_eq!(events_of_part(&dense).unwrap(), events_of_part(&released).unwrap());
+    assert_eq!(scanned(&dense), scanned(&released));
+    let sent = for_clients(dense).unwrap();
+    assert_eq!(plain_sections(&sent)[2..], plain_sections(&released)[2..]);
+    assert_eq!(sent, for_clients(released).unwrap());
 }
 
 #[test]
@@ -145,6 +149,15 @@ fn a_released_block_gives_its_events_and_its_columns() {
     ];
     assert_eq!(lines, expected);
 
+    let expected = "event-a|2024-01-01 00:00:01|acme|1.25|event-b|2024-01-01 00:00:02|acme|20.00|\
+                    event-d|2024-01-01 00:00:04|acme||";
+    assert_eq!(scanned(&block), expected);
+    golden.check();
+}
+
+/// The values of the events that count.
+#[expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+fn scanned(block: &[u8]) -> String {
     let (wanted, mut rows) = (PLAN.columns().typed(), Vec::new());
     let read = |range: Range<usize>| block.get(range).map(Bytes::copy_from_slice);
     let scan = Scan {
@@ -167,8 +180,5 @@ fn a_released_block_gives_its_events_and_its_columns() {
         Ok(())
     };
     scan_slot(scan, &|_| Ok(()), &mut emit).unwrap();
-    let expected = "event-a|2024-01-01 00:00:01|acme|1.25|event-b|2024-01-01 00:00:02|acme|20.00|\
-                    event-d|2024-01-01 00:00:04|acme||";
-    assert_eq!(String::from_utf8(rows).unwrap(), expected);
-    golden.check();
+    String::from_utf8(rows).unwrap()
 }

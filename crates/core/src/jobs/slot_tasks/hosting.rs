@@ -110,6 +110,7 @@ impl Lease {
                 .map(|(_, bytes)| bytes)
                 .collect(),
             jumps: facts.jobs.get(job)?.stream().heritage.jumps.clone(),
+            density: cortado_stream::Density::of(facts.has_protocol_25()),
             request,
         })
     }
