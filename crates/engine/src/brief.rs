@@ -267,12 +267,10 @@ impl BriefPlan {
         let mut packed = Vec::new();
         for fragment in &self.dataflow.fragments {
             let Sends::Lines(operator, lines) = &fragment.sends else { return Err(Halt::Declined) };
-            let input = &mut |emit: Emit<'_>| run.run(operator, emit);
             let Some(packing) = &lines.packing else {
-                let rows = lines.typed((input, &operator.fields), run.space)?;
-                return rows.map(Made::Rows).ok_or(Halt::Declined);
+                return Ok(Made::Rows(run.rows(operator, lines)?));
             };
-            let sorted = lines.sort(input, run.space)?;
+            let sorted = lines.sort(&mut |emit| run.run(operator, emit), run.space)?;
             packed.push(lines.pack(packing, sorted, run.space).map_err(|error| match error {
                 FinalError::Rows(_) => Halt::Refused(error),
                 _ => Halt::Declined,

@@ -121,7 +121,7 @@ fn simpler_unions_and_joins_give_the_bytes_of_the_first_optimizer() {
         ),
         (
             format!("{neighbours} y.place + 1 JOIN a ON a.k = x.n AND a.j = y.place - 1"),
-            "may_hold",
+            "place = (place + 1)",
             0,
         ),
     ];

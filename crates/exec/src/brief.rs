@@ -12,8 +12,10 @@ use crate::operators::aggregate::in_one_task;
 use crate::operators::filter::passing;
 use crate::operators::join::HashJoin;
 use crate::operators::project::{project, values};
+use crate::operators::sort::Lines;
 use crate::operators::top::top;
 use crate::spill::Space;
+use crate::typed_rows::TypedRows;
 
 /// One run of the operators that [`lower_for_one_task`](crate::lower::lower_for_one_task) has made.
 pub struct BriefRun<'r> {
@@ -87,7 +89,7 @@ impl BriefRun<'_> {
                 };
                 join.run_in_memory(
                     *built,
-                    self.collect(&inputs[0])?,
+                    self.collect(&inputs[0], CHUNK_ROWS)?.take(),
                     &mut |emit| self.run(&inputs[1], emit),
                     space,
                     emit,
@@ -95,8 +97,11 @@ impl BriefRun<'_> {
             }
             Does::LocalGroups(input, grouping, expressions) => {
                 let expressions = expressions.with_values(parameters);
-                let few =
-                    grouping.aggregates.is_empty().then(|| self.collect(input)).transpose()?;
+                let few = grouping
+                    .aggregates
+                    .is_empty()
+                    .then(|| self.collect(input, CHUNK_ROWS).map(|mut all| all.take()))
+                    .transpose()?;
                 let mut feed = |emit: Emit<'_>| match &few {
                     Some(rows) => rows.clone().emit_by(CHUNK_ROWS, emit),
                     None => self.run(input, &mut |rows| rows.emit_by(CHUNK_ROWS, emit)),
@@ -110,14 +115,19 @@ impl BriefRun<'_> {
         }
     }
 
-    fn collect(&self, operator: &Operator) -> Result<Chunk, FinalError> {
+    fn collect(&self, operator: &Operator, most: usize) -> Result<Builder, FinalError> {
         let mut all = Builder::new(&operator.fields);
         self.run(operator, &mut |chunk| {
-            let fits = all.rows() + chunk.rows <= chunk.rows_within(COPY_BYTES).min(CHUNK_ROWS)
+            let fits = all.rows() + chunk.rows <= chunk.rows_within(COPY_BYTES).min(most)
                 && all.bytes() <= COPY_BYTES;
             fits.then(|| all.append(&chunk)).ok_or_else(not_brief)
         })?;
-        Ok(all.take())
+        Ok(all)
+    }
+
+    /// The result of a query.
+    pub fn rows(&self, operator: &Operator, lines: &Lines) -> Result<TypedRows, FinalError> {
+        lines.typed(self.collect(operator, usize::MAX)?)
     }
 }
 

@@ -14,7 +14,7 @@ const NO_TEXT: u64 = 0xff << 56;
 const SAMPLE: usize = 128;
 /// Runs of so many rows are found sooner than the groups of short keys.
 const LONG_RUN: usize = 8;
-/// The size of a table of spans. Those of a dictionary with half as many bytes never collide.
+/// The size of a table of spans. The spans of a dictionary below 255 bytes never collide in it.
 const SPANS: usize = 512;
 /// Marks a place without a group.
 const NONE: u32 = u32::MAX;

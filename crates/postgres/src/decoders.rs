@@ -2,6 +2,7 @@
 
 use std::io::Cursor;
 
+use cortado_engine::ResultValue;
 use cortado_engine::sql::{CopyOptions, SqlState};
 use cortado_engine::zoned::TimeZone;
 use cortado_protocol::access::ScramKeys;
@@ -56,7 +57,7 @@ pub fn read_value(id: u32, is_binary: bool, bytes: &[u8]) -> Option<String> {
 pub fn binary_value(id: u32, text: &str) -> Option<Vec<u8>> {
     let mut bytes = Vec::new();
     Codec::new(declared(id).ok()??, true)
-        .write(cortado_engine::ResultValue::Spelled(text.as_bytes()), &TimeZone::UTC, &mut bytes)
+        .write(ResultValue::Spelled(text.as_bytes()), &TimeZone::UTC, &mut bytes)
         .ok()?;
     Some(bytes)
 }

@@ -105,7 +105,7 @@ fn read_head(record: RecordRef, records: &dyn Records) -> Option<(EntryHead, usi
 
 /// The first bytes of a record usually have the heads of the entry and of its block. A scan that skips it needs no more.
 const READ_AHEAD: usize = 1 << 10;
-/// A read of fewer bytes than the first figure takes the second figure: the heads and the columns of a small block follow each other.
+/// A shorter read takes a whole [`WINDOW`], because the heads and the columns of a small block follow each other.
 const SMALL_READ: usize = 4 << 10;
 const WINDOW: usize = 24 << 10;
 

@@ -11,7 +11,7 @@ use cortado_types::wire::{DeltaError, Reader, put_bytes, put_int64, put_uint};
 const DAMAGED: DeltaError = DeltaError::Malformed("dense column");
 /// Added to the width.
 const ASCENDS: u8 = 0x80;
-/// So many bits lie in the eight bytes from their first one on. Wider numbers take whole words.
+/// The widest number that one unaligned read of eight bytes covers. Wider numbers take whole words.
 const MOST_BITS: u32 = 56;
 /// A number with so many digits fits 64 bits.
 const MOST_DIGITS: usize = 18;

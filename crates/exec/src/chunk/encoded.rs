@@ -38,7 +38,7 @@ enum Form<'b> {
     Texts(Vec<Span>, &'b [u8]),
     /// The entries, their bytes, and the codes.
     Dictionary(Vec<Span>, &'b [u8], PackedNumbers<'b>),
-    /// What a dense form has had.
+    /// The values of a dense form, which are decoded at once.
     Decoded(Values, Bytes),
 }
 

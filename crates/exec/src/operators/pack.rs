@@ -8,7 +8,7 @@ use cortado_types::wire::{Cell, Reader};
 use cortado_types::{Field, SqlState, Tally};
 
 use super::expressions::example;
-use crate::chunk::{Builder, Chunk, Vector};
+use crate::chunk::{Builder, Chunk, Coding, Vector};
 use crate::error::FinalError;
 use crate::spill::{Block, Merge, Space};
 use crate::stored::{self, Bounds};
@@ -124,7 +124,7 @@ impl Packer<'_> {
             .zip(self.fields)
             .map(|(vector, field)| Some((Vector::clone(vector), field.ty)));
         let (tally, block) = stored::pack_within(
-            (chunk.rows, crate::chunk::Coding::Compact),
+            (chunk.rows, Coding::Compact),
             columns,
             bounds,
             &mut self.packed.ranges,

@@ -49,25 +49,9 @@ impl Lines {
         sorter.finish(space)
     }
 
-    /// The rows that [`Lines::report`] would write, without a file. `None` if the input does not fit the memory.
-    pub fn typed(
-        &self,
-        (input, fields): (Feed<'_>, &[Field]),
-        space: &Space<'_>,
-    ) -> Result<Option<TypedRows>, FinalError> {
-        let (mut all, mut fits) = (Builder::new(fields), true);
+    /// The rows that [`Lines::report`] would write of this input, without a file.
+    pub(crate) fn typed(&self, mut all: Builder) -> Result<TypedRows, FinalError> {
         let selected = Vec::from_iter(self.select.iter().map(|(_, column)| *column));
-        input(&mut |chunk| {
-            chunk.pick(&selected).check_row_bytes()?;
-            fits &= chunk.rows <= chunk.rows_within(space.working().saturating_sub(all.bytes()));
-            if fits {
-                all.append(&chunk);
-            }
-            Ok(())
-        })?;
-        if !fits {
-            return Ok(None);
-        }
         let (bytes, all) = (all.bytes(), all.take());
         let limit = self.limit.map_or(usize::MAX, |limit| limit as usize);
         let wanted = self.ordered(&all)?.into_iter().skip(self.offset as usize).take(limit);
@@ -75,8 +59,10 @@ impl Lines {
         if !wanted.iter().copied().eq(0..all.rows as u32) {
             rows = rows.gather(&wanted);
         }
+        // The vectors are moved if no other chunk has them.
         drop(all);
-        Ok(Some(TypedRows::new(self.select.iter().map(|(field, _)| field.ty), rows, bytes)))
+        rows.check_row_bytes()?;
+        Ok(TypedRows::new(self.select.iter().map(|(field, _)| field.ty), rows, bytes))
     }
 
     /// The rows of a chunk in their order.

@@ -12,8 +12,9 @@ use super::zipped::Zipped;
 
 /// The last column of lines has all that is left of each line.
 const COLUMNS: usize = 64;
-/// Rows are tried, too, unless the columns have shrunk the bytes by this factor.
-const ENOUGH: [usize; 2] = [2, 10];
+/// Rows are tried, too, unless the columns have shrunk the bytes by these factors.
+const IDS_FACTOR: usize = 2;
+const LINES_FACTOR: usize = 10;
 
 /// Its stored bytes may be [`Columns`].
 #[derive(Serialize, Deserialize)]
@@ -37,7 +38,7 @@ impl Section {
         let mut rest = &ids[..];
         let texts = Vec::from_iter(lens.iter().filter_map(|len| rest.split_off(..*len as usize)));
         let columns = Columns::Ids(TextColumn::of(&texts).into());
-        Self::of_columns(&columns, ids, ENOUGH[0])
+        Self::of_columns(&columns, ids, IDS_FACTOR)
     }
 
     /// Lines that end with line feeds.
@@ -53,14 +54,14 @@ impl Section {
             return Self::of_rows(lines);
         }
         let columns = Columns::Lines(columns.iter().map(|pieces| TextColumn::of(pieces)).collect());
-        Self::of_columns(&columns, lines, ENOUGH[1])
+        Self::of_columns(&columns, lines, LINES_FACTOR)
     }
 
     /// The smaller form.
-    fn of_columns(columns: &Columns, rows: Bytes, enough: usize) -> Self {
+    fn of_columns(columns: &Columns, rows: Bytes, factor: usize) -> Self {
         let (len, stored) = (rows.len(), frame::to_postcard(columns));
         debug_assert_eq!(columns.restore(len).as_ref(), Some(&rows));
-        match (stored.len() >= len / enough).then(|| Self::of_rows(rows)) {
+        match (stored.len() >= len / factor).then(|| Self::of_rows(rows)) {
             Some(rows) if rows.0.stored.len() <= stored.len() => rows,
             _ => Self(Zipped { len, stored }),
         }

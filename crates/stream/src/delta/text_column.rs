@@ -12,8 +12,8 @@ use super::zipped::Zipped;
 const NEW: u16 = 0;
 const SAME: u16 = 1;
 const KNOWN: u16 = 2;
-/// Texts of more different bytes may have words, which planes would tear apart.
-const FEW_BYTES: usize = 24;
+/// With a larger alphabet, rows are tried, too: such texts may have words, which planes tear apart.
+const SMALL_ALPHABET: usize = 24;
 /// Most texts without a byte.
 const EMPTY_TEXTS: usize = 1 << 16;
 
@@ -120,7 +120,7 @@ impl Stems {
         for_each_byte(&lens, |in_rows, in_planes| planes[in_planes] = rows[in_rows]);
         rows.iter().for_each(|byte| occurs[usize::from(*byte)] = true);
         let planes = Zipped::new(planes.into());
-        let may_have_words = occurs.iter().filter(|occurs| **occurs).count() > FEW_BYTES;
+        let may_have_words = occurs.iter().filter(|occurs| **occurs).count() > SMALL_ALPHABET;
         let rows = may_have_words.then(|| Zipped::new(rows.into()));
         let rows = rows.filter(|rows| rows.stored.len() < planes.stored.len());
         Self {

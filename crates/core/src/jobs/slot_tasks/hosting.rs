@@ -10,6 +10,7 @@ use bytes::Bytes;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::{Coverage, EntryKey, JobId, META_SLOT, NodeId, Slot, SlotSet};
+use cortado_stream::Density;
 use cortado_views::{Address, Fences, Run};
 
 use crate::facts::Facts;
@@ -110,7 +111,7 @@ impl Lease {
                 .map(|(_, bytes)| bytes)
                 .collect(),
             jumps: facts.jobs.get(job)?.stream().heritage.jumps.clone(),
-            density: cortado_stream::Density::of(facts.has_protocol_25()),
+            density: Density::of(facts.has_protocol_25()),
             request,
         })
     }
