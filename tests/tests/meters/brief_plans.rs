@@ -204,14 +204,3 @@ fn typed_rows_have_the_bytes_of_a_result_file_in_every_format() {
     assert_eq!([&typed, &filed].map(|answer| answer["receipt"].is_null()), [true, false]);
     assert_eq!(typed["rows"], filed["rows"]);
 }
-
-#[test]
-fn a_look_up_leaves_rows_beyond_its_memory_to_the_stages_also_if_they_come_one_by_one() {
-    let meter = Meter::up(1, &["SELECT 1"]);
-    let has_stages = |bytes: u32| {
-        let rows = "(VALUES ('a'), ('b'), ('c'), ('d')) v (t)";
-        let query = format!("SELECT repeat(t, {bytes}) FROM {rows} OFFSET 9");
-        meter.send("POST", "sql?keep=false", &query).json()["receipt"].is_string()
-    };
-    assert_eq!([has_stages(10), has_stages(2_000_000)], [false, true]);
-}
