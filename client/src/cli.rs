@@ -42,7 +42,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::{CommandFactory, FromArgMatches};
-use cortado_engine::{STACK_BYTES, lend_stack};
 use cortado_local::{explain_panics, explained};
 use cortado_report::escaped;
 
@@ -51,9 +50,6 @@ use destination::Destination;
 use output::Output;
 
 use crate::{Cluster, Error, Target};
-
-/// The usual stack of a main thread.
-const OWN_STACK_BYTES: usize = 8 << 20;
 
 /// Exit code of a usage error, the same as clap's.
 const USAGE: u8 = 2;
@@ -71,7 +67,7 @@ pub fn main() -> ExitCode {
     };
     log_to_stderr();
     explain_panics();
-    match run_on_large_stack(arguments) {
+    match run(arguments) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             if !matches!(error, Error::BrokenPipe | Error::Interrupted) {
@@ -80,17 +76,6 @@ pub fn main() -> ExitCode {
             error.exit_code().into()
         }
     }
-}
-
-/// The thread of a command plans its statements itself. Otherwise each attempt to plan would start a thread.
-fn run_on_large_stack(arguments: Arguments) -> Result<(), Error> {
-    let thread =
-        std::thread::Builder::new().stack_size(STACK_BYTES + OWN_STACK_BYTES).spawn(|| {
-            lend_stack();
-            run(arguments)
-        });
-    let thread = thread.map_err(|source| Error::io("start", "the command".as_ref(), source))?;
-    thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
 fn run(arguments: Arguments) -> Result<(), Error> {
