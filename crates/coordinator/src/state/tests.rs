@@ -184,6 +184,19 @@ fn forgetting(retention: &str) -> StreamPlan {
 }
 
 #[test]
+fn a_sum_keeps_the_rows_of_a_rivals_older_revision_so_that_they_are_published_as_empty() {
+    let (plan, mut state) = (short_plan(), State::default());
+    for (node, batches, key) in [("n", 2, "sur"), ("m", 1, "norte")] {
+        let cut = Cut::from_iter([(publisher("a", false).edge(), batches)]);
+        let windows = vec![published((0, 0), 7, vec![(format!("0\u{1f}{key}\u{1f}{key}"), 7)])];
+        let batch = OutputBatch { windows, ..OutputBatch::new(cut, 1_000) };
+        state.published(seconds(1), &plan, one((Edge::output(node.parse().unwrap(), 1), 0), batch));
+    }
+    let sums = state.windows.counted_by_part(&plan).into_iter().map(|((_, key), sum)| (key, sum));
+    assert_eq!(Vec::from_iter(sums), [("norte".to_owned(), 0), ("sur".to_owned(), 7)]);
+}
+
+#[test]
 fn the_oldest_windows_go_when_events_have_more_bytes_than_are_kept() {
     let publishers = [publisher("a", false), publisher("b", false)];
     let log = log(&publishers);

@@ -106,12 +106,17 @@ impl Windows {
     ) {
         let PublishedWindow { key, counted, duplicates, conflicts, paths, groups, alerts } =
             published;
+        let texts = &mut self.texts;
+        let paths: Tally =
+            paths.into_iter().map(|(path, count)| (texts.share(&path), count)).collect();
         if index.cut_of(key).is_some_and(|before| !is_newer(&round.cut, before)) {
+            for span in plan.spans_of(key) {
+                self.spans.entry(span).or_default().note_rows(span, &paths);
+            }
             return;
         }
-        let texts = &mut self.texts;
         let revision = Revision {
-            paths: paths.into_iter().map(|(path, count)| (texts.share(&path), count)).collect(),
+            paths,
             groups: groups
                 .into_iter()
                 .map(|(group, count)| (texts.share(&group_key(&group)), count))

@@ -46,6 +46,14 @@ impl SpanSum {
         self.windows += 1;
     }
 
+    /// Notes the paths of a revision that does not count. Readers have its rows, so the rows of the whole span must replace them.
+    pub(super) fn note_rows(&mut self, key: WindowKey, window: &Tally) {
+        let sums = Arc::make_mut(&mut self.paths);
+        for (path, _) in window.iter().filter(|(path, _)| Span::has_path(key, path)) {
+            sums.entry(Arc::clone(path)).or_default();
+        }
+    }
+
     /// Takes out a revision that was added.
     pub(super) fn remove(&mut self, key: WindowKey, window: &Tally) {
         let sums = Arc::make_mut(&mut self.paths);
