@@ -125,6 +125,7 @@ fn next_piece<'l>(from: &mut &'l [u8], column: usize) -> Option<(&'l [u8], usize
 
 #[cfg(test)]
 mod tests {
+    use cortado_protocol::wide_hash;
     use proptest::collection::vec;
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
@@ -145,6 +146,7 @@ mod tests {
             let ids = Bytes::from(texts.concat());
             let lines = Bytes::from(String::from_iter(texts.iter().map(|text| format!("{text}\n"))));
             for (section, rows) in [(Section::of_ids(ids.clone(), &lens), ids), (Section::of_lines(lines.clone()), lines)] {
+                prop_assert_eq!(section.columns().and_then(|all| all.restore(rows.len() + 1)), None);
                 prop_assert_eq!(section.plain(), Some(rows));
                 let mut bytes = frame::to_postcard(&section).to_vec();
                 let at = damage.0 % bytes.len();
@@ -153,6 +155,19 @@ mod tests {
                 prop_assert!(read.plain().is_none_or(|plain| plain.len() == read.len()));
             }
         }
+    }
+
+    #[test]
+    fn a_random_uuid_behind_a_source_takes_less_than_17_bytes() {
+        let id = |number: u32| {
+            let mut uuid = format!("{:032x}", wide_hash(&number.to_le_bytes()));
+            [20, 16, 12, 8].into_iter().for_each(|at| uuid.insert(at, '-'));
+            format!("{}/{uuid}", ["eu", "gateway"][number as usize % 2])
+        };
+        let ids = Vec::from_iter((0..2_000).map(id));
+        let lens = Vec::from_iter(ids.iter().map(|id| id.len() as u32));
+        let stored = frame::to_postcard(&Section::of_ids(ids.concat().into(), &lens));
+        assert!(stored.len() < 17 * 2_000, "{}", stored.len());
     }
 
     #[test]
