@@ -17,7 +17,7 @@ pub(crate) use self::encoded::Encoded;
 pub use self::encoding::Coding;
 pub use self::events::{EventChunk, EventRows, VisitEvents};
 pub(crate) use self::rows::Feed;
-pub use self::rows::{CHUNK_ROWS, COPY_BYTES, Chunk, Emit, rows_where};
+pub use self::rows::{CHUNK_ROWS, COPY_BYTES, Chunk, Emit};
 pub use self::spooled::Spooled;
 pub use self::vector::Vector;
 pub(crate) use self::width::check_encoded;

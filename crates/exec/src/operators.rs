@@ -9,7 +9,7 @@ pub mod expressions;
 pub mod filter;
 pub mod grouping_sets;
 pub mod join;
-pub mod key_set;
+mod key_set;
 pub mod pack;
 pub mod project;
 pub mod pushdown;

@@ -84,9 +84,17 @@ pub(crate) fn write_row<T: AsRef<[u8]>>(
     row: impl IntoIterator<Item = Option<T>>,
     out: &mut Vec<u8>,
 ) {
+    write_line(row, out, |text, out| write_text(text.as_ref(), out));
+}
+
+fn write_line<T>(
+    row: impl IntoIterator<Item = Option<T>>,
+    out: &mut Vec<u8>,
+    mut write: impl FnMut(T, &mut Vec<u8>),
+) {
     for (at, value) in row.into_iter().enumerate() {
         out.extend((at > 0).then_some(b','));
-        value.inspect(|text| write_text(text.as_ref(), out));
+        value.into_iter().for_each(|value| write(value, out));
     }
     out.push(b'\n');
 }
@@ -107,11 +115,8 @@ pub(crate) fn of_typed<'n>(names: impl Iterator<Item = &'n str>, rows: &TypedRow
     let (mut out, mut buffer) = (Vec::new(), Vec::new());
     write_row(names.map(Some), &mut out);
     for row in 0..rows.rows() {
-        for column in 0..rows.width() {
-            out.extend((column > 0).then_some(b','));
-            rows.value(row, column).inspect(|value| write_text(value.text(&mut buffer), &mut out));
-        }
-        out.push(b'\n');
+        let values = (0..rows.width()).map(|column| rows.value(row, column));
+        write_line(values, &mut out, |value, out| write_text(value.text(&mut buffer), out));
     }
     out
 }

@@ -1,8 +1,8 @@
 //! A packed list of numbers: the least one, a width of 0, 1, 2, 4 or 8 bytes, and each number's distance from the least
 //! one in that width.
 
-use crate::vectorized;
 use crate::wire::{DeltaError, Reader, put_int64};
+use crate::{rows_where, vectorized};
 
 pub fn put_numbers(out: &mut Vec<u8>, numbers: &[i64]) {
     fn put<const WIDTH: usize>(out: &mut Vec<u8>, numbers: &[i64], least: i64) {
@@ -61,7 +61,7 @@ pub struct PackedNumbers<'b> {
     bytes: &'b [u8],
 }
 
-/// Evaluates `$body` with an iterator over the selected rows and their numbers. Each width gets loops of its own.
+/// Evaluates `$body` with an iterator over the numbers of the selected rows. Each width gets loops of its own.
 macro_rules! with_rows {
     ($list:ident, $rows:ident, |$all:ident| $body:expr) => {
         match $list.width {
@@ -75,10 +75,10 @@ macro_rules! with_rows {
     (@ $items:expr, $list:ident, $rows:ident, $all:ident, $body:expr) => {{
         let (items, least) = (&$items[..], $list.least);
         if let Some(rows) = $rows {
-            let $all = rows.iter().map(move |row| (*row, unpack(least, items[*row as usize])));
+            let $all = rows.iter().map(move |row| unpack(least, items[*row as usize]));
             $body
         } else {
-            let $all = items.iter().enumerate().map(move |(row, item)| (row as u32, unpack(least, *item)));
+            let $all = items.iter().map(move |item| unpack(least, *item));
             $body
         }
     }};
@@ -108,25 +108,17 @@ impl<'b> PackedNumbers<'b> {
     }
 
     #[inline]
-    pub fn map<T>(self, rows: SomeRows<'_>, mut make: impl FnMut(i64) -> T) -> Vec<T> {
-        with_rows!(self, rows, |all| all.map(move |(_, number)| make(number)).collect())
+    pub fn map<T>(self, rows: SomeRows<'_>, make: impl FnMut(i64) -> T) -> Vec<T> {
+        with_rows!(self, rows, |all| all.map(make).collect())
     }
 
     /// Those of the rows whose numbers pass.
     #[inline]
     pub fn select(self, rows: SomeRows<'_>, passes: impl Fn(i64) -> bool) -> Vec<u32> {
-        vectorized(
-            #[inline(always)]
-            || {
-                let (mut passed, mut count) =
-                    (vec![0; rows.map_or(self.count, <[u32]>::len) + 1], 0);
-                with_rows!(self, rows, |all| for (row, number) in all {
-                    passed[count] = row;
-                    count += usize::from(passes(number));
-                });
-                passed.truncate(count);
-                passed
-            },
-        )
+        let mut passed = with_rows!(self, rows, |all| rows_where(all.map(&passes)));
+        if let Some(rows) = rows {
+            passed.iter_mut().for_each(|at| *at = rows[*at as usize]);
+        }
+        passed
     }
 }

@@ -12,7 +12,6 @@ use cortado_exec::operators::bloom::Bloom;
 use cortado_exec::operators::expand::expand;
 use cortado_exec::operators::expressions::Expressions;
 use cortado_exec::operators::filter::passing;
-use cortado_exec::operators::key_set::KeySet;
 use cortado_exec::operators::project::{project, values};
 use cortado_exec::operators::pushdown::{Predicate, Pushdown};
 use cortado_exec::operators::recursion::Rounds;
@@ -235,9 +234,7 @@ impl Task<'_> {
                 self.run_with(input, hints, &mut |chunk| project((kept, computed), &chunk, emit))
             }
             Does::BroadcastJoin { join, built: (side, exchange), probing } => {
-                let mut probe = |keys: Option<&KeySet>, emit: Emit<'_>| {
-                    let own =
-                        keys.map(|keys| Predicate::of_keys(join.input(side.other()).keys[0], keys));
+                let mut probe = |own: Option<Predicate<'_>>, emit: Emit<'_>| {
                     self.run_with(probing, &[own.as_slice(), hints].concat(), emit)
                 };
                 join.run((*side, &self.take(*exchange, META_SLOT)), &mut probe, memory, emit)

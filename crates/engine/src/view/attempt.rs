@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use cortado_exec::chunk::{CHUNK_ROWS, Chunk, Emit, rows_where};
+use cortado_exec::chunk::{CHUNK_ROWS, Chunk, Emit};
 use cortado_exec::dataflow::{Dataflow, Does, Operator};
 use cortado_exec::error::FinalError;
 use cortado_exec::lower::lost_column;
@@ -14,6 +14,7 @@ use cortado_exec::operators::join::Prober;
 use cortado_exec::operators::project::{project, values};
 use cortado_exec::spill::Space;
 use cortado_logical::Side;
+use cortado_types::rows_where;
 
 use super::definition::Definition;
 use super::rules::{FAN_OUT, TABLE_ROWS};

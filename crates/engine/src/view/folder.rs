@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use cortado_exec::chunk::{Builder, CHUNK_ROWS, COPY_BYTES, Chunk, EventChunk, Vector, rows_where};
+use cortado_exec::chunk::{Builder, CHUNK_ROWS, COPY_BYTES, Chunk, EventChunk, Vector};
 use cortado_exec::dataflow::{Does, Operator, Sends};
 use cortado_exec::error::FinalError;
 use cortado_exec::group::group_rows;
@@ -11,6 +11,7 @@ use cortado_exec::operators::expressions::Evaluated;
 use cortado_exec::partial::Grouped;
 use cortado_expr::NodeId;
 use cortado_types::batch::VALUE;
+use cortado_types::rows_where;
 use cortado_types::wire::Cell;
 
 use super::attempt::{Attempt, halves, numbers, too_long, too_many_rows};

@@ -3,7 +3,6 @@
 use std::rc::Rc;
 
 use cortado_types::batch::Values;
-use cortado_types::vectorized;
 
 use super::vector::Vector;
 use crate::error::FinalError;
@@ -64,21 +63,4 @@ impl Chunk {
     pub fn select(self, rows: &[u32]) -> Self {
         if rows.len() == self.rows { self } else { self.gather(rows) }
     }
-}
-
-/// The rows for which `is_taken` holds. It has no branch, since none could be predicted.
-#[inline]
-pub fn rows_where(is_taken: impl ExactSizeIterator<Item = bool>) -> Vec<u32> {
-    vectorized(
-        #[inline(always)]
-        || {
-            let (mut rows, mut taken) = (vec![0; is_taken.len() + 1], 0);
-            for (row, is_taken) in is_taken.enumerate() {
-                rows[taken] = row as u32;
-                taken += usize::from(is_taken);
-            }
-            rows.truncate(taken);
-            rows
-        },
-    )
 }

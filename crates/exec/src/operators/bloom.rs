@@ -1,7 +1,9 @@
 //! A Bloom filter of the keys of a join, in which all bits of a key are in one word. Tasks send 32 bits of each key's
 //! hash, and every reader builds the same filter of them.
 
-use crate::chunk::{Chunk, rows_where};
+use cortado_types::rows_where;
+
+use crate::chunk::Chunk;
 use crate::error::FinalError;
 use crate::group::mix;
 use crate::spill::Run;
@@ -21,20 +23,32 @@ impl Bloom {
 
     /// The filter of all that was sent.
     pub fn new(sent: &[Run]) -> Result<Self, FinalError> {
-        let keys = sent.iter().map(Run::len).sum::<u64>() / 4;
-        let mut bloom = Self(vec![0; (keys * BITS_PER_KEY / 64).clamp(1, MOST_WORDS) as usize]);
+        let mut bloom = Self::empty(sent.iter().map(Run::len).sum::<u64>() / 4);
         for hashes in sent {
-            for hash in hashes.read()?.as_chunks().0 {
-                let (word, bits) = bloom.place(u32::from_le_bytes(*hash));
-                bloom.0[word] |= bits;
-            }
+            let hashes = hashes.read()?;
+            hashes.as_chunks().0.iter().for_each(|hash| bloom.insert(u32::from_le_bytes(*hash)));
         }
         Ok(bloom)
     }
 
-    /// The rows whose keys may have been sent.
+    /// A filter with room for so many keys.
+    pub(super) fn empty(keys: u64) -> Self {
+        Self(vec![0; (keys * BITS_PER_KEY / 64).clamp(1, MOST_WORDS) as usize])
+    }
+
+    #[inline]
+    pub(super) fn insert(&mut self, hash: u32) {
+        let (word, bits) = self.place(hash);
+        self.0[word] |= bits;
+    }
+
+    /// The rows whose keys it may have.
     pub fn passing(&self, chunk: &Chunk, keys: &[usize]) -> Vec<u32> {
-        let places = chunk.hashes(keys).into_iter().map(|hash| self.place(hash as u32));
+        self.passing_hashes(&chunk.hashes(keys))
+    }
+
+    pub(super) fn passing_hashes(&self, hashes: &[u64]) -> Vec<u32> {
+        let places = hashes.iter().map(|hash| self.place(*hash as u32));
         rows_where(places.map(|(word, bits)| self.0[word] & bits == bits))
     }
 

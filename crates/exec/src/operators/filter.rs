@@ -2,9 +2,10 @@
 
 use cortado_expr::NodeId;
 use cortado_types::batch::{ERROR, NULL, VALUE, Values};
+use cortado_types::rows_where;
 
 use super::expressions::{Evaluated, Expressions};
-use crate::chunk::{Chunk, rows_where};
+use crate::chunk::Chunk;
 use crate::error::FinalError;
 
 /// The places of these rows. A condition that is false or null guards the others against errors.

@@ -6,14 +6,13 @@ mod table;
 use std::rc::Rc;
 
 use cortado_logical::{JoinKind, Side};
-use cortado_types::Field;
-use cortado_types::SqlState;
+use cortado_types::{Field, SqlState, rows_where};
 
 use self::table::{ROW_BYTES, Table, Then};
 use super::expressions::{Expressions, example};
 use super::filter::passing;
-use super::key_set::KeySet;
-use crate::chunk::{Builder, CHUNK_ROWS, Chunk, Emit, Feed, Spooled, Vector, rows_where};
+use super::pushdown::Predicate;
+use crate::chunk::{Builder, CHUNK_ROWS, Chunk, Emit, Feed, Spooled, Vector};
 use crate::error::FinalError;
 use crate::spill::Space;
 
@@ -38,8 +37,8 @@ pub struct Input {
     pub kept: Vec<usize>,
 }
 
-/// Makes the probing rows, once. It may leave out those whose first key is not in the set.
-type Probing<'p> = &'p mut dyn FnMut(Option<&KeySet>, Emit<'_>) -> Result<(), FinalError>;
+/// Makes the probing rows, once. It may leave out those that fail the hint.
+type Probing<'p> = &'p mut dyn FnMut(Option<Predicate<'_>>, Emit<'_>) -> Result<(), FinalError>;
 
 /// How many matches each row has, up to 255.
 type Matches = Vec<u8>;
@@ -84,8 +83,10 @@ impl HashJoin {
         let (other, mut next) = (built.other(), 0);
         let mut prober = self.next_table((built, rows), &mut next, memory)?;
         if next == rows.chunks.len() {
-            let keys = prober.table.key_set().filter(|_| self.kind.needs_match(other));
-            probing(keys.as_deref(), &mut |chunk| prober.join(chunk, space, emit))?;
+            let filter = Rc::clone(&prober.table.filter);
+            let hint =
+                filter.hint(&self.input(other).keys).filter(|_| self.kind.needs_match(other));
+            probing(hint, &mut |chunk| prober.join(chunk, space, emit))?;
             return prober.finish(emit);
         }
         let mut spooled = Spooled::default();

@@ -11,7 +11,7 @@ use cortado_types::vectorized;
 const RANGE_PER_KEY: u64 = 96;
 const FREE_RANGE: u64 = 1 << 18;
 
-pub struct KeySet {
+pub(crate) struct KeySet {
     least: i64,
     most: i64,
     /// A bit for each number from the least one on. The last word is empty.

@@ -12,13 +12,14 @@ use std::rc::Rc;
 
 use cortado_protocol::part::{Bound, Span};
 use cortado_types::packed::SomeRows;
+use cortado_types::rows_where;
 use cortado_types::wire::Cell;
 
 use super::bloom::Bloom;
 use super::expressions::Expressions;
 use super::filter::passing;
 use super::key_set::KeySet;
-use crate::chunk::{Chunk, rows_where};
+use crate::chunk::Chunk;
 use crate::error::FinalError;
 use crate::stored::lazy::LazyVector;
 
@@ -42,7 +43,7 @@ enum Test<'p> {
 }
 
 impl<'p> Predicate<'p> {
-    pub fn of_keys(column: usize, keys: &'p KeySet) -> Self {
+    pub(super) fn of_keys(column: usize, keys: &'p KeySet) -> Self {
         Self { columns: vec![column], test: Test::Keys(keys) }
     }
 

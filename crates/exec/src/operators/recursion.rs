@@ -4,11 +4,11 @@ use std::rc::Rc;
 
 use cortado_logical::{JoinKind, Side};
 use cortado_types::budget::mebi;
-use cortado_types::{Field, SqlState};
+use cortado_types::{Field, SqlState, rows_where};
 use hashbrown::HashSet;
 
 use super::join::{HashJoin, Input};
-use crate::chunk::{Builder, COPY_BYTES, Chunk, Emit, Feed, Spooled, Vector, rows_where};
+use crate::chunk::{Builder, COPY_BYTES, Chunk, Emit, Feed, Spooled, Vector};
 use crate::error::FinalError;
 use crate::spill::Space;
 

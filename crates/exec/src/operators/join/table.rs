@@ -1,13 +1,16 @@
-//! The hash table of a join: chains of rows, with a small Bloom filter in the head of each (Leis et al.,
-//! "Morsel-Driven Parallelism", SIGMOD 2014). A [`KeySet`] replaces the hashes where it can.
+//! The hash table of a join: chains of rows behind a [`Bloom`] filter, which stays in the caches when the chains do not.
+//! A [`KeySet`] replaces the hashes where it can.
 
 use std::borrow::Cow;
 use std::rc::Rc;
 
 use cortado_types::batch::{Column, VALUE, Values};
+use cortado_types::rows_where;
 
-use crate::chunk::{Chunk, rows_where};
+use crate::chunk::Chunk;
+use crate::operators::bloom::Bloom;
 use crate::operators::key_set::KeySet;
+use crate::operators::pushdown::Predicate;
 
 /// Memory for each row beside its values.
 pub(super) const ROW_BYTES: usize = 44;
@@ -17,20 +20,28 @@ const END: u32 = 0;
 /// The built side of a join, with its rows chained by the hashes of their keys.
 pub(super) struct Table {
     pub(super) rows: Chunk,
-    index: Index,
+    pub(super) filter: Rc<KeyFilter>,
+    /// Where the chains begin: at the rank of each key, or at its hash.
+    heads: Vec<u32>,
     next: Vec<u32>,
 }
 
-/// Where the chains begin.
-enum Index {
-    /// Each key has its own chain, at its rank.
-    Ranked(Rc<KeySet>, Vec<u32>),
-    Hashed {
-        keys: Chunk,
-        hashes: Vec<u64>,
-        /// The filter in the high half, and the first row in the low one.
-        heads: Vec<u64>,
-    },
+/// Tells which keys a table may have.
+pub(super) enum KeyFilter {
+    Exact(KeySet),
+    /// With the keys of the rows, and their hashes.
+    Hashed(Bloom, Chunk, Vec<u64>),
+}
+
+impl KeyFilter {
+    /// Drops probing rows that have no match by these columns.
+    pub(super) fn hint(&self, keys: &[usize]) -> Option<Predicate<'_>> {
+        let first = *keys.first()?;
+        Some(match self {
+            Self::Exact(set) => Predicate::of_keys(first, set),
+            Self::Hashed(bloom, ..) => Predicate::of_bloom(keys, bloom),
+        })
+    }
 }
 
 /// What a probe does after a match.
@@ -38,12 +49,6 @@ enum Index {
 pub(super) enum Then {
     NextMatch,
     NextRow,
-}
-
-/// The partition has taken the highest bits of a hash, and the place of the head takes the lowest.
-#[inline(always)]
-fn filter_bits(hash: u64) -> u64 {
-    1 << (32 + (hash >> 40 & 31)) | 1 << (32 + (hash >> 45 & 31))
 }
 
 impl Table {
@@ -59,10 +64,12 @@ impl Table {
             for (rank, row) in ranks.into_iter().zip(all) {
                 next[row as usize] = std::mem::replace(&mut heads[rank as usize], row + 1);
             }
-            return Self { rows, index: Index::Ranked(set.into(), heads), next };
+            return Self { rows, filter: KeyFilter::Exact(set).into(), heads, next };
         }
         let (hashes, keys) = (rows.hashes(keys), rows.pick(keys));
-        let mut heads = vec![0_u64; (2 * rows.rows).next_power_of_two()];
+        let mut bloom = Bloom::empty(rows.rows as u64);
+        // The partition has taken the highest bits of a hash, and the place of the head takes the lowest.
+        let mut heads = vec![END; (2 * rows.rows).next_power_of_two()];
         let (mask, mut next) = (heads.len() - 1, vec![END; rows.rows]);
         let with_nulls = keys
             .vectors
@@ -72,16 +79,11 @@ impl Table {
         let with_nulls: Vec<_> = with_nulls.map(|(key, _)| key).collect();
         for (row, hash) in hashes.iter().enumerate() {
             if with_nulls.iter().all(|key| key.cell(row).is_some()) {
-                let head = &mut heads[*hash as usize & mask];
-                next[row] = *head as u32;
-                *head = *head >> 32 << 32 | filter_bits(*hash) | (row as u64 + 1);
+                next[row] = std::mem::replace(&mut heads[*hash as usize & mask], row as u32 + 1);
+                bloom.insert(*hash as u32);
             }
         }
-        Self { rows, index: Index::Hashed { keys, hashes, heads }, next }
-    }
-
-    pub(super) fn key_set(&self) -> Option<Rc<KeySet>> {
-        if let Index::Ranked(set, _) = &self.index { Some(Rc::clone(set)) } else { None }
+        Self { rows, filter: KeyFilter::Hashed(bloom, keys, hashes).into(), heads, next }
     }
 
     /// The rows of the table and of the chunk that match, if it is plain that no key is in the table twice.
@@ -89,10 +91,10 @@ impl Table {
         if keys.is_empty() && self.rows.rows == 1 {
             return Some([vec![0; chunk.rows], (0..chunk.rows as u32).collect()]);
         }
-        let Index::Ranked(set, heads) = &self.index else { return None };
+        let KeyFilter::Exact(set) = &*self.filter else { return None };
         (set.len() == self.rows.rows).then(|| {
             let [mut found, rows] = members(set, &chunk.vectors[keys[0]].column);
-            found.iter_mut().for_each(|rank| *rank = heads[*rank as usize] - 1);
+            found.iter_mut().for_each(|rank| *rank = self.heads[*rank as usize] - 1);
             [found, rows]
         })
     }
@@ -104,12 +106,12 @@ impl Table {
         (chunk, keys): (&Chunk, &[usize]),
         mut visit: impl FnMut(u32, u32) -> Result<Then, E>,
     ) -> Result<(), E> {
-        let (own_keys, own_hashes, heads) = match &self.index {
-            Index::Hashed { keys, hashes, heads } => (keys, hashes, heads),
-            Index::Ranked(set, heads) => {
+        let (bloom, own_keys, own_hashes) = match &*self.filter {
+            KeyFilter::Hashed(bloom, keys, hashes) => (bloom, keys, hashes),
+            KeyFilter::Exact(set) => {
                 let [ranks, rows] = members(set, &chunk.vectors[keys[0]].column);
                 for (rank, row) in ranks.into_iter().zip(rows) {
-                    let mut link = heads[rank as usize];
+                    let mut link = self.heads[rank as usize];
                     while link != END && visit(row, link - 1)? == Then::NextMatch {
                         link = self.next[link as usize - 1];
                     }
@@ -123,10 +125,10 @@ impl Table {
             pairs().map(|(theirs, own)| theirs.plain().zip(own.plain())).collect();
         match plain.as_deref() {
             Some([(theirs, own)]) => {
-                self.walk(heads, &hashes, |row, other| theirs[row] == own[other], visit)
+                self.walk(bloom, &hashes, |row, other| theirs[row] == own[other], visit)
             }
             Some(all) => self.walk(
-                heads,
+                bloom,
                 &hashes,
                 |row, other| all.iter().all(|(theirs, own)| theirs[row] == own[other]),
                 visit,
@@ -136,7 +138,7 @@ impl Table {
                     hashes[row] == own_hashes[other]
                         && pairs().all(|(theirs, own)| theirs.cell(row) == own.cell(other))
                 };
-                self.walk(heads, &hashes, equal, visit)
+                self.walk(bloom, &hashes, equal, visit)
             }
         }
     }
@@ -144,15 +146,15 @@ impl Table {
     #[inline(never)]
     fn walk<E>(
         &self,
-        heads: &[u64],
+        bloom: &Bloom,
         hashes: &[u64],
         equal: impl Fn(usize, usize) -> bool,
         mut visit: impl FnMut(u32, u32) -> Result<Then, E>,
     ) -> Result<(), E> {
-        let mask = heads.len() - 1;
-        let may_match = |hash: &u64| !heads[*hash as usize & mask] & filter_bits(*hash) == 0;
-        for row in rows_where(hashes.iter().map(may_match)) {
-            let mut link = heads[hashes[row as usize] as usize & mask] as u32;
+        let (rows, mask) = (bloom.passing_hashes(hashes), self.heads.len() - 1);
+        // In a loop of their own, the cache misses overlap.
+        let head = |row: &u32| self.heads[hashes[*row as usize] as usize & mask];
+        for (mut link, row) in Vec::from_iter(rows.iter().map(head)).into_iter().zip(rows) {
             while link != END {
                 let other = link - 1;
                 if equal(row as usize, other as usize) && visit(row, other)? == Then::NextRow {
