@@ -60,7 +60,7 @@ pub use cortado_types::time_format::FormatError;
 pub use cortado_types::wire::{Cell, DeltaError};
 pub use cortado_types::{
     CatalogObject, ColumnType, Field, Numeric, ObjectKind, Tally, TimeReader, Type, array, float,
-    instant, postgres, respelled, unit, zoned,
+    instant, postgres, respelled, steps, unit, zoned,
 };
 
 pub use self::checks::Checks;

@@ -127,7 +127,7 @@ impl BriefRun<'_> {
 
     /// The result of a query.
     pub fn rows(&self, operator: &Operator, lines: &Lines) -> Result<TypedRows, FinalError> {
-        lines.typed(self.collect(operator, usize::MAX)?)
+        lines.typed(self.collect(operator, usize::MAX)?)?.ok_or_else(not_brief)
     }
 }
 

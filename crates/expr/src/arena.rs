@@ -1,10 +1,17 @@
 //! A string arena for the texts that functions make. They are kept behind those of the batch, within a limit.
 
 use cortado_types::batch::{Span, Texts};
+use cortado_types::steps::{self, Interrupted};
 
-/// The functions make more texts of a batch than there is memory for.
+/// The functions make more texts of a batch than there is memory for, or they are [interrupted](steps).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Full;
+
+impl From<Interrupted> for Full {
+    fn from(Interrupted: Interrupted) -> Self {
+        Self
+    }
+}
 
 /// The texts of a batch, and those that the function at work adds.
 pub(crate) struct StringArena<'a> {
@@ -33,6 +40,7 @@ impl<'a> StringArena<'a> {
         if text.len() > self.room - self.bytes.len() {
             return Err(Full);
         }
+        steps::take(1 + text.len())?;
         self.bytes.extend_from_slice(text);
         Ok(())
     }

@@ -1,13 +1,20 @@
 //! Computes expressions that read no column, while they are compiled.
 
 use cortado_types::batch::{Batch, NULL, VALUE};
+use cortado_types::steps;
 use cortado_types::wire::Cell;
 
 use crate::eval::Evaluation;
+use crate::fuel;
+use crate::function::Function;
 use crate::program::{Node, NodeId, Op, Program};
 
 /// Most bytes of the texts that functions make for a constant.
 const TEXT_BYTES: usize = 1_024;
+/// Most [steps] of a constant. What needs more is computed when the plan runs, where it can be cancelled.
+const STEPS: usize = 8 << 20;
+/// Without a regular expression, so many further steps are free for each byte of the literals. Deep JSON needs them.
+const STEPS_PER_BYTE: usize = 256;
 
 /// The value of an expression that is the same for all rows.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,7 +55,18 @@ impl Program {
         };
         let side = alone.literals.clone();
         let batch = Batch { payload: &[], side, rows: 1, columns: Vec::new() };
-        let evaluation = Evaluation::new(&alone, batch, TEXT_BYTES + more).ok()?;
+        let has_regex =
+            alone.nodes.iter().any(|node| matches!(node.op, Op::Call(Function::Regex(_), _)));
+        let (free, mut taken) =
+            (if has_regex { 0 } else { STEPS_PER_BYTE * alone.literals.len() }, 0);
+        let goes_on = move |steps: usize| {
+            taken += steps;
+            fuel::spend(steps.min(taken.saturating_sub(free)).min(STEPS) / 2);
+            taken <= free + STEPS
+        };
+        let evaluation =
+            steps::watched(goes_on, || Evaluation::new(&alone, batch, TEXT_BYTES + more));
+        let evaluation = evaluation.ok()?.ok()?;
         let column = evaluation.column(root);
         match (column.state(0), column.cell(0, evaluation.texts())) {
             (VALUE, Cell::Number(value)) => Some(Constant::Number(value)),

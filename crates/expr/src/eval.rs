@@ -1,7 +1,7 @@
 //! Evaluates a table's program over a batch: each node once, in order.
 
 use cortado_types::batch::{Batch, Column, NULL, Span, Texts, Values};
-use cortado_types::{Type, instant};
+use cortado_types::{Type, instant, steps};
 
 use crate::arena::{Full, StringArena};
 use crate::arguments::Arguments;
@@ -28,6 +28,8 @@ impl<'a> Evaluation<'a> {
                 Op::Number(_) | Op::Text(..) if !program.constants.contains(&id) => None,
                 _ => Some(evaluation.evaluate(id, &mut room)?),
             };
+            // After an interruption, the column may have any values.
+            steps::take(evaluation.batch.rows)?;
             evaluation.results.push(column);
         }
         Ok(evaluation)

@@ -1,4 +1,7 @@
 //! The inner loops: one operation over whole columns.
+//!
+//! They can be [interrupted](steps). Taking a text from an operand counts its bytes, and the loops over rows here look for an
+//! interruption. So a kernel counts steps itself only where the work for one row is more than linear.
 
 pub(super) mod arithmetic;
 pub(super) mod arrays;
@@ -17,13 +20,16 @@ pub(super) mod times;
 
 use std::borrow::Cow;
 
-use cortado_types::Type;
 use cortado_types::batch::{Column, ERROR, Span, VALUE, Values};
+use cortado_types::{Type, steps};
 
 use crate::arena::Full;
 
 /// The numbers of 38 digits end here.
 const LIMIT: u128 = 10u128.pow(cortado_types::decimal::MAX_DIGITS as u32);
+
+/// The steps of a row beside those for its texts. Shorter texts count as nothing.
+const ROW_STEPS: usize = 64;
 
 /// A column, or one value for every row.
 #[derive(Clone, Copy)]
@@ -102,7 +108,20 @@ impl Operand<'_> {
         }
     }
 
+    /// The text of a row, which is about to be read.
+    #[inline]
     fn span(&self, row: usize) -> Span {
+        let span = self.unread_span(row);
+        let len = span.1.saturating_sub(span.0) as usize;
+        if len > ROW_STEPS {
+            // The loop over the rows ends at an interruption.
+            let _ = steps::take(len);
+        }
+        span
+    }
+
+    #[inline]
+    fn unread_span(&self, row: usize) -> Span {
         match self {
             Self::Text(span) => *span,
             Self::Column(Column { values: Values::Texts(spans), .. }) => spans[row],
@@ -170,6 +189,7 @@ pub(super) fn map(operand: Operand<'_>, rows: usize, f: impl Fn(i64) -> i64) -> 
 /// Whether `f` holds, for the rows that have a value.
 #[inline]
 fn truths(states: Vec<u8>, rows: usize, f: impl Fn(usize) -> bool) -> Column {
+    let f = |row| steps::take(1).is_ok() && f(row);
     let values = if states.is_empty() {
         (0..rows).map(|row| i64::from(f(row))).collect()
     } else {
@@ -188,6 +208,7 @@ fn spans(
     let mut spans = vec![(0, 0); rows];
     for (row, span) in spans.iter_mut().enumerate() {
         if states.get(row).is_none_or(|state| *state == VALUE) {
+            steps::take(ROW_STEPS)?;
             *span = f(row)?;
         }
     }
@@ -228,6 +249,9 @@ fn checked(
     for (row, value) in values.iter_mut().enumerate() {
         if states.get(row).is_some_and(|state| *state != VALUE) {
             continue;
+        }
+        if steps::take(1).is_err() {
+            break;
         }
         let result = f(row);
         match result.map(|result| (result, i64::try_from(result))) {

@@ -1,16 +1,14 @@
 //! What a call searches with: a set, a `like` pattern or a regular expression. It is built once for a program.
 
+mod pike;
+mod regex;
+
 use cortado_types::wire::Cell;
 use hashbrown::HashSet;
-use regex::{Regex, RegexBuilder};
 
-use crate::error::CompileError;
-use crate::fuel;
+pub(crate) use self::regex::{Groups, Regex};
 use crate::function::Function;
 use crate::pattern::Pattern;
-
-/// Most memory of a compiled regular expression, in bytes.
-const REGEX_BYTES: usize = 2 << 20;
 
 /// A compiled set, `like` pattern or regular expression.
 #[derive(Clone, Debug)]
@@ -47,7 +45,7 @@ impl Matcher {
         let pattern = || std::str::from_utf8(texts.first()?).ok();
         match function {
             Function::Like(escape) => Pattern::new(pattern()?, escape).ok().map(Self::Pattern),
-            Function::Regex(_) => regex(pattern()?).ok().map(Self::Regex),
+            Function::Regex(_) => Regex::new(pattern()?).ok().map(Self::Regex),
             _ if texts.is_empty() => {
                 numbers.sort_unstable();
                 Some(Self::Numbers(numbers))
@@ -72,47 +70,4 @@ impl Matcher {
             Self::Regex(regex) => std::str::from_utf8(text).is_ok_and(|text| regex.is_match(text)),
         }
     }
-}
-
-/// About the steps to ignore case. That visits every character of each class, however small the automaton is.
-fn folding_steps(pattern: &str) -> usize {
-    let has_flag =
-        |group: &str| group.chars().take_while(char::is_ascii_alphabetic).any(|flag| flag == 'i');
-    if !pattern.split("(?").skip(1).any(has_flag) {
-        return 0;
-    }
-    let has_escape =
-        |kinds: &[char]| pattern.split('\\').skip(1).any(|rest| rest.starts_with(kinds));
-    let is_wide = has_escape(&['D', 'P', 'S', 'U', 'W', 'p', 'u', 'x'])
-        || pattern.contains(|character| character > '\u{ffff}')
-        || pattern
-            .split("[^")
-            .any(|before| before.matches('[').count() > before.matches(']').count());
-    let classes: usize = ["[", r"\p", r"\P", "&&", "--", "~~"]
-        .iter()
-        .map(|mark| pattern.matches(mark).count())
-        .sum();
-    classes * if is_wide { 100_000 } else { 10_000 }
-}
-
-/// Compiles a regular expression, or says what is wrong with it.
-pub(super) fn regex(pattern: &str) -> Result<Regex, CompileError> {
-    fuel::spend(folding_steps(pattern));
-    fuel::check()?;
-    let within = |bytes: usize| {
-        fuel::spend(bytes / 10);
-        RegexBuilder::new(pattern).size_limit(bytes).build()
-    };
-    // Only a limit tells how large it is.
-    within(REGEX_BYTES / 16).or_else(|_| within(REGEX_BYTES)).map_err(|error| match error {
-        // The lines before the last one repeat the pattern.
-        regex::Error::Syntax(message) => {
-            message.lines().last().unwrap_or_default().trim_start_matches("error: ").into()
-        }
-        _ => format!(
-            "it needs more than {} MiB; use fewer repetitions, or [a-z] in place of \\w",
-            REGEX_BYTES >> 20
-        )
-        .into(),
-    })
 }

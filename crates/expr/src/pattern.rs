@@ -6,6 +6,7 @@ mod picture;
 pub(crate) mod similar;
 pub(crate) mod time;
 
+use cortado_types::steps;
 use memchr::memmem::Finder;
 
 use crate::error::CompileError;
@@ -121,6 +122,7 @@ impl Part {
         loop {
             at += finder.find(text.get(at..)?)?;
             let found = at + finder.needle().len();
+            steps::take(self.characters).ok()?;
             if let Some(end) = end_of(pieces.get(1..)?, text, found) {
                 return Some(end);
             }

@@ -59,6 +59,28 @@ impl Type {
         }
     }
 
+    /// About the bytes of a value's text, without making it. They may be sixty times as many: `1e399` has 400 digits.
+    pub fn printed_bytes(self, value: Cell<'_>) -> usize {
+        /// Most bytes of a number in an array, with its comma.
+        const NUMBER: usize = 42;
+        match (self, value) {
+            (_, Cell::Number(_)) => NUMBER,
+            (Self::Json, Cell::Text(bytes)) => {
+                json::Stored::of(bytes).map_or(0, json::Stored::printed_bytes)
+            }
+            (Self::Array(element), Cell::Text(bytes)) => array::items(bytes)
+                .map(|item| {
+                    3 + item.map_or(2, |item| Self::from(element).printed_bytes(item.cell()))
+                })
+                .sum(),
+            (Self::Numeric(scale) | Self::Quotient(scale), Cell::Text(bytes)) => {
+                Numeric::printed_bytes(bytes) + usize::from(scale)
+            }
+            (Self::Interval, Cell::Text(_)) => NUMBER,
+            (_, Cell::Text(bytes)) => bytes.len(),
+        }
+    }
+
     /// Whether equal values can have other bytes, as `1 day` and `24 hours`, or `1.0` and `1` in JSON.
     pub fn has_spellings(self) -> bool {
         matches!(self.element().unwrap_or(self), Self::Interval | Self::Json)
@@ -107,6 +129,21 @@ mod tests {
             let mut written = Vec::new();
             ty.write_cell(Cell::Text(bytes.as_bytes()), &mut written);
             assert_eq!(written, text.as_bytes());
+        }
+    }
+
+    #[test]
+    fn a_text_is_about_as_long_as_was_reckoned() {
+        for (ty, text) in [
+            (Type::Json, r#"[1e399, -1e-300, {"a": "\u0001\u0002"}, 0e-100, true]"#),
+            (Type::Array(Element::Json), r#"{1e399,"[1e200]",NULL}"#),
+            (Type::Numeric(2), "-1e399"),
+        ] {
+            let (value, mut printed) =
+                (ty.read(text.as_bytes(), &TimeZone::UTC).unwrap(), Vec::new());
+            ty.write_cell(value.cell(), &mut printed);
+            let reckoned = ty.printed_bytes(value.cell());
+            assert!((printed.len()..printed.len() + 99).contains(&reckoned), "{text}: {reckoned}");
         }
     }
 

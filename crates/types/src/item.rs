@@ -9,6 +9,8 @@ use crate::wire::Cell;
 pub const PARTS: usize = 1 << 21;
 /// The map of a JSON object takes as much as so many of them.
 pub const OBJECT_PARTS: usize = 16;
+/// Most bytes of a value that is printed, as [`Type::printed_bytes`](crate::Type::printed_bytes) reckons them.
+pub const PRINTED_BYTES: usize = 96 << 20;
 
 /// A value that is not null.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

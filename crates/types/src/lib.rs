@@ -29,6 +29,7 @@ pub mod postgres;
 mod selection;
 mod settings;
 mod sql_state;
+pub mod steps;
 mod tally;
 pub mod time_format;
 mod time_reader;
@@ -44,7 +45,7 @@ mod zones;
 
 pub use column_type::{ColumnType, Element, Field, MAX_SCALE, Type};
 pub use diagnostic::Diagnostic;
-pub use item::{Item, OBJECT_PARTS, PARTS};
+pub use item::{Item, OBJECT_PARTS, PARTS, PRINTED_BYTES};
 pub use language::Language;
 pub use numeric::Numeric;
 pub use selection::rows_where;

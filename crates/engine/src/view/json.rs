@@ -1,9 +1,9 @@
 //! Writes the rows of a view as JSON.
 
-use cortado_exec::chunk::Vector;
+use cortado_exec::chunk::{Vector, too_wide};
 use cortado_exec::error::FinalError;
-use cortado_types::Type;
 use cortado_types::wire::DeltaError;
+use cortado_types::{PRINTED_BYTES, Type};
 use serde_json::json;
 
 use super::compiled::View;
@@ -113,10 +113,12 @@ impl Writer<'_> {
         if self.bytes_left == 0 {
             return Ok(());
         }
-        let finished = self
-            .view
-            .shown(groups)
-            .and_then(|shown| Ok((self.view.chunks(&shown, Having::Ignored, &|_| true)?, shown)));
+        let finished = self.view.shown(groups).and_then(|shown| {
+            let chunks = self.view.chunks(&shown, Having::Ignored, &|_| true)?;
+            let types = || self.members.iter().map(|member| member.ty);
+            let fit = chunks.iter().all(|chunk| chunk.prints_within(types(), PRINTED_BYTES));
+            if fit { Ok((chunks, shown)) } else { Err(too_wide("row")) }
+        });
         let (chunks, groups) = match (finished, groups) {
             (Err(FinalError::Rows(why)), [(key, _)]) => {
                 return self.only_keys(key, &format!(",\"error\":{}", json!(why.to_string())));

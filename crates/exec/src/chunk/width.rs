@@ -1,9 +1,9 @@
 //! The limit of a row's bytes. Columns can share a text, so a row that takes little memory in a chunk may take
 //! gigabytes as a line or a sort key.
 
-use cortado_types::SqlState;
 use cortado_types::budget::mebi;
 use cortado_types::wire::Cell;
+use cortado_types::{SqlState, Type};
 
 use super::rows::Chunk;
 use crate::error::FinalError;
@@ -28,6 +28,16 @@ impl Chunk {
         let all: usize = self.vectors.iter().map(|vector| vector.texts.len()).sum();
         let fits = all <= ROW_BYTES || (0..self.rows).all(|row| width(row) <= ROW_BYTES);
         if fits { Ok(()) } else { Err(too_wide("row")) }
+    }
+
+    /// Whether its values that grow when they are printed take at most so many bytes then.
+    pub fn prints_within(&self, types: impl Iterator<Item = Type>, bytes: usize) -> bool {
+        let growing =
+            types.zip(&self.vectors).filter(|(ty, _)| ty.is_compound() || ty.is_numeric());
+        let mut printed = growing.flat_map(|(ty, vector)| {
+            (0..self.rows).filter_map(move |row| Some(ty.printed_bytes(vector.cell(row)?)))
+        });
+        printed.try_fold(bytes, usize::checked_sub).is_some()
     }
 }
 

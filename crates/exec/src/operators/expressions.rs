@@ -8,7 +8,7 @@ use cortado_expr::{Evaluation, NodeId, Op, Parameters, Program, fuel};
 use cortado_logical::{ColumnId, Scalars};
 use cortado_types::batch::{Batch, Column, ERROR, Values};
 use cortado_types::budget::mebi;
-use cortado_types::{Field, PARTS};
+use cortado_types::{Field, PARTS, PRINTED_BYTES};
 
 use crate::chunk::{COPY_BYTES, Chunk, ROW_BYTES, Vector};
 use crate::error::FinalError;
@@ -225,7 +225,10 @@ pub(crate) fn example<'c>(
 ) -> String {
     let value = |(field, vector): (&Field, &Rc<Vector>)| {
         let mut text = Vec::new();
-        vector.write(row, field.ty, &mut text);
+        match vector.cell(row) {
+            Some(value) if field.ty.printed_bytes(value) > PRINTED_BYTES => text.extend(b"..."),
+            _ => vector.write(row, field.ty, &mut text),
+        }
         let text: String = String::from_utf8_lossy(&text)
             .chars()
             .take(SHOWN)

@@ -3,14 +3,17 @@
 
 use cortado_logical::{Packing, SortKey};
 use cortado_types::wire::Cell;
-use cortado_types::{Field, Type};
+use cortado_types::{Field, PRINTED_BYTES, Type};
 
 use super::pack::{Packed, pack};
-use crate::chunk::{Builder, Chunk, Feed};
+use crate::chunk::{Builder, COPY_BYTES, Chunk, Feed, ROW_BYTES, too_wide};
 use crate::error::FinalError;
 use crate::report::Report;
 use crate::spill::{Merge, Sorter, Space, Writer};
 use crate::typed_rows::TypedRows;
+
+/// Most bytes of a line with arrays or JSON, whose texts are longer than their values.
+const LINE_BYTES: usize = 2 * ROW_BYTES;
 
 /// How rows become a result file. Columns are places in the chunks.
 #[derive(Clone, Debug)]
@@ -40,7 +43,7 @@ impl Lines {
                 chunk.put_sort_key(&self.order, row, &mut key)?;
                 match self.packing {
                     Some(_) => picked.put_row(row, &mut line),
-                    None => self.write_line(&chunk, row, &mut line),
+                    None => self.write_line(&chunk, row, &mut line)?,
                 }
                 sorter.push(space, &key, &line)?;
             }
@@ -49,8 +52,8 @@ impl Lines {
         sorter.finish(space)
     }
 
-    /// The rows that [`Lines::report`] would write of this input, without a file.
-    pub(crate) fn typed(&self, mut all: Builder) -> Result<TypedRows, FinalError> {
+    /// The rows that [`Lines::report`] would write of this input, without a file. `None` if their texts would be long.
+    pub(crate) fn typed(&self, mut all: Builder) -> Result<Option<TypedRows>, FinalError> {
         let selected = Vec::from_iter(self.select.iter().map(|(_, column)| *column));
         let (bytes, all) = (all.bytes(), all.take());
         let limit = self.limit.map_or(usize::MAX, |limit| limit as usize);
@@ -62,7 +65,8 @@ impl Lines {
         // The vectors are moved if no other chunk has them.
         drop(all);
         rows.check_row_bytes()?;
-        Ok(TypedRows::new(self.select.iter().map(|(field, _)| field.ty), rows, bytes))
+        let types = || self.select.iter().map(|(field, _)| field.ty);
+        Ok(rows.prints_within(types(), COPY_BYTES).then(|| TypedRows::new(types(), rows, bytes)))
     }
 
     /// The rows of a chunk in their order.
@@ -116,7 +120,7 @@ impl Lines {
     }
 
     #[inline]
-    fn write_line(&self, chunk: &Chunk, row: usize, line: &mut Vec<u8>) {
+    fn write_line(&self, chunk: &Chunk, row: usize, line: &mut Vec<u8>) -> Result<(), FinalError> {
         for (at, (field, column)) in self.select.iter().enumerate() {
             if at > 0 {
                 line.push(b',');
@@ -127,14 +131,21 @@ impl Lines {
                     self.write_text(text, line)
                 }
                 Some(value) if field.ty.is_compound() => {
+                    if field.ty.printed_bytes(value) > PRINTED_BYTES {
+                        return Err(too_wide("row"));
+                    }
                     let mut text = Vec::new();
                     field.ty.write_cell(value, &mut text);
+                    if line.len() + text.len() > LINE_BYTES {
+                        return Err(too_wide("row"));
+                    }
                     self.write_text(&text, line);
                 }
                 Some(value) => field.ty.write_cell(value, line),
             }
         }
         self.end_line(line);
+        Ok(())
     }
 
     fn end_line(&self, line: &mut Vec<u8>) {

@@ -222,9 +222,9 @@ fn check(
     pattern.push_str(written);
     let mut compile = |pattern: &str| {
         if !program.checked.contains_key(pattern) {
-            let regex = matcher::regex(pattern)
+            let regex = matcher::Regex::new(pattern)
                 .map_err(|why| format!("'{written}' is no regular expression: {why}"))?;
-            program.checked.insert(pattern.to_owned(), regex.captures_len());
+            program.checked.insert(pattern.to_owned(), regex.groups());
         }
         Ok::<_, CompileError>(program.checked[pattern])
     };

@@ -6,7 +6,7 @@ use cortado_types::json::Json;
 use cortado_types::number::{Rounding, Spelling, power_of_ten};
 use cortado_types::wire::Cell;
 use cortado_types::zoned::TimeZone;
-use cortado_types::{Item, Numeric, Type, array, decimal, float, instant, postgres};
+use cortado_types::{Item, Numeric, PRINTED_BYTES, Type, array, decimal, float, instant, postgres};
 
 use super::rowwise::{Computed, Row, value};
 use super::{Operand, checked};
@@ -24,7 +24,13 @@ pub(crate) fn to_text(
         if operand.state(row) == VALUE {
             text.clear();
             match from.is_bytes() {
-                true => from.write_cell(Cell::Text(arena.get(operand.span(row))), &mut text),
+                true => {
+                    let value = Cell::Text(arena.get(operand.span(row)));
+                    if from.is_compound() && from.printed_bytes(value) > PRINTED_BYTES {
+                        return Err(Full);
+                    }
+                    from.write_cell(value, &mut text);
+                }
                 false => from.write(operand.number(row), &mut text),
             }
             arena.push(&text)?;

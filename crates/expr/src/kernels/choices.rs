@@ -1,6 +1,7 @@
 //! Picks one of two values for each row.
 
 use cortado_types::batch::{Column, ERROR, NULL, Texts, VALUE, Values};
+use cortado_types::steps;
 
 use super::Operand;
 
@@ -36,6 +37,7 @@ pub(crate) fn extreme(
     let is_left = |row| match (l.state(row), r.state(row)) {
         (ERROR, _) | (_, NULL) => true,
         (_, ERROR) | (NULL, _) => false,
+        _ if steps::take(1).is_err() => true,
         _ => {
             let ordering = if l.is_text() {
                 texts.get(l.span(row)).cmp(texts.get(r.span(row)))
@@ -61,7 +63,7 @@ fn pick(picks: &[bool], first: Operand<'_>, second: Operand<'_>) -> Column {
         states.clear();
     }
     let values = if first.is_text() || second.is_text() {
-        Values::Texts(sides().map(|(row, side)| side.span(row)).collect())
+        Values::Texts(sides().map(|(row, side)| side.unread_span(row)).collect())
     } else if first.is_wide() || second.is_wide() {
         Values::Wide(sides().map(|(row, side)| side.number(row)).collect())
     } else {

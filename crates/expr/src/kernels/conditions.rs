@@ -1,6 +1,7 @@
 //! Comparisons and logic.
 
 use cortado_types::batch::{Column, ERROR, NULL, Span, Texts, VALUE, Values};
+use cortado_types::steps;
 
 use super::{Operand, combine, numbers, truths, zip};
 use crate::program::Comparison;
@@ -78,7 +79,11 @@ fn equal_texts(
         };
         let alike = ((span.1 - span.0) as usize == literal.len())
             & (u64::from_le_bytes(*start) & mask == first);
-        if literal.len() == known { alike } else { alike && texts.get(span) == literal }
+        if literal.len() == known {
+            alike
+        } else {
+            alike && steps::take(literal.len()).is_ok() && texts.get(span) == literal
+        }
     };
     truths(states, rows, |row| equal(spans[row]) == wanted)
 }

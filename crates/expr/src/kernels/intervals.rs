@@ -3,8 +3,9 @@
 use cortado_types::interval::{DAY, Interval};
 use cortado_types::wire::Cell;
 use cortado_types::zoned::TimeZone;
-use cortado_types::{Type, array};
+use cortado_types::{Type, array, steps};
 
+use super::ROW_STEPS;
 use super::rowwise::{Computed, Row, value};
 use super::texts::RESULT_BYTES;
 use crate::function::Unit;
@@ -68,6 +69,7 @@ pub(crate) fn series<'a>(row: &Row<'a>) -> Computed<'a> {
     while let Some(time) =
         next.filter(|time| time.cmp(&row.narrow(2)) != direction && times.len() <= RESULT_BYTES)
     {
+        steps::take(ROW_STEPS).ok()?;
         array::push(Some(Cell::Number(time.into())), &mut times);
         next = step.after_in(time, &zone);
     }

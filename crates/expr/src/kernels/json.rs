@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cortado_types::json::{Json, Key, Stored};
 use cortado_types::wire::Cell;
 use cortado_types::zoned::TimeZone;
-use cortado_types::{Item, Type, array};
+use cortado_types::{Item, Type, array, steps};
 
 use super::characters;
 use super::rowwise::{Computed, Row, or_null, value};
@@ -84,23 +84,29 @@ pub(crate) fn contains(whole: &Json, part: Json) -> Option<bool> {
     } else {
         part
     };
-    let mut steps = STEPS;
-    Some(covers(whole, &part, &mut steps)).filter(|_| steps > 0)
+    let mut left = STEPS;
+    Some(covers(whole, &part, &mut left)).filter(|_| left > 0)
 }
 
-fn covers(whole: &Json, part: &Json, steps: &mut usize) -> bool {
-    *steps = steps.saturating_sub(if let Json::Array(items) = whole { 1 + items.len() } else { 1 });
+fn covers(whole: &Json, part: &Json, left: &mut usize) -> bool {
+    let of_item = |item: &Json| if let Json::String(text) = item { 1 + text.len() } else { 1 };
+    let (items, bytes) = match whole {
+        Json::Array(items) => (items.len(), items.iter().map(of_item).sum()),
+        other => (0, of_item(other)),
+    };
+    *left = steps::take(bytes).map_or(0, |()| left.saturating_sub(1 + items));
     match (whole, part) {
-        _ if *steps == 0 => false,
-        (Json::Object(all), Json::Object(some)) => {
-            some.iter().all(|(key, part)| all.get(key).is_some_and(|own| covers(own, part, steps)))
-        }
+        _ if *left == 0 => false,
+        (Json::Object(all), Json::Object(some)) => some.iter().all(|(key, part)| {
+            steps::take(key.0.len()).is_ok()
+                && all.get(key).is_some_and(|own| covers(own, part, left))
+        }),
         (Json::Array(all), Json::Array(some)) => {
             let scalars = BTreeSet::from_iter(all.iter().filter_map(scalar_key));
-            *steps = steps.saturating_sub(some.len());
+            *left = left.saturating_sub(some.len());
             some.iter().all(|part| {
                 scalar_key(part).map_or_else(
-                    || all.iter().any(|own| covers(own, part, steps)),
+                    || all.iter().any(|own| covers(own, part, left) || *left == 0) && *left > 0,
                     |key| scalars.contains(&key),
                 )
             })

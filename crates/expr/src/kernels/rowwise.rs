@@ -7,10 +7,10 @@ use cortado_types::interval::Interval;
 use cortado_types::json::{Json, Stored};
 use cortado_types::wire::Cell;
 use cortado_types::zoned::TimeZone;
-use cortado_types::{Item, Numeric, OBJECT_PARTS, PARTS, Type, array, float};
+use cortado_types::{Item, Numeric, OBJECT_PARTS, PARTS, PRINTED_BYTES, Type, array, float, steps};
 
 use super::texts::RESULT_BYTES;
-use super::{characters, numerics, worst};
+use super::{ROW_STEPS, characters, numerics, worst};
 use crate::arena::{Full, StringArena};
 use crate::arguments::Arguments;
 use crate::matcher::Matcher;
@@ -40,13 +40,16 @@ impl<'a> Row<'a> {
         &self.arguments.types
     }
 
-    /// A function may copy all its arguments, and take them apart.
+    /// A function may copy all its arguments, take them apart, and print them.
     fn check_size(&self) -> Result<(), Full> {
         let all = || self.types().iter().enumerate().map(|(at, ty)| (ty, self.bytes(at)));
         let bytes: usize = all().map(|(_, bytes)| bytes.len()).sum();
+        steps::take(ROW_STEPS)?;
         let fits = bytes < PARTS / OBJECT_PARTS
             || bytes <= RESULT_BYTES
-                && all().map(|(ty, bytes)| ty.parts(bytes)).sum::<usize>() <= PARTS;
+                && all().map(|(ty, bytes)| ty.parts(bytes)).sum::<usize>() <= PARTS
+                && all().map(|(ty, bytes)| ty.printed_bytes(Cell::Text(bytes))).sum::<usize>()
+                    <= PRINTED_BYTES;
         if fits { Ok(()) } else { Err(Full) }
     }
 
@@ -97,7 +100,7 @@ impl<'a> Row<'a> {
         &self,
         at: usize,
     ) -> impl Iterator<Item = Option<Item<'a>>> + Clone + use<'a> {
-        array::items(self.bytes(at))
+        array::items(self.bytes(at)).take_while(|_| steps::take(1).is_ok())
     }
 
     pub(crate) fn interval(&self, at: usize) -> Option<Interval> {

@@ -5,12 +5,11 @@ pub(crate) mod groups;
 use cortado_types::Type;
 use cortado_types::batch::{Column, Span, Texts, Values};
 use memchr::memmem;
-use regex::Captures;
 
 use super::{Operand, characters, checked, combine, count, fail_where, spans, truths};
 use crate::arena::{Full, StringArena};
 use crate::function::Side;
-use crate::matcher::Matcher;
+use crate::matcher::{Groups, Matcher};
 use crate::pattern::Pattern;
 
 /// The result of a call whose matcher can't be built, although the compiler has checked it.
@@ -63,12 +62,11 @@ pub(crate) fn extract(
     let Some(Matcher::Regex(regex)) = matcher else {
         return Ok(errors(text, rows, Values::Texts(vec![(0, 0); rows])));
     };
-    let mut places = regex.capture_locations();
     spans(&[text], rows, |row| {
         let span = text.span(row);
-        let found = regex.captures_read(&mut places, characters(texts.get(span)));
-        let (start, end) = found.and_then(|_| places.get(group)).unwrap_or_default();
-        Ok(within(span, start, end))
+        let found = regex.find(characters(texts.get(span)), 0);
+        let place = found.and_then(|groups| groups.get(group)).unwrap_or_default();
+        Ok(within(span, place.start, place.end))
     })
 }
 
@@ -87,11 +85,11 @@ pub(crate) fn replace(
         let span = text.span(row);
         let (text, replacement) = (arena.get(span), arena.get(replacement.span(row)));
         let mut done = None;
-        for groups in regex.captures_iter(characters(text)).take(if all { usize::MAX } else { 1 }) {
-            let whole = groups.get_match();
-            arena.push(&text[done.unwrap_or(0)..whole.start()])?;
-            expand(replacement, &groups, arena)?;
-            done = Some(whole.end());
+        for groups in regex.apart(characters(text)).take(if all { usize::MAX } else { 1 }) {
+            let whole = groups.whole();
+            arena.push(&text[done.unwrap_or(0)..whole.start])?;
+            expand(replacement, (text, &groups), arena)?;
+            done = Some(whole.end);
         }
         let Some(done) = done else { return Ok(span) };
         arena.push(&text[done..])?;
@@ -100,9 +98,12 @@ pub(crate) fn replace(
 }
 
 /// Writes a replacement, in which `\1` to `\9` are groups, `\0` and `\&` the match, and `\\` a backslash.
-fn expand(mut rest: &[u8], groups: &Captures<'_>, arena: &mut StringArena<'_>) -> Result<(), Full> {
-    let group =
-        |number: u8| groups.get(number.into()).map_or("", |found| found.as_str()).as_bytes();
+fn expand(
+    mut rest: &[u8],
+    (text, groups): (&[u8], &Groups<'_>),
+    arena: &mut StringArena<'_>,
+) -> Result<(), Full> {
+    let group = |number: u8| &text[groups.get(number.into()).unwrap_or_default()];
     loop {
         let (written, after) = match rest {
             [] => return Ok(()),
@@ -149,23 +150,19 @@ pub(crate) fn split_part(
     texts: Texts<'_>,
 ) -> Result<Column, Full> {
     let [text, separator, number] = operands;
-    let mut parts = Vec::new();
     let column = spans(&operands, rows, |row| {
         let span = text.span(row);
         let (text, separator) = (texts.get(span), texts.get(separator.span(row)));
-        let mut start = 0;
-        parts.clear();
-        for place in memmem::find_iter(text, separator).take_while(|_| !separator.is_empty()) {
-            parts.push(within(span, start, place));
-            start = place + separator.len();
-        }
-        parts.push(within(span, start, text.len()));
+        let places = || memmem::find_iter(text, separator).take_while(|_| !separator.is_empty());
         let index = match number.narrow(row) {
-            number if number < 0 => parts.len() as i64 + number,
+            number if number < 0 => places().count() as i64 + 1 + number,
             number => number - 1,
         };
-        let part = usize::try_from(index).ok().and_then(|index| parts.get(index));
-        Ok(part.copied().unwrap_or_default())
+        let mut next = 0;
+        let mut parts = places()
+            .chain([text.len()])
+            .map(|end| within(span, std::mem::replace(&mut next, end + separator.len()), end));
+        Ok(usize::try_from(index).ok().and_then(|index| parts.nth(index)).unwrap_or_default())
     })?;
     Ok(fail_where(column, rows, |row| number.narrow(row) == 0))
 }

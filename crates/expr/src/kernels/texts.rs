@@ -5,8 +5,8 @@ pub(crate) mod letters;
 pub(crate) mod quotes;
 pub(crate) mod template;
 
-use cortado_types::Type;
 use cortado_types::batch::{Column, Span, Texts};
+use cortado_types::{Type, steps};
 use memchr::memmem;
 
 use super::{Operand, characters, checked, count, fail_where, spans};
@@ -159,7 +159,7 @@ pub(crate) fn trim(
         let span = text.span(row);
         let text = characters(texts.get(span));
         let removed = characters(texts.get(removed.span(row)));
-        let is_removed = |character: char| removed.contains(character);
+        let is_removed = |one: char| steps::take(removed.len()).is_ok() && removed.contains(one);
         let rest = if side == Side::End { text } else { text.trim_start_matches(is_removed) };
         let start = span.0 + (text.len() - rest.len()) as u32;
         let rest = if side == Side::Start { rest } else { rest.trim_end_matches(is_removed) };

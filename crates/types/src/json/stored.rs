@@ -7,6 +7,7 @@ use super::tree::{DEPTH, Json, Key};
 use crate::item::{Item, OBJECT_PARTS};
 use crate::numeric::Numeric;
 use crate::ordered::{put_number, put_text, skip_text, take_number, take_text};
+use crate::steps;
 
 const NULL: u8 = b'0';
 const STRING: u8 = b'1';
@@ -82,6 +83,23 @@ impl<'a> Stored<'a> {
         measure(self.value).map_or(0, |size| size.parts)
     }
 
+    /// About the bytes of its text.
+    pub(crate) fn printed_bytes(self) -> usize {
+        let (mut rest, mut bytes) = (self.value, 0);
+        while let Some(kind) = rest.split_off_first() {
+            // A control character takes six bytes, and so does `false` with its comma.
+            let escaped =
+                |text: &[u8]| text.len() + 5 * text.iter().filter(|byte| **byte < b' ').count();
+            bytes += 7 + match *kind {
+                STRING => take_text(&mut rest).map_or(0, |text| escaped(&text)),
+                NUMBER => take_text(&mut rest).map_or(0, |number| Numeric::printed_bytes(&number)),
+                ARRAY | OBJECT => take_number(&mut rest).map_or(0, |_| 0),
+                _ => 0,
+            };
+        }
+        bytes + self.scales.iter().map(|scale| usize::from(*scale)).sum::<usize>()
+    }
+
     /// What `jsonb_typeof` gives.
     pub fn kind(self) -> &'static str {
         match self.value.first() {
@@ -129,6 +147,7 @@ impl<'a> Stored<'a> {
 
     fn take(&mut self) -> Option<Self> {
         let Size { bytes, numbers, .. } = measure(self.value)?;
+        steps::take(bytes).ok()?;
         Some(Self {
             value: self.value.split_off(..bytes)?,
             scales: self.scales.split_off(..numbers)?,
@@ -136,6 +155,7 @@ impl<'a> Stored<'a> {
     }
 
     fn read(&mut self, depth: usize) -> Option<Json> {
+        steps::take(1).ok()?;
         Some(match *self.value.split_off_first()? {
             NULL => Json::Null,
             STRING => {

@@ -7,6 +7,7 @@ use serde_json::value::RawValue;
 
 use crate::item::{OBJECT_PARTS, PARTS};
 use crate::numeric::Numeric;
+use crate::steps;
 
 /// Most arrays and objects within each other.
 pub(super) const DEPTH: usize = 128;
@@ -48,6 +49,8 @@ impl Json {
     /// Only a raw value has the digits of a number.
     fn of_raw(raw: &RawValue, depth: usize) -> Option<Self> {
         let (text, below) = (raw.get(), |raw| Self::of_raw(raw, depth.checked_sub(1)?));
+        // Each level reads the text of its children again.
+        steps::take(text.len()).ok()?;
         Some(match text.as_bytes().first()? {
             b'n' => Self::Null,
             b't' | b'f' => Self::Bool(text == "true"),

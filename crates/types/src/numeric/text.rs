@@ -21,6 +21,10 @@ const WORD: usize = 19;
 /// A quotient shows at least so many of its significant digits.
 const SHOWN: i32 = 3;
 
+fn place_of(high: u8, low: u8) -> i32 {
+    (i32::from(high) << 7) + i32::from(low) - BIAS
+}
+
 impl Numeric {
     /// Reads a number with a point and an exponent.
     pub fn parse(text: &[u8]) -> Result<Self, NumberError> {
@@ -94,6 +98,13 @@ impl Numeric {
         out.extend((sign == NEGATIVE).then_some(GREATEST));
     }
 
+    /// About the bytes of the text of an encoded one, without the zeros that a scale adds.
+    pub(crate) fn printed_bytes(bytes: &[u8]) -> usize {
+        let [sign, high, low, ..] = *bytes else { return bytes.len() };
+        let mask = if sign == NEGATIVE { GREATEST } else { 0 };
+        bytes.len() + place_of(high ^ mask, low ^ mask).unsigned_abs() as usize
+    }
+
     /// Reads what [`Numeric::encode`] wrote.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (mask, high, low, digits) = match bytes {
@@ -102,7 +113,7 @@ impl Numeric {
             [NEGATIVE, high, low, digits @ .., GREATEST] => (GREATEST, high, low, digits),
             _ => return None,
         };
-        let place = (i32::from(high ^ mask) << 7) + i32::from(low ^ mask) - BIAS;
+        let place = place_of(high ^ mask, low ^ mask);
         let exponent = place - i32::from(u8::try_from(digits.len()).ok()?);
         Self::of_digits(mask != 0, digits.iter().map(|digit| digit ^ mask), exponent)
     }

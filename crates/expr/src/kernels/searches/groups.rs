@@ -1,13 +1,14 @@
 //! PostgreSQL's functions with regular expressions. Their first arguments are a text and the pattern.
 
+use std::ops::Range;
+
 use cortado_types::array;
 use cortado_types::wire::Cell;
-use regex::{Captures, Match, Regex};
 
 use crate::kernels::count;
 use crate::kernels::rowwise::{Computed, Row, or_null, value};
 use crate::kernels::texts::RESULT_BYTES;
-use crate::matcher::Matcher;
+use crate::matcher::{Groups, Matcher, Regex};
 
 fn regex<'a>(row: &Row<'a>) -> Option<&'a Regex> {
     if let Matcher::Regex(regex) = row.matcher()? { Some(regex) } else { None }
@@ -18,20 +19,11 @@ fn index(row: &Row<'_>, at: usize) -> Option<usize> {
     usize::try_from(row.number(at) - 1).ok()
 }
 
-/// The matches from the character on that the third argument names. Unlike in the library, an empty match may follow
-/// right behind another match.
-fn matches<'a>(row: &Row<'a>) -> Option<impl Iterator<Item = Captures<'a>>> {
+/// The matches from the character on that the third argument names.
+fn matches<'a>(row: &Row<'a>) -> Option<impl Iterator<Item = Groups<'a>>> {
     let (regex, text) = (regex(row)?, row.text(0));
-    let mut next = text.char_indices().map(|(at, _)| at).chain([text.len()]).nth(index(row, 2)?);
-    Some(std::iter::from_fn(move || {
-        let groups = regex.captures_at(text, next?)?;
-        let end = groups.get_match().end();
-        next = match groups.get_match().is_empty() {
-            true => text[end..].chars().next().map(|first| end + first.len_utf8()),
-            false => Some(end),
-        };
-        Some(groups)
-    }))
+    let start = text.char_indices().map(|(at, _)| at).chain([text.len()]).nth(index(row, 2)?);
+    Some(start.into_iter().flat_map(move |start| regex.all(text, start)))
 }
 
 pub(crate) fn how_many<'a>(row: &Row<'a>) -> Computed<'a> {
@@ -39,21 +31,21 @@ pub(crate) fn how_many<'a>(row: &Row<'a>) -> Computed<'a> {
 }
 
 /// The fourth argument is the number of the match, and the last one that of the group. `None` is an error.
-fn chosen<'a>(row: &Row<'a>) -> Option<Option<Match<'a>>> {
+fn chosen(row: &Row<'_>) -> Option<Option<Range<usize>>> {
     let group = usize::try_from(row.number(row.types().len() - 1)).ok()?;
     // In a pattern without groups, the whole match counts as the first one.
-    let group = if (group, regex(row)?.captures_len()) == (1, 1) { 0 } else { group };
+    let group = if (group, regex(row)?.groups()) == (1, 1) { 0 } else { group };
     Some(matches(row)?.nth(index(row, 3)?).and_then(|groups| groups.get(group)))
 }
 
 pub(crate) fn part<'a>(row: &Row<'a>) -> Computed<'a> {
-    or_null(chosen(row)?.map(|found| found.as_str()))
+    or_null(chosen(row)?.map(|found| &row.bytes(0)[found]))
 }
 
 /// The fifth argument is 0 for the start of the match, and 1 for the character behind it.
 pub(crate) fn place<'a>(row: &Row<'a>) -> Computed<'a> {
     let end = usize::try_from(row.number(4)).ok().filter(|end| *end < 2)?;
-    let place = chosen(row)?.map(|found| [found.start(), found.end()][end]);
+    let place = chosen(row)?.map(|found| [found.start, found.end][end]);
     value(place.map_or(0, |place| count(&row.bytes(0)[..place]) + 1))
 }
 
@@ -63,21 +55,22 @@ fn cell(text: &str) -> Cell<'_> {
 
 /// An array of the groups of the first match, or of the match itself if the pattern has none.
 pub(crate) fn first<'a>(row: &Row<'a>) -> Computed<'a> {
-    let Some(groups) = regex(row)?.captures(row.text(0)) else { return Some(None) };
-    let wanted = groups.iter().skip(usize::from(groups.len() > 1));
+    let (regex, text) = (regex(row)?, row.text(0));
+    let Some(groups) = regex.find(text, 0) else { return Some(None) };
+    let wanted = (usize::from(regex.groups() > 1)..regex.groups()).map(|group| groups.get(group));
     if wanted.clone().flatten().map(|group| group.len()).sum::<usize>() > RESULT_BYTES {
         return None;
     }
-    value(array::of(wanted.map(|group| group.map(|group| group.as_str()))))
+    value(array::of(wanted.map(|group| group.map(|group| &text[group]))))
 }
 
 /// An array of the parts between the matches. An empty match at an end of a part does not count.
 pub(crate) fn split<'a>(row: &Row<'a>) -> Computed<'a> {
     let (text, mut start, mut parts) = (row.text(0), 0, Vec::new());
-    for found in regex(row)?.find_iter(text) {
-        if found.start() < text.len() && found.end() > start {
-            array::push(Some(cell(&text[start..found.start()])), &mut parts);
-            start = found.end();
+    for found in regex(row)?.apart(text).map(|groups| groups.whole()) {
+        if found.start < text.len() && found.end > start {
+            array::push(Some(cell(&text[start..found.start])), &mut parts);
+            start = found.end;
         }
     }
     array::push(Some(cell(&text[start..])), &mut parts);
